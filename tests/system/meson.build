@@ -30,7 +30,7 @@ if nginx_module
   # kernel permits none. What takes minutes is in `plain_full`; the rest shows that each of them works.
   foreach row : [
     ['doctor', 'plain', ['test_other_users', 'test_notes', 'test_dev', 'test_nobody', 'test_empty_key']],
-    ['doctor', 'plain_full', ['test_faults', 'test_two']],
+    ['doctor', 'plain_full', ['test_faults', 'test_two', 'test_without_a_control_plane']],
     ['doctor_units', 'plain', []],
     ['units', 'plain', []],
     ['init', 'plain', ['test_first_machine', 'test_wrong_options', 'test_missing_key']],

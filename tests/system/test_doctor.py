@@ -745,6 +745,17 @@ def test_two():
         until("the first names it", lambda: "n3 has role control since" in hivemind("doctor", "-c", first.file).stdout)
 
 
+def test_without_a_control_plane():
+    with Cluster() as cluster:
+        ports = free_ports(2)
+        control = cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n").start()
+        host = cluster.add("h1", ports[1], "host", f"join: [127.0.0.1:{ports[0]}]\n").start()
+        until("the host is a member", host.is_healthy)
+        control.kill()
+        said = hivemind("doctor", "-c", host.file, timeout=20).stdout  # each of five questions took 5 s
+        assert "control node c1" in said, said
+
+
 def test_dev():
     """The only node that runs, which has no file."""
     subprocess.run(["mount", "-t", "tmpfs", "none", "/run"], check=True)

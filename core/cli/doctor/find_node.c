@@ -22,6 +22,7 @@
 #define SETTLE_TRIES   12
 #define SETTLE_WAIT_MS 250
 #define BUSY_WAIT_MS   400
+#define ALONE_WAIT_MS  1000u
 
 /* ---- processes ---- */
 
@@ -353,10 +354,11 @@ json_t *hm_doctor_ask_role(struct hm_doctor *doctor, const char *role, uint32_t 
     struct hm_message query;
     struct hm_message reply;
     struct hm_answer answer;
-    hm_role_ask_wrap(&(struct hm_role_ask){.role = hm_name_of(role),
-                                           .number = number,
-                                           .timeout_ms = doctor->options->timeout_ms},
-                     &query);
+    /* Without a control plane a host finds nobody with most roles, and each question would wait. */
+    uint32_t wait_ms = doctor->has_control ? doctor->options->timeout_ms : ALONE_WAIT_MS;
+    hm_role_ask_wrap(
+        &(struct hm_role_ask){.role = hm_name_of(role), .number = number, .timeout_ms = wait_ms},
+        &query);
     json_t *list = doctor->answers && hm_doctor_ask(doctor, &query, HM_MSG_answer, &reply) &&
                            hm_role_answer_unwrap(&reply, &answer)
                        ? json_loadb((const char *)answer.data.data, answer.data.size, 0, NULL)
