@@ -1,6 +1,7 @@
 /* Role `control`: the node takes part in the event log. The node does the work itself; this module
  * has the configuration of the role, and tells what no other role can say of itself. */
 #include "core/roles/records.h"
+#include "core/wire/role_ask.h"
 #include "modules/modules.h"
 #include "modules/vip/vip.h"
 
@@ -92,19 +93,43 @@ static void tell_lost_vips(struct hm_module_ctx *ctx)
     }
 }
 
-/* The same for role dc, as after a restore: what DNS answers for GIPs changes no more. */
-static void tell_lost_roles(struct hm_module_ctx *ctx)
+static bool has_nobody(const struct hm_module_ctx *ctx, const char *role)
 {
     const struct hm_module_member *member;
-    size_t first = 0;
-    bool is_lost = hm_module_has_state(ctx) && hm_role_next_record(ctx, HM_GIP_SCOPE, &first);
-    for (size_t cursor = 0; is_lost && (member = hm_module_next_member(ctx, &cursor));) {
-        is_lost = !hm_module_member_has(member, "dc");
+    bool nobody = hm_module_has_state(ctx);
+    for (size_t cursor = 0; nobody && (member = hm_module_next_member(ctx, &cursor));) {
+        nobody = !hm_module_member_has(member, role);
     }
-    if (is_lost) {
+    return nobody;
+}
+
+static bool has_dataset(const struct hm_module_ctx *ctx)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_module_record *record;
+    struct hm_message message;
+    for (size_t place = 0; (record = hm_role_next_record(ctx, HM_STORE_SCOPE, &place));) {
+        if (hm_message_decode_only(record->value, HM_MSG_dataset, &arena, &message) == HM_OK &&
+            message.dataset.id) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/* The same for roles dc and store, as after a restore, or when they were taken out of a file. */
+static void tell_lost_roles(struct hm_module_ctx *ctx)
+{
+    size_t first = 0;
+    if (has_nobody(ctx, "dc") && hm_role_next_record(ctx, HM_GIP_SCOPE, &first)) {
         hm_module_fact(ctx, "failing role dc",
                        "no machine has it, so names of the federation lead where they led last; "
                        "hivemind role add dc  # with the settings `dc` in its file");
+    }
+    if (has_nobody(ctx, HM_STORE_ROLE) && has_dataset(ctx)) {
+        hm_module_fact(ctx, "failing role store",
+                       "no machine that runs has it, so no dataset can be read; hivemind role add "
+                       "store  # on a machine that had it: its files are still there");
     }
     tell_lost_vips(ctx);
 }

@@ -68,7 +68,8 @@ enum hm_nginx_ask {
 #define HM_FACT_ONLY_HERE "only here"
 
 /* What role store is asked. */
-#define HM_STORE_ROLE "store"
+#define HM_STORE_ROLE  "store"
+#define HM_STORE_SCOPE "datasets" /* a record for each, message dataset */
 enum hm_store_ask {
     HM_STORE_ASK_WRITE = 1,   /* store_write; the answer is JSON, as are the next three */
     HM_STORE_ASK_READ,        /* store_read */

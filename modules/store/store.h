@@ -7,8 +7,7 @@
 #include "modules/store/replica.h"
 #include "modules/store/worker.h"
 
-#define HM_STORE_SCOPE  "datasets" /* a record for each, message dataset */
-#define HM_STORE_PASSED 16384u     /* writes of others that are remembered */
+#define HM_STORE_PASSED 16384u /* writes of others that are remembered */
 
 /* The files of a replica. They stay in memory when they are closed, as jobs may know them. */
 struct hm_store_files {

@@ -214,6 +214,19 @@ def ask(port, method, path, body=None, token=TOKEN, accept="application/json"):
     return status, json.loads(text) if kind == "application/json" else text
 
 
+def test_the_role_is_taken_out_of_the_file():
+    with Cluster() as cluster:
+        node = cluster.add("s1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
+        until("a dataset is made", lambda: node.ask("store create", "blog").returncode == 0)
+        run(node, "set", "blog", "k", "v:=1")
+        for roles, is_missed in ("control", True), ("control, store", False):
+            node.stop()
+            node.file.write_text(node.text.replace("control, store", roles))
+            node.start()
+            until("doctor is told", lambda: node.is_healthy() and ("failing role store" in node.facts()) == is_missed)
+        until("the row is there", lambda: row(node, "k"))
+
+
 def test_over_http():
     with Cluster() as cluster:
         ports = free_ports(3)
