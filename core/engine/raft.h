@@ -241,6 +241,12 @@ void hm_raft_note_current(struct hm_raft *raft);
 /* The caller found out that this node has lost durable data: the engine acts as after
  * HM_RAFT_FORGOTTEN. */
 void hm_raft_note_forgotten(struct hm_raft *raft);
+/* Has the only voter, which otherwise leads at once, wait for three election timeouts from `now`.
+ * If its disk is an older copy, the log has other voters, and their leader is heard by then. Does
+ * nothing on a leader, or where there are several voters. */
+void hm_raft_defer_sole_voter(struct hm_raft *raft, hm_ms now);
+/* Does this node vote, and no other one, by the latest configuration in its log? */
+bool hm_raft_is_sole_voter(const struct hm_raft *raft);
 /* On the leader: up to which index the log of another node is durable and equal to the leader's,
  * and whether that node answered within the election time. False: this node does not lead, or the
  * other one is not in the configuration. */

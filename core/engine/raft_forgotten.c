@@ -36,7 +36,8 @@ void raft_check_refusal(struct hm_raft *raft, struct raft_peer *peer,
 /* ---- the node that forgot ---- */
 
 /* A lost vote could be given twice in its term. No candidate goes on with one term for so long. */
-#define VOTE_ELECTIONS 10u
+#define VOTE_ELECTIONS  10u
+#define DEFER_ELECTIONS 3u
 
 void hm_raft_note_forgotten(struct hm_raft *raft)
 {
@@ -63,7 +64,15 @@ void raft_restored(struct hm_raft *raft)
     raft->current = false;
     /* Does not vote at first, as if a leader had just been heard: a live one sends a heartbeat
      * sooner. */
-    raft->votes_at = raft_is_sole_voter(raft) ? 0 : raft->now + raft->config.election_ms;
+    raft->votes_at = hm_raft_is_sole_voter(raft) ? 0 : raft->now + raft->config.election_ms;
+}
+
+void hm_raft_defer_sole_voter(struct hm_raft *raft, hm_ms now)
+{
+    if (raft->role == HM_RAFT_FOLLOWER && hm_raft_is_sole_voter(raft)) {
+        raft->election_at =
+            hm_max(raft->election_at, now + DEFER_ELECTIONS * raft->config.election_ms);
+    }
 }
 
 void hm_raft_note_current(struct hm_raft *raft)

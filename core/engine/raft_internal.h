@@ -218,7 +218,6 @@ raft_voters_change raft_voters_promote;
 raft_voters_change raft_voters_remove;
 bool raft_voters_decode(struct hm_arena *arena, struct hm_bytes body, struct hm_log_voters *out);
 bool raft_is_voter(const struct hm_raft *raft);
-bool raft_is_sole_voter(const struct hm_raft *raft);
 /* Reads the configuration in force from the log again, because the log has changed. */
 void raft_voters_reload(struct hm_raft *raft);
 /* The configuration in force at `index`. */

@@ -33,7 +33,7 @@ hm_ms raft_silence_ms(const struct hm_raft *raft)
 
 static bool may_lead_at_once(const struct hm_raft *raft)
 {
-    return raft->role == HM_RAFT_FOLLOWER && raft_is_sole_voter(raft);
+    return raft->role == HM_RAFT_FOLLOWER && hm_raft_is_sole_voter(raft);
 }
 
 void raft_restart_timer(struct hm_raft *raft)
@@ -73,6 +73,7 @@ static void end_leadership(struct hm_raft *raft)
 
 void raft_step_down(struct hm_raft *raft, uint64_t term)
 {
+    bool is_deposed = raft->role == HM_RAFT_LEADER && term > raft->term;
     if (term > raft->term) {
         raft->term = term;
         raft->vote = (struct hm_id){{0}};
@@ -89,6 +90,9 @@ void raft_step_down(struct hm_raft *raft, uint64_t term)
     forget_leader(raft);
     if (role != HM_RAFT_FOLLOWER || raft->election_at == HM_NEVER) {
         raft_restart_timer(raft);
+    }
+    if (is_deposed) { /* its next term would take the voters of a true leader away */
+        hm_raft_defer_sole_voter(raft, raft->now);
     }
     if (!told) {
         tell_role(raft);

@@ -122,7 +122,7 @@ bool raft_is_voter(const struct hm_raft *raft)
     return i < raft->voters_count && raft->voters[i].voting;
 }
 
-bool raft_is_sole_voter(const struct hm_raft *raft)
+bool hm_raft_is_sole_voter(const struct hm_raft *raft)
 {
     size_t voting = HM_SUM(raft->voters, raft->voters_count, voter, voter->voting);
     return voting == 1 && raft_is_voter(raft);

@@ -122,6 +122,29 @@ static const char *without_disk(const struct hm_node *node)
     return is_journal ? "it neither votes nor leads" : "its journal is not shortened and grows";
 }
 
+/* Writes what another control plane claims behind `begin`. False: there is no claim. */
+static bool tell_of_claim(const struct hm_node *node, const char *begin, char *text, size_t size)
+{
+    const struct hm_generation_claim *claim = hm_recovery_claim(node);
+    char addr[HM_ADDR_TEXT_BYTES];
+    char what[128] = "leads this cluster with other voters, so the data here is an older copy";
+    if (!claim) {
+        return false;
+    }
+    if (claim->generation != node->generation) {
+        snprintf(what, sizeof what,
+                 "says that the control plane was recovered without this node, in epoch %llu",
+                 (unsigned long long)claim->generation >> 32);
+    }
+    snprintf(text, size,
+             "%s %s %s; if that one counts, `hivemind control rejoin` here gives way to it%s",
+             begin, hm_addr_format(&claim->by, addr), what,
+             hm_peers_is_only_voter(node)
+                 ? "; if this one does, `hivemind control recover` here goes beyond it"
+                 : "");
+    return true;
+}
+
 enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
 {
     const char *role = hm_required_roles_missing(node);
@@ -155,9 +178,11 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
         return HM_NOT_READY;
     }
     if (node->control.raft && !hm_raft_has_quorum(node->control.raft, node->now)) {
-        snprintf(text, size,
-                 "degraded: the control plane has no quorum; nothing joins and nothing is removed, "
-                 "what is known stays served");
+        if (!tell_of_claim(node, "degraded:", text, size)) {
+            snprintf(text, size,
+                     "degraded: the control plane has no quorum; nothing joins and nothing is "
+                     "removed, what is known stays served");
+        }
         return HM_NO_QUORUM;
     }
     if (role) {
@@ -190,21 +215,12 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
         return HM_NOT_READY;
     }
     size_t kept = hm_commands_braked_hosts(node);
-    if (hm_other_cluster_text(node, text, size)) {
+    char lost[400];
+    if (hm_other_cluster_text(node, text, size) ||
+        tell_of_claim(node, "healthy, but", text, size)) {
         return HM_OK;
     }
-    const struct hm_generation_claim *claim = hm_recovery_claim(node);
-    char lost[400];
-    if (claim) {
-        char addr[HM_ADDR_TEXT_BYTES];
-        snprintf(text, size,
-                 "healthy, but %s says that the control plane was recovered without this node, in "
-                 "epoch %llu; if that one counts, `hivemind control rejoin` here gives way to it%s",
-                 hm_addr_format(&claim->by, addr), (unsigned long long)claim->generation >> 32,
-                 hm_peers_is_only_voter(node)
-                     ? "; if this one does, `hivemind control recover` here goes beyond it"
-                     : "");
-    } else if (kept) {
+    if (kept) {
         snprintf(text, size,
                  "healthy, but %zu hosts failed at once: the removal brake keeps their instances",
                  kept);
@@ -258,6 +274,16 @@ static void control_facts(struct hm_node *node)
          (unsigned long long)hm_logs_journal_bytes(node->control.logs));
     fact(node, "control.disk", "%s", hm_control_status_disk_text(node));
     feature_facts(node);
+    HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
+        char key[HM_NAME_MAX + 16];
+        snprintf(key, sizeof key, "failing log %s", (*named)->name.text);
+        if (hm_generation_knows_log(node) && hm_named_logs_is_stuck(node, *named)) {
+            fact(
+                node, key,
+                "it has no quorum, as its voters are away or no longer have its role; # start "
+                "them with the role. If they are gone for good: docs/RECOVERY.md, \"A named log\"");
+        }
+    }
     HM_LOCAL(hm_buf, fenced);
     struct hm_left_behind left[HM_RAFT_VOTERS_MAX];
     count = node->generation ? hm_lost_voters_left_behind(node, left) : 0;

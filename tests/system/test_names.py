@@ -6,6 +6,7 @@ import concurrent.futures
 import contextlib
 import http.client
 import json
+import shutil
 import subprocess
 import threading
 
@@ -173,6 +174,50 @@ def test_leader_killed_and_no_quorum():
             for name, owner in owners.items():
                 until(f"{node.name} knows {name}", lambda node=node, name=name, owner=owner:
                       names(node, "check", name).stdout == f"{owner}\n")
+
+
+def test_an_image_from_when_it_alone_had_the_names():
+    with Cluster() as cluster:
+        first, *others, host = begin(cluster, 3, with_names=1)
+        good(host, "register", "early", "--owner", "alice")
+        first.stop()
+        shutil.copytree(first.data, cluster.dir / "image")
+        first.start()
+        for node in others:
+            until("the first one is back", first.is_healthy)
+            node.stop()
+            change(node, "roles: [control]", "roles: [control, names]")
+            node.start()
+        until("three vote for names", lambda: voters(host) == ["c0", "c1", "c2"])
+        first.stop()
+        until("the others go on", lambda: names(host, "register", "late", "--owner", "alice").returncode == 0)
+        shutil.rmtree(first.data)
+        shutil.move(cluster.dir / "image", first.data)
+        first.log.write_text("")
+        first.start()
+        answer = until("it answers", lambda: (done := names(first, "check", "late")).returncode in (0, 3) and done)
+        assert answer.stdout == "alice\n", answer
+        until("three vote again", lambda: voters(first) == ["c0", "c1", "c2"])
+
+
+def test_the_only_voter_is_gone():
+    with Cluster() as cluster:
+        first, second, third, host = begin(cluster, 3, with_names=2)
+        until("one has a copy", lambda: len(members(host)) == 2)
+        good(host, "register", "printer", "--owner", "alice")
+        voter, learner = (first, second) if voters(host) == ["c0"] else (second, first)
+        until("the copy has it", lambda: learner.facts().get("names.count") == "1")
+        assert "failing log role.names" not in learner.facts()
+        voter.stop()
+        change(voter, "roles: [control, names]", "roles: [control]")
+        voter.start()
+        until("doctor is told", lambda: "failing log role.names" in learner.facts())
+        # The way out of docs/NAMES.md.
+        voter.stop()
+        third.stop()
+        until("recovered", lambda: learner.ask("control recover", "--yes").returncode == 0)
+        until("the names are back", lambda: names(learner, "check", "printer").stdout == "alice\n")
+        assert "failing log role.names" not in learner.facts()
 
 
 def test_some_control_nodes_have_the_role():

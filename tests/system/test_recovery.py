@@ -245,6 +245,31 @@ def test_a_voter_without_its_journal_is_another():
         assert ids(victim) == ids(nodes[0])
 
 
+def test_an_image_from_when_it_alone_voted():
+    for learners in 0, 1:
+        with Cluster() as cluster:
+            ports = free_ports(3)
+            first = cluster.add("c0", ports[0], "control, host", "control: {bootstrap: true}\n").start()
+            others = [cluster.add(f"c{i}", ports[i], "control, host", f"join: [127.0.0.1:{ports[0]}]\n") for i in (1, 2)]
+            for node in others[:learners]:
+                node.start()
+            until("the first day", lambda: first.is_healthy() and first.facts().get("control.learners") == str(learners))
+            first.stop()
+            shutil.copytree(first.data, cluster.dir / "image")
+            for node in first, *others[learners:]:
+                node.start()
+            until("three vote", lambda: all(node.facts().get("control.voters") == "3" for node in others))
+            first.kill()
+            shutil.rmtree(first.data)
+            shutil.move(cluster.dir / "image", first.data)
+            until("the others go on", lambda: others[0].ask("announce", "late", "8080").returncode == 0)
+            first.start()
+            until("it tells of them", lambda: "leads this cluster with other voters" in first.ask("status").stdout)
+            assert others[0].ask("announce", "later", "8080").returncode == 0 and others[0].leader() != "c0"
+            assert first.ask("control rejoin", "--yes").returncode == 0
+            until("it is one of them", lambda: "later" in first.ask("services").stdout)
+
+
 def test_an_older_copy_of_a_host():
     """A machine that was rolled back goes on as the node that it was, at once."""
     with Cluster() as cluster:

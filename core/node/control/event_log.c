@@ -304,6 +304,7 @@ static void pump_logs(struct hm_node *node)
         }
     }
     if (node->control.logs) {
+        hm_named_logs_defer(node);
         hm_named_logs_sync(node);
         tell_start(node);
     }
@@ -344,6 +345,7 @@ void hm_event_log_on_message(struct hm_node *node, const struct hm_peer *from,
                              const struct hm_message *message)
 {
     if (!node->control.logs || node->phase == HM_PHASE_FENCED || awaits_identity(node) ||
+        hm_recovery_meets_other_leader(node, from, message) ||
         is_of_strange_generation(node, message) || !is_from_participant(node, from, message) ||
         hm_logs_input(node->control.logs, node->now, from, message) != HM_OK) {
         node->dropped++;
@@ -439,6 +441,7 @@ static void tick_control(struct hm_node *node)
     const struct hm_control *control = &node->control;
     hm_moved_voters_forget(node);
     if (control->raft && !is_outgrown(node) && hm_generation_heeds_log(node)) {
+        hm_named_logs_defer(node);
         hm_logs_tick(control->logs, node->now);
         keep_commit(node);
         notice_removal(node);

@@ -23,6 +23,7 @@
 #define SETTLED_MS    5000u   /* a quorum that is older does not yield to a claim */
 #define ALONE_MS      10000u  /* after so long without a quorum every claim is believed */
 #define CLAIM_MS      600000u /* how long the last claim is shown to people */
+#define LEADER_MS     3000u   /* the same for that of a leader, which repeats it */
 #define CLAIM_LOG_MS  60000u
 
 /* All zero is a valid one. */
@@ -123,12 +124,13 @@ static bool is_left_behind(struct hm_node *node, const struct hm_peer *from)
     return !quorum && node->now >= recovery->quorum_seen + ALONE_MS;
 }
 
-static void note_claim(struct hm_node *node, const struct hm_peer *from, uint64_t generation)
+static void note_claim(struct hm_node *node, const struct hm_peer *from, uint64_t generation,
+                       hm_ms for_ms)
 {
     struct hm_recovery *recovery = node->recovery;
     struct hm_generation_claim claim = {.generation = generation,
                                         .by = from->addr,
-                                        .heard_at = node->now,
+                                        .until = node->now + for_ms,
                                         .first_hand = is_first_hand(node, from)};
     char addr[HM_ADDR_TEXT_BYTES];
     if (hm_recovery_claim(node) && recovery->claim.first_hand && !claim.first_hand) {
@@ -148,10 +150,25 @@ static void note_claim(struct hm_node *node, const struct hm_peer *from, uint64_
 const struct hm_generation_claim *hm_recovery_claim(const struct hm_node *node)
 {
     const struct hm_generation_claim *claim = &node->recovery->claim;
-    bool stands = claim->generation && claim->generation != node->generation &&
-                  epoch_of(claim->generation) >= epoch_of(node->generation) &&
-                  node->now < claim->heard_at + CLAIM_MS;
+    bool stands =
+        node->now < claim->until && epoch_of(claim->generation) >= epoch_of(node->generation) &&
+        (claim->generation != node->generation || hm_raft_is_sole_voter(node->control.raft));
     return stands ? claim : NULL;
+}
+
+bool hm_recovery_meets_other_leader(struct hm_node *node, const struct hm_peer *from,
+                                    const struct hm_message *message)
+{
+    struct hm_raft *raft = node->control.raft;
+    struct hm_id leader = hm_raft_leader(raft); /* one that is removing itself */
+    bool meets = message->kind == HM_MSG_append && message->append.log == 0 &&
+                 message->append.generation == node->generation && hm_raft_is_sole_voter(raft) &&
+                 !hm_id_equal(&leader, &from->id);
+    if (meets) {
+        hm_raft_defer_sole_voter(raft, node->now);
+        note_claim(node, from, node->generation, LEADER_MS);
+    }
+    return meets;
 }
 
 void hm_recovery_meet_generation(struct hm_node *node, const struct hm_peer *from,
@@ -167,7 +184,7 @@ void hm_recovery_meet_generation(struct hm_node *node, const struct hm_peer *fro
     if (is_left_behind(node, from)) {
         fence(node, generation);
     } else {
-        note_claim(node, from, generation);
+        note_claim(node, from, generation, CLAIM_MS);
     }
 }
 

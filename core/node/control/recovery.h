@@ -4,16 +4,22 @@
 
 #include "core/node/shared/node_struct.h"
 
-/* A claim that the control plane was recovered, and another generation counts instead of ours. */
+/* A claim that another control plane counts instead of this node's: a recovered one, or one of the
+ * same generation with other voters. */
 struct hm_generation_claim {
-    uint64_t generation; /* the claimed one; 0: there is no claim */
+    uint64_t generation; /* the claimed one */
     struct hm_addr by;
-    hm_ms heard_at;
+    hm_ms until;     /* it stands so long; 0: there is no claim */
     bool first_hand; /* by a control node that this node knows, at its address */
 };
 
 /* Does this node have an event log with entries? Then a recovery may have left it behind. */
 bool hm_recovery_has_log(const struct hm_node *node);
+/* Is this node the only voter of the event log, and the message an append of another leader? Then
+ * this node's disk is a copy from before there were other voters, and the message must not reach
+ * its log, which has gone another way. It becomes a claim: the node may not know the sender. */
+bool hm_recovery_meets_other_leader(struct hm_node *node, const struct hm_peer *from,
+                                    const struct hm_message *message);
 /* A node of our cluster is in another generation. A control node that has no quorum was left
  * behind, and is fenced. While it has one, it goes on, and shows the claim to people. */
 void hm_recovery_meet_generation(struct hm_node *node, const struct hm_peer *from,

@@ -340,6 +340,35 @@ static hm_ms named_deadline(const struct hm_node *node)
     return soonest;
 }
 
+void hm_named_logs_defer(struct hm_node *node)
+{
+    if (!node->caught_up && !hm_raft_is_sole_voter(node->control.raft)) {
+        HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
+            hm_raft_defer_sole_voter((*named)->upkeep.raft, node->now);
+        }
+    }
+}
+
+bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named *named)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_listed_log log;
+    size_t count, voting = 0, there = 0;
+    const struct hm_voter *voters = hm_raft_voters(named->upkeep.raft, &count);
+    if (hm_raft_has_quorum(named->upkeep.raft, node->now) ||
+        hm_named_logs_is_kept_out(node, named) ||
+        !hm_log_records_of_id(&node->view->records, named->id, &arena, &log)) {
+        return false;
+    }
+    /* A node that has nothing of the log knows only those that began it. */
+    HM_EACH(count ? voters : log.record.voters, count ? count : log.record.voters_count, voter) {
+        const struct hm_member *member = hm_members_find(&node->view->members, &voter->id);
+        voting += voter->voting;
+        there += voter->voting && member && hm_named_logs_is_carrier(&log, member);
+    }
+    return 2 * there <= voting;
+}
+
 void hm_named_logs_hand_over(struct hm_node *node)
 {
     struct hm_named_logs *carried = node->named_logs;

@@ -65,6 +65,11 @@ size_t hm_named_logs_carriers(const struct hm_node *node, const struct hm_listed
 void hm_named_logs_on_effect(struct hm_node *node, const struct hm_log_effect *effect);
 /* Hands over the leadership of named logs before the node stops. */
 void hm_named_logs_hand_over(struct hm_node *node);
+/* Keeps a node that is the only voter of a named log from leading it until the node has caught up
+ * with the event log: its disk may be an older copy, from before the log had other voters. */
+void hm_named_logs_defer(struct hm_node *node);
+/* Has a log no quorum since half of its voters or more are gone, or no longer have its role? */
+bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named *named);
 /* This node is a voter of at least one log. */
 bool hm_named_logs_votes(const struct hm_node *node);
 /* Is this node the only voter of a log, and has no learner all of it? */
