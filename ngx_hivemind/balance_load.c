@@ -24,7 +24,7 @@ struct choice {
     const struct hm_balance_tries *tries;
     struct hm_balance_service *known;
     hm_ms now;
-    enum { ALIVE, REFUSES, SILENT } worst; /* which endpoints may be chosen */
+    enum { ALIVE, BROKE, REFUSES, SILENT } worst; /* which endpoints may be chosen */
     /* The result. */
     struct hm_table_endpoint endpoint;
     bool others; /* another one is believed alive */
@@ -57,7 +57,9 @@ static bool is_dead(const struct choice *choice, const struct hm_addr *addr)
     return failures &&
            hm_known_elapsed(failures->mark.used_at, choice->now) < choice->target->fail_timeout &&
            failures->mark.used_at > choice->known->probe_answered_at &&
-           choice->worst < (failures->silent ? SILENT : REFUSES);
+           choice->worst < (failures->silent    ? SILENT
+                            : failures->refused ? REFUSES
+                                                : BROKE);
 }
 
 static bool is_tried(const struct choice *choice, const struct hm_addr *addr)
@@ -199,21 +201,32 @@ static bool choose_in_turn(struct choice *choice, enum hm_table_state state)
     return false;
 }
 
-/* For a retry: the endpoint of the service that answered last. */
+/* For a retry: the endpoint of the service that answered last, if it passes. */
 static bool choose_answered(struct choice *choice)
 {
     const struct hm_addr *addr = &choice->known->answered;
     struct hm_table_endpoint endpoint;
     if (choice->tries->count == 0 || hm_addr_is_none(addr) ||
         !hm_route_find(&choice->service, addr, &endpoint) || is_out(choice, &endpoint) ||
-        endpoint.state == HM_TABLE_DRAINING) {
+        endpoint.state != HM_TABLE_PASSING) {
         return false;
     }
     choice->endpoint = endpoint;
     return true;
 }
 
-/* True if the request may try another endpoint after the chosen one, which is believed alive. */
+/* Probes a passing endpoint that took the connection of its last failure. The cause may have been
+ * that request alone, and a suspect may answer everybody with errors for `fail_timeout`. */
+static bool choose_before_suspects(struct choice *choice)
+{
+    choice->worst = BROKE;
+    bool found =
+        choice->service.counts[HM_TABLE_SUSPECT] && choose_in_turn(choice, HM_TABLE_PASSING);
+    choice->worst = found ? BROKE : ALIVE;
+    return found;
+}
+
+/* True if the request may try another endpoint after the chosen one, and none that is worse. */
 static bool has_others(const struct choice *choice)
 {
     if (first_of(&choice->service, HM_TABLE_DRAINING) == 1) {
@@ -238,10 +251,10 @@ static bool choose_endpoint(struct choice *choice)
     choice->others = false;
     bool is_routed = choice->target->router.counts;
     if (choose_answered(choice) ||
-        (is_routed ? choose_by_score(choice, HM_TABLE_PASSING) ||
-                         choose_by_score(choice, HM_TABLE_SUSPECT)
-                   : choose_by_draws(choice)) ||
-        choose_in_turn(choice, HM_TABLE_PASSING) || choose_in_turn(choice, HM_TABLE_SUSPECT)) {
+        (is_routed ? choose_by_score(choice, HM_TABLE_PASSING) : choose_by_draws(choice)) ||
+        choose_in_turn(choice, HM_TABLE_PASSING) || choose_before_suspects(choice) ||
+        (is_routed && choose_by_score(choice, HM_TABLE_SUSPECT)) ||
+        choose_in_turn(choice, HM_TABLE_SUSPECT)) {
         choice->others = has_others(choice);
         return true;
     }
@@ -253,8 +266,7 @@ static bool choose_endpoint(struct choice *choice)
     }
     bool patient = !choice->tries->waited &&
                    hm_known_elapsed(known->probed_at, choice->now) >= HM_BALANCE_PROBE_MS;
-    while (choice->worst < (patient ? SILENT : REFUSES)) {
-        choice->worst++;
+    for (choice->worst = REFUSES; choice->worst <= (patient ? SILENT : REFUSES); choice->worst++) {
         if (choose_in_turn(choice, HM_TABLE_PASSING) || choose_in_turn(choice, HM_TABLE_SUSPECT)) {
             return true;
         }

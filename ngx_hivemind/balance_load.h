@@ -85,7 +85,8 @@ struct hm_balance_tries {
 };
 
 /* Chooses an endpoint that the request has not tried yet: one that is believed alive, passing
- * before suspect, else one to probe. Counts the request as in flight there until hm_balance_ended.
+ * before suspect, else one to probe. A passing one that takes connections is probed before suspects
+ * are asked. Counts the request as in flight there until hm_balance_ended.
  * HM_NOT_FOUND: the service has none. HM_UNREACHABLE: no endpoint is left. HM_BUSY: the
  * table cannot be read. */
 HM_MUST_USE enum hm_status hm_balance_choose(struct hm_balance *balance,

@@ -43,7 +43,8 @@ struct hm_balance_service *hm_known_service(struct hm_balance_known *known, uint
 
 /* Failures add up only within fail_timeout. */
 static void add_failures(struct hm_balance *balance, const struct hm_balance_target *target,
-                         const struct hm_balance_tries *tries, uint32_t count, hm_ms now)
+                         const struct hm_balance_tries *tries, uint32_t count, bool refused,
+                         hm_ms now)
 {
     const struct hm_addr *addr = &tries->tried[tries->count - 1];
     struct hm_balance_failures *failures = hm_known_failures(balance->known, addr, true);
@@ -56,6 +57,7 @@ static void add_failures(struct hm_balance *balance, const struct hm_balance_tar
     }
     failures->count += count;
     failures->silent = tries->late;
+    failures->refused = refused;
     failures->mark.used_at = now;
     if (hm_addr_equal(&service->answered, addr)) {
         service->answered = (struct hm_addr){0};
@@ -67,7 +69,7 @@ void hm_balance_late(struct hm_balance *balance, const struct hm_balance_target 
 {
     HM_ASSERT(tries->count > 0);
     tries->late = true;
-    add_failures(balance, target, tries, target->max_fails, now);
+    add_failures(balance, target, tries, target->max_fails, true, now);
 }
 
 void hm_balance_ended(struct hm_balance *balance, const struct hm_balance_target *target,
@@ -80,7 +82,7 @@ void hm_balance_ended(struct hm_balance *balance, const struct hm_balance_target
     if (end == HM_BALANCE_UNTRIED) {
         tries->count--;
     } else if (end != HM_BALANCE_ANSWERED) {
-        add_failures(balance, target, tries, 1, now);
+        add_failures(balance, target, tries, 1, end == HM_BALANCE_REFUSED, now);
         if (end == HM_BALANCE_REFUSED && service->lost_at == 0) {
             service->lost_at = now;
         }

@@ -20,6 +20,7 @@ struct hm_balance_failures {
     hm_ms back_at;               /* the cluster has it since then; earlier tries do not count */
     uint32_t count;              /* since the last answer */
     bool silent;                 /* the last connection was neither accepted nor refused in time */
+    bool refused;                /* there was no connection at the last failure */
 };
 
 struct hm_balance_service {

@@ -192,11 +192,17 @@ TEST(who_answered_last_is_asked_second, set_up, tear_down)
     }
 }
 
-TEST(suspects_come_before_the_dead, set_up, tear_down)
+TEST(suspects_come_after_those_that_broke_and_before_those_that_refuse, set_up, tear_down)
 {
     struct fixture *fixture = *given;
+    struct hm_balance_tries tries = {0};
+    struct hm_table_endpoint chosen;
     offer(fixture, 2, 1);
-    assert_int_equal(request(fixture, 2, true), 3);
+    assert_int_equal(request(fixture, 2, true), 3); /* a page that breaks connections */
+    assert_int_equal(request(fixture, 0, false), 1);
+    for (fixture->now++; tries.count < 2; ended(fixture, &tries, HM_BALANCE_REFUSED)) {
+        assert_int_equal(choose(fixture, &tries, &chosen), HM_OK);
+    }
     for (int i = 0; i < 20; i++) {
         assert_int_equal(request(fixture, 2, true), 1);
     }
