@@ -129,6 +129,8 @@ def test_first_machine():
         assert fetch(SITE, path="/cookies")[0] == 200, "applications with single sign-on send more than nginx takes by itself"
         assert fetch(SITE, path="/scheme", headers=[("X-Forwarded-Proto", "https")])[1] == "https", \
             "behind a load balancer with TLS an application would lead to HTTPS for ever"
+        until("nginx closes idle connections before applications do, or a POST would meet one that is just closed",
+              lambda: not re.search(r":1F90 01 ", one.run("cat /proc/net/tcp").stdout), 10)  # established, to port 8080
         said = one.run("hivemind announce plain 8080 && hivemind withdraw plain").stdout
         assert "add --vhost plain.home.arpa" in said and "no requests" not in said, said
         done = one.run("hivemind announce own 80 --vhost own.home.arpa && hivemind withdraw own")

@@ -238,7 +238,8 @@ void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf 
     hm_buf_append_text(
         out, "# Sites that services of the cluster have claimed: `hivemind announce NAME PORT "
              "--vhost SITE`.\n"
-             "upstream hivemind_sites { hivemind vhost=$host wait=10s; keepalive 64; }\n"
+             "upstream hivemind_sites { hivemind vhost=$host wait=10s; keepalive 64; "
+             "keepalive_timeout 1s; }\n"
              "map $http_upgrade $hivemind_connection { default upgrade; '' ''; }  # WebSocket\n"
              "map $http_x_forwarded_proto $hivemind_scheme { default $scheme; https https; }  # a "
              "proxy before this one may end TLS\n\n"
