@@ -21,6 +21,7 @@
 #define CHANGE_BYTES_MAX    (900u << 10) /* of all records of one command: an entry of the log */
 #define HM_CERTIFICATES_MAX 1000u        /* a node reads all of them for a list, in 0.1 s */
 #define TEXT_BYTES_MAX      (32u << 10)  /* of a certificate */
+#define CLOCKS_APART_MS     600000u      /* the clock of an authority may be so far ahead */
 #define CHANGES_MAX         256u         /* of a write */
 
 /* ---- records ---- */
@@ -337,6 +338,11 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     } else if (names.count && facts.until_ms <= hm_wall_ms()) {
         hm_buf_printf(told, "the certificate for %s has expired, on %.10s", names.names[0],
                       hm_time_format(facts.until_ms, until));
+    } else if (names.count && !ordered && facts.from_ms > hm_wall_ms() + CLOCKS_APART_MS) {
+        hm_buf_printf(told,
+                      "the certificate for %s is valid only from %s: add it then, or set this "
+                      "machine's clock",
+                      names.names[0], hm_time_format(facts.from_ms, until));
     } else if (names.count * sealed.size > CHANGE_BYTES_MAX) {
         hm_buf_append_text(told, "that are too many names for its size: take one for *.DOMAIN");
     } else if (!hm_https_has_room(https, more)) {

@@ -72,6 +72,17 @@ class Authority:
         path.write_text((self.dir / f"{file}.crt").read_text() + (self.dir / f"{file}.key").read_text())
         return path
 
+    def postdate(self, file, start):
+        """Signs FILE.pem again, so that it is valid from `start` on; returns the path of the new one."""
+        (self.dir / "index").write_text("")
+        (self.dir / "ca.conf").write_text("[own]\ndatabase=index\nserial=root.srl\nnew_certs_dir=.\npolicy=any\ncopy_extensions=copy\n[any]\ncommonName=supplied\n")
+        self.run("x509", "-x509toreq", "-in", f"{file}.crt", "-key", f"{file}.key", "-copy_extensions", "copy", "-out", "request")
+        self.run("ca", "-batch", "-notext", "-config", "ca.conf", "-name", "own", "-cert", "root.pem", "-keyfile", "root.key", "-md", "sha256",
+                 "-startdate", start, "-enddate", "20991231000000Z", "-in", "request", "-out", "later.pem")
+        path = self.dir / "later.pem"
+        path.write_text(path.read_text() + (self.dir / f"{file}.key").read_text())
+        return path
+
 
 def visit(nginx, site, path="/", *options):
     """The page of a site as curl gets it, which believes the authority alone; None: it does not."""
@@ -135,6 +146,7 @@ def test_certificates(hivemind, nginx, cluster, ports):
     until("both can read keys", lambda: all("no certificate in it" in ask("add", authority.dir / "shop.key", node=one)[1]
                                             for one in both))
     assert "has expired, on 20" in https("add", authority.make("old", "shop.example", days="-1"), code=2)
+    assert "is valid only from 2090-01-01" in https("add", authority.postdate("shop", "20900101000000Z"), code=2)
     assert "belongs to another certificate" in https("add", authority.dir / "shop.crt", authority.dir / "wiki.key", code=2)
     assert "no private key in it" in https("add", authority.dir / "shop.crt", code=2)
     assert "names no site" in https("add", authority.dir / "root.pem", authority.dir / "root.key", code=2)
