@@ -53,10 +53,12 @@ def test_labels():
         engine.run("corp-api-1", ports[1], {"hivemind": "", "com.docker.compose.project": "corp", "com.docker.compose.service": "api"})
         engine.run("db-1", ports[2], {"hivemind.admin": f"db-admin {ports[2]}"})
         engine.run("other", ports[3], {"traefik.enable": "true"})
+        engine.run("corp-api-run-1", ports[3], {"hivemind": "corp-api", "com.docker.compose.oneoff": "True"}, listens=False)
         until("the names of compose", lambda: services(node, "corp-api") == {ports[1]: "served"})
         until("a further service", lambda: services(node, "db-admin") == {ports[2]: "served"})
         engine.run("dns-1", ports[8], {"hivemind": "resolver"}, listens=False, protocol="udp")
         until("a port of UDP, at which nobody can look", lambda: services(node, "resolver") == {ports[8]: "served"})
+        assert services(node, "corp-api") == {ports[1]: "served"}, "`compose run` copies the labels, and makes no instance"
         # Compose creates a container with another name, and renames it before the start.
         process = engine.run("new", ports[6], {"hivemind": "web"}, Pid=0, Status="created")
         until("it was asked for", lambda: "/containers/" + "new".ljust(64, "_") + "/json" in engine.asked)

@@ -32,7 +32,7 @@ bool hm_container_is_labelled(const json_t *labels)
     while (at && !is_label(json_object_iter_key(at))) {
         at = json_object_iter_next((json_t *)labels, at);
     }
-    return at;
+    return at && strcmp(hm_json_text_at(labels, "com.docker.compose.oneoff"), "True") != 0;
 }
 
 /* Keeps the head of a text from outside, which may have any bytes, for people to read. What stands

@@ -34,7 +34,8 @@ struct hm_container {
     hm_ms stops_until;     /* it was asked to end, and gets no new requests before that */
 };
 
-/* Has a container a label for this program? `labels`: an object with all of them. */
+/* Has a container a label for this program? `labels`: an object with all of them. Those that
+ * `compose run` copies from a service to the container of a single command do not count. */
 bool hm_container_is_labelled(const json_t *labels);
 /* Takes over what the engine says of the container, and of the one whose network it uses, which may
  * be the same. False: it cannot be read. */
