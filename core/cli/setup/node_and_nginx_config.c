@@ -261,7 +261,7 @@ void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf 
         out,
         ";\n    server_name hivemind.sites;  # by this name it gets the sites of "
         "services that no server names\n"
-        "    client_max_body_size 0;  # the services have limits of their own\n"
+        "    client_max_body_size 0;  # no limit: nginx keeps an upload on its disk first\n"
         "    proxy_buffer_size 16k;  # for headers: single sign-on sends more than the usual 4k\n"
         "    proxy_buffers 8 16k;\n"
         "    proxy_connect_timeout 3s;  # a machine that is silent\n"
