@@ -564,6 +564,15 @@ static ngx_int_t init_upstream(ngx_conf_t *cf, ngx_http_upstream_srv_conf_t *us)
                       &us->host, us->file_name, us->line);
         return NGX_ERROR;
     }
+#ifdef angie_version
+    if (us->shm_zone) { /* Angie then reads each request's peer as one of round robin */
+        ngx_log_error(NGX_LOG_EMERG, cf->log, 0,
+                      "upstream \"%V\": on Angie \"zone\" cannot stand beside \"hivemind\", which "
+                      "needs none; take it out in %s:%ui",
+                      &us->host, us->file_name, us->line);
+        return NGX_ERROR;
+    }
+#endif
     if (ngx_http_upstream_init_round_robin(cf, us) != NGX_OK) {
         return NGX_ERROR;
     }
