@@ -178,13 +178,16 @@ static void remove_files(struct hm_store *store, const struct hm_store_dataset *
 }
 
 static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset,
-                          const struct hm_module_record *record)
+                          const struct hm_module_record *record, bool is_anew)
 {
     struct hm_store *store = hm_module_state(ctx);
     struct hm_id id = hm_module_node_id(ctx);
     uint64_t id_before = dataset->record.dataset.id;
     HM_LOCAL(hm_buf, path);
     hm_arena_clear(&dataset->arena);
+    if (record->index < dataset->index) { /* restored: its dead machines are members for a while */
+        dataset->returns_ms = hm_wall_ms() + SETTLE_MS;
+    }
     dataset->index = record->index;
     dataset->followed_ms = hm_wall_ms();
     memset(dataset->peers, 0, sizeof dataset->peers);
@@ -195,6 +198,8 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     }
     dataset->own = hm_store_place_of(&dataset->record.dataset, &id);
     bool has_replica = dataset->own < dataset->record.dataset.replicas_count;
+    /* After a bootstrap the record may be that of a backup, which is older than this replica. */
+    dataset->is_elsewhere &= has_replica || (dataset->files && !is_anew);
     if (!has_replica || dataset->record.dataset.id != id_before) {
         hm_store_close(ctx, dataset);
     }
@@ -225,7 +230,7 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     }
 }
 
-void hm_store_follow_records(struct hm_module_ctx *ctx)
+void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_anew)
 {
     struct hm_store *store = hm_module_state(ctx);
     const struct hm_records *records = hm_module_records(ctx);
@@ -245,7 +250,7 @@ void hm_store_follow_records(struct hm_module_ctx *ctx)
             store->datasets = dataset;
         }
         if (dataset->index != record->index) {
-            follow_record(ctx, dataset, record);
+            follow_record(ctx, dataset, record, is_anew);
         }
     }
 }
@@ -630,7 +635,7 @@ static uint64_t heard_ms(const struct hm_store_dataset *dataset, size_t place)
 
 /* A machine that has the file still takes its place again, if it joined anew under another id, as
  * after `control rejoin`, and a new one if it was away until it was removed: its file may have the
- * only copy of some rows. */
+ * only copy of some rows. A new replica begins by copying another one, so one has to be there. */
 static void return_to_dataset(struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset)
 {
     const struct hm_store *store = hm_module_state(ctx);
@@ -644,8 +649,10 @@ static void return_to_dataset(struct hm_module_ctx *ctx, const struct hm_store_d
     if (before) {
         before->node = hm_module_node_id(ctx);
     }
+    uint64_t now = hm_wall_ms();
+    bool may_add = now >= dataset->returns_ms && has_member(ctx, &draft.dataset);
     if (access(hm_buf_text(&path), F_OK) == 0 &&
-        (before || add_replica(ctx, &draft, own, (uint32_t)(hm_wall_ms() / 1000)))) {
+        (before || (may_add && add_replica(ctx, &draft, own, (uint32_t)(now / 1000))))) {
         write_draft(ctx, &dataset->name, dataset->index, &draft);
     }
 }

@@ -43,6 +43,7 @@ struct hm_store_dataset {
     struct hm_name name;
     uint64_t index;       /* of its record */
     uint64_t followed_ms; /* Unix time at which that came */
+    uint64_t returns_ms;  /* Unix time before which this node does not add itself to the record */
     struct hm_arena arena;
     struct hm_message record;     /* in `arena` */
     size_t own;                   /* place of this node's replica in the record */
@@ -197,8 +198,8 @@ struct hm_store_dataset *hm_store_look_up(const struct hm_store *store, const st
                                           struct hm_store_job *job);
 /* Closes the files of this node's replica, if it has one. */
 void hm_store_close(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
-/* Follows the records. */
-void hm_store_follow_records(struct hm_module_ctx *ctx);
+/* Follows the records. `is_anew`: a bootstrap has replaced all of them. */
+void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_anew);
 void hm_store_on_manage(struct hm_module_ctx *ctx, const struct hm_question *question);
 /* Does what a store_manage asks, or has another replica judge it. */
 void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job);

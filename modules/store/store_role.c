@@ -167,7 +167,7 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
     bool is_present = hm_module_joined(ctx) || hm_module_has_state(ctx);
     if (is_present && (note->kind == HM_CHANGE_ALL || (note->kind == HM_CHANGE_RECORD &&
                                                        hm_name_is(&note->scope, HM_STORE_SCOPE)))) {
-        hm_store_follow_records(ctx);
+        hm_store_follow_records(ctx, note->kind == HM_CHANGE_ALL);
     }
 }
 
@@ -177,7 +177,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     hm_store_manage_again(ctx);
     for (struct hm_store_dataset *dataset = store->datasets; dataset; dataset = dataset->next) {
         if (dataset->index == 0) {
-            hm_store_follow_records(ctx);
+            hm_store_follow_records(ctx, false);
         }
         hm_store_exchange(ctx, dataset);
         hm_store_look_after_waiting(ctx, dataset);

@@ -14,8 +14,10 @@ import subprocess
 import dnsquery
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, main, until
 from rights import needs
+from test_consul import index_of, set_key
 from test_control import control_plane, voters
 from test_events import ROOT
+from test_http import ADMIN, TOKENS, Api
 from test_recovery import start
 
 EPOCH = 65536
@@ -511,6 +513,43 @@ def test_what_is_around_the_daily_backup():
         assert "is not copied" in save(far, "b2") and not (here / "nas").exists()
         (here / "nas").mkdir()
         assert "is the place mounted?" in save(far, "b2") and not files("nas")
+
+
+def test_what_is_newer_than_the_backup():
+    """A host outlives the control node. It got a replica and a dataset after the backup, and a client there waits for a key."""
+    with Cluster() as cluster:
+        node = cluster.add("c1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
+        until("it is ready", node.is_healthy)
+        good(node, "store create", "blog")
+        port, tokens = free_ports(1)[0], cluster.dir / "tokens"
+        tokens.write_text(TOKENS)
+        tokens.chmod(0o600)
+        host = cluster.add("h1", free_ports(1)[0], "host, http, store",
+                           f"join: [127.0.0.1:{node.port}]\nhttp: {{listen: '127.0.0.1:{port}', consul: yes, tokens: {tokens}}}\n").start()
+        until("the host is ready", host.is_healthy)
+        api = Api(port, ADMIN)
+        set_key(api, "mode", b"old")
+        file = cluster.dir / "backup"
+        good(node, "control backup", file)
+        set_key(api, "mode", b"new")
+        index = index_of(api, "/v1/kv/mode")[0]
+        good(node, "store add", "blog", "h1")
+        until("both have a row", lambda: "on 2 of 2" in host.ask("store set", "blog", "ann", "age=33").stdout)
+        good(node, "store create", "shop")
+        until("both have a row there", lambda: "on 2 of 2" in host.ask("store set", "shop", "tea", "price=3").stdout)
+        node.kill()
+        shutil.rmtree(node.data)
+        node.file.write_text(node.text.replace("control: {bootstrap: true}\n", ""))
+        assert restore(node, file, "--yes").returncode == 0
+        node.start()
+        until("the host follows", lambda: host.facts().get("epoch") == str(1 + EPOCH) and "store.blog" not in host.facts())
+        assert list((host.data / "store").glob("blog-*.db")), "the only copy of the row is deleted"
+        # As `init --restore` does it.
+        until("nobody has the dataset", lambda: "are away" in node.ask("store create", "blog").stderr)
+        good(node, "store drop", "blog", "--yes")
+        good(node, "store create", "blog")
+        until("the host has the new one", lambda: "store.blog" in host.facts())
+        assert "dataset blog: it may lack rows" in doctor(host)
 
 
 def test_a_dataset_without_its_disk():
