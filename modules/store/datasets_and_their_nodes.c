@@ -667,6 +667,13 @@ void hm_store_mend(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)
     size_t stand_in = count;
     uint32_t there = 0;
     struct draft draft;
+    /* No command deletes a record, so this one was made after a backup that was restored. */
+    if (hm_module_has_state(ctx) &&
+        !hm_role_record(ctx, HM_STORE_SCOPE, hm_name_bytes(&dataset->name))) {
+        begin_draft(&draft, dataset);
+        write_draft(ctx, &dataset->name, 0, &draft);
+        return;
+    }
     if (dataset->own == count && count && store->directory) {
         return_to_dataset(ctx, dataset);
     }
