@@ -64,6 +64,11 @@ static void wait_for_change(struct hm_http_call *call)
     struct hm_key_request *request = call->own;
     hm_ms now = hm_now_ms();
     hm_ms end = hm_min(request->until, request->asked_at + CONFIRM_MS);
+    /* An index above that of the keys may be of before a restore, which has set them back. The
+     * client is answered soon, and not at once, in case it asks with the same index again. */
+    if (request->found_index && request->found_index < request->index) {
+        request->until = end;
+    }
     if (now >= request->until && request->index) {
         request->index = 0; /* the client gets what there is */
         ask_leader(call);

@@ -545,6 +545,10 @@ def test_what_is_newer_than_the_backup():
         until("the host follows", lambda: host.facts().get("epoch") == str(1 + EPOCH) and "store.blog" not in host.facts())
         assert list((host.data / "store").glob("blog-*.db")), "the only copy of the row is deleted"
         until("the later dataset is known again", lambda: node.ask("store get", "shop", "tea", "price").stdout.strip() == "3")
+        for _ in range(3):  # indexes are given again
+            set_key(api, "other")
+        found = api.get(f"/v1/kv/mode?index={index}&wait=5m")
+        assert found[0]["ModifyIndex"] < index, found
         # As `init --restore` does it.
         until("nobody has the dataset", lambda: "are away" in node.ask("store create", "blog").stderr)
         good(node, "store drop", "blog", "--yes")
