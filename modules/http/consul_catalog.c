@@ -379,7 +379,7 @@ static void get_datacenters(struct hm_http_call *call, const struct hm_message *
 
 /* ---- the table ---- */
 
-static const char *const datacenters[] = {DATACENTER, NULL};
+const char *const hm_http_consul_datacenters[] = {DATACENTER, NULL};
 static const char *const states[] = {"any", "passing", "warning", "critical", NULL};
 
 /* Parameters for how old an answer may be. They have no effect, because answers come from this
@@ -389,8 +389,7 @@ static const char *const states[] = {"any", "passing", "warning", "critical", NU
 #define COMMON_KEYS                                                                                  \
     {"index", HM_CONF_INTEGER, .help = "X-Consul-Index of the answer before"},       \
     {"wait", HM_CONF_DURATION, .help = "how long to wait for another one"},          \
-    {"dc", HM_CONF_CHOICE, .choices = datacenters, .help = "there is one"},          \
-    HINT("stale"), HINT("consistent"), HINT("cached"), HINT("near"), HINT("pretty")
+    HM_HTTP_CONSUL_DC, HINT("stale"), HINT("consistent"), HINT("cached"), HINT("near"), HINT("pretty")
 /* clang-format on */
 #define SERVICE_KEY                                                                               \
     {                                                                                             \

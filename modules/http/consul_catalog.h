@@ -7,6 +7,13 @@
 
 #define HM_HTTP_CONSUL_ID_MAX 255u
 
+/* The parameter `dc`. A request that is meant for another data centre is refused. */
+extern const char *const hm_http_consul_datacenters[];
+#define HM_HTTP_CONSUL_DC                                                                   \
+    {                                                                                       \
+        "dc", HM_CONF_CHOICE, .choices = hm_http_consul_datacenters, .help = "there is one" \
+    }
+
 /* Tables of routes; each ends with a route without a method. */
 extern const struct hm_http_route hm_http_consul_reads[];
 extern const struct hm_http_route hm_http_consul_agent[];

@@ -576,7 +576,7 @@ static void serve_sessions(struct hm_http_call *call, const struct hm_message *r
 
 /* clang-format off */
 #define HINT(word) {word, HM_CONF_TEXT, .help = "makes no difference here"}
-#define HINTS HINT("dc"), HINT("stale"), HINT("consistent"), HINT("cached"), HINT("pretty")
+#define HINTS HM_HTTP_CONSUL_DC, HINT("stale"), HINT("consistent"), HINT("cached"), HINT("pretty")
 #define BLOCKS                                                           \
     {"index", HM_CONF_TEXT, .help = "X-Consul-Index of the answer before"}, \
     {"wait", HM_CONF_TEXT, .help = "how long to wait for another one"}

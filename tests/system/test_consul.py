@@ -519,6 +519,7 @@ def test_keys():
         assert set_key(api, f"app/a?cas={one['ModifyIndex'] - 1}") is False
         assert set_key(api, f"app/a?cas={one['ModifyIndex']}&flags=7") is True
         assert api.get("/v1/kv/app/a")[0]["CreateIndex"] == one["CreateIndex"]
+        assert api.refusal("DELETE", "/v1/kv/app/?recurse&dc=staging")[0] == 400 and api.get("/v1/kv/app/a?dc=dc1")
         # Bounds, and who may do it.
         assert api.refusal("PUT", "/v1/kv/big", bytes(40000))[0] == 413
         assert api.refusal("PUT", "/v1/kv/" + 600 * "a", b"")[0] == api.refusal("PUT", "/v1/kv/a?cas=x", b"")[0] == 400
