@@ -495,7 +495,8 @@ static int run_import(struct hm_cli *cli)
         size = getline(&text, &capacity, stdin);
         line++;
         if (size > 1) {
-            json_auto_t *json = json_loadb(text, (size_t)size, 0, NULL);
+            json_error_t error;
+            json_auto_t *json = json_loadb(text, (size_t)size, 0, &error);
             if (hm_store_json_change(json, &arena, &changes[count])) {
                 const json_t *until = json_object_get(json_object_get(json, "row"), "until");
                 if (hm_until_ms(until) <
@@ -509,9 +510,9 @@ static int run_import(struct hm_cli *cli)
                 rows++;
             } else {
                 code = hm_cli_failed(cli, HM_BAD_ARGUMENT,
-                                     "line %lu is no {\"put\": KEY, \"row\": {..}}; the lines "
+                                     "line %lu is no {\"put\": KEY, \"row\": {..}}%s%s; the lines "
                                      "before it are imported",
-                                     line);
+                                     line, json ? "" : ": ", json ? "" : error.text);
             }
         }
         if (count &&

@@ -115,6 +115,7 @@ def test_a_row_is_on_all():
         def take(*lines):
             return subprocess.run([HIVEMIND, "store", "import", "blog", "--socket", a.socket], capture_output=True, text=True,
                                   input="\n".join(lines), env=ENVIRONMENT, check=False).stderr
+        assert "too big integer" in take('{"put": "c", "row": {"n": 12345678901234567890}}')
         assert "line 3 is no" in take('{"put": "c", "row": {}}', "", '{"get": "c"}') and row(a, "c") == {}
         told = take('{"put": "past", "row": {"until": 17}}', '{"put": "c", "row": {"x": 1}}', '{"put": "d", "row": {"": 1}}')
         assert "line 1 is left out: row past" in told and "row d: the name of a field" in told and "before 2" in told, told
