@@ -33,6 +33,7 @@ struct import {
     struct names removals;
     struct names changes;
     size_t unchanged;
+    size_t configured;    /* number of names with records from a configuration */
     size_t name_count;    /* number of names with records after the import */
     size_t cut_count;     /* number of these with NS records */
     struct hm_buf hidden; /* lines about records that would be hidden */
@@ -52,6 +53,8 @@ static void take_name(void *context, const struct hm_dns_list_name *name)
     struct import *import = context;
     bool configured;
     (void)hm_dns_own_tail(name->name, &configured);
+    import->configured += configured;
+    import->name_count += configured;
     if (!configured) {
         add_name(&import->there, hm_arena_keep(&import->arena, name->name), name->index,
                  hm_arena_keep(&import->arena, name->records));
@@ -202,15 +205,30 @@ static int ask_all(struct import *import, const struct names *changes, bool chec
     return code;
 }
 
-/* Checks all changes before making the first one. Removals come first, to make room for the
- * rest. */
+/* Checks all changes before making the first one. Removals come last, so that an import that fails
+ * halfway has taken no name away; in a full zone each comes just before the name that needs its
+ * room. */
 static int change_zone(struct import *import)
 {
+    const struct names *removals = &import->removals;
+    struct names all = {0};
+    size_t names = import->there.count + import->configured;
+    size_t removed = 0;
+    HM_EACH(import->changes.items, import->changes.count, change) {
+        names += change->index == 0;
+        while (names - removed > HM_DNS_OWN_NAMES_MAX && removed < removals->count) {
+            HM_APPEND(all.items, all.count) = removals->items[removed++];
+        }
+        HM_APPEND(all.items, all.count) = *change;
+    }
+    while (removed < removals->count) {
+        HM_APPEND(all.items, all.count) = removals->items[removed++];
+    }
     int code = ask_all(import, &import->changes, true);
     if (code == EXIT_OK && !hm_cli_option(import->cli, DRY_RUN)) {
-        code = ask_all(import, &import->removals, false);
-        code = code == EXIT_OK ? ask_all(import, &import->changes, false) : code;
+        code = ask_all(import, &all, false);
     }
+    hm_free(all.items);
     return code;
 }
 

@@ -164,10 +164,20 @@ def test_import_changes():
         assert ask(server, f"new.{ZONE}", A)[0] == NXDOMAIN and ask(server, f"h1.{ZONE}", A)[0] == NXDOMAIN
 
         path.write_text("$TTL 1h\n" + "".join(f"h{i} A 10.0.0.1\n" for i in range(10000)))
-        assert imports("--replace")["written"] == 10000
-        path.write_text("$TTL 1h\nnew A 10.0.0.1\n")
         result = imports("--replace")
-        assert (result["written"], result["removed"]) == (1, 10000), result
+        assert result["written"] == 10000
+
+        def replace(prefix):
+            """Returns the result, and how many names each commit adds and removes: a failure may come after any."""
+            path.write_text("$TTL 1h\n" + "".join(f"{prefix}{i} A 10.0.0.1\n" for i in range(300)))
+            done = imports("--replace")
+            events = node.ask("events", "--from", result["index"] + 1, "--format", "json").stdout.splitlines()
+            return done, [(line.count("present=yes"), line.count("present=no")) for line in events if "zone_records" in line]
+
+        result, commits = replace("a")  # in a full zone each name takes the place of another
+        assert (result["written"], result["removed"]) == (300, 10000) and commits[0] == (128, 128), (result, commits)
+        result, commits = replace("b")
+        assert commits == [(256, 0), (44, 212), (0, 88)], commits
         for text in "", "; Transfer failed.\n", "www.other.example. 60 A 10.0.0.1\n":
             path.write_text(text)  # a download that failed, another zone: that would remove all records
             assert "has no records of the zone" in imports("--replace", code=2)
