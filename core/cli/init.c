@@ -127,13 +127,13 @@ static int read_key(struct init *init, const char *file, const char *backup)
 
 static void take_zones(struct init *init)
 {
-    const struct hm_records *records = &hm_state_view(init->backup.state)->records;
-    struct hm_range range = hm_records_range(records, HM_SCOPE_ZONES);
+    const struct hm_view *view = hm_state_view(init->backup.state);
+    struct hm_range range = hm_records_range(&view->records, HM_SCOPE_ZONES);
     struct hm_setup *setup = &init->setup;
     for (size_t i = range.first; i < range.end && setup->zone_count < HM_SETUP_ZONES_MAX; i++) {
-        struct hm_bytes zone = records->items[i]->key;
+        struct hm_bytes zone = view->records.items[i]->key;
         char *name = init->names[setup->zone_count];
-        if (zone.size <= HM_DOMAIN_MAX) {
+        if (zone.size <= HM_DOMAIN_MAX && !hm_view_zone_is_given_up(view, zone)) {
             memcpy(name, zone.data, zone.size);
             init->zones[setup->zone_count++] = name;
         }

@@ -440,15 +440,18 @@ static void list_controls(const struct hm_view *view, const struct hm_request_en
     }
 }
 
-static void list_zones(const struct hm_view *view, struct hm_arena *arena,
+static void list_zones(const struct hm_state *state, struct hm_arena *arena,
                        struct hm_enroll_answer *answer)
 {
+    const struct hm_view *view = &state->view;
     struct hm_range range = hm_records_range(&view->records, HM_SCOPE_ZONES);
     size_t bytes = 0;
     answer->zones = hm_arena_alloc(arena, ZONES_MAX, sizeof *answer->zones);
     for (size_t i = range.first; i < range.end && answer->zones_count < ZONES_MAX; i++) {
         struct hm_bytes zone = view->records.items[i]->key;
-        if (bytes + zone.size <= ZONES_BYTES) {
+        bool is_given_up =
+            state->feature >= HM_FEATURE_SERVED_ZONES && hm_view_zone_is_given_up(view, zone);
+        if (!is_given_up && bytes + zone.size <= ZONES_BYTES) {
             answer->zones[answer->zones_count++].name = zone;
             bytes += zone.size;
         }
@@ -463,7 +466,7 @@ static void tell_of_use(struct hm_state *state, const struct hm_request_enroll *
                                        .seen = use->addr, .becomes_control = use->control,
                                        .roles = token->roles, .roles_count = token->roles_count);
     list_controls(&state->view, use, &arena, &message.enroll_answer);
-    list_zones(&state->view, &arena, &message.enroll_answer);
+    list_zones(state, &arena, &message.enroll_answer);
     hm_buf_clear(&state->outcome_data);
     hm_message_encode(&state->outcome_data, &message);
     out->data = hm_buf_view(&state->outcome_data);

@@ -271,6 +271,18 @@ bool hm_view_host(const struct hm_view *view, const struct hm_id *host, struct h
     return true;
 }
 
+bool hm_view_zone_is_given_up(const struct hm_view *view, struct hm_bytes zone)
+{
+    /* Role dns has a record with the key "ZONE NODE" there for each zone of each of its nodes. */
+    struct hm_name scope = hm_name_of("zones_named");
+    struct hm_range named = hm_records_range(&view->records, scope.text);
+    HM_LOCAL(hm_buf, head);
+    hm_buf_printf(&head, "%.*s ", HM_TEXT(zone));
+    size_t at = hm_records_after(&view->records, &scope, hm_buf_view(&head));
+    return named.first < named.end &&
+           (at == named.end || !hm_bytes_begin(view->records.items[at]->key, hm_buf_view(&head)));
+}
+
 void hm_view_clear(struct hm_view *view)
 {
     hm_members_clear(&view->members);

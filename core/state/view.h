@@ -60,6 +60,10 @@ bool hm_view_read_reserved(struct hm_bytes value, struct hm_vacant_vhost *out);
 /* When the first reservation ends, in log time; UINT64_MAX: there is none. */
 uint64_t hm_view_reserved_until(const struct hm_view *view);
 
+/* Was this committed zone given up: does no DNS server name it any more, not even one that has
+ * failed? While no zone at all is named, as when the only DNS server has left, none was. */
+bool hm_view_zone_is_given_up(const struct hm_view *view, struct hm_bytes zone);
+
 /* Is an event of this kind in feed `members`? */
 bool hm_view_tells_members(enum hm_message_kind kind);
 

@@ -34,3 +34,5 @@
 #define HM_FEATURE_ENDED_HOSTS 5u
 /* Only domain names and wildcards are granted as virtual hosts. */
 #define HM_FEATURE_VHOST_NAMES 5u
+/* A machine that joins is not told of zones that were given up. */
+#define HM_FEATURE_SERVED_ZONES 5u

@@ -87,6 +87,44 @@ static size_t count_records(const struct hm_state *state)
     return range.end - range.first;
 }
 
+static void put_record(struct hm_state *state, uint64_t time_ms, const char *scope, const char *key)
+{
+    struct hm_change change = {
+        .scope = hm_name_of(scope), .key = hm_bytes_of_text(key), .present = true};
+    struct hm_message write = write_of(&change, NULL);
+    assert_int_equal(apply_at(state, time_ms, &write).status, HM_OK);
+}
+
+static void expect_zones(struct hm_state *state, uint64_t time_ms, const char *expected)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, names);
+    struct hm_message answer;
+    struct hm_outcome outcome = enroll(state, time_ms, 1, 11, "a");
+    assert_int_equal(hm_message_decode_only(outcome.data, HM_MSG_enroll_answer, &arena, &answer),
+                     HM_OK);
+    HM_EACH(answer.enroll_answer.zones, answer.enroll_answer.zones_count, zone) {
+        hm_buf_printf(&names, "%.*s ", HM_TEXT(zone->name));
+    }
+    assert_string_equal(hm_buf_text(&names), expected);
+}
+
+/* It would write them into its file, and serve them again. */
+TEST(test_a_machine_is_not_told_of_zones_that_were_given_up)
+{
+    for (uint32_t feature = HM_FEATURE_OLDEST; feature <= HM_FEATURE_LEVEL; feature++) {
+        struct hm_state *state = founded_at(feature);
+        assert_int_equal(create(state, 2000, 1, 2, HOUR_MS).status, HM_OK);
+        put_record(state, 2001, HM_SCOPE_ZONES, "a");
+        put_record(state, 2002, HM_SCOPE_ZONES, "a.test");
+        put_record(state, 2003, HM_SCOPE_ZONES, "z");
+        expect_zones(state, 2004, "a a.test z "); /* there is no DNS server */
+        put_record(state, 2005, "zones_named", "a.test c1");
+        expect_zones(state, 2006, feature < HM_FEATURE_SERVED_ZONES ? "a a.test z " : "a.test ");
+        free_state(state);
+    }
+}
+
 TEST(test_a_token_is_used_up)
 {
     struct hm_state *state = founded();
