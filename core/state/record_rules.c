@@ -8,6 +8,9 @@
 /* How many scopes requests may create: eight of HM_SCOPES_MAX are for those that the core itself
  * writes. */
 #define SCOPES_WRITTEN_MAX (HM_SCOPES_MAX - 8u)
+/* DNS zones grow until all records together have so many bytes, half of what fits a snapshot. The
+ * other half is for what the cluster cannot do without: hosts, VIPs, certificates. */
+#define ZONES_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 2)
 
 void hm_decide_host(struct hm_state *state, const struct hm_request_host *request,
                     struct hm_outcome *out)
@@ -117,6 +120,31 @@ static bool has_room_for(const struct hm_state *state, const struct hm_request_w
     return true;
 }
 
+static bool has_room_for_zones(const struct hm_state *state, const struct hm_request_write *request,
+                               struct hm_outcome *out)
+{
+    const struct hm_records *records = &state->view.records;
+    size_t added = 0;
+    size_t freed = 0;
+    HM_EACH(request->changes, request->changes_count, change) {
+        if ((hm_name_is(&change->scope, "zone_records") ||
+             hm_name_is(&change->scope, "zone_files")) &&
+            !is_changed_later(request, change)) {
+            const struct hm_record *old = hm_records_find(records, &change->scope, change->key);
+            added += change->present ? change->key.size + change->value.size : 0;
+            freed += old ? old->key.size + old->value.size : 0;
+        }
+    }
+    if (added > freed && records->bytes + added - freed > ZONES_GROW_BYTES_MAX) {
+        hm_state_refuse(out, HM_FULL,
+                        "the cluster's records would have more than %u MiB: first remove DNS "
+                        "records, or a zone by `hivemind dns forget`",
+                        ZONES_GROW_BYTES_MAX >> 20);
+        return false;
+    }
+    return true;
+}
+
 /* Does the request write this record before its change `i`? */
 static bool writes_before(const struct hm_request_write *request, uint32_t i)
 {
@@ -150,7 +178,8 @@ static bool emit_write(struct hm_state *state, const struct hm_request_write *re
 void hm_decide_write(struct hm_state *state, const struct hm_request_write *request,
                      struct hm_outcome *out)
 {
-    if (!conditions_hold(state, request, out) || !has_room_for(state, request, out)) {
+    if (!conditions_hold(state, request, out) || !has_room_for(state, request, out) ||
+        (state->feature >= HM_FEATURE_ZONE_BYTES && !has_room_for_zones(state, request, out))) {
         return;
     }
     size_t scopes = state->view.records.scope_count;

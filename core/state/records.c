@@ -110,11 +110,13 @@ static bool put_record(struct hm_records *records, const struct hm_name *scope, 
             return false;
         }
         set_record(records->items[at], scope, key, value, index);
+        records->bytes = records->bytes + value.size - old.value.size;
         clear_record(&old);
         return true;
     }
     struct hm_record *record = hm_alloc(1, sizeof *record);
     set_record(record, scope, key, value, index);
+    records->bytes += key.size + value.size;
     HM_INSERT(records->items, records->count, at) = record;
     return true;
 }
@@ -134,6 +136,7 @@ static bool delete_record(struct hm_records *records, const struct hm_name *scop
     if (!found || index < records->items[at]->index) {
         return false;
     }
+    records->bytes -= key.size + records->items[at]->value.size;
     clear_record(records->items[at]);
     hm_free(records->items[at]);
     HM_TAKE_OUT(records->items, records->count, at, 1);

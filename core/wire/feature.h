@@ -36,3 +36,5 @@
 #define HM_FEATURE_VHOST_NAMES 5u
 /* A machine that joins is not told of zones that were given up. */
 #define HM_FEATURE_SERVED_ZONES 5u
+/* The records of DNS zones have a limit in bytes. */
+#define HM_FEATURE_ZONE_BYTES 5u

@@ -117,6 +117,7 @@ unit_tests = [
   ['committed', ['test_committed.c', 'state_fixture.c'], [state]],
   ['state', ['test_state.c', 'state_fixture.c'], [state]],
   ['state_tokens', ['test_state_tokens.c', 'state_fixture.c'], [state]],
+  ['state_zones', ['test_state_zones.c', 'state_fixture.c'], [state]],
   ['store_replica', ['test_store_replica.c'], [store]],
   ['merge_rows', ['test_merge_rows.c'], [store]],
   ['swim', ['test_swim.c'], [engine]],
