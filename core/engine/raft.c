@@ -326,6 +326,11 @@ enum hm_status hm_raft_input(struct hm_raft *raft, hm_ms now, const struct hm_pe
         return HM_BAD_BYTES;
     }
     if (raft->failed) {
+        if (message->kind == HM_MSG_append && message->append.log == raft->config.log &&
+            message->append.generation == raft->generation && is_term_possible(raft, message)) {
+            raft_on_append_without_disk(raft, from, &message->append);
+            raft_check(raft);
+        }
         return HM_IO;
     }
     enum hm_status status =

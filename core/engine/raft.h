@@ -38,6 +38,9 @@ struct hm_raft_config {
     uint32_t inflight_max;      /* [64] unanswered appends to one peer, at most 1024 */
     uint64_t queue_bytes_max;   /* [16 MiB] of entries proposed and not committed */
     uint32_t trailing_entries;  /* [2048] applied entries kept in memory for followers that lag */
+    /* [none] of committed entries that are taken into memory while the disk has failed. Not for an
+     * engine that is handed on (hm_raft_hand_on): its state may be ahead of its writes. */
+    uint32_t unwritten_bytes_max;
 };
 
 enum hm_raft_role {
@@ -141,7 +144,7 @@ HM_MUST_USE enum hm_status hm_raft_propose(struct hm_raft *raft, hm_ms now, stru
 void hm_raft_durable(struct hm_raft *raft, hm_ms now, uint64_t number);
 /* A write failed: nothing behind the last durable number counts as stored, and the caller drops
  * those writes. This node steps down at once, and neither acknowledges, votes nor leads until
- * hm_raft_persist_recovered. */
+ * hm_raft_persist_recovered. It goes on applying what others commit, up to unwritten_bytes_max. */
 void hm_raft_persist_failed(struct hm_raft *raft, hm_ms now);
 /* The disk works again: what was not durable comes out as PERSIST once more, under new numbers. */
 void hm_raft_persist_recovered(struct hm_raft *raft, hm_ms now);

@@ -92,7 +92,8 @@ struct hm_raft {
     hm_ms election_at; /* HM_NEVER where no election may start */
     hm_ms patience;    /* added to election_ms until patient_until, because heartbeats came late */
     hm_ms patient_until;
-    bool failed; /* a write to the disk failed */
+    bool failed;            /* a write to the disk failed */
+    size_t unwritten_bytes; /* of the entries taken since then */
 
     bool current;   /* see hm_raft_is_current */
     bool forgot;    /* this node has lost votes or acknowledged entries; see raft_abstains */
@@ -269,6 +270,8 @@ void raft_note_gap(struct hm_raft *raft, hm_ms after);
 hm_ms raft_silence_ms(const struct hm_raft *raft);
 enum hm_status raft_on_append(struct hm_raft *raft, const struct hm_peer *from,
                               const struct hm_append *append);
+void raft_on_append_without_disk(struct hm_raft *raft, const struct hm_peer *from,
+                                 const struct hm_append *append);
 enum hm_status raft_on_append_reply(struct hm_raft *raft, const struct hm_peer *from,
                                     const struct hm_append_reply *reply);
 /* Answers the leader, now or when the term is durable. */

@@ -176,6 +176,7 @@ void hm_raft_persist_recovered(struct hm_raft *raft, hm_ms now)
         return;
     }
     raft->failed = false;
+    raft->unwritten_bytes = 0;
     raft->writes_count = 0; /* the writes that became durable were removed before */
     raft->hard_dirty = true;
     raft_save_hard(raft);

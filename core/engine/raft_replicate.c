@@ -206,6 +206,18 @@ static void refused(struct hm_raft *raft, struct raft_peer *peer,
     raft_peer_reprobe(raft, peer, prev + 1);
 }
 
+/* Sends the committed entries after `index` to a follower whose disk has failed, if they are still
+ * in memory. Nothing is noted of that follower: it counts for no quorum, no commit and no read. */
+static void send_committed(struct hm_raft *raft, const struct raft_peer *peer, uint64_t index)
+{
+    if (index >= raft->log.base_index && index < raft->commit) {
+        struct raft_peer copy = *peer;
+        uint32_t most = (uint32_t)hm_min(raft->commit - index, raft->config.batch_entries_max);
+        uint32_t count = raft_log_batch(&raft->log, index + 1, most, raft->config.batch_bytes_max);
+        send_append(raft, &copy, index, count, &(struct sent){.has_round = true});
+    }
+}
+
 enum hm_status raft_on_append_reply(struct hm_raft *raft, const struct hm_peer *from,
                                     const struct hm_append_reply *reply)
 {
@@ -215,7 +227,13 @@ enum hm_status raft_on_append_reply(struct hm_raft *raft, const struct hm_peer *
     }
     struct raft_peer *peer = raft_peer_find(raft, &from->id);
     bool old = reply->term < raft->term;
-    if (raft->role != HM_RAFT_LEADER || old || !peer || reply->round == 0) {
+    if (raft->role != HM_RAFT_LEADER || old || !peer) {
+        return HM_OK;
+    }
+    if (reply->round == 0) {
+        if (reply->accepted) {
+            send_committed(raft, peer, reply->match);
+        }
         return HM_OK;
     }
     if (reply->round > raft->round ||
@@ -393,4 +411,31 @@ enum hm_status raft_on_append(struct hm_raft *raft, const struct hm_peer *from,
         raft_answer(raft);
     }
     return HM_OK;
+}
+
+/* A follower whose disk has failed goes on applying what is committed, from memory, so that its
+ * node does not serve an old state. It promises nothing: it answers each heartbeat with round 0 and
+ * its commit index, which asks for the committed entries after that. A leader of release 0.5
+ * ignores such an answer. The term and the entries are written when the disk works again. */
+void raft_on_append_without_disk(struct hm_raft *raft, const struct hm_peer *from,
+                                 const struct hm_append *append)
+{
+    if (raft->unwritten_bytes >= raft->config.unwritten_bytes_max || raft->installing ||
+        raft->voters_count == 0 || append->term < raft->term || !is_sound(raft, append)) {
+        return;
+    }
+    raft_step_down(raft, append->term);
+    uint64_t last = append->prev_index + append->entries_count;
+    if (append->entries_count == 0) {
+        struct hm_message ask =
+            HM_MSG(append_reply, .log = raft->config.log, .term = raft->term, .accepted = true,
+                   .match = raft->commit, .generation = raft->generation);
+        hm_outbox_send(&raft->outbox, from, &ask);
+    } else if (append->prev_index == raft->commit && last <= append->commit &&
+               append->prev_term == raft_log_term_at(&raft->log, raft->commit) &&
+               take_entries(raft, append) == HM_OK) {
+        raft->unwritten_bytes +=
+            HM_SUM(append->entries, append->entries_count, entry, sizeof *entry + entry->body.size);
+        raft_commit_to(raft, last);
+    }
 }

@@ -587,6 +587,7 @@ static bool use_log(void *context, uint32_t log, struct hm_participant_config *o
     struct group_node *node = context;
     out->machine = node->in_pieces ? &machine_in_pieces : &group_machine;
     out->context = context;
+    out->raft.unwritten_bytes_max = node->group->options.closes ? 0 : 1u << 20;
     out->raft.trailing_entries = node->group->options.trailing_entries;
     out->keep = (struct hm_keep){node->group->options.keep_entries, HM_KEEP_BYTES_MAX};
     return log == 0;

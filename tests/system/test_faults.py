@@ -16,6 +16,7 @@ import time
 import places
 import power
 from cluster import Cluster, free_ports, until
+from dnsquery import A, NOERROR, NXDOMAIN, ask
 from history import Append, check
 from rights import why_not
 from writers import Claimants, Workload, entries_of, log
@@ -322,6 +323,55 @@ def test_a_full_disk_and_a_crash():
         until("it is healthy again", node.is_healthy)
         until("it has what was acknowledged", lambda: "new" in node.ask("services").stdout)
         assert "old" not in node.ask("services").stdout
+
+
+def test_dns_follows_without_a_disk():
+    """A control node whose journal cannot write answers with what the others commit, and counts for no quorum."""
+    places.enter()
+    with contextlib.ExitStack() as stack:
+        cluster = stack.enter_context(Cluster())
+        disk = places.Disk(cluster.dir / "disk", DISK_MIB)
+        stack.callback(disk.close)
+        *ports, port, other = free_ports(7)
+        join = f"join: ['127.0.0.1:{ports[0]}']\n"
+        full = cluster.add("full", ports[0], "control, dns", "control: {bootstrap: true}\n"
+                           f"dns: {{listen: ['127.0.0.1:{port}'], zones: [{{name: test}}]}}\n", data=disk.path / "data").start()
+        others = [cluster.add(f"c{i}", ports[i], "control", join).start() for i in (1, 2)]
+        host = cluster.add("host", ports[3], "host", join + "services: [{name: web, port: 80}]\n").start()
+        dns = cluster.add("dns", ports[4], "dns", join + f"dns: {{listen: ['127.0.0.1:{other}'], zones: [{{name: test}}]}}\n").start()
+
+        def code(name):
+            return (ask(("127.0.0.1", port), f"{name}.test", A) or [None])[0]
+
+        def has_failed():
+            log(others[0], "append", NAME, "-", data="x" * 300000, timeout=10)
+            return full.logged("journal cannot write")
+
+        until("three vote", lambda: full.facts().get("control.voters") == "3")
+        until("the service is answered", lambda: code("web") == NOERROR)
+        assert log(full, "create", NAME).returncode == 0
+        for reserve in disk.path.rglob("reserve.new"):
+            reserve.unlink()
+        disk.fill()
+        until("the journal of the leader fails", has_failed, 60)
+        host.kill()
+        until("a host that has failed is not answered", lambda: code("web") == NXDOMAIN)
+        for command in (("create", "fresh"), ("delete", NAME)):
+            done = log(others[0], *command)
+            assert done.returncode == 0, done
+        assert dns.ask("dns add", "test", "new", 60, "A", "10.0.0.1").returncode == 0
+        until("a new record is answered", lambda: code("new") == NOERROR)
+
+        next(node for node in others if node.name != node.leader()).kill()
+        left = next(node for node in others if node.alive())
+        until("the leader has no quorum", lambda: left.ask("control status").returncode == 5)
+        disk.free()
+        until("it has written all, and votes", lambda: full.is_healthy() and left.is_healthy(), 40)
+        assert dns.ask("dns add", "test", "last", 60, "A", "10.0.0.1").returncode == 0
+        until("it votes in the new log, too", lambda: log(full, "append", "fresh", "x").returncode == 0)
+        full.kill()
+        full.start()
+        until("all is there after a restart", lambda: code("new") == code("last") == NOERROR)
 
 
 def test_full_disks():

@@ -9,6 +9,9 @@
 #include <stdio.h>
 #include <string.h>
 
+/* While its disk has failed, a node follows the event log in memory, up to so many bytes. */
+#define UNWRITTEN_BYTES_MAX (64u << 20)
+
 /* The limits, until the log's record is known. */
 static const struct hm_keep keep_all = {HM_KEEP_ENTRIES_MAX, HM_KEEP_BYTES_MAX};
 
@@ -93,6 +96,7 @@ bool hm_named_logs_use(void *context, uint32_t log, struct hm_participant_config
     out->raft.log = log;
     out->keep = (struct hm_keep){0};
     if (log == 0) {
+        out->raft.unwritten_bytes_max = UNWRITTEN_BYTES_MAX;
         out->machine = &hm_state_machine;
         out->context = node->control.state;
     } else if (ctx) {
