@@ -463,11 +463,14 @@ def test_beside_resolved():
         one.run("hivemind init")
         assert ADDRESS in one.run("getent hosts one.host.home.arpa").stdout
         check_second_run(one)
-        # Another address, as by DHCP: the next run tells the resolver.
+        # Another address, as by DHCP: doctor finds it, whatever the resolver has in its cache, and the next run tells the resolver.
+        assert "does not forward" not in one.run("hivemind doctor", check=False).stdout
         one.run("ip address del 10.9.0.1/24 dev eth0; ip address add 10.9.0.7/24 dev eth0; "
                 "ip route replace default via 10.9.0.254")
         until("it moves, and nginx, too", lambda: {"10.9.0.7:9610", "10.9.0.7:9611"} <=
               set(one.run("hivemind members", check=False).stdout.split()))
+        said = one.run("hivemind doctor", check=False).stdout
+        assert "does not forward the zone home.arpa" in said and "DNS=10.9.0.7" in said, said
         said = one.run("hivemind init").stdout
         assert "renewed /etc/systemd/resolved.conf.d/hivemind.conf" in said, said
         assert "10.9.0.7" in one.run("getent hosts one.host.home.arpa").stdout

@@ -11,10 +11,12 @@
 #include <libgen.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
-#define ZONES_MAX 32
-#define ASK_MS    2000u
-#define ASKED_MAX 16u /* DNS servers */
+#define ZONES_MAX    32
+#define ASK_MS       2000u
+#define ASKED_MAX    16u   /* DNS servers */
+#define PRIVATE_TYPE 65280 /* the first of 255 types of records for private use (RFC 6895) */
 
 /* The address at which this node answers DNS queries. */
 static struct hm_addr find_server(struct hm_doctor *doctor, const struct hm_conf_node *section)
@@ -34,6 +36,16 @@ static bool answers_for_zone(const struct hm_addr *server, const char *zone)
     struct hm_dns_response reply;
     return hm_dns_ask(server, zone, HM_DNS_TYPE_SOA, ASK_MS, &reply) == HM_OK &&
            reply.code == HM_DNS_NO_ERROR && reply.answers > 0;
+}
+
+/* Does a resolver still reach a DNS server of the zone? It keeps the SOA record for an hour, also
+ * when that server has moved, so it is asked for a type that is not in its cache. */
+static bool reaches_zone(const struct hm_addr *resolver, const char *zone)
+{
+    struct hm_dns_response reply;
+    uint16_t type = (uint16_t)(PRIVATE_TYPE + getpid() % 255);
+    return hm_dns_ask(resolver, zone, type, ASK_MS, &reply) == HM_OK &&
+           reply.code != HM_DNS_SERVER_FAILED && reply.code != HM_DNS_REFUSED;
 }
 
 /* Notes that a resolver of the network, which is not configured from here, does not know a zone. */
@@ -108,7 +120,9 @@ void hm_check_resolver(struct hm_doctor *doctor)
         return;
     }
     for (size_t i = 0; i < count && !unknown; i++) {
-        unknown = answers_for_zone(&resolver.server, zones[i]) ? NULL : zones[i];
+        bool knows = answers_for_zone(&resolver.server, zones[i]) &&
+                     reaches_zone(&resolver.server, zones[i]);
+        unknown = knows ? NULL : zones[i];
     }
     if (unknown && !way->file) {
         tell_remote(doctor, &resolver.server, unknown, &server);
