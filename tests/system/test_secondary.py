@@ -283,6 +283,8 @@ def test_primary_dies():
             until("it has expired", lambda: ask(server, f"mail.{ZONE}", A)[0] == SERVFAIL)
             until("it is told", lambda: "expired" in node.facts().get(f"dns.transfer.{ZONE}", ""))
             assert "refused" in node.facts()[f"dns.transfer.{ZONE}"].lower()
+            done = node.ask("dns export", ZONE)
+            assert f"mail.{ZONE}. 300 IN A 10.0.0.25" in done.stdout, ("the last records are still to be had", done.stderr)
             (told,) = node.json("dns zones")[0]["transfers"]
             assert told["node"] == "n1" and told["from"] == f"127.0.0.1:{ports[1]}", told
             assert "has expired" in told["state"] and f"127.0.0.1:{ports[1]}: " in told["problem"], told

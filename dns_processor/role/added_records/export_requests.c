@@ -2,6 +2,7 @@
 #include "core/base/memory.h"
 #include "core/wire/field_codec.h"
 #include "dns_processor/role/parts.h"
+#include "dns_processor/role/transfers/refresh_secondary_zones.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "dns_processor/wire/messages.h"
 
@@ -52,6 +53,8 @@ static bool tell_zone(struct hm_dns *dns, const struct hm_question *question, hm
         if (hm_dns_committed_now(dns, &apex, &image) == HM_BUSY) {
             return hm_module_now(dns->ctx) >= until; /* nobody waits for the answer any more */
         }
+        /* A copy that has expired may be all that is left of its zone. */
+        image = image ? image : hm_dns_secondary_last(dns, &apex);
         reply.status = image ? HM_OK : HM_NOT_FOUND;
         reply.reason =
             hm_bytes_of_text(image ? ""

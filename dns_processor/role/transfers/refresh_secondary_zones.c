@@ -133,6 +133,13 @@ static const struct hm_dns_image *served(const struct zone *zone)
     return zone->expired ? NULL : zone->image;
 }
 
+struct hm_dns_image *hm_dns_secondary_last(const struct hm_dns *dns, const struct hm_dns_name *apex)
+{
+    char name[HM_DNS_NAME_TEXT_BYTES];
+    const struct zone *zone = find_zone(dns, hm_dns_name_format(apex, name));
+    return zone && zone->image ? hm_dns_image_hold(zone->image) : NULL;
+}
+
 static void serve(struct hm_dns *dns, const struct zone *zone)
 {
     const struct hm_dns_named *named = hm_dns_zones_find(&dns->zones, hm_bytes_of_text(zone->name));
