@@ -295,6 +295,12 @@ def test_file_is_a_source():
         for server in servers:
             until("the new content is answered", lambda s=server: addresses(s, "new") == ["10.0.0.4"])
             assert addresses(server, "x.wild") == ["10.0.0.3"]
+        for text in "", "$ORIGIN other.example.\na 1h A 10.0.0.1\n":  # a failed download, and the wrong file
+            path.write_text(text)
+            done = system.hivemind("check-config", nodes[0].file)
+            assert done.returncode != 0 and f"has no records of the zone {ZONE}" in done.stderr + done.stdout, done
+        path.write_text("@ 1h SOA . . 1 1 1 1 1\n")
+        assert system.hivemind("check-config", nodes[0].file).returncode == 0, "the way out"
         path.write_text(changed + "bad A 10.0.0\n")
         done = system.hivemind("check-config", nodes[0].file)
         assert done.returncode != 0 and f"{path}:" in done.stderr + done.stdout and "10.0.0" in done.stderr + done.stdout, done

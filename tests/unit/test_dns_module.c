@@ -653,7 +653,9 @@ TEST(test_a_file_founds_its_zone_once)
 {
     struct running running = {0};
     char zones[128], path[] = "/tmp/hm-zone-XXXXXX";
-    assert_int_equal(close(mkstemp(path)), 0);
+    int fd = mkstemp(path);
+    assert_int_equal(write(fd, "a 1h A 10.0.0.1\n", 16), 16);
+    assert_int_equal(close(fd), 0);
     set_catalog();
     start(&running, free_port(), "zones: [{name: corp.internal}]\n");
     complete(&running);

@@ -131,6 +131,12 @@ static void read_file(struct source *out, struct hm_conf_errors *errors)
                       out->path, hm_max(content.bytes, out->blocks.bytes) >> 10,
                       HM_DNS_BLOCKS_BYTES_MAX >> 10);
     }
+    if (errors->count + errors->dropped == before && !content.name_count && !content.has_serial) {
+        hm_conf_error(errors, &out->at,
+                      "%s has no records of the zone %s: if it is meant to be empty, write the "
+                      "line `@ 1h SOA . . 1 1 1 1 1` into it",
+                      out->path, out->zone);
+    }
     out->outside = content.outside;
     out->addresses = content.addresses;
     hm_dns_content_fini(&content);
