@@ -37,6 +37,7 @@ static bool query_primary(struct hm_dns_refresh *refresh, enum hm_dns_axfr_kind 
                  .context = exchange,
                  .take = take_record,
                  .kind = kind,
+                 .keeps_signed_case = true,
                  .is_signed = refresh->primaries.key.size > 0},
         .received = {.zone = refresh->zone},
     };

@@ -126,7 +126,10 @@ static bool read_record(struct hm_dns_axfr *axfr, struct hm_bytes message, size_
                  hm_dns_own_unpack(message, data, data + size, record.type, &rdata);
     bool first = !axfr->begun;
     bool is_soa = sound && record.type == HM_DNS_SOA;
-    record.rdata = hm_buf_view(&rdata);
+    bool is_verbatim = sound && axfr->keeps_signed_case &&
+                       (record.type == HM_DNS_SVCB || record.type == HM_DNS_HTTPS) &&
+                       hm_dns_name_size((struct hm_bytes){message.data + data + 2, size - 2});
+    record.rdata = is_verbatim ? (struct hm_bytes){message.data + data, size} : hm_buf_view(&rdata);
     sound = sound && (is_soa ? hm_dns_name_equal(&record.name, &axfr->zone) : !first);
     if (sound && is_soa && first) {
         take_first(axfr, hm_dns_soa_serial(record.rdata));

@@ -28,6 +28,9 @@ struct hm_dns_axfr {
     void *context;
     void (*take)(void *context, const struct hm_dns_file_record *record,
                  struct hm_conf_errors *errors);
+    /* The target of SVCB and HTTPS records stays as it is sent, while other names are converted to
+     * lower case: a signature covers its capitals (RFC 3597, section 7). */
+    bool keeps_signed_case;
     uint16_t id;
     bool is_signed;
     struct hm_dns_tsig tsig; /* if `is_signed`; the caller starts and ends it */

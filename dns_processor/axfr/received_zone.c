@@ -260,7 +260,9 @@ static void get_set(struct hm_reader *in, struct hm_arena *arena, struct hm_dns_
     in->bad = in->bad || out->count == 0 || out->type == HM_DNS_SOA;
     struct hm_bytes *rdata = hm_arena_alloc(arena, out->count, sizeof *rdata);
     for (uint32_t i = 0; i < out->count; i++) {
-        rdata[i] = hm_dns_own_get(in, arena, out->type);
+        struct hm_reader as_written = *in; /* with capitals that a signature covers */
+        (void)hm_dns_own_get(in, arena, out->type);
+        rdata[i] = hm_wire_get_sized(&as_written, UINT16_MAX);
     }
     out->rdata = rdata;
 }

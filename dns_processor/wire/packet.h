@@ -40,6 +40,7 @@ enum hm_dns_type {
     HM_DNS_NSEC3PARAM = 51,
     HM_DNS_CDS = 59,
     HM_DNS_CDNSKEY = 60,
+    HM_DNS_SVCB = 64,
     HM_DNS_HTTPS = 65,
     HM_DNS_TKEY = 249, /* the lowest of TKEY, TSIG, IXFR, AXFR and ANY */
     HM_DNS_TSIG = 250,

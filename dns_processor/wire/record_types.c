@@ -53,7 +53,7 @@ static const struct hm_dns_record_type types[] = {
     {61, false, 0, "OPENPGPKEY", "B", NULL},
     {62, false, 0, "CSYNC", "ls*", NULL},
     {63, false, 0, "ZONEMD", "lbbx", NULL},
-    {64, false, 0, "SVCB", "sn*", "1 web alpn=h2"},
+    {HM_DNS_SVCB, false, 0, "SVCB", "sn*", "1 web alpn=h2"},
     {HM_DNS_HTTPS, false, 0, "HTTPS", "sn*", "1 . alpn=h2"},
     {99, false, 0, "SPF", "T", NULL},
     {104, false, 0, "NID", "s*", NULL},

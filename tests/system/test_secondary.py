@@ -474,18 +474,23 @@ def follow_signed(policy, proved=True, alike=True):
                 keys, capture_output=True, text=True, check=False).stdout, re.M))
             until("the zone is there", lambda: serial(server, ZONE))
             primary.count = 100  # beyond the serials of signatures
-            primary.change(RECORDS + "m.new A 10.0.0.1")
+            primary.change(RECORDS + "m.new A 10.0.0.1\nsvc HTTPS 1 CDN.Example.ORG.")
             until("the change is there", lambda: serial(server, ZONE) == serial(("127.0.0.1", port), ZONE) > 100)
             assert node.logged("how=changes"), node.log.read_text()
             for query in queries if alike else ():
                 ours, theirs = (simplified_proof(dig(at, *query.split(), "+dnssec")) for at in (server[1], port))
                 assert ours == theirs, (query, ours, theirs)
+            if policy == "nsec3: off":  # the zone is read from the disk
+                node.stop()
+                node.start()
+                until("it is answered after a restart", lambda: serial(server, ZONE))
             resolver = unbound(server, resolver_port, pathlib.Path(folder), f"{ZONE}. IN DNSKEY {key[0]}")
             try:
                 until("unbound answers", resolver.answers)
                 for query in queries:
                     if "lab" not in query:  # which other servers have
                         check(resolver, server, *query.split(), proved)
+                check(resolver, server, "svc", "HTTPS", proved)  # its capitals are signed
             finally:
                 resolver.stop()
             assert "DNSSEC" not in node.facts().get(f"dns.transfer.{ZONE}", "")
