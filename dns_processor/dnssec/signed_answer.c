@@ -383,6 +383,9 @@ static enum next answer_from(struct answering *answering, const struct hm_dns_im
     }
     const struct hm_dns_image_set *set =
         type == HM_DNS_ANY ? &name->sets[0] : hm_dns_image_find_set(name, type);
+    if (type == HM_DNS_ANY && set->type == HM_DNS_RRSIG) { /* the sets are sorted by type */
+        set = &name->sets[name->set_count - 1];
+    }
     const struct hm_dns_image_set *cname = set ? NULL : hm_dns_image_find_set(name, HM_DNS_CNAME);
     if (!set && !cname) {
         return NO_DATA;

@@ -17,7 +17,7 @@ from cluster import Cluster, free_ports, until
 from dnsquery import A, NOERROR, SERVFAIL, SOA, ask, query, send, serial
 from rights import needs
 from test_dns_records import ZONE, dig
-from test_dnssec import CLOCK_LIBRARY, check, unbound
+from test_dnssec import CLOCK_LIBRARY, check, dig as dig_answer, unbound
 from test_forward import PATH
 from test_transfer import transferred
 
@@ -480,6 +480,7 @@ def follow_signed(policy, proved=True, alike=True):
             for query in queries if alike else ():
                 ours, theirs = (simplified_proof(dig(at, *query.split(), "+dnssec")) for at in (server[1], port))
                 assert ours == theirs, (query, ours, theirs)
+            assert any(" in https 1 " in one for one in dig_answer(server[1], "svc", "ANY")[2]), "not signatures alone"
             if policy == "nsec3: off":  # the zone is read from the disk
                 node.stop()
                 node.start()
