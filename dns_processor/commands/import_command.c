@@ -382,6 +382,11 @@ static void tell_left_out(struct import *import)
                    content->apex_ns, content->apex_ns ? " (--nameservers takes them)" : "",
                    content->signatures);
     }
+    if (content->signatures) {
+        hm_cli_say(import->cli, "The zone was signed. While its parent zone has a DS record, "
+                                "resolvers believe no answer from here without that key: see "
+                                "`hivemind dns roll --help`.");
+    }
     if (content->outside) {
         hm_cli_say(import->cli, "Left out: %zu records of names outside the zone.",
                    content->outside);

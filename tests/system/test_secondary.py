@@ -494,6 +494,8 @@ def follow_signed(policy, proved=True, alike=True):
                 check(resolver, server, "svc", "HTTPS", proved)  # its capitals are signed
             finally:
                 resolver.stop()
+            done = node.ask("dns import", f"127.0.0.1:{port}", ZONE, "--dry-run")
+            assert "The zone was signed" in done.stdout and "`sources: [records]`" in done.stdout, done
             assert "DNSSEC" not in node.facts().get(f"dns.transfer.{ZONE}", "")
 
 

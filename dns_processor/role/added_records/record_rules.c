@@ -178,7 +178,9 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
     }
     enum hm_dns_sources sources = sources_of(change);
     if (sources == HM_DNS_SOURCES_SECONDARY) {
-        hm_buf_printf(&change->why, "zone %s is taken from another server: add the record there",
+        hm_buf_printf(&change->why,
+                      "zone %s is taken from another server: add the record there, or make the "
+                      "zone the cluster's by `sources: [records]`",
                       change->zone);
         return HM_DENIED;
     }
