@@ -150,7 +150,8 @@ bool hm_dns_own_read(struct hm_bytes value, struct hm_arena *arena, struct hm_dn
             set->rdata[j] = hm_dns_own_get(&in, arena, set->type);
         }
     }
-    return hm_wire_is_read(&in) && out->count > 0;
+    out->count = hm_wire_is_read(&in) ? out->count : 0;
+    return out->count > 0;
 }
 
 void hm_dns_own_write(const struct hm_dns_own *own, struct hm_buf *out)

@@ -52,7 +52,7 @@ bool hm_dns_own_finds_addresses(uint16_t type, uint16_t *offset);
 bool hm_dns_own_read_ttl(const char *word, uint32_t *out);
 
 /* Parses the value of a committed record, which is not trusted, into `arena`. False: it is
- * invalid. */
+ * invalid, and `out` has no sets. */
 bool hm_dns_own_read(struct hm_bytes value, struct hm_arena *arena, struct hm_dns_own *out);
 void hm_dns_own_write(const struct hm_dns_own *own, struct hm_buf *out);
 /* True if a value contains records of this type. Faster than hm_dns_own_read. */
