@@ -51,6 +51,7 @@ size() { stat -c %s "$1" 2>/dev/null || echo 0; }
 keep_larger() {
     if [ "$(size "$1")" -gt $((2 * $(size "$2"))) ] && [ "$(size "$1")" -gt "$(size "$here/store/before/${1##*/}")" ]; then
         mkdir -p "$here/store/before"
+        touch "$1" # its week begins now: it may be older, if the replica was away
         mv "$1" "$here/store/before"
     fi
 }

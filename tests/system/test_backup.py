@@ -472,10 +472,12 @@ def test_what_is_around_the_daily_backup():
         assert files("var/backups/hivemind/store") == ["blog.gz"] and not (here / "var/blog.gz").exists()
         assert files("nas/hivemind-n1-a1/store") == ["blog.gz"]
         save(far, "a1", ROWS="row " + os.urandom(100).hex())
+        os.utime(here / "var/backups/hivemind/store/blog.gz", (0, 0))  # its machine was away for weeks
         for rows in "", "", "new " + os.urandom(30).hex(), "":  # of each night
             save(far, "a1", ROWS=rows)
         assert gzip.decompress((here / "nas/hivemind-n1-a1/store/before/blog.gz").read_bytes()).startswith(b"row "), \
             "a replica that has lost its disk takes the rows out of the backup, too"
+        assert (here / "var/backups/hivemind/store/before/blog.gz").stat().st_mtime > 0, "its week is over before it has begun"
         save(far, "a1", LOG="role.names")
         save(far, "a1")
         kept = (here / "nas/hivemind-n1-a1/control-names.backup").read_text()
