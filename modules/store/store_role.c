@@ -290,15 +290,18 @@ static void tell_left_files(struct hm_module_ctx *ctx)
         snprintf(key, sizeof key, "failing dataset %.*s", name_size, file);
         if (!dataset) {
             bool is_aside = strcmp(strrchr(file, '.'), "." HM_STORE_ASIDE) == 0;
-            /* Nothing is deleted behind a pipe: its first program may fail, or not be there. */
+            /* Nothing is deleted behind a pipe: its first program may fail, or not be there. The
+             * path stands once, as a long fact is cut. */
             hm_module_fact(ctx, key,
-                           "it may lack rows that this machine alone had; %s%s%s >/root/rows && "
-                           "hivemind store import %.*s </root/rows && rm %s",
-                           is_aside ? "cat " : "sqlite3 -readonly ", path,
-                           is_aside ? ""
-                                    : " \"SELECT json_object('put', key, 'row', json(row)) FROM "
-                                      "rows\"",
-                           name_size, file, path);
+                           "it may lack rows that this machine alone had, whose import replaces "
+                           "newer ones with the same keys; f=%s && %s >/root/rows && "
+                           "hivemind store export %.*s >/root/before-$(date +%%s) && "
+                           "hivemind store import %.*s </root/rows && rm $f",
+                           path,
+                           is_aside ? "cat $f"
+                                    : "sqlite3 -readonly $f \"SELECT json_object('put', key, "
+                                      "'row', json(row)) FROM rows\"",
+                           name_size, file, name_size, file);
         }
     }
     globfree(&found);

@@ -703,12 +703,18 @@ def test_a_disk_that_is_lost():
             until("the row is there", lambda: row(other, "k", "lone") or is_dropped)
         until("the machine names its file", lambda: "dataset lone: it may lack rows" in hivemind("doctor", "-c", has_it.file).stdout)
         file, = (has_it.data / "store").glob("lone-*.db")
-        fix = next(line.partition("; ")[2] for line in has_it.ask("status").stdout.splitlines() if "it may lack rows" in line)
+        fix = next(line.partition("; ")[2] for line in has_it.ask("status").stdout.splitlines() if str(file) in line)
         (cluster.dir / "hivemind").write_text(f"#!/bin/sh\nexec {HIVEMIND} \"$@\" --socket {other.socket}\n")
         (cluster.dir / "hivemind").chmod(0o755)
         (cluster.dir / "rm").symlink_to(shutil.which("rm"))
         done = subprocess.run(["/bin/sh", "-c", fix.replace("/root/", f"{cluster.dir}/")], env={**ENVIRONMENT, "PATH": str(cluster.dir)}, check=False)
         assert done.returncode and file.exists(), "without sqlite3 its rows are not deleted"
+        if shutil.which("sqlite3"):
+            run(other, "set", "lone", "k", "v:=2")
+            subprocess.run(["/bin/sh", "-c", fix.replace("/root/", f"{cluster.dir}/")], check=True,
+                           env={**ENVIRONMENT, "PATH": f"{cluster.dir}:{os.environ['PATH']}"})
+            saved = [one.read_text() for one in cluster.dir.glob("before-*")]
+            assert saved == ['{"put":"k","row":{"v":2}}\n'], ("the newer row is nowhere", saved)
 
 
 def test_one_stands_in():
