@@ -362,13 +362,21 @@ static void remove_replica(struct draft *draft, size_t place)
             (dataset->replicas_count - place) * sizeof *dataset->replicas);
 }
 
+/* Is the machine of a replica a member that has role store still? */
+static bool is_there(const struct hm_module_ctx *ctx, const struct hm_dataset_replica *replica)
+{
+    const struct hm_module_member *member = hm_module_find_member(ctx, &replica->node);
+    return member && hm_module_member_has(member, HM_STORE_ROLE);
+}
+
 static bool has_member(const struct hm_module_ctx *ctx, const struct hm_dataset *dataset)
 {
     return HM_FIND(dataset->replicas, dataset->replicas_count, replica,
                    hm_module_find_member(ctx, &replica->node));
 }
 
-/* The files of a dataset whose machines are all away stay there: they may come back after all. */
+/* The files of a dataset whose machines are all away, or without role store, stay there: they may
+ * come back after all. */
 static void drop_dataset(struct draft *draft, bool removes_files)
 {
     if (removes_files) {
@@ -451,7 +459,8 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
         }
         return HM_OK;
     case HM_STORE_DROP:
-        drop_dataset(draft, has_member(ctx, dataset));
+        drop_dataset(draft,
+                     HM_FIND(dataset->replicas, dataset->replicas_count, one, is_there(ctx, one)));
         return HM_OK;
     case HM_STORE_ADD:
         if (place < dataset->replicas_count ||
@@ -558,13 +567,6 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
     job->answered = end_manage;
     job->next = store->called;
     store->called = job;
-}
-
-/* Is the machine of a replica a member that has role store still? */
-static bool is_there(const struct hm_module_ctx *ctx, const struct hm_dataset_replica *replica)
-{
-    const struct hm_module_member *member = hm_module_find_member(ctx, &replica->node);
-    return member && hm_module_member_has(member, HM_STORE_ROLE);
 }
 
 void hm_store_on_manage(struct hm_module_ctx *ctx, const struct hm_question *question)

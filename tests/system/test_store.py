@@ -226,6 +226,20 @@ def test_the_role_is_taken_out_of_the_file():
             node.start()
             until("doctor is told", lambda: node.is_healthy() and ("failing role store" in node.facts()) == is_missed)
         until("the row is there", lambda: row(node, "k"))
+        other = cluster.add("s2", free_ports(1)[0], "host, store", f"join: [127.0.0.1:{node.port}]\n").start()
+        until("another machine has the role", other.is_healthy)
+        node.stop()
+        node.file.write_text(node.text.replace("control, store", "control"))
+        node.start()
+        until("the dataset seems lost", lambda: " gone" in other.ask("store status", "blog").stdout)
+        until("it is dropped, as doctor proposes", lambda: other.ask("store drop", "blog", "--yes").returncode == 0)
+        node.stop()
+        node.file.write_text(node.text)
+        node.start()
+        until("the machine names its file", lambda: "it may lack rows" in node.ask("status").stdout)
+        until("a write that follows the drop has arrived", lambda: node.ask("store create", "blog").returncode == 0)
+        run(node, "set", "blog", "k", "v:=2")
+        assert len(list((node.data / "store").glob("blog-*.db"))) == 2, "the only copy of its rows is deleted"
 
 
 def test_over_http():
