@@ -241,9 +241,11 @@ def test_without_the_key():
         said = one.run("hivemind init --restore /mnt/backups/hivemind-srv-1-0", check=False).stderr
         assert "`hivemind help recovery` goes on without the key" in said, said
         steps = re.search(r"\n## Without the key\n.*?\n\n((?:    [^\n]*\n)+)", (SOURCE / "docs/RECOVERY.md").read_text(), re.S)[1]
+        one.run("mkdir /var/lib/hivemind/earlier; touch /var/lib/hivemind/earlier/dns-keys")
         one.run("set -e\n" + steps.replace("/usr/lib/", "$(dirname $(readlink -f $(command -v hivemind)))/../lib/"))
         assert one.run("hivemind store get blog a x; hivemind names check printer").stdout == "1\nalice\n"
         assert fetch("web.home.arpa")[0] == 502, "nothing listens there yet"
+        one.run("test -e /var/lib/hivemind.old/earlier/dns-keys")  # no backup has it
 
 
 def test_a_persons_files():
