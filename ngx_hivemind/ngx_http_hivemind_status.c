@@ -1,0 +1,54 @@
+#include "ngx_hivemind/ngx_http_hivemind_status.h"
+
+#include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
+#include "ngx_hivemind/table_json.h"
+
+ngx_int_t ngx_http_hivemind_send_status(ngx_http_request_t *r,
+                                        bool (*add_scores)(ngx_http_request_t *r,
+                                                           struct hm_buf *text))
+{
+    if (!(r->method & (NGX_HTTP_GET | NGX_HTTP_HEAD))) {
+        return NGX_HTTP_NOT_ALLOWED;
+    }
+    ngx_int_t rc = ngx_http_discard_request_body(r);
+    if (rc != NGX_OK) {
+        return rc;
+    }
+    HM_LOCAL(hm_buf, text);
+    ngx_buf_t *b = NULL;
+    /* Prometheus accepts text/plain by this name; browsers and curl do not. */
+    bool metrics = ngx_http_hivemind_has_header(r, "accept", "text/plain");
+    if (metrics) {
+        hm_table_metrics(&ngx_hivemind_table, ngx_hivemind_counts, &text);
+    }
+    if (metrics || hm_table_json(&ngx_hivemind_table, &text) == HM_OK) {
+        if (!metrics && !add_scores(r, &text)) {
+            return NGX_HTTP_BAD_REQUEST;
+        }
+        b = ngx_create_temp_buf(r->pool, text.size);
+    }
+    if (b) {
+        b->last = ngx_cpymem(b->last, text.data, text.size);
+    }
+    if (b == NULL) {
+        return NGX_HTTP_SERVICE_UNAVAILABLE;
+    }
+    /* A load balancer in front takes the code as a health check: 200 once the table is complete. */
+    r->headers_out.status = metrics || hm_table_facts(&ngx_hivemind_table).whole
+                                ? NGX_HTTP_OK
+                                : NGX_HTTP_SERVICE_UNAVAILABLE;
+    r->headers_out.content_length_n = b->last - b->pos;
+    if (metrics) {
+        ngx_str_set(&r->headers_out.content_type, HM_METRICS_TEXT_TYPE);
+    } else {
+        ngx_str_set(&r->headers_out.content_type, "application/json");
+    }
+    rc = ngx_http_send_header(r);
+    if (rc == NGX_ERROR || rc > NGX_OK || r->header_only) {
+        return rc;
+    }
+    b->last_buf = r == r->main;
+    b->last_in_chain = 1;
+    ngx_chain_t out = {.buf = b};
+    return ngx_http_output_filter(r, &out);
+}
