@@ -237,6 +237,29 @@ def test_moved():
         assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["m1", "m1-nginx"]
 
 
+def test_renamed():
+    """What gets in the way when a machine with nginx is to have another name."""
+    with contextlib.ExitStack() as stack:
+        first, second, third = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in range(1, 4)]
+        install(first)
+        for host in (second, third):
+            install(host, "nginx")
+            host.write("/etc/nginx/conf.d/app.conf", WEB)
+        first.run("hivemind init")
+        token = first.run("hivemind token create --uses 9 --roles dns,host,nginx").stdout.strip()
+        second.run(f"hivemind join {token}")
+
+        def names():
+            return sorted(m["name"] for m in read(first, "members --all")["members"])
+
+        # The node is refused after nginx has left.
+        second.run("hivemind role add store; hivemind store create notes")
+        done = second.run(f"hivemind join --move --name old {token}", check=False)
+        assert done.returncode == 1 and "dataset notes is on no other machine" in done.stderr, done
+        until("nginx is a member as before", lambda: names() == ["m1", "m2", "m2-nginx"])
+        second.run("hivemind store drop notes --yes")
+
+
 def voters(host):
     told = json.loads(host.run("hivemind control status --format json", check=False).stdout or "{}")
     return sorted(node["addr"].split(":")[0] for node in told.get("nodes", []) if node["votes"])

@@ -46,11 +46,13 @@ static int leave_one(struct hm_client *client)
 }
 
 /* All nodes of this machine leave. nginx's node is first, because its removal may need the daemon's
- * vote. */
+ * vote. If the daemon is refused then, a reload has nginx join again. */
 static int leave_all(void)
 {
     glob_t found = hm_control_list();
     int code = EXIT_OK;
+    bool nginx_left = false;
+    HM_LOCAL(hm_buf, error);
     for (size_t i = 0; i < 2 * found.gl_pathc && code == EXIT_OK; i++) {
         struct hm_client client;
         if (!open_live(found.gl_pathv[i % found.gl_pathc], &client)) {
@@ -59,10 +61,15 @@ static int leave_all(void)
         bool nginx_turn = i < found.gl_pathc;
         if (hm_control_is_of_nginx(&client.control) == nginx_turn) {
             code = leave_one(&client);
+            nginx_left |= nginx_turn && code == EXIT_OK;
         }
         hm_client_close(&client);
     }
     globfree(&found);
+    if (code != EXIT_OK && nginx_left &&
+        hm_unit_tell("reload", NULL, "nginx.service", &error) != HM_OK) {
+        hm_complain("nginx has left the cluster; it joins again by `nginx -s reload`");
+    }
     return code;
 }
 
