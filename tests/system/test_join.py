@@ -258,6 +258,19 @@ def test_renamed():
         assert done.returncode == 1 and "dataset notes is on no other machine" in done.stderr, done
         until("nginx is a member as before", lambda: names() == ["m1", "m2", "m2-nginx"])
         second.run("hivemind store drop notes --yes")
+        token = first.run("hivemind token create --uses 2 --roles dns,host,nginx").stdout.strip()  # nginx's return counts as its use
+
+        # It dies, and returns when its successor has its name.
+        second.cut_power()
+        until("it is removed", lambda: names() == ["m1"])
+        third.run(f"hivemind join --name m2 {token}")
+        second.start()
+        for node in "m2", "m2-nginx":
+            until(f"{node} is refused", lambda node=node: "is held by" in second.run(
+                f"hivemind status --socket /run/hivemind/{node}.sock", check=False).stdout)
+        moved = second.run(f"hivemind join --move --name old {token}").stdout
+        print(moved)
+        assert names() == ["m1", "m2", "m2-nginx", "old", "old-nginx"]
 
 
 def voters(host):

@@ -1,6 +1,7 @@
 /* Removes a machine from its cluster, before it joins another one. */
 #include "core/cli/cli.h"
 #include "core/cli/setup.h"
+#include "core/cli/setup/services_ready.h"
 #include "core/cli/setup/steps.h"
 #include "core/io/interface_addresses.h"
 #include "core/machine/program.h"
@@ -37,10 +38,24 @@ static int look_alone(struct hm_client *client, bool *alone)
     return code;
 }
 
+/* True if the cluster does not let the node in, since another machine has its name or its identity.
+ * Such a node is no member, and cannot leave. */
+static bool is_replaced(struct hm_client *client)
+{
+    struct hm_message reply;
+    return hm_client_ask(client, &HM_MSG(status_query), 0, HM_MSG_status_reply, &reply) ==
+               EXIT_OK &&
+           HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, fact,
+                   hm_setup_says_taken(fact));
+}
+
 static int leave_one(struct hm_client *client)
 {
     struct hm_message reply;
     bool alone;
+    if (is_replaced(client)) {
+        return EXIT_OK;
+    }
     int code = look_alone(client, &alone);
     return code != EXIT_OK || alone ? code : hm_client_leave(client, &reply);
 }

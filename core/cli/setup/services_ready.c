@@ -52,6 +52,12 @@ bool hm_setup_node_runs(const struct hm_setup_plan *plan)
     return runs;
 }
 
+bool hm_setup_says_taken(const struct hm_pair *fact)
+{
+    return hm_text_is(fact->key, "joining.obstacle") &&
+           (hm_text_is(fact->value, "name") || hm_text_is(fact->value, "copy"));
+}
+
 /* Asks the node for its verdict, as text in `why`. HM_UNREACHABLE: it does not run. HM_NAME_TAKEN:
  * another machine has its name or its identity. HM_NOT_FOUND: no member that it asks lets it in. */
 static enum hm_status ask_verdict(const struct hm_setup_plan *plan, struct hm_buf *why)
@@ -69,8 +75,7 @@ static enum hm_status ask_verdict(const struct hm_setup_plan *plan, struct hm_bu
         hm_buf_set(why, reply.status_reply.verdict);
         status = (enum hm_status)reply.status_reply.status;
         HM_EACH(reply.status_reply.facts, reply.status_reply.facts_count, fact) {
-            bool is_taken = hm_text_is(fact->key, "joining.obstacle") &&
-                            (hm_text_is(fact->value, "name") || hm_text_is(fact->value, "copy"));
+            bool is_taken = hm_setup_says_taken(fact);
             bool is_outside = hm_text_is(fact->key, "phase") &&
                               hm_bytes_begin(fact->value, hm_bytes_of_text("joining"));
             status = is_taken ? HM_NAME_TAKEN : is_outside ? HM_NOT_FOUND : status;

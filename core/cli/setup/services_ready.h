@@ -19,3 +19,6 @@ bool hm_setup_hides_records(const struct hm_setup_plan *plan, const struct hm_ad
                             const char *zone);
 /* Waits until nginx has the complete routing table. `any`: until it answers at all. */
 bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t timeout_ms);
+
+/* True if this fact of a node's status says that another machine has its name or its identity. */
+bool hm_setup_says_taken(const struct hm_pair *fact);
