@@ -269,7 +269,7 @@ def test_renamed():
             until(f"{node} is refused", lambda node=node: "is held by" in second.run(
                 f"hivemind status --socket /run/hivemind/{node}.sock", check=False).stdout)
         moved = second.run(f"hivemind join --move --name old {token}").stdout
-        print(moved)
+        assert "services, zones, roles and backup.conf" in moved, moved
         assert names() == ["m1", "m2", "m2-nginx", "old", "old-nginx"]
 
 

@@ -164,7 +164,10 @@ int hm_setup_move_out(void)
         code = hm_setup_put_aside(directories[i]);
     }
     if (code == EXIT_OK) {
-        puts("  left to you:     announce again what this machine served by `hivemind announce`");
+        puts("  left to you:     announce again what this machine served by `hivemind announce`, "
+             "and\n"
+             "                   take your services, zones, roles and backup.conf from the old "
+             "files");
     }
     return code;
 }
