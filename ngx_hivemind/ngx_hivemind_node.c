@@ -1,6 +1,7 @@
 /* The node's process: a child of nginx's master that runs a libuv loop. It begins as root, waits
  * until the previous node has released the table and the data directory, takes over the files, and
  * gives up root before it hears from anybody. */
+#include "core/io/control_socket.h"
 #include "core/io/descriptors_and_timers.h"
 #include "core/io/disk.h"
 #include "core/io/process.h"
@@ -198,6 +199,13 @@ static void write_files(void)
 {
     if (node.writes) {
         return; /* on_written goes on */
+    }
+    /* The daemon's unit makes this mark, then drains the machine for its shutdown. The file must
+     * not keep that: without a quorum nobody would tell the next nginx that the drain has ended. */
+    if (access(HM_CONTROL_DIRECTORY "/machine-ends", F_OK) == 0) {
+        hm_buf_clear(&node.writer.changes);
+        hm_table_file_close(&node.file); /* a later write is of the whole table */
+        return;
     }
     hm_table_file_take(&node.file, &node.writer);
     if (node.certificates.changes.size || !node.certificates_file.writing) {

@@ -272,6 +272,14 @@ def test_renamed():
         assert "services, zones, roles and backup.conf" in moved, moved
         assert names() == ["m1", "m2", "m2-nginx", "old", "old-nginx"]
 
+        # The shutdown drains it, and afterwards there is no quorum that could tell its nginx of the end of that.
+        second.run("hivemind announce web 8080 --vhost web.home.arpa")
+        second.stop()
+        for host in (first, third):
+            host.cut_power()
+        second.start()
+        assert fetch("web.home.arpa", second.address) == (200, "served web.home.arpa\n")
+
 
 def voters(host):
     told = json.loads(host.run("hivemind control status --format json", check=False).stdout or "{}")
