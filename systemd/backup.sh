@@ -140,11 +140,11 @@ restore_rows() {
     [ -d "$dir" ] || dir=$(dirname "$dir")
     for file in "$dir"/store/*.gz; do
         [ -e "$file" ] || break
-        has_store || fail "datasets have no rows: no machine has role store; \`hivemind role add store\`, then run this again"
         dataset=$(basename "$file" .gz)
         begun=$here/rows-of-$dataset
         seconds=60 # until then the cluster knows who is gone
         until [ -e "$begun" ] || why=$(hivemind store create "$dataset" 2>&1 >/dev/null); do
+            has_store || fail "datasets have no rows: no machine has role store; \`hivemind role add store\`, then run this again"
             rows=$(hivemind store list "$dataset" --last 1 --format json 2>/dev/null) || rows=unknown
             case $rows in
             '[]') break ;;

@@ -425,7 +425,9 @@ NODE = """#!/bin/sh
 case "$*" in
 "control backup --check "*) read -r id log <"$4" && printf 'a whole backup of cluster %s\n  made      today, on n1%s\n%s 9\n' "$id" "$ODD" "$log" ;;
 "control backup "*) echo $CLUSTER $LOG >"$3" ;;
-"role list") echo "store  n1" ;;
+"role list") [ -e "$GONE" ] || echo "store  n1" ;;
+"store create "*) touch "$GONE"; exit 4 ;;
+"store list "*) exit 4 ;;
 "store status") echo DATASET NODE STATE; printf '%s n1 ready\\n' lost ../../../blog blog $ENDLESS ;;
 "store export lost") echo half; exit 1 ;;
 "store export "*) echo "${ROWS-rows}" ;;
@@ -458,9 +460,9 @@ def test_what_is_around_the_daily_backup():
             (here / "bin" / name).write_text(text)
             (here / "bin" / name).chmod(0o755)
 
-        def save(place, id, **more):
+        def save(place, id, words="save", **more):
             env = {"PATH": f"{here}/bin:{os.environ['PATH']}", "COPY_TO": place, "CLUSTER": id, **more}
-            script = f"mount --bind {here}/var /var; mount --bind {here}/srv /srv; exec sh {ROOT}/systemd/backup.sh save"
+            script = f"mount --bind {here}/var /var; mount --bind {here}/srv /srv; exec sh {ROOT}/systemd/backup.sh {words}"
             return subprocess.run(["unshare", "--mount", "sh", "-ec", script], env=env, text=True, capture_output=True,
                                   check=False).stderr
 
@@ -471,6 +473,8 @@ def test_what_is_around_the_daily_backup():
         assert "not saved: lost: no replica answers" in save(far, "a1")
         assert files("var/backups/hivemind/store") == ["blog.gz"] and not (here / "var/blog.gz").exists()
         assert files("nas/hivemind-n1-a1/store") == ["blog.gz"]
+        assert "`hivemind role add store`, then run this again" in save(far, "a1", "rows /var/backups/hivemind", GONE=f"{here}/gone"), \
+            "the only machine with the role is a member of the restored cluster for some seconds"
         save(far, "a1", ROWS="row " + os.urandom(100).hex())
         os.utime(here / "var/backups/hivemind/store/blog.gz", (0, 0))  # its machine was away for weeks
         for rows in "", "", "new " + os.urandom(30).hex(), "":  # of each night
