@@ -349,6 +349,8 @@ def test_orders(nginx, cluster, ports):
         nginx.start()
         until("it has another key", lambda: visit(nginx, "shop.example") == str(ports[0]), 60)
         assert "not readable" in https("list")
+        said = subprocess.run([HIVEMIND, "doctor", "--socket", nginx.dir / "node.sock"], capture_output=True, text=True, check=False).stdout
+        assert "hivemind https remove SITE" in said, said
         other.start()
         until("the certificates are sealed for both", lambda: "not readable" not in https("list") + https("list", to=other))
         until("both have HTTPS again", lambda: pages("shop.example") == [str(ports[0])] * 2)
