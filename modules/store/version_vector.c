@@ -8,6 +8,8 @@
 #define TEXT_BYTES_MAX 4000u
 #define ENDED_MAX      50u /* more writers do not fit into the version of an answer */
 #define BASE64         sodium_base64_VARIANT_URLSAFE_NO_PADDING
+/* No replica has a number with this bit. The only replica of a dataset sets it in `stable`. */
+#define ALONE_BIT 0x80u
 
 struct hm_store_known *hm_vector_find(const struct hm_store_vector *vector, uint64_t writer)
 {
@@ -51,8 +53,24 @@ bool hm_vector_is_set_back(const struct hm_store_vector *vector, uint64_t writer
     return is_early;
 }
 
+/* Did a replica take itself for the only one while `other` was there, too? A replica that is added
+ * copies `stable`, so it has a lower one only if the first one ran from an older image of its
+ * machine: that one claims all changes up to `stable`, and lacks those of the others. If it has
+ * heard of others since `stable` of `other`, that one was removed, and a restore lists it again. */
+static bool went_on_alone(const struct hm_store_vector *vector, const struct hm_store_vector *other)
+{
+    uint8_t own = HM_STORE_NUMBER(vector->writer);
+    return HM_STORE_NUMBER(vector->stable) == (own | ALONE_BIT) && other->stable &&
+           other->stable < vector->stable &&
+           !HM_FIND(vector->writers, vector->writers_count, known,
+                    HM_STORE_NUMBER(known->writer) != own && known->known >= other->stable);
+}
+
 bool hm_vector_needs_copy(const struct hm_store_vector *vector, const struct hm_store_vector *asker)
 {
+    if (went_on_alone(vector, asker) || went_on_alone(asker, vector)) {
+        return vector->stable < asker->stable;
+    }
     if (asker->stable < hm_min(vector->forgotten, vector->ended) ||
         (asker->writer && hm_vector_is_set_back(vector, asker->writer))) {
         return true;
@@ -112,7 +130,7 @@ uint64_t hm_vector_stable(const struct hm_store_vector *const *replicas, size_t 
             }
         }
     }
-    return low;
+    return count == 1 ? low | ALONE_BIT : low;
 }
 
 /* ---- changing ---- */
@@ -152,8 +170,9 @@ bool hm_vector_trim(struct hm_store_vector *vector, const struct hm_store_vector
     }
     for (uint32_t i = 0; i < vector->writers_count; i++) {
         struct hm_store_known known = vector->writers[i];
-        bool has_ended = known.writer < present_writer(replicas, count, known.writer) ||
-                         present_writer(replicas, count, known.writer) == 0;
+        uint64_t present = present_writer(replicas, count, known.writer);
+        /* The only replica keeps the writers of former ones, for went_on_alone. */
+        bool has_ended = present ? known.writer < present : count > 1;
         if (has_ended &&
             (known.wrote == 0 || (known.known <= vector->stable &&
                                   known.wrote <= hm_min(stable_everywhere, long_ago)))) {

@@ -25,8 +25,8 @@ uint64_t hm_vector_lacks_after(const struct hm_store_vector *vector,
  * Then that replica has an older image of its disk. `stable` of any replica may include that time,
  * so nobody may take changes of this writer: it would seem to be known where it is not. */
 bool hm_vector_is_set_back(const struct hm_store_vector *vector, uint64_t writer);
-/* Does `asker` lack a deletion that this replica may have forgotten? Then what it has cannot be
- * mended by changes. */
+/* Does `asker` lack a deletion that this replica may have forgotten, or is its disk an older image?
+ * Then what it has cannot be mended by changes. */
 bool hm_vector_needs_copy(const struct hm_store_vector *vector,
                           const struct hm_store_vector *asker);
 /* Has it each change that a reader has seen? One may be lost: what a replica had alone is put aside

@@ -731,6 +731,35 @@ def test_a_disk_that_is_lost():
             assert saved == ['{"put":"k","row":{"v":2}}\n'], ("the newer row is nowhere", saved)
 
 
+def test_an_image_from_when_it_had_the_only_replica():
+    """It is the only voter by its old log, so it goes on alone until `control rejoin`."""
+    with Cluster() as cluster:
+        ports = free_ports(3)
+        a = cluster.add("s1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
+        b, c = (cluster.add(f"s{i + 1}", ports[i], "control, store", f"join: [127.0.0.1:{ports[0]}]\n") for i in (1, 2))
+        until("it has a dataset", lambda: a.ask("store create", "blog").returncode == 0)
+        run(a, "set", "blog", "early", "x:=1")
+        a.stop()
+        shutil.copytree(a.data, cluster.dir / "image")
+        for node in a, b, c:
+            node.start()
+        until("three vote", lambda: all(node.facts().get("control.voters") == "3" for node in (b, c)))
+        for node in b, c:
+            run(a, "add", "blog", node.name)
+        run(a, "set", "blog", "late", "x:=2")
+        until("all have the rows", lambda: all("late" in own_rows(node) for node in (b, c)))
+        a.kill()
+        shutil.rmtree(a.data)
+        shutil.move(cluster.dir / "image", a.data)
+        a.start()
+        until("it goes on alone", lambda: a.ask("store set", "blog", "astray", "x:=3").returncode == 0)
+        until("it gives way", lambda: a.ask("control rejoin", "--yes").returncode == 0)
+        until("all are equal", lambda: own_rows(a) == own_rows(b) == own_rows(c) != {})
+        assert sorted(own_rows(a)) == ["early", "late"], own_rows(a)
+        aside, = (a.data / "store").glob("*.aside")
+        assert json.loads(aside.read_text()) == {"patch": "astray", "row": {"x": 3}}
+
+
 def test_one_stands_in():
     """After ten minutes without a replica one other machine gets a copy, and no further one."""
     with Cluster() as cluster:

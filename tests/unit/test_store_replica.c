@@ -284,6 +284,35 @@ TEST(test_a_writer_that_has_ended)
         hm_vector_knows(&a, &(struct hm_store_vector){.writers = &seen, .writers_count = 1}));
 }
 
+/* The only replica is listed with another one again. If it has heard all that the other one has
+ * agreed on, the list is an old one, as after a restore of the control plane; otherwise its own
+ * disk is an old image. */
+TEST(test_who_copies_after_one_was_alone)
+{
+    const uint64_t own = HM_STORE_TIME(1000), other = HM_STORE_TIME(1000) | 1,
+                   parted = HM_STORE_TIME(5000), now = HM_STORE_TIME(2 * HM_STORE_FORGET_MS);
+    struct hm_store_known of_a[] = {{own, now, now}, {other, parted, 0}};
+    struct hm_store_vector a = {
+        .writer = own, .stable = parted, .writers = of_a, .writers_count = 2};
+    struct hm_store_known of_b[] = {{own, parted, 0}};
+    struct hm_store_vector b = {.writer = now + HM_STORE_TIME(1) + 1,
+                                .stable = parted,
+                                .writers = of_b,
+                                .writers_count = 1};
+    const struct hm_store_vector *all[] = {&a};
+    a.stable = hm_vector_stable(all, 1);
+    (void)hm_vector_trim(&a, all, 1, HM_STORE_TIME(HM_STORE_FORGET_MS));
+    assert_false(hm_vector_needs_copy(&b, &a));
+    b.stable = parted + HM_STORE_TIME(1000);
+    assert_true(hm_vector_needs_copy(&b, &a));
+    assert_false(hm_vector_needs_copy(&a, &b));
+    b.stable = a.stable; /* it was added, and has copied the only one */
+    assert_false(hm_vector_needs_copy(&b, &a) || hm_vector_needs_copy(&a, &b));
+    b.stable = 0; /* it has no file */
+    a.writers_count = 1;
+    assert_false(hm_vector_needs_copy(&b, &a));
+}
+
 /* ---- a full disk ---- */
 
 /* Lets the file of a replica grow by so many pages; -1: as it likes. */
