@@ -107,9 +107,10 @@ there() {
     esac
 }
 
-# A copy takes the place of the last one when it is whole; that of another machine, in whose place this one is, stays under
-# another name. File `copied` names the place, and its time is that of the last copy there. A place on a disk of this system
-# may be a mount point without its disk: that copy does not count.
+# A copy takes the place of the last one when it is whole. File `id` gets a line for each copy. A copy whose last line is not
+# here stays under another name: another machine made it, in whose place this one is, or this one before it was set back to an
+# image. File `copied` names the place, and its time is that of the last copy there. A place on a disk of this system may be a
+# mount point without its disk: that copy does not count.
 copy() {
     case $COPY_TO in *[!A-Za-z0-9@:._/-]*) fail "COPY_TO=$COPY_TO: a path of letters, digits and ._- only" ;; esac
     name=hivemind-$(about "$here/control.backup" | tac | xargs | tr ' ' -)
@@ -118,11 +119,11 @@ copy() {
         seen="if [ ! -d $name ]; then echo 'the last copy is gone: is the place mounted? If somebody removed it: mkdir $name' >&2; exit 1; fi"
     fi
     [ -e "$here/copied" ] || touch -d @0 "$here/copied"
-    [ -e "$here/id" ] || cat /proc/sys/kernel/random/uuid >"$here/id"
+    cat /proc/sys/kernel/random/uuid >>"$here/id"
     if ! why=$({ { tar -c -C "$here" . || touch "$here/failed.new"; } |
         there "$seen; umask 077; rm -rf $name.new; mkdir $name.new && tar -x -C $name.new || { rm -rf $name.new; exit 1; }"; } 2>&1) ||
         [ -e "$here/failed.new" ] ||
-        ! why=$(there "[ ! -e $name ] || grep -qsxF $(cat "$here/id") $name/id || mv $name before-$(date +%s)-$name
+        ! why=$(there "[ ! -e $name ] || tail -n 1 $name/id | grep -qxFf - $name.new/id || mv $name before-$(date +%s)-$name
             rm -rf $name.old; if [ -e $name ]; then mv $name $name.old; fi; mv $name.new $name && rm -rf $name.old" 2>&1); then
         case $why in *"Host key"* | *"Permission denied ("*) why="$why; \`ssh ${COPY_TO%%:*}\` as root has to work without a question" ;; esac
         fail "the backup is not copied to $COPY_TO: ${why:-that takes too long}"

@@ -515,6 +515,16 @@ def test_what_is_around_the_daily_backup():
         kept, *others = files("nas")
         assert others == ["hivemind-n1-a1", "hivemind-n1-b2"] and gzip.open(here / "nas" / kept / "store/blog.gz").read() == b"rows\n", \
             "the new machine may have been restored from the copy of the one before"
+        shutil.rmtree(here / "nas" / kept)
+        shutil.copytree(here / "var", here / "image")
+        save(far, "b2", ROWS="of yesterday")
+        shutil.rmtree(here / "var")
+        (here / "image").rename(here / "var")
+        for _ in range(2):
+            save(far, "b2", ROWS="of months ago")
+        kept, *others = files("nas")
+        assert len(others) == 2 and gzip.open(here / "nas" / kept / "store/blog.gz").read() == b"of yesterday\n", \
+            "a machine that was set back to an image replaces the newer copy"
         (here / "nas").rename(here / "disk")
         assert "is not copied" in save(far, "b2") and not (here / "nas").exists()
         (here / "nas").mkdir()
