@@ -143,7 +143,6 @@ static void read_order(const struct hm_module_ctx *ctx, struct pool *pool)
  * node does not see yet. */
 static void write_order(struct hm_module_ctx *ctx, struct pool *pool, struct hm_pool_order *order)
 {
-    char id[HM_ID_TEXT_BYTES];
     HM_LOCAL(hm_buf, value);
     order->owner = hm_module_node_id(ctx);
     if (hm_module_feature(ctx) >= HM_FEATURE_ROLE_RECORDS) {
@@ -151,7 +150,7 @@ static void write_order(struct hm_module_ctx *ctx, struct pool *pool, struct hm_
                           &(struct hm_message){.kind = HM_MSG_pool_order, .pool_order = *order});
     } else { /* for release 0.5 */
         hm_buf_printf(&value, "%u %u %u %u %s ", order->number, order->open, order->stop,
-                      order->failures, hm_id_format(&order->owner, id));
+                      order->failures, HM_ID_TEXT(&order->owner));
         for (uint32_t i = 0; i < order->hosts_count; i++) {
             hm_buf_printf(&value, "%s ", order->hosts[i].name.text);
         }

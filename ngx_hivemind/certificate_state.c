@@ -43,12 +43,11 @@ static bool tell_state(const struct hm_https *https, struct hm_bytes site,
 static void list_site(json_t *list, struct hm_bytes site, const char *issuer, hm_ms until_ms,
                       struct hm_buf *state, const char *fix)
 {
-    char until[HM_TIME_TEXT_BYTES];
     json_array_append_new(
-        list, json_pack("{s:s%, s:s, s:s%, s:s, s:s, s:I}", "site", site.data, site.size, "issuer",
-                        issuer, "until", hm_time_format(until_ms, until),
-                        strlen(until_ms ? "2027-01-01" : ""), "state", hm_buf_text(state), "fix",
-                        fix, "ends", (json_int_t)(until_ms / 1000)));
+        list,
+        json_pack("{s:s%, s:s, s:s%, s:s, s:s, s:I}", "site", site.data, site.size, "issuer",
+                  issuer, "until", HM_TIME_TEXT(until_ms), strlen(until_ms ? "2027-01-01" : ""),
+                  "state", hm_buf_text(state), "fix", fix, "ends", (json_int_t)(until_ms / 1000)));
 }
 
 void hm_https_tell_states(const struct hm_https *https, uint64_t token)

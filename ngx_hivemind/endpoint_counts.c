@@ -165,9 +165,8 @@ void hm_endpoint_counts_tell(const struct hm_endpoint_counts *counts, struct hm_
 {
     for (size_t i = 0; i < HM_ENDPOINT_PLACES; i++) {
         struct hm_endpoint_count sum;
-        char text[HM_ADDR_TEXT_BYTES];
         if (sum_up(counts, i, &sum)) {
-            add_metrics(metrics, &sum, sum.service.text, hm_addr_format(&sum.addr, text));
+            add_metrics(metrics, &sum, sum.service.text, HM_ADDR_TEXT(&sum.addr));
         }
     }
     if (counts->others.requests) {

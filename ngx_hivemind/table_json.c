@@ -6,8 +6,7 @@
 
 static void put_endpoint(struct hm_buf *out, const struct hm_table_endpoint *endpoint)
 {
-    char text[HM_ADDR_TEXT_BYTES];
-    hm_buf_printf(out, "{\"address\":\"%s\",\"host\":", hm_addr_format(&endpoint->addr, text));
+    hm_buf_printf(out, "{\"address\":\"%s\",\"host\":", HM_ADDR_TEXT(&endpoint->addr));
     hm_utf8_put_json(out, endpoint->host.text, endpoint->host.size);
     hm_buf_printf(out, ",\"weight\":%" PRIu32 ",\"state\":\"%s\"", endpoint->weight,
                   hm_table_state_name(endpoint->state));

@@ -64,3 +64,10 @@ struct hm_addr hm_addr_led_to(const struct hm_addr *addr);
 
 /* Formats Unix milliseconds for logs and people: 2026-01-31T23:59:59.250Z. Returns `text`. */
 const char *hm_time_format(uint64_t wall_ms, char text[HM_TIME_TEXT_BYTES]);
+
+/* Addresses, ids and times as text, for the arguments of a call. The text is valid until the end of
+ * the block where the macro stands. */
+#define HM_ADDR_TEXT(addr)    hm_addr_format(addr, (char[HM_ADDR_TEXT_BYTES]){0})
+#define HM_IP_TEXT(addr)      hm_addr_format_ip(addr, (char[HM_ADDR_TEXT_BYTES]){0})
+#define HM_ID_TEXT(id)        hm_id_format(id, (char[HM_ID_TEXT_BYTES]){0})
+#define HM_TIME_TEXT(wall_ms) hm_time_format(wall_ms, (char[HM_TIME_TEXT_BYTES]){0})

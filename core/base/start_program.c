@@ -1,4 +1,5 @@
 #include "core/base/start_program.h"
+#include "core/base/ids.h"
 
 #include <fcntl.h>
 #include <signal.h>
@@ -42,11 +43,10 @@ int hm_start_check(const char *command, const struct hm_name *service, const str
     char name[HM_NAME_MAX + 32];
     char address[HM_ADDR_TEXT_BYTES + 32];
     char port[32];
-    char text[HM_ADDR_TEXT_BYTES];
     const char *const arguments[] = {"/bin/sh", "-c", command, NULL};
     char *environment[] = {path, name, address, port, NULL};
     snprintf(name, sizeof name, "HIVEMIND_SERVICE=%s", service->text);
-    snprintf(address, sizeof address, "HIVEMIND_ADDRESS=%s", hm_addr_format_ip(addr, text));
+    snprintf(address, sizeof address, "HIVEMIND_ADDRESS=%s", HM_IP_TEXT(addr));
     snprintf(port, sizeof port, "HIVEMIND_PORT=%u", addr->port);
     return hm_start_program(arguments[0], arguments, environment, -1, output, pid);
 }

@@ -36,12 +36,11 @@ static void tell_plan(FILE *out, const struct hm_message *plan)
         fprintf(out, "  named logs that go on likewise: %u\n", reply->logs);
     }
     for (uint32_t i = 0; i < reply->fenced_count; i++) {
-        char addr[HM_ADDR_TEXT_BYTES];
         fprintf(out,
                 "  %s at %s is fenced: its services are not served until `hivemind control rejoin` "
                 "there\n",
                 reply->fenced[i].name.size ? reply->fenced[i].name.text : "a node",
-                hm_addr_format(&reply->fenced[i].addr, addr));
+                HM_ADDR_TEXT(&reply->fenced[i].addr));
     }
 }
 

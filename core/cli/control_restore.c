@@ -85,7 +85,6 @@ static enum hm_status check_backup(const struct restore *restore,
                                    const struct hm_backup_check *check, struct hm_buf *error)
 {
     const struct hm_member *was = restore->was;
-    char addr[HM_ADDR_TEXT_BYTES];
     if (was && !hm_addr_equal(&was->addr, &restore->target->addr) &&
         hm_test_connection(&was->addr, NULL) == HM_CONNECTION_TAKEN) {
         hm_buf_printf(
@@ -93,7 +92,7 @@ static enum hm_status check_backup(const struct restore *restore,
             "name %s is held by a member of the backup that is no control node, and runs at "
             "%s; do this there, or give this node another name, by `name:` in its file or "
             "--name of `hivemind init`",
-            was->name.text, hm_addr_format(&was->addr, addr));
+            was->name.text, HM_ADDR_TEXT(&was->addr));
         return HM_DENIED;
     }
     enum hm_status status = hm_restore_may(check, &restore->config, error);
@@ -105,8 +104,7 @@ static enum hm_status check_backup(const struct restore *restore,
                       "token create --like %s` there lets this machine in, after `hivemind control "
                       "recover` if it has no quorum; if it has lost its data as well, `systemctl "
                       "stop hivemind` there, then run this again",
-                      control->name.text, hm_addr_format(&control->addr, addr),
-                      restore->target->name.text);
+                      control->name.text, HM_ADDR_TEXT(&control->addr), restore->target->name.text);
         status = HM_EXISTS;
     }
     return status;

@@ -61,11 +61,10 @@ static void check_events(struct hm_given *given, struct argp_state *state)
 static void print_line(const struct hm_event_hosts *hosts, const struct hm_event *event,
                        const struct hm_message *body)
 {
-    char when[HM_TIME_TEXT_BYTES];
     HM_LOCAL(hm_buf, text);
     hm_show_event_text(hosts, body, &text);
-    printf("%llu  %s  %-14s  %s\n", (unsigned long long)event->index,
-           hm_time_format(event->time_ms, when), hm_message_name(body->kind), hm_buf_text(&text));
+    printf("%llu  %s  %-14s  %s\n", (unsigned long long)event->index, HM_TIME_TEXT(event->time_ms),
+           hm_message_name(body->kind), hm_buf_text(&text));
 }
 
 static void print_event(const struct hm_given *given, const struct hm_event *event)

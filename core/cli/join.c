@@ -288,7 +288,6 @@ static int ask_cluster(struct hm_given *given, const struct hm_token *token,
 {
     struct join *own = given->own;
     struct hm_buf error = {0};
-    char text[HM_ADDR_TEXT_BYTES];
     struct hm_enroll_ask ask = {.token = token,
                                 .secret = &own->secret,
                                 .addresses = addresses,
@@ -303,7 +302,7 @@ static int ask_cluster(struct hm_given *given, const struct hm_token *token,
     if (hm_went_well(status, &error)) {
         take_enrolled(own);
         fprintf(own->setup.dry_run ? stderr : stdout, "  got the cluster key from %s\n",
-                hm_addr_format(&own->enrolled.member, text));
+                HM_ADDR_TEXT(&own->enrolled.member));
         if (own->setup.zone_count == HM_SETUP_ZONES_MAX) {
             hm_setup_tell_zones(&own->setup);
         }

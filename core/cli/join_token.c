@@ -90,7 +90,6 @@ int hm_token_make(struct hm_client *client, const struct hm_token_wish *wish,
     struct hm_token token;
     struct hm_message reply;
     char text[HM_TOKEN_TEXT_BYTES];
-    char address[HM_ADDR_TEXT_BYTES];
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
     hm_process_hide_memory();
     if (sodium_init() < 0) {
@@ -104,8 +103,7 @@ int hm_token_make(struct hm_client *client, const struct hm_token_wish *wish,
         hm_token_public(&token, public_key);
         /* The default port is left out. */
         snprintf(out->text, sizeof out->text, "%s@%s", text,
-                 addr->port == HM_DAEMON_PORT ? hm_addr_format_ip(addr, address)
-                                              : hm_addr_format(addr, address));
+                 addr->port == HM_DAEMON_PORT ? HM_IP_TEXT(addr) : HM_ADDR_TEXT(addr));
         out->id = hm_state_token_id((struct hm_bytes){public_key, sizeof public_key});
         out->index = reply.tokens_reply.index;
         out->loopback = hm_addr_is_loopback(addr);

@@ -119,7 +119,6 @@ static int ask_time(struct hm_given *given, uint64_t *ms)
 static int run_session(struct hm_given *given)
 {
     struct hm_id id;
-    char text[HM_ID_TEXT_BYTES];
     uint64_t ms = hm_wall_ms();
     int code = given->words[0] ? ask_time(given, &ms) : EXIT_OK;
     if (code != EXIT_OK) {
@@ -127,7 +126,7 @@ static int run_session(struct hm_given *given)
     }
     randombytes_buf(id.bytes, sizeof id.bytes);
     id = hm_session_at(id, ms);
-    puts(hm_id_format(&id, text));
+    puts(HM_ID_TEXT(&id));
     return EXIT_OK;
 }
 

@@ -53,8 +53,7 @@ static void print_escaped(struct hm_bytes data)
 
 static void print_item(const struct hm_given *given, const struct hm_log_item *item)
 {
-    char when[HM_TIME_TEXT_BYTES];
-    hm_time_format(item->time_ms, when);
+    const char *when = HM_TIME_TEXT(item->time_ms);
     if (hm_given_option(given, KEY_RAW)) {
         fwrite(item->data.data, 1, item->data.size, stdout);
     } else if (given->options.json) {

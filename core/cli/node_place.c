@@ -48,7 +48,6 @@ static enum hm_status find_advertised(const struct hm_settings *settings, struct
     const struct hm_conf_node *line = hm_conf_get(settings->root, "advertise");
     struct hm_addr own = hm_conf_address(settings->root, "advertise", HM_DAEMON_PORT);
     for (size_t i = 0; i < settings->join_count && hm_addr_is_loopback(&own); i++) {
-        char text[HM_ADDR_TEXT_BYTES];
         struct hm_addr peer;
         if (hm_addr_parse(settings->join[i], HM_DAEMON_PORT, &peer) &&
             !hm_addr_is_loopback(&peer)) {
@@ -56,7 +55,7 @@ static enum hm_status find_advertised(const struct hm_settings *settings, struct
                           "%s:%u:%u: this node would be reached at %s, and the cluster is not on "
                           "loopback; write a line `advertise: IP`",
                           line->origin.file, line->origin.line, line->origin.column,
-                          hm_addr_format(&own, text));
+                          HM_ADDR_TEXT(&own));
             return HM_BAD_CONFIG;
         }
     }

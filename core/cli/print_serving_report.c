@@ -31,10 +31,9 @@ static void print_serving(const struct hm_change_report *report)
 /* Prints a line such as "web 10.0.0.5:8080 committed at 12; dns 2/2, nginx 1/1, 3 ms". */
 static void print_line(const struct hm_change_report *report, const char *subject, const char *what)
 {
-    char addr[HM_ADDR_TEXT_BYTES];
     printf("%s", subject);
     if (!hm_addr_is_none(&report->addr)) {
-        printf(" %s", hm_addr_format(&report->addr, addr));
+        printf(" %s", HM_ADDR_TEXT(&report->addr));
     }
     printf("%s", what);
     if (report->index) {

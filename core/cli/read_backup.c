@@ -71,9 +71,8 @@ static void print_table(const struct hm_backup_check *check)
     const struct hm_backup_head *head = &check->file.head;
     const struct hm_view *view = hm_state_view(check->state);
     HM_LOCAL(hm_sheet, sheet);
-    char when[HM_TIME_TEXT_BYTES];
     printf("a whole backup of cluster %016llx\n", (unsigned long long)head->cluster);
-    printf("  made      %s, on %s%s\n", hm_time_format(head->time_ms, when), head->node.text,
+    printf("  made      %s, on %s%s\n", HM_TIME_TEXT(head->time_ms), head->node.text,
            head->local ? ", of what that node knew" : "");
     printf("  key       %08x\n", head->key);
     printf("  epoch     %llu, event %llu; a restore begins epoch %llu\n",
@@ -89,12 +88,11 @@ static void print_json(const struct hm_backup_check *check)
 {
     const struct hm_backup_head *head = &check->file.head;
     const struct hm_view *view = hm_state_view(check->state);
-    char when[HM_TIME_TEXT_BYTES];
     hm_json_print(json_pack(
         "{s:o, s:o, s:o, s:b, s:s, s:I, s:I, s:I, s:I, s:I, s:o}", "cluster",
         json_sprintf("%016llx", (unsigned long long)head->cluster), "key",
         json_sprintf("%08x", head->key), "node", hm_json_name(&head->node), "local", head->local,
-        "time", hm_time_format(head->time_ms, when), "epoch", (json_int_t)head->epoch, "next_epoch",
+        "time", HM_TIME_TEXT(head->time_ms), "epoch", (json_int_t)head->epoch, "next_epoch",
         (json_int_t)hm_restore_epoch(head), "members", (json_int_t)view->members.count, "hosts",
         (json_int_t)hm_backup_check_records(check, HM_SCOPE_HOSTS), "records",
         (json_int_t)view->records.count, "logs",

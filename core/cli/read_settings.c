@@ -277,11 +277,10 @@ static void take_tree(struct hm_settings *settings, struct hm_conf *conf)
     settings->join = hm_alloc(list->count, sizeof *settings->join);
     for (const struct hm_conf_node *item = list->first; item; item = item->next) {
         struct hm_buf text = {0};
-        char addr[HM_ADDR_TEXT_BYTES];
         bool has_port = item->addr.port != 0;
         if (item->addr.family) {
-            hm_buf_append_text(&text, has_port ? hm_addr_format(&item->addr, addr)
-                                               : hm_addr_format_ip(&item->addr, addr));
+            hm_buf_append_text(&text,
+                               has_port ? HM_ADDR_TEXT(&item->addr) : HM_IP_TEXT(&item->addr));
         } else if (has_port) {
             hm_buf_printf(&text, "%s:%u", item->text, item->addr.port);
         } else {
@@ -310,11 +309,10 @@ static void check_advertise(const struct hm_conf_node *root, struct hm_conf_erro
 {
     const struct hm_conf_node *node = hm_conf_get(root, "advertise");
     if (node && !hm_addr_is_none(&node->addr) && !hm_addr_is_unicast(&node->addr)) {
-        char text[HM_ADDR_TEXT_BYTES];
         hm_conf_error(errors, &node->origin,
                       "advertise: nobody can be reached at %s: write an address of this machine, "
                       "or remove the line",
-                      hm_addr_format_ip(&node->addr, text));
+                      HM_IP_TEXT(&node->addr));
     }
 }
 

@@ -42,8 +42,7 @@ static void hand_over(struct hivemind_server *server, const struct hm_addr *to,
 {
     const struct hivemind_transport *transport = &server->transport;
     struct embed_line *line = line_to(server, to);
-    char text[HM_ADDR_TEXT_BYTES];
-    hm_addr_format(to, text);
+    const char *text = HM_ADDR_TEXT(to);
     if (!line->connected) {
         line->connected = transport->connect(transport->context, text) == HM_OK;
     }

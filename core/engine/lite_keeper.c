@@ -474,12 +474,11 @@ static bool is_second(const struct hm_lease *lease, const struct hm_keepalive *a
 static void refuse_second(struct hm_lite_keeper *keeper, const struct hm_peer *second,
                           uint64_t call, const struct hm_name *name, const struct hm_addr *first)
 {
-    char addr[HM_ADDR_TEXT_BYTES];
     char reason[256];
     snprintf(reason, sizeof reason,
              "name %s is in use by another hivemind-lite of this device, at %s; give this one "
              "another --name, or one of them every --service",
-             name->text, hm_addr_format(first, addr));
+             name->text, HM_ADDR_TEXT(first));
     tell_lite_host(
         keeper, &second->id, &second->addr,
         &(struct told){.call = call, .status = HM_NAME_TAKEN, .reason = hm_bytes_of_text(reason)});

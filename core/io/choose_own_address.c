@@ -135,17 +135,16 @@ bool hm_own_address_moves(const struct hm_own_address *now, bool here, bool comp
 
 void hm_own_address_explain(const struct hm_own_facts *facts, struct hm_buf *out)
 {
-    char text[HM_ADDR_TEXT_BYTES];
     if (!hm_addr_is_none(&facts->advertise)) {
         hm_buf_printf(out,
                       "waits for %s, its address by `advertise`: no interface of this machine has "
                       "this address; write one that it has, or take the line out",
-                      hm_addr_format_ip(&facts->advertise, text));
+                      HM_IP_TEXT(&facts->advertise));
     } else if (was_somewhere(facts)) {
         hm_buf_printf(out,
                       "waits for %s, where it was reached before, or for a route to others; "
                       "`advertise` with an address of this machine ends that",
-                      hm_addr_format_ip(&facts->last, text));
+                      HM_IP_TEXT(&facts->last));
     } else {
         hm_buf_printf(out, "waits for an address%s; `advertise` with one of this machine ends that",
                       facts->peer_count ? " with a route to those under `join`"

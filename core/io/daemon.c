@@ -282,7 +282,6 @@ static void on_stream_up(void *context, const struct hm_addr *addr)
 static void tell_unanswered(struct hm_daemon *daemon, const struct hm_addr *addr,
                             enum hm_status why)
 {
-    char text[HM_ADDR_TEXT_BYTES];
     hm_ms now = now_of(daemon);
     size_t count = HM_COUNT(daemon->unanswered);
     struct unanswered *room = HM_FIND(daemon->unanswered, count, one, one->until <= now);
@@ -291,7 +290,7 @@ static void tell_unanswered(struct hm_daemon *daemon, const struct hm_addr *addr
         return;
     }
     *room = (struct unanswered){*addr, why, now + UNANSWERED_MS};
-    hm_addr_format(addr, text);
+    const char *text = HM_ADDR_TEXT(addr);
     if (why == HM_UNSEALED) {
         log_line(daemon, HM_LOG_WARN,
                  "msg=\"connected but unanswered: another key? ours is %08x; or the node there "

@@ -321,8 +321,7 @@ static void try_tcp(struct asking *asking)
 
 static void explain_peer(const struct peer *peer, struct hm_buf *error)
 {
-    char text[HM_ADDR_TEXT_BYTES];
-    hm_addr_format(&peer->addr, text);
+    const char *text = HM_ADDR_TEXT(&peer->addr);
     if (peer->reason[0]) {
         hm_buf_printf(error, "%s says: %s", text, peer->reason);
     } else if (peer->why == ECONNREFUSED) {

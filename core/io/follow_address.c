@@ -182,7 +182,6 @@ static enum hm_status start_daemon(struct hm_roaming *roaming, const struct hm_o
                                    struct hm_buf *error)
 {
     const struct hm_roaming_config *config = &roaming->config;
-    char text[HM_ADDR_TEXT_BYTES];
     struct hm_node_config node = *config->node;
     struct hm_daemon_config daemon = {
         .node = &node,
@@ -208,7 +207,7 @@ static enum hm_status start_daemon(struct hm_roaming *roaming, const struct hm_o
     roaming->ready = roaming->moving = false;
     roaming->lost_at = 0;
     log_line(roaming, HM_LOG_INFO, "msg=starting name=%s addr=%s data=%s socket=%s", node.name.text,
-             hm_addr_format(&node.addr, text), config->data ? config->data : "none",
+             HM_ADDR_TEXT(&node.addr), config->data ? config->data : "none",
              config->control ? config->control : "none");
     if (config->events.starts) {
         config->events.starts(config->events.context);
@@ -289,8 +288,7 @@ static enum hm_status look_for_first(struct hm_roaming *roaming, struct hm_buf *
 
 static void tell_lost(struct hm_roaming *roaming, bool here)
 {
-    char text[HM_ADDR_TEXT_BYTES];
-    hm_addr_format_ip(&roaming->own.addr, text);
+    const char *text = HM_IP_TEXT(&roaming->own.addr);
     if (here && roaming->lost_at) {
         roaming->lost_at = 0;
         log_line(roaming, HM_LOG_INFO, "msg=\"address is back\" addr=%s", text);
@@ -305,8 +303,6 @@ static void tell_lost(struct hm_roaming *roaming, bool here)
 static void look_for_better(struct hm_roaming *roaming)
 {
     struct knowledge known;
-    char before[HM_ADDR_TEXT_BYTES];
-    char now[HM_ADDR_TEXT_BYTES];
     bool here = (roaming->adopted.udp > 0 && roaming->own.kind == HM_OWN_CONFIGURED) ||
                 hm_route_is_own(&roaming->own.addr);
     tell_lost(roaming, here);
@@ -322,7 +318,7 @@ static void look_for_better(struct hm_roaming *roaming)
     if (!soon && hm_own_address_moves(&roaming->own, here, has_company(roaming), &best)) {
         log_line(roaming, HM_LOG_WARN,
                  "msg=\"address has changed\" before=%s now=%s next=\"starts again\"",
-                 hm_addr_format_ip(&roaming->own.addr, before), hm_addr_format_ip(&best.addr, now));
+                 HM_IP_TEXT(&roaming->own.addr), HM_IP_TEXT(&best.addr));
         roaming->moving = true;
         roaming->last = best.addr; /* the address that the node keeps from now on */
         hm_daemon_stop(roaming->daemon);

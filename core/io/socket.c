@@ -73,16 +73,15 @@ static void set_udp_options(int fd)
 
 static enum hm_status explain(const struct hm_addr *addr, bool tcp, int error, struct hm_buf *out)
 {
-    char text[HM_ADDR_TEXT_BYTES];
     const char *kind = tcp ? "TCP" : "UDP";
     if (error == EADDRINUSE) {
-        hm_buf_printf(out, "%s %s is in use by ", kind, hm_addr_format(addr, text));
+        hm_buf_printf(out, "%s %s is in use by ", kind, HM_ADDR_TEXT(addr));
         if (!hm_module_port_holder(addr, tcp, out)) {
             hm_buf_append_text(out, "a process of another user");
         }
         return HM_EXISTS;
     }
-    hm_buf_printf(out, "cannot listen on %s %s: %s", kind, hm_addr_format(addr, text),
+    hm_buf_printf(out, "cannot listen on %s %s: %s", kind, HM_ADDR_TEXT(addr),
                   error == EADDRNOTAVAIL ? "no interface of this machine has this address"
                                          : strerror(error));
     return HM_IO;

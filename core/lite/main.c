@@ -138,8 +138,7 @@ static void look_up(struct lite *lite)
 /* Reports the news. True: the program ends with *code. */
 static bool tell_news(struct lite *lite, enum lite_news news, const struct hm_addr *from, int *code)
 {
-    char addr[HM_ADDR_TEXT_BYTES];
-    hm_addr_format(from, addr);
+    const char *addr = HM_ADDR_TEXT(from);
     switch (news) {
     case LITE_KEPT:
     case LITE_COMMITTED:

@@ -94,8 +94,7 @@ const struct hm_resolver_way *hm_resolver_way(enum hm_resolver_kind kind)
 /* Appends "10.0.0.1", with `mark` and the port if that is not 53. */
 static void write_server(const struct hm_addr *dns, char mark, struct hm_buf *out)
 {
-    char text[HM_ADDR_TEXT_BYTES];
-    hm_buf_append_text(out, hm_addr_format_ip(dns, text));
+    hm_buf_append_text(out, HM_IP_TEXT(dns));
     if (dns->port != HM_DNS_PORT) {
         hm_buf_printf(out, "%c%u", mark, dns->port);
     }
@@ -104,10 +103,8 @@ static void write_server(const struct hm_addr *dns, char mark, struct hm_buf *ou
 static void write_resolved(const char *const *zones, size_t count, const struct hm_addr *dns,
                            struct hm_buf *out)
 {
-    char text[HM_ADDR_TEXT_BYTES];
     hm_buf_printf(out, "[Resolve]\nDNS=%s\nDomains=",
-                  dns->port == HM_DNS_PORT ? hm_addr_format_ip(dns, text)
-                                           : hm_addr_format(dns, text));
+                  dns->port == HM_DNS_PORT ? HM_IP_TEXT(dns) : HM_ADDR_TEXT(dns));
     for (size_t i = 0; i < count; i++) {
         hm_buf_printf(out, "%s~%s", i > 0 ? " " : "", zones[i]);
     }

@@ -74,15 +74,14 @@ bool hm_port_is_open(const struct hm_addr *addr, struct hm_buf *why)
 {
     struct hm_held_port held[HM_HELD_PORTS_MAX];
     size_t count;
-    char text[HM_ADDR_TEXT_BYTES];
     if (!hm_route_is_own(addr) || !hm_held_ports_find(addr->port, held, &count) ||
         HM_FIND(held, count, one, one->listens && hm_held_port_blocks(&one->addr, addr))) {
         return true;
     }
     const struct hm_held_port *elsewhere = HM_FIND(held, count, one, one->listens);
     if (elsewhere) {
-        hm_buf_printf(why, "nothing listens at %s, ", hm_addr_format(addr, text));
-        hm_buf_printf(why, "only at %s", hm_addr_format(&elsewhere->addr, text));
+        hm_buf_printf(why, "nothing listens at %s, ", HM_ADDR_TEXT(addr));
+        hm_buf_printf(why, "only at %s", HM_ADDR_TEXT(&elsewhere->addr));
     } else {
         hm_buf_printf(why, "nothing listens on port %u", addr->port);
     }
@@ -91,12 +90,11 @@ bool hm_port_is_open(const struct hm_addr *addr, struct hm_buf *why)
 
 void hm_port_owner_describe(const struct hm_port_owner *owner, struct hm_buf *out)
 {
-    char text[HM_ADDR_TEXT_BYTES];
     if (owner->pid == 0) {
         hm_buf_append_text(out, "a process of another user");
     } else {
         hm_buf_printf(out, "%s (pid %d%s%s)", owner->program, owner->pid,
                       owner->unit[0] ? ", " : "", owner->unit);
     }
-    hm_buf_printf(out, " at %s %s", owner->tcp ? "TCP" : "UDP", hm_addr_format(&owner->addr, text));
+    hm_buf_printf(out, " at %s %s", owner->tcp ? "TCP" : "UDP", HM_ADDR_TEXT(&owner->addr));
 }

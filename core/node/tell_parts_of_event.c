@@ -28,11 +28,10 @@ static void refresh_host(struct hm_node *node, const struct hm_id *host)
  * serial of DNS zones does. */
 static void tell_record(struct hm_node *node, const struct hm_id *host)
 {
-    char key[HM_ID_TEXT_BYTES];
-    hm_modules_catalog_changed(
-        node, &(struct hm_change_note){.kind = HM_CHANGE_RECORD,
-                                       .scope = hm_name_of(HM_SCOPE_HOSTS),
-                                       .key = hm_bytes_of_text(hm_id_format(host, key))});
+    hm_modules_catalog_changed(node,
+                               &(struct hm_change_note){.kind = HM_CHANGE_RECORD,
+                                                        .scope = hm_name_of(HM_SCOPE_HOSTS),
+                                                        .key = hm_bytes_of_text(HM_ID_TEXT(host))});
 }
 
 /* The removal brake keeps a failed host, or has ended for it. */

@@ -293,8 +293,7 @@ static const struct hm_column log_members_reply[] = {
 
 static json_t *time_json(const void *, const void *field)
 {
-    char text[HM_TIME_TEXT_BYTES];
-    return json_string(hm_time_format(*(const uint64_t *)field, text));
+    return json_string(HM_TIME_TEXT(*(const uint64_t *)field));
 }
 
 static const struct hm_column names_item_columns[] = {

@@ -10,13 +10,12 @@
 static void put_host_name(const struct hm_event_hosts *hosts, struct hm_buf *out,
                           const struct hm_id *id)
 {
-    char text[HM_ID_TEXT_BYTES];
     const struct hm_name *name = hm_event_hosts_name(hosts, id);
     if (name) {
         hm_buf_append_text(out, name->text);
     } else {
         hm_buf_printf(out, "host %.*s, whose name is not known any more,", ID_DIGITS,
-                      hm_id_format(id, text));
+                      HM_ID_TEXT(id));
     }
 }
 
@@ -44,8 +43,7 @@ static void put_message(const struct hm_event_hosts *hosts, struct hm_buf *out,
 
 static void put_member(struct hm_buf *out, const struct hm_member *member)
 {
-    char addr[HM_ADDR_TEXT_BYTES];
-    hm_buf_printf(out, "%s at %s, ", member->name.text, hm_addr_format(&member->addr, addr));
+    hm_buf_printf(out, "%s at %s, ", member->name.text, HM_ADDR_TEXT(&member->addr));
     hm_member_put_roles(member, '+', out);
 }
 
@@ -80,9 +78,8 @@ static void put_config(struct hm_buf *out, const struct hm_host_state *state)
 
 static void put_consumer(struct hm_buf *out, const struct hm_consumer *consumer)
 {
-    char addr[HM_ADDR_TEXT_BYTES];
     hm_buf_printf(out, "%s at %s, for ", consumer->failed ? " has failed; it was" : " is",
-                  hm_addr_format(&consumer->addr, addr));
+                  HM_ADDR_TEXT(&consumer->addr));
     for (uint32_t i = 0; i < consumer->roles_count; i++) {
         hm_buf_printf(out, "%s%s", i ? "+" : "", consumer->roles[i].name.text);
     }
@@ -90,8 +87,7 @@ static void put_consumer(struct hm_buf *out, const struct hm_consumer *consumer)
 
 static void put_place(struct hm_buf *out, const struct hm_host_place *place)
 {
-    char addr[HM_ADDR_TEXT_BYTES];
-    hm_buf_printf(out, " is at %s%s", hm_addr_format(&place->addr, addr),
+    hm_buf_printf(out, " is at %s%s", HM_ADDR_TEXT(&place->addr),
                   place->braked ? ", has failed, and is kept by the removal brake" : "");
 }
 
@@ -136,7 +132,6 @@ static void put_token(struct hm_buf *out, const struct hm_change *change)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
-    char addr[HM_ADDR_TEXT_BYTES];
     const uint8_t *slash = memchr(change->key.data, '/', change->key.size);
     hm_buf_printf(out, "%s %.*s", change->scope.text,
                   (int)(slash ? slash - change->key.data : (ptrdiff_t)change->key.size),
@@ -148,7 +143,7 @@ static void put_token(struct hm_buf *out, const struct hm_change *change)
     } else if (message.kind == HM_MSG_request_enroll) {
         const struct hm_request_enroll *use = &message.request_enroll;
         hm_buf_printf(out, " gives the cluster key to %s at %s", use->name.text,
-                      hm_addr_format_ip(&use->addr, addr));
+                      HM_IP_TEXT(&use->addr));
     } else if (message.kind == HM_MSG_token_record && message.token_record.revoked) {
         hm_buf_append_text(out, " is revoked");
     } else if (message.kind == HM_MSG_token_record) {
@@ -203,9 +198,7 @@ static void put_records(const struct hm_event_hosts *hosts, struct hm_buf *out,
 static void put_lite(const struct hm_event_hosts *hosts, struct hm_buf *out,
                      const struct hm_lite_kept *kept)
 {
-    char addr[HM_ADDR_TEXT_BYTES];
-    hm_buf_printf(out, "%s at %s kept by ", kept->lite.name.text,
-                  hm_addr_format(&kept->lite.addr, addr));
+    hm_buf_printf(out, "%s at %s kept by ", kept->lite.name.text, HM_ADDR_TEXT(&kept->lite.addr));
     put_host_name(hosts, out, &kept->lite.keeper);
     hm_buf_append_text(out, ":");
     put_config(out, &kept->state);
@@ -270,14 +263,13 @@ json_t *hm_show_event(const struct hm_event_hosts *hosts, const struct hm_event 
                       const struct hm_message *body)
 {
     HM_LOCAL(hm_buf, text);
-    char when[HM_TIME_TEXT_BYTES];
     const struct hm_name *host = hm_event_hosts_subject(hosts, event, body);
     HM_LOCAL(hm_buf, summary);
     hm_message_print(&text, body);
     hm_show_event_text(hosts, body, &summary);
     json_t *object =
         json_pack("{s:I, s:I, s:s, s:o, s:o, s:s}", "index", (json_int_t)event->index, "epoch",
-                  (json_int_t)event->epoch, "time", hm_time_format(event->time_ms, when), "origin",
+                  (json_int_t)event->epoch, "time", HM_TIME_TEXT(event->time_ms), "origin",
                   hm_json_id(&event->origin), "host", host ? hm_json_name(host) : json_null(),
                   "kind", hm_message_name(body->kind));
     if (body->kind == HM_MSG_user_event) {

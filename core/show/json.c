@@ -1,5 +1,6 @@
 #include "core/show/json.h"
 
+#include "core/base/ids.h"
 #include "core/base/memory.h"
 
 #include <sodium.h>
@@ -20,14 +21,12 @@ json_t *hm_json_name(const struct hm_name *name)
 
 json_t *hm_json_id(const struct hm_id *id)
 {
-    char text[HM_ID_TEXT_BYTES];
-    return json_string(hm_id_format(id, text));
+    return json_string(HM_ID_TEXT(id));
 }
 
 json_t *hm_json_addr(const struct hm_addr *addr)
 {
-    char text[HM_ADDR_TEXT_BYTES];
-    return hm_addr_is_none(addr) ? json_null() : json_string(hm_addr_format(addr, text));
+    return hm_addr_is_none(addr) ? json_null() : json_string(HM_ADDR_TEXT(addr));
 }
 
 json_t *hm_json_number(uint64_t number)

@@ -276,7 +276,6 @@ void hm_decide_token(struct hm_state *state, const struct hm_request_token *requ
 static bool is_name_taken(const struct hm_view *view, const struct hm_request_enroll *request,
                           struct hm_outcome *out)
 {
-    char text[HM_ADDR_TEXT_BYTES];
     struct hm_lite lite;
     const struct hm_member *holder = hm_members_find_name(&view->members, &request->name);
     struct hm_addr addr = {0};
@@ -290,7 +289,7 @@ static bool is_name_taken(const struct hm_view *view, const struct hm_request_en
     }
     hm_state_refuse(out, HM_NAME_TAKEN,
                     "name %s is held by the node at %s: --name gives this machine another one",
-                    request->name.text, hm_addr_format(&addr, text));
+                    request->name.text, HM_ADDR_TEXT(&addr));
     return true;
 }
 

@@ -27,18 +27,16 @@ static bool is_taken(const struct hm_state *state, const struct hm_lite *asker,
     const struct hm_member *holder = hm_members_find_name(&state->view.members, &asker->name);
     HM_LOCAL(hm_arena, arena);
     struct hm_host_state other;
-    char text[HM_ADDR_TEXT_BYTES];
     if (holder) {
         hm_state_refuse(out, HM_NAME_TAKEN,
                         "name %s is held by the member at %s; it is free once that one has left or "
                         "failed",
-                        asker->name.text, hm_addr_format(&holder->addr, text));
+                        asker->name.text, HM_ADDR_TEXT(&holder->addr));
     } else if (have_known && !hm_id_equal(&known->id, &asker->id)) {
         hm_state_refuse(out, HM_NAME_TAKEN,
                         "name %s is held by the lite host at %s; it is free once that one has "
                         "withdrawn, or was silent for %u s",
-                        asker->name.text, hm_addr_format(&known->addr, text),
-                        known->lease_ms / 1000);
+                        asker->name.text, HM_ADDR_TEXT(&known->addr), known->lease_ms / 1000);
     } else if (hm_members_find(&state->view.members, &asker->id) ||
                (!have_known && hm_view_host(&state->view, &asker->id, &arena, &other))) {
         hm_state_refuse(out, HM_EXISTS, "another host has the id of %s", asker->name.text);

@@ -17,10 +17,9 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_host_state known = {0};
-    char key[HM_ID_TEXT_BYTES];
     const struct hm_claim *claims = request->claims;
     uint32_t count = hm_state_limit_claims(state, &claims, request->claims_count, &arena);
-    hm_id_format(&request->state.host, key);
+    const char *key = HM_ID_TEXT(&request->state.host);
     if (count < request->claims_count) {
         snprintf(out->reason, sizeof out->reason,
                  "a host has at most %u virtual hosts; those after the first %u are not granted",

@@ -40,8 +40,7 @@ const struct hm_record *hm_records_of(const struct hm_records *records, const ch
 const struct hm_record *hm_records_of_host(const struct hm_records *records, const char *scope,
                                            const struct hm_id *host)
 {
-    char key[HM_ID_TEXT_BYTES];
-    return hm_records_of(records, scope, hm_bytes_of_text(hm_id_format(host, key)));
+    return hm_records_of(records, scope, hm_bytes_of_text(HM_ID_TEXT(host)));
 }
 
 size_t hm_records_after(const struct hm_records *records, const struct hm_name *scope,

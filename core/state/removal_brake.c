@@ -132,22 +132,19 @@ static void note_member(struct hm_state *state, const struct hm_id *id)
 static void mark(struct hm_state *state, const struct hm_id *id, const struct hm_braked *braked,
                  struct hm_outcome *out)
 {
-    char key[HM_ID_TEXT_BYTES];
     for (size_t i = state->fallen_count; i > 0; i--) { /* most often the last */
         if (hm_id_equal(&state->fallen[i - 1].id, id)) {
             state->fallen[i - 1].held = true;
             break;
         }
     }
-    hm_state_put_record(state, HM_SCOPE_BRAKED, hm_bytes_of_text(hm_id_format(id, key)),
+    hm_state_put_record(state, HM_SCOPE_BRAKED, hm_bytes_of_text(HM_ID_TEXT(id)),
                         &(struct hm_message){.kind = HM_MSG_braked, .braked = *braked}, out);
 }
 
 static void unmark(struct hm_state *state, const struct hm_id *id, struct hm_outcome *out)
 {
-    char key[HM_ID_TEXT_BYTES];
-    hm_state_emit_record(state, HM_SCOPE_BRAKED, hm_bytes_of_text(hm_id_format(id, key)), NULL,
-                         out);
+    hm_state_emit_record(state, HM_SCOPE_BRAKED, hm_bytes_of_text(HM_ID_TEXT(id)), NULL, out);
 }
 
 static void release(struct hm_state *state, const struct hm_id *id, const struct hm_name *name,

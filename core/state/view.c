@@ -18,19 +18,17 @@
 
 static void put_host(struct hm_view *view, const struct hm_host_state *state, uint64_t index)
 {
-    char key[HM_ID_TEXT_BYTES];
     struct hm_name scope = hm_name_of(HM_SCOPE_HOSTS);
     HM_LOCAL(hm_buf, value);
     hm_message_encode(&value, &HM_MSG(push, *state));
-    hm_records_put(&view->records, &scope, hm_bytes_of_text(hm_id_format(&state->host, key)),
+    hm_records_put(&view->records, &scope, hm_bytes_of_text(HM_ID_TEXT(&state->host)),
                    hm_buf_view(&value), index);
 }
 
 static void delete_host(struct hm_view *view, const struct hm_id *host, uint64_t index)
 {
-    char key[HM_ID_TEXT_BYTES];
     struct hm_name scope = hm_name_of(HM_SCOPE_HOSTS);
-    hm_records_delete(&view->records, &scope, hm_bytes_of_text(hm_id_format(host, key)), index);
+    hm_records_delete(&view->records, &scope, hm_bytes_of_text(HM_ID_TEXT(host)), index);
 }
 
 /* ---- lite hosts ---- */

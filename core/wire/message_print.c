@@ -43,8 +43,6 @@ static void print_bytes(struct hm_buf *out, struct hm_bytes bytes)
 static void print_value(struct hm_buf *out, enum hm_field_type type, const void *value)
 {
     const struct hm_name *name = value;
-    char id[HM_ID_TEXT_BYTES];
-    char addr[HM_ADDR_TEXT_BYTES];
     switch (type) {
     case HM_FIELD_u8:
         hm_buf_printf(out, "%u", *(const uint8_t *)value);
@@ -62,13 +60,13 @@ static void print_value(struct hm_buf *out, enum hm_field_type type, const void 
         hm_buf_append_text(out, *(const bool *)value ? "yes" : "no");
         break;
     case HM_FIELD_id:
-        hm_buf_append_text(out, hm_id_format(value, id));
+        hm_buf_append_text(out, HM_ID_TEXT(value));
         break;
     case HM_FIELD_name:
         print_text(out, (struct hm_bytes){(const uint8_t *)name->text, name->size});
         break;
     case HM_FIELD_addr:
-        hm_buf_append_text(out, hm_addr_format(value, addr));
+        hm_buf_append_text(out, HM_ADDR_TEXT(value));
         break;
     case HM_FIELD_text:
         print_text(out, *(const struct hm_bytes *)value);

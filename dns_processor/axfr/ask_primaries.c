@@ -89,8 +89,6 @@ static bool transfer(struct hm_dns_refresh *refresh, enum hm_dns_axfr_kind kind)
 static bool is_newer(struct hm_dns_refresh *refresh, uint32_t serial)
 {
     uint32_t own = hm_dns_image_serial(refresh->image);
-    char text[HM_ADDR_TEXT_BYTES];
-    char zone[HM_DNS_NAME_TEXT_BYTES];
     if (hm_dns_serial_before(own, serial)) {
         return true;
     }
@@ -102,8 +100,8 @@ static bool is_newer(struct hm_dns_refresh *refresh, uint32_t serial)
                       "%s%s: it has serial %u, which is earlier than %u here, and is taken when "
                       "the zone expires; `hivemind dns transfer %s` takes it at once",
                       refresh->why.size ? "; " : "",
-                      hm_addr_format(&refresh->primaries.addresses[refresh->asked], text), serial,
-                      own, hm_dns_name_format(&refresh->zone, zone));
+                      HM_ADDR_TEXT(&refresh->primaries.addresses[refresh->asked]), serial, own,
+                      HM_DNS_NAME_TEXT(&refresh->zone));
     }
     return false;
 }

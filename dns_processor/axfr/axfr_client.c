@@ -44,8 +44,7 @@ static bool refuse_signature(const struct hm_dns_axfr *axfr, struct hm_conf_erro
 {
     const struct hm_conf_origin at = {.file = axfr->server};
     const struct hm_dns_tsig *tsig = &axfr->tsig;
-    char key[HM_DNS_NAME_TEXT_BYTES];
-    (void)hm_dns_name_format(&tsig->key.name, key);
+    const char *key = HM_DNS_NAME_TEXT(&tsig->key.name);
     if (tsig->error == HM_DNS_TSIG_BADTIME && tsig->peer_time == 0) {
         hm_conf_error(errors, &at,
                       "the clocks of this machine and of the server differ by some minutes "

@@ -80,13 +80,11 @@ static int fetch(struct hm_cli *cli, const struct hm_dns_name *name, struct zone
 
 static void print_record(struct hm_cli *cli, const struct record *record)
 {
-    char name[HM_DNS_NAME_TEXT_BYTES];
-    char type[HM_DNS_TYPE_TEXT_BYTES];
     HM_LOCAL(hm_buf, owner);
     HM_LOCAL(hm_buf, data);
-    hm_dns_name_format(&record->name, name);
+    const char *name = HM_DNS_NAME_TEXT(&record->name);
     hm_dns_print_name(&record->name, &owner);
-    hm_dns_type_text(record->type, type);
+    const char *type = HM_DNS_TYPE_TEXT(record->type);
     hm_dns_text_write(record->type, record->rdata, &data);
     hm_cli_say(cli, "%.*s %u IN %s %.*s", HM_TEXT(owner), record->ttl, type, HM_TEXT(data));
 

@@ -534,7 +534,6 @@ static void add_replaced(struct import *import, const struct hm_dns_list_name *a
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_own own, later;
-    char type[HM_DNS_TYPE_TEXT_BYTES];
     if (!hm_dns_own_read(configured, &arena, &own) ||
         !hm_dns_own_read(added->records, &arena, &later)) {
         return;
@@ -548,7 +547,7 @@ static void add_replaced(struct import *import, const struct hm_dns_list_name *a
             hm_buf_printf(&line,
                           "%.*s has %s records by `dns add`, and `records` of the zone's "
                           "configuration come first",
-                          HM_TEXT(added->name), hm_dns_type_text(later.sets[i].type, type));
+                          HM_TEXT(added->name), HM_DNS_TYPE_TEXT(later.sets[i].type));
             add_hidden(import, &line);
         }
     }

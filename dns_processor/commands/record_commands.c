@@ -39,7 +39,6 @@ static enum hm_status read_record(struct hm_cli *cli, const char *zone, size_t p
 static void warn_of_nothing(struct hm_cli *cli, uint16_t type, struct hm_bytes rdata)
 {
     struct hm_dns_name name;
-    char text[HM_DNS_NAME_TEXT_BYTES];
     uint16_t at;
     json_t *told = NULL;
     if (!hm_dns_own_finds_addresses(type, &at) && type != HM_DNS_CNAME) {
@@ -47,7 +46,7 @@ static void warn_of_nothing(struct hm_cli *cli, uint16_t type, struct hm_bytes r
     }
     name.size = (uint8_t)(rdata.size - at);
     memcpy(name.wire, rdata.data + at, name.size);
-    hm_dns_name_format(&name, text);
+    const char *text = HM_DNS_NAME_TEXT(&name);
     if (hm_dns_command_explain(cli, text, "A", &told) == EXIT_OK &&
         strcmp(hm_json_text_at(told, "code"), "NXDOMAIN") == 0) {
         hm_cli_say(cli, "nothing is at %s yet, where it leads: that is a name, not an address",
@@ -171,11 +170,10 @@ const struct hm_cli_command hm_dns_command_remove = {
 static void put_record(struct hm_cli *cli, const struct hm_dns_list_name *name,
                        const struct hm_dns_own_set *set, struct hm_bytes rdata)
 {
-    char type[HM_DNS_TYPE_TEXT_BYTES];
     HM_LOCAL(hm_buf, data);
     bool file;
     struct hm_bytes within = hm_dns_own_tail(name->name, &file);
-    hm_dns_type_text(set->type, type);
+    const char *type = HM_DNS_TYPE_TEXT(set->type);
     hm_dns_text_write(set->type, rdata, &data);
     hm_cli_cell(cli, "%.*s", HM_TEXT(within));
     hm_cli_cell(cli, "%u", set->ttl);

@@ -139,7 +139,6 @@ static json_t *ask_content(struct hm_cli *cli, const struct hm_buf *ask)
 
 static void put_content(struct hm_cli *cli, const json_t *content)
 {
-    char age[HM_DNS_SPAN_BYTES];
     if (!content) {
         for (size_t i = 0; i < 3; i++) {
             hm_cli_cell(cli, "%s", "");
@@ -149,7 +148,7 @@ static void put_content(struct hm_cli *cli, const json_t *content)
     hm_cli_cell(cli, "%lld", (long long)json_integer_value(json_object_get(content, "serial")));
     hm_cli_cell(cli, "%lld", (long long)json_integer_value(json_object_get(content, "names")));
     hm_cli_cell(cli, "%s",
-                hm_dns_span((uint64_t)json_integer_value(json_object_get(content, "age")), age));
+                HM_DNS_SPAN_TEXT((uint64_t)json_integer_value(json_object_get(content, "age"))));
 }
 
 static void put_zone(struct hm_cli *cli, const struct hm_dns_list_zone *zone, json_t *contents,

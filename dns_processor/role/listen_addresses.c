@@ -96,7 +96,6 @@ static enum hm_status open_address(struct hm_dns *dns, struct refused *one, stru
 {
     const struct hm_dns_listen_addresses *listening = dns->listen_addresses;
     const struct hm_addr *addr = &one->addr;
-    char text[HM_ADDR_TEXT_BYTES];
     const struct refused *told = HM_FIND(listening->refused, listening->refused_count, before,
                                          hm_addr_equal(&before->addr, addr));
     hm_ms now = hm_module_now(dns->ctx);
@@ -111,13 +110,13 @@ static enum hm_status open_address(struct hm_dns *dns, struct refused *one, stru
     enum hm_status status = hm_dns_server_open(dns->server, addr, told ? NULL : error);
     one->taken_at = status == HM_BUSY ? now : 0;
     if (status == HM_OK && hm_dns_machine_has(addr)) {
-        hm_module_log(dns->ctx, HM_LOG_INFO, "dns listens", "addr=%s", hm_addr_format(addr, text));
+        hm_module_log(dns->ctx, HM_LOG_INFO, "dns listens", "addr=%s", HM_ADDR_TEXT(addr));
     } else if (status == HM_OK) {
         hm_module_log(dns->ctx, HM_LOG_WARN, "dns address is not here yet",
-                      "addr=%s next=\"answers when it comes\"", hm_addr_format(addr, text));
+                      "addr=%s next=\"answers when it comes\"", HM_ADDR_TEXT(addr));
     } else if (!told) {
         hm_module_log(dns->ctx, HM_LOG_WARN, "dns does not listen", "addr=%s reason=\"%.*s\"",
-                      hm_addr_format(addr, text), HM_TEXT(*error));
+                      HM_ADDR_TEXT(addr), HM_TEXT(*error));
     }
     return status;
 }
@@ -180,11 +179,9 @@ static enum hm_status follow_addresses(struct hm_dns *dns, struct hm_buf *error)
  * such a server finds its address free when it is started again. */
 static void open_loopback(struct hm_dns *dns)
 {
-    char text[HM_ADDR_TEXT_BYTES];
     if (!hm_addr_is_loopback(hm_module_address(dns->ctx)) &&
         hm_dns_server_open(dns->server, &loopback, NULL) == HM_OK) {
-        hm_module_log(dns->ctx, HM_LOG_INFO, "dns listens", "addr=%s",
-                      hm_addr_format(&loopback, text));
+        hm_module_log(dns->ctx, HM_LOG_INFO, "dns listens", "addr=%s", HM_ADDR_TEXT(&loopback));
     }
 }
 
@@ -355,8 +352,7 @@ static void look_at_addresses(struct hm_dns *dns, hm_ms now)
 
 static void append_address(struct hm_buf *list, const struct hm_addr *addr)
 {
-    char text[HM_ADDR_TEXT_BYTES];
-    hm_buf_printf(list, "%s%s", list->size ? ", " : "", hm_addr_format(addr, text));
+    hm_buf_printf(list, "%s%s", list->size ? ", " : "", HM_ADDR_TEXT(addr));
 }
 
 /* Tells addresses of `listen` that the machine does not have (it may be a standby, or there is a

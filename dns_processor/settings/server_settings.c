@@ -66,11 +66,10 @@ static void check_twice(const struct hm_conf_node *list, const struct hm_dns_set
         for (size_t at = 0; at < twice[i].owner; at++) {
             zone = zone->next;
         }
-        char text[HM_DNS_NAME_TEXT_BYTES];
         hm_conf_error(errors,
                       twice[i].reverse ? &hm_conf_get(zone, "reverse")->origin : &zone->origin,
                       "%szone '%s' is there twice: remove one", twice[i].reverse ? "reverse " : "",
-                      hm_dns_name_format(&twice[i].name, text));
+                      HM_DNS_NAME_TEXT(&twice[i].name));
     }
 }
 

@@ -109,8 +109,7 @@ const struct hm_conf_schema hm_dns_zone_schema = {zone_keys, HM_COUNT(zone_keys)
 /* Converts a name to its canonical text. */
 static struct hm_bytes canonical(struct hm_arena *arena, const struct hm_dns_name *name)
 {
-    char text[HM_DNS_NAME_TEXT_BYTES];
-    return hm_arena_keep(arena, hm_bytes_of_text(hm_dns_name_format(name, text)));
+    return hm_arena_keep(arena, hm_bytes_of_text(HM_DNS_NAME_TEXT(name)));
 }
 
 static bool parse_name(const struct hm_conf_node *node, const char *text, const char *what,
@@ -157,11 +156,10 @@ static void read_addresses(const struct hm_conf_node *list, struct hm_arena *are
             return;
         }
         if (!hm_addr_is_unicast(&at->addr)) {
-            char text[HM_ADDR_TEXT_BYTES];
             hm_conf_error(errors, &at->origin,
                           "nameservers: nobody can be reached at %s: write the address of a dns "
                           "node, or remove it",
-                          hm_addr_format_ip(&at->addr, text));
+                          HM_IP_TEXT(&at->addr));
             continue;
         }
         out->addresses[out->addresses_count++] = at->addr;

@@ -36,6 +36,8 @@ int hm_dns_read_character(const char **at);
 /* Formats a name without its final dot ("." for the root), escaped. Returns `text`. */
 #define HM_DNS_NAME_TEXT_BYTES 1024
 const char *hm_dns_name_format(const struct hm_dns_name *name, char text[HM_DNS_NAME_TEXT_BYTES]);
+/* The same for the arguments of a call. Valid in the block where it stands. */
+#define HM_DNS_NAME_TEXT(name) hm_dns_name_format(name, (char[HM_DNS_NAME_TEXT_BYTES]){0})
 
 /* Puts a label before `base`, in lower case. HM_TOO_LARGE, with `out` unchanged: the name exceeds
  * 255 bytes. */

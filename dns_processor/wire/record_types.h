@@ -42,5 +42,7 @@ static inline bool hm_dns_type_is_whole(const struct hm_dns_record_type *type)
 #define HM_DNS_TYPE_TEXT_BYTES 12
 /* Formats a type: "MX", or "TYPE123" (RFC 3597). Returns `text`. */
 const char *hm_dns_type_text(uint16_t number, char text[HM_DNS_TYPE_TEXT_BYTES]);
+/* The same for the arguments of a call. Valid in the block where it stands. */
+#define HM_DNS_TYPE_TEXT(number) hm_dns_type_text(number, (char[HM_DNS_TYPE_TEXT_BYTES]){0})
 /* Parses a type; case is ignored. 0: it is neither a known type nor of the form TYPE123. */
 uint16_t hm_dns_type_read(const char *text);

@@ -76,7 +76,6 @@ static void take_answer(struct hm_module_ctx *ctx, const struct hm_dc_job *job,
 {
     struct hm_dc *dc = hm_module_state(ctx);
     struct hm_dc_seen *site = hm_dc_find_seen(dc, &job->to);
-    char addr[HM_ADDR_TEXT_BYTES];
     char reason[512];
     bool is_seen_there = answer->status == HM_UNREACHABLE; /* it does not reach this DC */
     snprintf(reason, sizeof reason, "%s%s%.*s", is_seen_there ? job->to.text : "",
@@ -85,7 +84,7 @@ static void take_answer(struct hm_module_ctx *ctx, const struct hm_dc_job *job,
         snprintf(reason, sizeof reason, "%s %s at %s", job->to.text,
                  answer->status == HM_UNSEALED ? "has no role dc, or another federation key"
                                                : "does not answer",
-                 hm_addr_format(&job->addrs[job->at], addr));
+                 HM_ADDR_TEXT(&job->addrs[job->at]));
     }
     if (job->what == HM_DC_REACH && list) {
         hm_dc_take_question(ctx, job->token, hm_buf_view(&job->heard));

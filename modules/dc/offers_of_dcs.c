@@ -166,8 +166,7 @@ static bool is_elsewhere(const struct hm_module_ctx *ctx, const struct hm_addr *
     const struct hm_module_member *member;
     bool is_local = addr->family == 4 ? ip[0] == 127 || (ip[0] == 169 && ip[1] == 254)
                                       : ip[0] == 0 || (ip[0] == 0xfe && (ip[1] & 0xc0) == 0x80);
-    char text[HM_ADDR_TEXT_BYTES];
-    is_local = is_local || hm_gip_record(ctx, HM_VIP_SCOPE, hm_addr_format_ip(addr, text)).size;
+    is_local = is_local || hm_gip_record(ctx, HM_VIP_SCOPE, HM_IP_TEXT(addr)).size;
     for (size_t cursor = 0; !is_local && (member = hm_module_next_member(ctx, &cursor));) {
         is_local = memcmp(addr, &member->addr, offsetof(struct hm_addr, port)) == 0;
     }
@@ -181,10 +180,9 @@ static bool is_elsewhere(const struct hm_module_ctx *ctx, const struct hm_addr *
 void hm_gip_offer_addrs(const char *mark, const char *name, const struct hm_gip_addrs *addrs,
                         struct hm_buf *offers)
 {
-    char text[HM_ADDR_TEXT_BYTES];
     hm_buf_printf(offers, "%s%s ", mark, name);
     for (size_t i = 0; i < addrs->count; i++) {
-        hm_buf_printf(offers, "%s ", hm_addr_format_ip(&addrs->items[i], text));
+        hm_buf_printf(offers, "%s ", HM_IP_TEXT(&addrs->items[i]));
     }
 }
 

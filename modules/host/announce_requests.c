@@ -65,19 +65,17 @@ static void explain_holder(const struct hm_host_service *own, const char *instea
 static enum hm_status check_address(const struct hm_host *host, const struct hm_host_service *own,
                                     bool is_owners, struct hm_buf *why)
 {
-    char ip[HM_ADDR_TEXT_BYTES];
     bool is_near = hm_addr_reach(&own->address) < hm_addr_reach(hm_module_address(host->ctx));
     enum hm_status status = hm_addr_is_none(&own->address) ? HM_OK
                             : !is_owners                   ? HM_DENIED
                             : is_near                      ? HM_BAD_ARGUMENT
                                                            : HM_OK;
     if (status != HM_OK) {
-        hm_buf_printf(why, "service '%s' at %s: %s", own->service.name.text,
-                      hm_addr_format_ip(&own->address, ip),
-                      !is_owners
-                          ? "an address of its own takes root, or `address:` in the configuration"
-                      : is_near ? "other machines do not reach it there"
-                                : "an address of its own needs release 0.6 on all members");
+        hm_buf_printf(
+            why, "service '%s' at %s: %s", own->service.name.text, HM_IP_TEXT(&own->address),
+            !is_owners ? "an address of its own takes root, or `address:` in the configuration"
+            : is_near  ? "other machines do not reach it there"
+                       : "an address of its own needs release 0.6 on all members");
     }
     return status;
 }

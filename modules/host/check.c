@@ -416,10 +416,8 @@ bool hm_check_is_gone(const struct hm_check *check, hm_ms now)
 static void log_check(const struct hm_check *check, enum hm_log_level level, const char *event,
                       const char *why)
 {
-    char addr[HM_ADDR_TEXT_BYTES];
     hm_module_log(check->checks->ctx, level, event, "service=%s addr=%s%s%s%s", check->name.text,
-                  hm_addr_format(&check->addr, addr), *why ? " reason=\"" : "", why,
-                  *why ? "\"" : "");
+                  HM_ADDR_TEXT(&check->addr), *why ? " reason=\"" : "", why, *why ? "\"" : "");
 }
 
 static void set_health(struct hm_check *check, enum hm_health health)

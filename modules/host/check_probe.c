@@ -211,8 +211,7 @@ struct hm_probe *hm_probe_start(const struct hm_module_io *io, const struct hm_a
         return NULL;
     }
     if (plan->path) {
-        char text[HM_ADDR_TEXT_BYTES];
-        const char *host = plan->host ? plan->host : hm_addr_format(addr, text);
+        const char *host = plan->host ? plan->host : HM_ADDR_TEXT(addr);
         hm_http_write_get(host, plan->path, &probe->request);
     }
     return probe;

@@ -120,12 +120,11 @@ static void warn_of_addresses(const struct hm_host *host)
     enum hm_reach own = hm_addr_reach(hm_module_address(host->ctx));
     for (uint32_t i = 0; i < host->settings.addresses_count; i++) {
         const struct hm_addr *addr = &host->settings.addresses[i].addr;
-        char text[HM_ADDR_TEXT_BYTES];
         if (hm_addr_reach(addr) < own) {
             hm_module_log(host->ctx, HM_LOG_WARN, "address not used",
                           "addr=%s reason=\"other machines do not reach this one there\" "
                           "next=\"write another under addresses, or none\"",
-                          hm_addr_format_ip(addr, text));
+                          HM_IP_TEXT(addr));
         }
     }
 }

@@ -101,11 +101,10 @@ struct hm_name hm_host_service_key(const struct hm_host_service *service, uint64
 
 void hm_host_service_list(const struct hm_host_service *service, struct hm_buf *out)
 {
-    char ip[HM_ADDR_TEXT_BYTES];
     bool is_own = !hm_addr_is_none(&service->address);
     hm_buf_printf(out, "%s%s:%u%s%s", out->size ? ", " : "", service->service.name.text,
                   service->service.port, is_own ? " at " : "",
-                  is_own ? hm_addr_format_ip(&service->address, ip) : "");
+                  is_own ? HM_IP_TEXT(&service->address) : "");
 }
 
 void hm_host_services_take(struct hm_host_services *services, const struct hm_host_service *taken)

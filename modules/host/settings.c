@@ -122,11 +122,10 @@ void hm_host_settings_read(const struct hm_conf_node *root, struct hm_host_setti
             break;
         }
         if (!hm_addr_is_unicast(&item->addr)) {
-            char text[HM_ADDR_TEXT_BYTES];
             hm_conf_error(errors, &item->origin,
                           "addresses: nobody can be reached at %s: write an address of this "
                           "machine, or remove it",
-                          hm_addr_format_ip(&item->addr, text));
+                          HM_IP_TEXT(&item->addr));
             continue;
         }
         out->addresses[out->addresses_count++].addr = item->addr;

@@ -151,8 +151,7 @@ static const char *find_foreign_tag(const struct hm_announce *announce)
     char tag[HM_TAG_BYTES_MAX + 1];
     struct hm_check_tag check;
     struct hm_addr own = hm_tags_address(announce->tags, announce->tags_count);
-    char ip[HM_ADDR_TEXT_BYTES];
-    bool is_here = hm_addr_is_none(&own) || hm_http_is_here(hm_addr_format_ip(&own, ip));
+    bool is_here = hm_addr_is_none(&own) || hm_http_is_here(HM_IP_TEXT(&own));
     const char *why = is_here ? NULL : "let its address be one of this machine";
     bool has_id = false;
     for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag) && !why;) {

@@ -23,7 +23,6 @@ static bool begins(const char *text, const char *with)
 static void read_id(const struct hm_instance_view *instance, bool further, char *out)
 {
     size_t size = 0;
-    char addr[HM_ADDR_TEXT_BYTES];
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, tag);) {
         if (begins(tag, HM_HTTP_CONSUL_ID)) { /* release 0.5 splits a long one */
@@ -35,7 +34,7 @@ static void read_id(const struct hm_instance_view *instance, bool further, char 
     }
     if (size == 0 && further) {
         struct hm_addr own = hm_tags_address(instance->tags, instance->tags_count);
-        const char *text = hm_addr_format(&instance->addr, addr);
+        const char *text = HM_ADDR_TEXT(&instance->addr);
         snprintf(out, HM_HTTP_CONSUL_ID_MAX + 1, "%s:%s", instance->service.text,
                  hm_addr_is_none(&own) ? strrchr(text, ':') + 1 : text);
     } else if (size == 0) {
@@ -93,8 +92,7 @@ static json_t *meta_json(const struct hm_instance_view *instance)
 
 static json_t *ip_json(const struct hm_addr *addr)
 {
-    char text[HM_ADDR_TEXT_BYTES];
-    return json_string(hm_addr_format_ip(addr, text));
+    return json_string(HM_IP_TEXT(addr));
 }
 
 static json_t *weights_json(const struct hm_instance_view *instance)
@@ -117,8 +115,7 @@ json_t *hm_http_consul_service_json(const struct hm_http_consul_service *service
 
 const char *hm_http_consul_uuid(const struct hm_id *id, char out[HM_ID_TEXT_BYTES + 4])
 {
-    char text[HM_ID_TEXT_BYTES];
-    hm_id_format(id, text);
+    const char *text = HM_ID_TEXT(id);
     snprintf(out, HM_ID_TEXT_BYTES + 4, "%.8s-%.4s-%.4s-%.4s-%.12s", text, text + 8, text + 12,
              text + 16, text + 20);
     return out;
@@ -363,13 +360,12 @@ static void get_self(struct hm_http_call *call, const struct hm_message *reply)
 
 static void get_leader(struct hm_http_call *call, const struct hm_message *reply)
 {
-    char text[HM_ADDR_TEXT_BYTES];
     if (!hm_http_gets(call, reply, &HM_MSG(control_query), HM_MSG_control_reply)) {
         return;
     }
     const struct hm_control_node *leader =
         HM_FIND(reply->control_reply.nodes, reply->control_reply.nodes_count, node, node->leads);
-    hm_http_tell(call, 200, json_string(leader ? hm_addr_format(&leader->addr, text) : ""));
+    hm_http_tell(call, 200, json_string(leader ? HM_ADDR_TEXT(&leader->addr) : ""));
 }
 
 static void get_datacenters(struct hm_http_call *call, const struct hm_message *)

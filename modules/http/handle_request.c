@@ -265,8 +265,7 @@ static void log_change(const struct hm_http_call *call)
     struct hm_buf line = {0};
     const struct hm_http_request *request = call->request;
     struct hm_addr client = hm_http_client(request);
-    char addr[HM_ADDR_TEXT_BYTES];
-    hm_buf_printf(&line, "client=%s token_line=%u method=%s", hm_addr_format(&client, addr),
+    hm_buf_printf(&line, "client=%s token_line=%u method=%s", HM_ADDR_TEXT(&client),
                   call->grant->line, call->route->method);
     put_sent(&line, "path", request->target, strcspn(request->target, "?"));
     if (call->subject) {

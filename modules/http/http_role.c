@@ -78,11 +78,10 @@ static void wake_by(struct hm_module_ctx *ctx, hm_ms at)
 
 static const struct hm_module_record *own_host(struct hm_module_ctx *ctx)
 {
-    char key[HM_ID_TEXT_BYTES];
     struct hm_id own = hm_module_node_id(ctx);
     struct hm_name scope = hm_name_of(HM_SCOPE_HOSTS);
     return hm_module_find_record(hm_module_records(ctx), &scope,
-                                 hm_bytes_of_text(hm_id_format(&own, key)));
+                                 hm_bytes_of_text(HM_ID_TEXT(&own)));
 }
 
 /* Has the client left at least LEFT_MS ago? */
@@ -386,7 +385,6 @@ static void on_event(struct hm_module_ctx *ctx, const struct hm_module_event *ev
 static enum hm_status start_server(struct hm_module_ctx *ctx, struct hm_buf *error)
 {
     struct http *http = hm_module_state(ctx);
-    char text[HM_ADDR_TEXT_BYTES];
     http->listens = http->settings.listen;
     int listener = hm_http_listen(&http->listens, "http.listen", error);
     if (listener < 0) {
@@ -404,7 +402,7 @@ static enum hm_status start_server(struct hm_module_ctx *ctx, struct hm_buf *err
     }
     http->port_is_taken = false;
     hm_module_log(ctx, HM_LOG_INFO, "http listens", "addr=%s tokens=%s",
-                  hm_addr_format(&http->listens, text), http->api.rights ? "yes" : "no");
+                  HM_ADDR_TEXT(&http->listens), http->api.rights ? "yes" : "no");
     return HM_OK;
 }
 
@@ -514,13 +512,12 @@ static void on_reload(struct hm_module_ctx *ctx, const struct hm_conf_node *sect
 static void on_status(struct hm_module_ctx *ctx)
 {
     struct http *http = hm_module_state(ctx);
-    char text[HM_ADDR_TEXT_BYTES];
     HM_LOCAL(hm_buf, why);
     if (http->port_is_taken && start_server(ctx, &why) != HM_OK) {
         hm_module_fact(ctx, "failing http", "%.*s", HM_TEXT(why));
     }
     if (http->server) {
-        hm_module_fact(ctx, "http.listen", "%s", hm_addr_format(&http->listens, text));
+        hm_module_fact(ctx, "http.listen", "%s", HM_ADDR_TEXT(&http->listens));
         hm_module_fact(ctx, "http.connections", "%u", hm_http_server_connections(http->server));
         hm_module_fact(ctx, "http.streams", "%u", atomic_load(&http->api.feed.stream_count));
     }

@@ -1,5 +1,6 @@
 #include "modules/http/listen.h"
 
+#include "core/base/ids.h"
 #include "core/base/memory.h"
 #include "core/base/socket_address.h"
 #include <hivemind/module.h>
@@ -11,8 +12,7 @@
 
 static void explain(const struct hm_addr *addr, const char *key, int code, struct hm_buf *error)
 {
-    char text[HM_ADDR_TEXT_BYTES];
-    hm_buf_printf(error, "%s: TCP %s ", key, hm_addr_format(addr, text));
+    hm_buf_printf(error, "%s: TCP %s ", key, HM_ADDR_TEXT(addr));
     if (code == EADDRINUSE) {
         hm_buf_append_text(error, "is in use by ");
         if (!hm_module_port_holder(addr, true, error)) {

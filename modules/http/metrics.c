@@ -47,9 +47,8 @@ static json_t *targets_json(const struct hm_instances_reply *reply)
 {
     json_t *groups = json_array();
     HM_EACH(reply->instances, reply->instances_count, instance) {
-        char addr[HM_ADDR_TEXT_BYTES];
         json_array_append_new(groups, json_pack("{s:[s], s:{s:s, s:s, s:o}}", "targets",
-                                                hm_addr_format(&instance->addr, addr), "labels",
+                                                HM_ADDR_TEXT(&instance->addr), "labels",
                                                 "hivemind_service", instance->service.text,
                                                 "hivemind_host", instance->host.text,
                                                 "__meta_hivemind_tags", tags_json(instance)));

@@ -18,7 +18,6 @@ void hm_check_backups(struct hm_doctor *doctor)
     struct hm_unit service;
     struct stat last = {0};
     struct stat copied;
-    char when[HM_TIME_TEXT_BYTES];
     HM_LOCAL(hm_buf, settings);
     if (doctor->systemd && hm_doctor_has_role(doctor, "control")) {
         hm_unit_look("hivemind-backup.timer", &timer);
@@ -39,7 +38,7 @@ void hm_check_backups(struct hm_doctor *doctor)
             doctor,
             "the last copy of the backup at another place is %s: see COPY_TO in " SETTINGS
             ", where maybe nothing is mounted",
-            copied.st_mtime ? hm_time_format((uint64_t)copied.st_mtime * 1000, when) : "none");
+            copied.st_mtime ? HM_TIME_TEXT((uint64_t)copied.st_mtime * 1000) : "none");
     }
     if (last.st_mtime && !strstr(hm_buf_text(&settings), "COPY_TO")) {
         hm_doctor_note(doctor, "no backup of this machine is copied to another place: write "

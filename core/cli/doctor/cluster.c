@@ -79,9 +79,7 @@ static void tell_unanswered(struct hm_doctor *doctor)
     HM_LOCAL(hm_buf, text);
     hm_buf_append_text(&text, doctor->verdict);
     HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
-        char addr[HM_ADDR_TEXT_BYTES];
-        hm_buf_printf(&text, "; %s %s", hm_addr_format(&neighbour->addr, addr),
-                      results[neighbour->dial]);
+        hm_buf_printf(&text, "; %s %s", HM_ADDR_TEXT(&neighbour->addr), results[neighbour->dial]);
         bool worse =
             neighbour->dial != HM_CONNECTION_GREETED && (!worst || neighbour->dial > worst->dial);
         worst = worse ? neighbour : worst;
@@ -216,7 +214,6 @@ static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbo
         (is_reached ? (seen ? seen->heard : !hangs) && !is_outside : is_heard(neighbour))) {
         return;
     }
-    char addr[HM_ADDR_TEXT_BYTES];
     struct hm_name on = hm_neighbour_name(neighbour);
     const char *state = is_outside && seen ? "votes, but is not let in as a member"
                         : is_outside       ? "runs, and takes no part: it may have lost its data"
@@ -224,7 +221,7 @@ static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbo
                         : neighbour->dial == HM_CONNECTION_REFUSED ? "refuses connections"
                                                                    : "does not answer";
     hm_doctor_find(
-        doctor, "control node %s (%s) %s%s", on.text, hm_addr_format(&neighbour->addr, addr), state,
+        doctor, "control node %s (%s) %s%s", on.text, HM_ADDR_TEXT(&neighbour->addr), state,
         is_reached && quorum ? ""
         : !doctor->has_control && doctor->status.status != HM_OK
             ? "; if the cluster was restored at another address, write that under `join` here, and "

@@ -52,8 +52,6 @@ static bool reaches_zone(const struct hm_addr *resolver, const char *zone)
 static void tell_remote(struct hm_doctor *doctor, const struct hm_addr *resolver, const char *zone,
                         const struct hm_addr *server)
 {
-    char text[HM_ADDR_TEXT_BYTES];
-    char own[HM_ADDR_TEXT_BYTES];
     char port[8] = "";
     if (server->port != HM_DNS_PORT) {
         snprintf(port, sizeof port, "#%u", server->port);
@@ -63,7 +61,7 @@ static void tell_remote(struct hm_doctor *doctor, const struct hm_addr *resolver
         "%s, whom this machine asks for names, does not answer for the zone %s, so "
         "programs here find none of its names. Let it forward the zone here, as dnsmasq does by "
         "server=/%s/%s%s and rebind-domain-ok=/%s/",
-        hm_addr_format_ip(resolver, text), zone, zone, hm_addr_format_ip(server, own), port, zone);
+        HM_IP_TEXT(resolver), zone, zone, HM_IP_TEXT(server), port, zone);
 }
 
 /* Appends text as a format string for the shell's printf. */

@@ -92,8 +92,7 @@ static bool find_member(const struct hm_doctor *doctor, char *out, size_t size)
         found = better && !hm_route_is_own(&neighbour->addr) ? neighbour : found;
     }
     if (found) {
-        char text[HM_ADDR_TEXT_BYTES];
-        hm_addr_format_ip(&found->addr, text);
+        const char *text = HM_IP_TEXT(&found->addr);
         snprintf(out, size, found->addr.family == 6 ? "[%s]" : "%s", text);
     }
     return found != NULL;

@@ -29,14 +29,13 @@ static void look_at_event(struct hm_doctor *doctor, struct others *others,
     if (member && !hm_member_has_role(member, "control") && at == others->count) {
         HM_APPEND(others->names, others->count) = member->name;
     } else if (member && hm_member_has_role(member, "control") && at < others->count) {
-        char when[HM_TIME_TEXT_BYTES];
         others->names[at] = others->names[--others->count];
         hm_doctor_note(
             doctor,
             "%s has role control since %s, and was a member without it before. If nobody "
             "has changed its configuration, somebody has broken into that machine: "
             "`hivemind help intruders`",
-            member->name.text, hm_time_format(event->time_ms, when));
+            member->name.text, HM_TIME_TEXT(event->time_ms));
     }
 }
 

@@ -9,8 +9,7 @@
 
 void hm_neighbour_append(const struct hm_neighbour *neighbour, struct hm_buf *out)
 {
-    char addr[HM_ADDR_TEXT_BYTES];
-    hm_addr_format(&neighbour->addr, addr);
+    const char *addr = HM_ADDR_TEXT(&neighbour->addr);
     hm_buf_printf(out, neighbour->name.size ? "%s%s (%s)" : "%s%s%s", out->size ? ", " : "",
                   neighbour->name.text, addr);
 }
@@ -38,9 +37,7 @@ static const struct hm_neighbour *list_lost(const struct hm_doctor *doctor, enum
 
 struct hm_name hm_neighbour_name(const struct hm_neighbour *neighbour)
 {
-    char addr[HM_ADDR_TEXT_BYTES];
-    return neighbour->name.size ? neighbour->name
-                                : hm_name_of(hm_addr_format_ip(&neighbour->addr, addr));
+    return neighbour->name.size ? neighbour->name : hm_name_of(HM_IP_TEXT(&neighbour->addr));
 }
 
 /* ---- UDP and TCP, in both directions ---- */
@@ -142,7 +139,6 @@ static bool is_lost_here(const struct hm_doctor *doctor, const struct hm_neighbo
 static void tell_mtu(struct hm_doctor *doctor, const struct hm_neighbour *neighbour, bool here)
 {
     struct hm_addr own = hm_doctor_address(doctor);
-    char addr[HM_ADDR_TEXT_BYTES];
     HM_LOCAL(hm_buf, who);
     hm_neighbour_append(neighbour, &who);
     hm_doctor_find(doctor,
@@ -154,11 +150,11 @@ static void tell_mtu(struct hm_doctor *doctor, const struct hm_neighbour *neighb
         hm_doctor_fix(
             doctor,
             "ip link set mtu %u dev $(ip -o route get %s | sed 's/.* dev \\([^ ]*\\).*/\\1/')", mtu,
-            hm_addr_format_ip(&neighbour->addr, addr));
+            HM_IP_TEXT(&neighbour->addr));
     } else { /* a route and not the interface: other routes of that machine may allow more */
         hm_doctor_fix_on(doctor, hm_neighbour_name(neighbour),
                          "ip route replace $(ip -o route get %s | sed 's/ uid .*//') mtu %u",
-                         hm_addr_format_ip(&own, addr), mtu);
+                         HM_IP_TEXT(&own), mtu);
     }
 }
 
@@ -200,10 +196,9 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
         hm_doctor_find(doctor, "%s", doctor->verdict);
         hm_doctor_fix(doctor, "sudo hivemind doctor -c %s", doctor->file);
     } else if (is_ours) {
-        char addr[HM_ADDR_TEXT_BYTES];
         char from[HM_ADDR_TEXT_BYTES + 2];
         snprintf(from, sizeof from, other->addr.family == 6 ? "[%s]" : "%s",
-                 hm_addr_format_ip(&other->addr, addr));
+                 HM_IP_TEXT(&other->addr));
         hm_doctor_find(doctor, "the key in %s (%08x) is not that of %s", path,
                        hm_key_id(&doctor->key), hm_buf_text(&who));
         hm_doctor_fix(doctor,

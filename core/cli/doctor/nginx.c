@@ -230,12 +230,11 @@ static void try_certificates(struct hm_doctor *doctor, const json_t *sites)
     }
     for (i = 0; i < reply.services_reply.instances_count && i < ASKED_MAX; i++) {
         struct hm_instance *nginx = &reply.services_reply.instances[i];
-        char place[HM_ADDR_TEXT_BYTES];
         if (nginx->addr.port != HM_SITES_PORT) { /* no visitors are led there */
             continue;
         }
         nginx->addr.port = HTTPS_PORT;
-        hm_buf_printf(&places, "%s=%s ", nginx->host.text, hm_addr_format(&nginx->addr, place));
+        hm_buf_printf(&places, "%s=%s ", nginx->host.text, HM_ADDR_TEXT(&nginx->addr));
     }
     command[3] = hm_buf_text(&places);
     (void)!hm_program_run(command, TLS_MS, &told);

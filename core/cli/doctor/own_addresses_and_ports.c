@@ -32,22 +32,19 @@ static void check_tunnel(struct hm_doctor *doctor)
     }
     if (is_tunnel && beside && hm_route_default_source(own.family, &route) &&
         hm_addr_same_ip(&route, &own)) {
-        char text[HM_ADDR_TEXT_BYTES];
         char other[HM_ADDR_TEXT_BYTES];
         hm_doctor_note(doctor,
                        "others reach this node at %s, the address of a tunnel to which the default "
                        "route leads; if they are in the network of %s, write `advertise: %s` into "
                        "%s, and restart the node",
-                       hm_addr_format_ip(&own, text), hm_addr_format_ip(&beside->addr, other),
-                       other, doctor->file);
+                       HM_IP_TEXT(&own), hm_addr_format_ip(&beside->addr, other), other,
+                       doctor->file);
     }
 }
 
 void hm_check_address(struct hm_doctor *doctor)
 {
     const struct hm_addr *configured = &doctor->place.advertise;
-    char old[HM_ADDR_TEXT_BYTES];
-    char new[HM_ADDR_TEXT_BYTES];
     if (doctor->has_settings && hm_addr_is_none(configured)) {
         check_tunnel(doctor);
     }
@@ -55,12 +52,12 @@ void hm_check_address(struct hm_doctor *doctor)
         return;
     }
     const struct hm_conf_node *line = hm_conf_get(doctor->settings.root, "advertise");
-    hm_addr_format_ip(configured, old);
+    const char *old = HM_IP_TEXT(configured);
     hm_doctor_find(doctor, "%s:%u: this machine does not have the address %s (any more)",
                    line->origin.file, line->origin.line, old);
     struct hm_addr found = hm_doctor_find_address(doctor, configured->family);
     if (!hm_addr_is_none(&found)) {
-        hm_doctor_fix_line(doctor, &line->origin, old, hm_addr_format_ip(&found, new));
+        hm_doctor_fix_line(doctor, &line->origin, old, HM_IP_TEXT(&found));
         hm_doctor_fix_restart(doctor);
     } else {
         hm_doctor_fix(doctor, "ip address  # it has none that leads to others: is its network up?");
@@ -138,7 +135,6 @@ static void fix_dns_port(struct hm_doctor *doctor, const struct hm_conf_node *li
                          const struct hm_port_owner *owner)
 {
     struct hm_addr other = hm_doctor_address(doctor);
-    char new[HM_ADDR_TEXT_BYTES];
     if (!is_resolver(owner)) {
         fix_owner(doctor, owner);
         hm_doctor_fix_restart(doctor);
@@ -149,7 +145,7 @@ static void fix_dns_port(struct hm_doctor *doctor, const struct hm_conf_node *li
     bool shares =
         hm_addr_reach(&owner->addr) != HM_REACH_NONE && !hm_addr_same_ip(&other, &owner->addr);
     other.port = shares ? HM_DNS_PORT : OTHER_DNS_PORT;
-    hm_addr_format(&other, new);
+    const char *new = HM_ADDR_TEXT(&other);
     if (line) {
         hm_doctor_fix_line(doctor, &line->origin, line->text, new);
     } else {

@@ -152,7 +152,6 @@ void hm_check_parent_zones(struct hm_doctor *doctor)
 {
     struct hm_bytes head = hm_bytes_of_text("dns.ds.");
     struct hm_addr server;
-    char text[HM_ADDR_TEXT_BYTES];
     enum answer answer = find_resolver(doctor, &server) ? ANSWERED : NO_ANSWER;
     bool is_signed = false;
     for (uint32_t i = 0; i < doctor->status.facts_count; i++) {
@@ -175,7 +174,7 @@ void hm_check_parent_zones(struct hm_doctor *doctor)
                 doctor,
                 "%s, whom this machine asks for names, asks the zone %s itself for its DS record. "
                 "One that knows the parent zone can be named: `hivemind doctor --resolver ADDRESS`",
-                hm_addr_format(&server, text), zone);
+                HM_ADDR_TEXT(&server), zone);
         }
         hm_buf_fini(&parent.records);
     }

@@ -51,7 +51,6 @@ static bool is_astray(const struct hm_addr *addr)
  * outside only. A container's own address is in none, and may not be reachable from its machine. */
 static void tell_astray(struct hm_doctor *doctor, const struct hm_instance *instance)
 {
-    char text[HM_ADDR_TEXT_BYTES];
     const struct hm_conf_node *line =
         doctor->has_settings ? hm_conf_first(doctor->settings.root, "addresses") : NULL;
     while (line && !hm_addr_same_ip(&line->addr, &instance->addr)) {
@@ -62,8 +61,8 @@ static void tell_astray(struct hm_doctor *doctor, const struct hm_instance *inst
         hm_doctor_note(doctor,
                        "clients are led to %s for service %s: this machine does not have that "
                        "address, and nothing answers there; see %s:%u",
-                       hm_addr_format(&instance->addr, text), instance->service.text,
-                       line->origin.file, line->origin.line);
+                       HM_ADDR_TEXT(&instance->addr), instance->service.text, line->origin.file,
+                       line->origin.line);
     }
 }
 
@@ -267,11 +266,10 @@ void hm_check_services(struct hm_doctor *doctor)
             const struct hm_conf_node *item = find_item(doctor, instance);
             hm_doctor_find(doctor, "%s, where service %s is said to be", hm_buf_text(&why),
                            service);
-            char addr[HM_ADDR_TEXT_BYTES];
             hm_doctor_fix(
                 doctor,
                 "# start %s so that it listens at %s; or, if this machine has it no more:", service,
-                hm_addr_format(&instance->addr, addr));
+                HM_ADDR_TEXT(&instance->addr));
             if (item) {
                 hm_doctor_fix(doctor, "${EDITOR:-vi} +%u %s", item->origin.line, item->origin.file);
                 hm_doctor_fix_reload(doctor);

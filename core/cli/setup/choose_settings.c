@@ -141,13 +141,12 @@ static bool has_zone(const struct hm_setup_plan *plan, const char *zone)
 static enum hm_status compare(const struct hm_setup_plan *plan, struct hm_buf *error)
 {
     const struct hm_setup *asked = plan->asked;
-    char text[HM_ADDR_TEXT_BYTES];
     unsigned missing = asked->roles & ~plan->roles & ~(unsigned)HM_SETUP_NGINX;
     struct hm_addr wanted;
     size_t before = error->size;
     if (asked->advertise &&
         (!hm_addr_parse(asked->advertise, 0, &wanted) || !hm_addr_same_ip(&wanted, &plan->own))) {
-        hm_buf_printf(error, "it is reached at %s, not %s", hm_addr_format_ip(&plan->own, text),
+        hm_buf_printf(error, "it is reached at %s, not %s", HM_IP_TEXT(&plan->own),
                       asked->advertise);
     } else if (asked->name && strcasecmp(asked->name, plan->name.text) != 0) {
         hm_buf_printf(error, "its name is %s, not %s", plan->name.text, asked->name);

@@ -72,12 +72,11 @@ static void advise_forwarding(struct hm_setup_steps *steps, const char *who,
 {
     const struct hm_setup_plan *plan = steps->plan;
     const struct hm_addr reached = find_reached(plan, server);
-    char dns[HM_ADDR_TEXT_BYTES];
     for (size_t i = 0; i < plan->zone_count && !hm_addr_is_none(&reached); i++) {
         hm_buf_printf(
             &steps->advice,
             "  for all clients: let %s forward %s here%s, as dnsmasq does by server=/%s/%s", who,
-            plan->zones[i], why, plan->zones[i], hm_addr_format_ip(&reached, dns));
+            plan->zones[i], why, plan->zones[i], HM_IP_TEXT(&reached));
         if (reached.port != HM_DNS_PORT) {
             hm_buf_printf(&steps->advice, "#%u", reached.port);
         }
@@ -95,15 +94,13 @@ static void advise_resolver(struct hm_setup_steps *steps)
     const struct hm_setup_plan *plan = steps->plan;
     const struct hm_local_resolver *resolver = &plan->resolver;
     bool joined = plan->asked->join_count + plan->settings.join_count > 0;
-    char text[HM_ADDR_TEXT_BYTES];
     if (resolver->kind == HM_RESOLVER_REMOTE && joined) {
-        advise_forwarding(steps, hm_addr_format_ip(&resolver->server, text), &resolver->server,
+        advise_forwarding(steps, HM_IP_TEXT(&resolver->server), &resolver->server,
                           ", too, for the time when another machine is down");
     } else if ((resolver->kind == HM_RESOLVER_REMOTE || resolver->kind == HM_RESOLVER_OTHER) &&
                !hm_setup_await_dns(plan, &resolver->server, ASK_MS)) {
         advise_forwarding(steps,
-                          resolver->program[0] ? resolver->program
-                                               : hm_addr_format_ip(&resolver->server, text),
+                          resolver->program[0] ? resolver->program : HM_IP_TEXT(&resolver->server),
                           &resolver->server, "");
     }
 }
@@ -141,7 +138,6 @@ int hm_setup_step_resolver(struct hm_setup_steps *steps)
     const struct hm_setup_plan *plan = steps->plan;
     struct hm_setup_plan rest = *plan;
     struct hm_addr server = plan->resolver.server;
-    char own[HM_ADDR_TEXT_BYTES];
     if (!(plan->roles & HM_SETUP_DNS) || steps->waits) {
         return EXIT_OK;
     }
@@ -162,7 +158,7 @@ int hm_setup_step_resolver(struct hm_setup_steps *steps)
             "                   Write a zone below it into " HM_SETUP_FILE ", such as in.%s,\n"
             "                   or take its records over by `hivemind dns import`,\n"
             "                   or forward single sites, as dnsmasq does by server=/SITE.%s/%s\n",
-            zone, zone, zone, hm_addr_format_ip(&plan->own, own));
+            zone, zone, zone, HM_IP_TEXT(&plan->own));
     }
     steps->plan = &rest;
     int code = rest.zone_count ? forward_zones(steps) : EXIT_OK;

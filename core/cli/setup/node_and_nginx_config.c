@@ -70,7 +70,6 @@ void hm_setup_write_join(const struct hm_setup_plan *plan, struct hm_buf *out)
 
 static void write_dns(const struct hm_setup_plan *plan, struct hm_buf *out)
 {
-    char text[HM_ADDR_TEXT_BYTES];
     hm_buf_append_text(out, "\ndns:\n");
     if (hm_addr_is_none(&plan->listen)) {
         hm_buf_append_text(out, "  # listen: [10.0.0.1]  # without it at every address, port 53\n");
@@ -79,7 +78,7 @@ static void write_dns(const struct hm_setup_plan *plan, struct hm_buf *out)
                       "  # %s has port 53 of this machine, and is to forward these zones here.\n"
                       "  listen: [\"%s\"]\n",
                       plan->busy.program[0] ? plan->busy.program : "Another DNS server",
-                      hm_addr_format(&plan->listen, text));
+                      HM_ADDR_TEXT(&plan->listen));
     }
     hm_buf_append_text(out, "  zones:\n");
     for (size_t i = 0; i < plan->zone_count; i++) {
@@ -171,11 +170,10 @@ void hm_setup_write_nginx_service(const struct hm_setup_plan *plan, struct hm_bu
  * that has changed. */
 static void write_peers(const struct hm_setup_plan *plan, struct hm_buf *out)
 {
-    char text[HM_ADDR_TEXT_BYTES];
     if (hm_setup_has_daemon(plan)) {
         struct hm_addr own = plan->own;
         own.port = plan->place.advertise.port ? plan->place.advertise.port : HM_DAEMON_PORT;
-        hm_buf_printf(out, " %s", hm_addr_format(&own, text));
+        hm_buf_printf(out, " %s", HM_ADDR_TEXT(&own));
         if (!hm_addr_is_loopback(&own)) {
             hm_buf_printf(out, " 127.0.0.1:%u", own.port);
         }

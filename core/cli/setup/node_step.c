@@ -114,7 +114,6 @@ static void start_backups(struct hm_setup_steps *steps)
 static int await(const struct hm_setup_plan *plan)
 {
     HM_LOCAL(hm_buf, why);
-    char text[HM_ADDR_TEXT_BYTES];
     uint32_t most_ms = plan->lost ? LOST_MS : READY_MS;
     int code = EXIT_OK;
     if (!hm_setup_await_node(plan, most_ms, &why)) {
@@ -124,7 +123,7 @@ static int await(const struct hm_setup_plan *plan)
     } else if (plan->roles & HM_SETUP_DNS && !hm_setup_await_dns(plan, &plan->dns, DNS_MS)) {
         hm_complain("the node runs, but its DNS server does not answer at %s; `journalctl -u "
                     "hivemind` says why",
-                    hm_addr_format(&plan->dns, text));
+                    HM_ADDR_TEXT(&plan->dns));
         code = EXIT_FAILED;
     }
     return code;

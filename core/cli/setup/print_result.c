@@ -48,13 +48,11 @@ static bool is_aside_alone(const struct hm_setup_plan *plan)
 /* Prints how to see the page: it is for this machine alone, unless it has tokens. */
 static void print_page(const struct hm_setup_plan *plan)
 {
-    char own[HM_ADDR_TEXT_BYTES];
-    char page[HM_ADDR_TEXT_BYTES];
     struct hm_port_owner owner;
     if (!(plan->roles & HM_SETUP_HTTP)) {
         return;
     }
-    hm_addr_format(&plan->page, page);
+    const char *page = HM_ADDR_TEXT(&plan->page);
     if (hm_port_owners(plan->page.port, &owner, 1) == 1 && strcmp(owner.program, "hivemind") != 0) {
         printf("  no page:         %s has port %u; name another one in " HM_SETUP_FILE
                ", as http: {listen: \"127.0.0.1:%u\"}, then run `%s` again\n",
@@ -64,7 +62,7 @@ static void print_page(const struct hm_setup_plan *plan)
         printf("  see it:          http://%s/", page);
         if (hm_addr_is_loopback(&plan->page)) {
             printf(" in a browser; from elsewhere `ssh -L %u:%s %s` first", plan->page.port, page,
-                   hm_addr_format_ip(&plan->own, own));
+                   HM_IP_TEXT(&plan->own));
         }
         putchar('\n');
     }
@@ -72,10 +70,9 @@ static void print_page(const struct hm_setup_plan *plan)
 
 static void print_next(const struct hm_setup_plan *plan)
 {
-    char own[HM_ADDR_TEXT_BYTES];
     const char *zone = plan->zones[0];
     bool brackets = plan->own.family == 6;
-    hm_addr_format_ip(&plan->own, own);
+    const char *own = HM_IP_TEXT(&plan->own);
     if (!(plan->roles & (HM_SETUP_DNS | HM_SETUP_NGINX))) {
         return;
     }

@@ -140,12 +140,11 @@ void hm_kept_state_recall(struct hm_node *node, const struct hm_disk_file *files
 
 void hm_kept_state_tell(struct hm_node *node)
 {
-    char as_of[HM_TIME_TEXT_BYTES];
     if (node->kept_state->as_of_ms == 0) {
         return;
     }
     hm_act_log(node, HM_LOG_INFO, "serves a copy of the state", "as_of=%s records=%zu",
-               hm_time_format(node->kept_state->as_of_ms, as_of), node->view->records.count);
+               HM_TIME_TEXT(node->kept_state->as_of_ms), node->view->records.count);
     HM_EACH(node->modules, node->config.module_count, ctx) {
         if (ctx->module->feeds & HM_FEEDS_KEPT && ctx->module->change) {
             ctx->module->change(ctx, &(struct hm_change_note){.kind = HM_CHANGE_ALL});
@@ -155,13 +154,12 @@ void hm_kept_state_tell(struct hm_node *node)
 
 bool hm_kept_state_text(const struct hm_node *node, struct hm_bytes why, char *text, size_t size)
 {
-    char as_of[HM_TIME_TEXT_BYTES];
     uint64_t as_of_ms = node->kept_state->as_of_ms;
     if (as_of_ms) {
         snprintf(
             text, size,
             "stale, as of %s: served from the disk until this node has reached its cluster%s%.*s",
-            hm_time_format(as_of_ms, as_of), why.size ? ": " : "", HM_TEXT(why));
+            HM_TIME_TEXT(as_of_ms), why.size ? ": " : "", HM_TEXT(why));
     }
     return as_of_ms != 0;
 }

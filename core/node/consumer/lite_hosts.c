@@ -147,9 +147,8 @@ static void adopt(struct hm_node *node, const struct hm_id *id)
 static void log_expired(struct hm_node *node, const struct hm_id *id)
 {
     const struct hm_catalog_host *host = node->catalog ? hm_catalog_host(node->catalog, id) : NULL;
-    char text[HM_ID_TEXT_BYTES];
     hm_act_log(node, HM_LOG_INFO, "lease expired", "name=%s id=%s", host ? host->name.text : "?",
-               hm_id_format(id, text));
+               HM_ID_TEXT(id));
 }
 
 static void carry_out(struct hm_node *node, struct hm_bytes bytes)

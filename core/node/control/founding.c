@@ -448,7 +448,6 @@ void hm_founding_on_found(struct hm_node *node, const struct hm_request *request
 {
     const struct hm_foundation *foundation = node->foundation;
     const struct hm_promise *promised = &foundation->promise;
-    char addr[HM_ADDR_TEXT_BYTES];
     if (!node->is_control) {
         hm_incoming_answer_status(
             node, request->token, HM_NOT_FOUND,
@@ -465,7 +464,7 @@ void hm_founding_on_found(struct hm_node *node, const struct hm_request *request
             "there is a cluster already: %s is of it, and this node joins it; if its control plane "
             "is lost for good, `hivemind control recover` on one of its control nodes goes on with "
             "it; if none is left, take that address out of join:",
-            hm_addr_format(&foundation->heard, addr));
+            HM_ADDR_TEXT(&foundation->heard));
     } else if (request->message->found.now) {
         hm_incoming_answer_status(node, request->token, HM_OK, "%s", "");
         hm_founding_found(node);
@@ -478,7 +477,7 @@ void hm_founding_on_found(struct hm_node *node, const struct hm_request *request
             "two afterwards: be sure that %s%s%s has not, or never comes back.",
             node->config.name.text, other ? promised->name.text : "each that is missing",
             other && promised->name.size ? " at " : "",
-            other && promised->name.size ? hm_addr_format(&promised->addr, addr) : "");
+            other && promised->name.size ? HM_ADDR_TEXT(&promised->addr) : "");
     }
 }
 

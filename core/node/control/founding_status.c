@@ -29,11 +29,10 @@ static void add_missing(struct hm_buf *line, const struct hm_node *node)
     size_t nameless = node->config.join_missing;
     for (size_t i = 0; i < node->config.join_count; i++) {
         const struct hm_addr *addr = &node->foundation->seats[i].addr;
-        char text[HM_ADDR_TEXT_BYTES];
         if (hm_addr_is_none(addr)) {
             nameless++;
         } else if (!is_answered(node, i)) {
-            hm_buf_printf(line, "%s%s", between, hm_addr_format(addr, text));
+            hm_buf_printf(line, "%s%s", between, HM_ADDR_TEXT(addr));
             between = ", ";
         }
     }
@@ -113,13 +112,11 @@ bool hm_founding_status_text(const struct hm_node *node, char *text, size_t size
             "there, and %zu %s",
             all.total / 2 + 1, all.total, all.there, all.there == 1 ? "is" : "are");
     } else if (lost) {
-        char addr[HM_ADDR_TEXT_BYTES];
         hm_buf_printf(
             &line,
             "no cluster yet: %s has promised %s at %s that it alone may found one; start that "
             "node, or if it never comes back, run `hivemind control found` on another one",
-            whose.text, lost->name.size ? lost->name.text : "a node",
-            hm_addr_format(&lost->addr, addr));
+            whose.text, lost->name.size ? lost->name.text : "a node", HM_ADDR_TEXT(&lost->addr));
     } else if (!may_anybody_found(node)) {
         hm_buf_printf(
             &line,

@@ -57,9 +57,8 @@ static void refuse_join(struct hm_node *node, const struct hm_join *join, enum h
                         const char *does)
 {
     char reason[512];
-    char addr[HM_ADDR_TEXT_BYTES];
     snprintf(reason, sizeof reason, "%s at %s %s", node->config.name.text,
-             hm_addr_format(&node->config.addr, addr), does);
+             HM_ADDR_TEXT(&node->config.addr), does);
     hm_join_reply_send(node, join, status, reason);
 }
 
@@ -171,9 +170,8 @@ static void refuse_unreached(struct hm_node *node, const struct hm_waiting_join 
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message join;
-    char addr[HM_ADDR_TEXT_BYTES];
     char does[256];
-    hm_addr_format(&waiting->peer.addr, addr);
+    const char *addr = HM_ADDR_TEXT(&waiting->peer.addr);
     hm_act_log(node, HM_LOG_INFO, "joiner not reached", "addr=%s udp=%s tcp=%s watchers=%u/%u",
                addr, waiting->reach.datagram ? "yes" : "no", waiting->reach.stream ? "yes" : "no",
                waiting->reach.reached_by, waiting->reach.witnesses);

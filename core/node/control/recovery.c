@@ -132,7 +132,6 @@ static void note_claim(struct hm_node *node, const struct hm_peer *from, uint64_
                                         .by = from->addr,
                                         .until = node->now + for_ms,
                                         .first_hand = is_first_hand(node, from)};
-    char addr[HM_ADDR_TEXT_BYTES];
     if (hm_recovery_claim(node) && recovery->claim.first_hand && !claim.first_hand) {
         return; /* a claim that anybody can make does not replace one of the control plane itself */
     }
@@ -141,7 +140,7 @@ static void note_claim(struct hm_node *node, const struct hm_peer *from, uint64_
         hm_act_log(node, HM_LOG_WARN, "another control plane is claimed",
                    "by=%s epoch=%llu their_epoch=%llu next=\"goes on; `hivemind control rejoin` "
                    "here would give way to it\"",
-                   hm_addr_format(&from->addr, addr), (unsigned long long)node->view->epoch,
+                   HM_ADDR_TEXT(&from->addr), (unsigned long long)node->view->epoch,
                    (unsigned long long)epoch_of(generation));
     }
     recovery->claim = claim;
@@ -402,7 +401,6 @@ void hm_recovery_on_recover(struct hm_node *node, const struct hm_request *reque
 void hm_recovery_on_rejoin(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_generation_claim *claim = hm_recovery_claim(node);
-    char addr[HM_ADDR_TEXT_BYTES];
     if (node->phase != HM_PHASE_FENCED && !claim) {
         hm_incoming_answer_status(node, request->token, HM_DENIED,
                                   "node %s is not fenced: there is nothing to put aside",
@@ -421,7 +419,7 @@ void hm_recovery_on_rejoin(struct hm_node *node, const struct hm_request *reques
             node, request->token, HM_OK,
             "Node %s has a quorum, and gives way to the control plane that %s speaks of: it puts "
             "its control data aside and joins that one.",
-            node->config.name.text, hm_addr_format(&claim->by, addr));
+            node->config.name.text, HM_ADDR_TEXT(&claim->by));
         return;
     }
     hm_incoming_answer_status(node, request->token, HM_OK, "%s starts anew",

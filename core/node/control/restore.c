@@ -42,10 +42,9 @@ static enum hm_status check_place(const struct hm_backup_check *check,
 {
     const struct hm_members *members = &hm_state_view(check->state)->members;
     const struct hm_member *holder = find_host(hm_members_find_name(members, &config->self.name));
-    char addr[HM_ADDR_TEXT_BYTES];
     if (holder && !hm_id_equal(&holder->id, &config->self.id)) {
         hm_buf_printf(error, "name %s is held by the member of the backup at %s", holder->name.text,
-                      hm_addr_format(&holder->addr, addr));
+                      HM_ADDR_TEXT(&holder->addr));
         return HM_DENIED;
     }
     return HM_OK;

@@ -103,7 +103,6 @@ static void log_enrolled(struct hm_node *node, const struct hm_call *call,
     HM_LOCAL(hm_arena, arena);
     struct hm_message submit;
     struct hm_message request;
-    char addr[HM_ADDR_TEXT_BYTES];
     if (hm_message_decode_only(hm_buf_view(&call->message), HM_MSG_submit, &arena, &submit) ==
             HM_OK &&
         hm_message_decode_only(submit.submit.request, HM_MSG_request_enroll, &arena, &request) ==
@@ -121,8 +120,8 @@ static void log_enrolled(struct hm_node *node, const struct hm_call *call,
                    given ? "cluster key given to a machine with a join token"
                          : "machine with a join token refused",
                    "token=%08x name=%s addr=%s%s%.*s%s", token, asked->name.text,
-                   hm_addr_format_ip(&asked->addr, addr), given ? "" : " reason=\"",
-                   HM_TEXT(submitted->reason), given ? "" : "\"");
+                   HM_IP_TEXT(&asked->addr), given ? "" : " reason=\"", HM_TEXT(submitted->reason),
+                   given ? "" : "\"");
     }
 }
 

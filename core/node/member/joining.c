@@ -251,7 +251,6 @@ void hm_joining_unsealed(struct hm_node *node, const struct hm_addr *addr)
 {
     static const char other_key[] = "key";
     char text[256];
-    char there[HM_ADDR_TEXT_BYTES];
     if (node->phase != HM_PHASE_JOINING ||
         (node->joining->why.size && node->joining->obstacle != other_key)) {
         return; /* an answer that gave a reason tells people more than this */
@@ -260,7 +259,7 @@ void hm_joining_unsealed(struct hm_node *node, const struct hm_addr *addr)
         text, sizeof text,
         "%s takes connections and answers nothing: its cluster has another key than this node, "
         "whose key is %08x, or the node there hangs",
-        hm_addr_format(addr, there), node->config.key_id);
+        HM_ADDR_TEXT(addr), node->config.key_id);
     keep_reason(node, hm_bytes_of_text(text), other_key);
 }
 
@@ -287,7 +286,6 @@ void hm_joining_connected(struct hm_node *node)
 static void explain_silence(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
-    char addr[HM_ADDR_TEXT_BYTES];
     char text[256];
     bool by_datagram = joining->by_datagram;
     if (!(by_datagram || joining->connects) || joining->by_stream ||
@@ -300,7 +298,7 @@ static void explain_silence(struct hm_node *node)
                    "no connection comes to %s; a firewall has to let it through"
                  : "this node reaches the control plane, but no answer comes to port %u, %s: a "
                    "firewall, here or on the way, has to let UDP and TCP through",
-             node->config.addr.port, hm_addr_format(&node->config.addr, addr));
+             node->config.addr.port, HM_ADDR_TEXT(&node->config.addr));
     note_reason(node, HM_UNREACHABLE, hm_bytes_of_text(text), by_datagram ? "tcp" : "udp, tcp");
     joining->by_datagram = joining->connects = false;
     joining->silent_since = node->now;
@@ -563,10 +561,9 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_peer *from,
      * the leader has dropped hears no leader, and believes any node. */
     struct hm_peer leader;
     bool is_led = node->control.raft && hm_peers_find_leader(node, &leader);
-    char addr[HM_ADDR_TEXT_BYTES];
     hm_act_log(node, HM_LOG_WARN, "refused by another node",
                "by=%s status=%s their_cluster=%016llx our_cluster=%016llx reason=\"%.*s\"",
-               hm_addr_format(&from->addr, addr), hm_status_name((enum hm_status)refusal->status),
+               HM_ADDR_TEXT(&from->addr), hm_status_name((enum hm_status)refusal->status),
                (unsigned long long)refusal->cluster, (unsigned long long)node->cluster,
                HM_TEXT(refusal->reason));
     if (refusal->status == HM_REMOVED && refusal->cluster == node->cluster && node->is_itself &&

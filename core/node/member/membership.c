@@ -25,13 +25,12 @@ struct hm_membership {
 
 void hm_membership_on_came(struct hm_node *node, const struct hm_member *member, bool joined)
 {
-    char addr[HM_ADDR_TEXT_BYTES];
     hm_join_requests_committed(node, &member->id);
     if (!hm_known_members_add(node, member, joined)) {
         return;
     }
     hm_act_log(node, HM_LOG_INFO, joined ? "member joined" : "member changed", "name=%s addr=%s",
-               member->name.text, hm_addr_format(&member->addr, addr));
+               member->name.text, HM_ADDR_TEXT(&member->addr));
     /* A control node learns from its own log that it is a member again, at its present address.
      * While it reads its log after a start, it also passes the times when it was none. */
     if (hm_id_equal(&member->id, &node->id) && hm_addr_equal(&member->addr, &node->config.addr) &&

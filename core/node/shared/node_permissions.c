@@ -230,9 +230,8 @@ static enum hm_status judge(const struct hm_node *node, const struct hm_id *sess
 static enum hm_status deny(struct hm_node *node, const struct hm_id *from,
                            enum hm_message_kind kind)
 {
-    char text[HM_ID_TEXT_BYTES];
     hm_act_log(node, HM_LOG_WARN, "request denied", "kind=%s from=%s", hm_message_name(kind),
-               hm_id_format(from, text));
+               HM_ID_TEXT(from));
     return HM_DENIED;
 }
 

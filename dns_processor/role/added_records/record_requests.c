@@ -198,7 +198,6 @@ static void take_proof(struct hm_dns *dns, const struct hm_question *question)
     HM_LOCAL(hm_buf, rdata);
     HM_LOCAL(hm_buf, body);
     struct hm_dns_name name;
-    char zone_text[HM_DNS_NAME_TEXT_BYTES];
     struct hm_question edit = *question;
     const struct hm_module_member *asker = hm_module_find_member(dns->ctx, &question->from);
     struct hm_bytes rest = question->body;
@@ -223,7 +222,7 @@ static void take_proof(struct hm_dns *dns, const struct hm_question *question)
     hm_buf_append(&rdata, proof.data, proof.size);
     rdata.size = proof.size ? rdata.size : 0; /* all */
     hm_dns_edit_ask_write(
-        &(struct hm_dns_edit_ask){.zone = hm_bytes_of_text(hm_dns_name_format(zone, zone_text)),
+        &(struct hm_dns_edit_ask){.zone = hm_bytes_of_text(HM_DNS_NAME_TEXT(zone)),
                                   .name = hm_buf_view(&text),
                                   .kind = adds ? HM_DNS_EDIT_ADD : HM_DNS_EDIT_REMOVE,
                                   .type = HM_DNS_TXT,

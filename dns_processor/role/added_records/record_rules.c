@@ -105,17 +105,16 @@ void hm_dns_name_change_begin(struct hm_dns_name_change *change)
 
 enum hm_status hm_dns_name_change_check_data(struct hm_dns_name_change *change)
 {
-    char type[HM_DNS_TYPE_TEXT_BYTES];
     change->rdata = hm_arena_keep(change->arena, change->rdata);
     uint8_t *rdata = (uint8_t *)change->rdata.data;
     if (!hm_dns_own_takes(change->type)) {
         hm_buf_printf(&change->why, "%s records cannot be added: the DNS server makes them itself",
-                      change->type == HM_DNS_SOA ? "SOA" : hm_dns_type_text(change->type, type));
+                      change->type == HM_DNS_SOA ? "SOA" : HM_DNS_TYPE_TEXT(change->type));
         return HM_BAD_ARGUMENT;
     }
     if (!hm_dns_own_check(change->type, rdata, change->rdata.size)) {
         hm_buf_printf(&change->why, "that is no data of a %s record",
-                      hm_dns_type_text(change->type, type));
+                      HM_DNS_TYPE_TEXT(change->type));
         return HM_BAD_ARGUMENT;
     }
     if (change->ttl > HM_DNS_OWN_TTL_MAX) {
@@ -273,7 +272,6 @@ static enum hm_status check_above(struct hm_dns_name_change *change)
 /* Refuses names in another zone that the cluster has, which answers for them. */
 static enum hm_status check_other_zones(struct hm_dns_name_change *change)
 {
-    char text[HM_DNS_NAME_TEXT_BYTES];
     const struct hm_dns_name *zone =
         change->type == HM_DNS_NS || change->type == HM_DNS_DS
             ? NULL
@@ -281,7 +279,7 @@ static enum hm_status check_other_zones(struct hm_dns_name_change *change)
     if (zone && hm_dns_name_labels_before(zone, &change->zone_name) > 0) {
         hm_buf_printf(&change->why,
                       "%s is in zone %s, which the cluster has, too: add the record there",
-                      change->text, hm_dns_name_format(zone, text));
+                      change->text, HM_DNS_NAME_TEXT(zone));
         return HM_DENIED;
     }
     return HM_OK;
@@ -302,13 +300,12 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
     if (change->type == HM_DNS_NS && !hm_dns_own_find(&change->own, HM_DNS_NS)) {
         for (uint32_t i = 0; i < change->own.count; i++) {
             uint16_t type = change->own.sets[i].type;
-            char word[HM_DNS_TYPE_TEXT_BYTES];
             if (type != HM_DNS_DS && type != HM_DNS_A && type != HM_DNS_AAAA &&
                 type != HM_DNS_CNAME) { /* a CNAME has a reason of its own */
                 hm_buf_printf(
                     &change->why,
                     "%s has %s records, which nobody would find any more: remove them first",
-                    change->text, hm_dns_type_text(type, word));
+                    change->text, HM_DNS_TYPE_TEXT(type));
                 return HM_DENIED;
             }
         }
@@ -341,7 +338,6 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
 /* Refuses a CNAME beside other records (RFC 2181, section 10.1), and a second CNAME or DNAME. */
 static enum hm_status check_beside(struct hm_dns_name_change *change)
 {
-    char type[HM_DNS_TYPE_TEXT_BYTES];
     struct hm_dns_own *own = &change->own;
     bool is_cname = change->type == HM_DNS_CNAME;
     bool adds_up =
@@ -352,7 +348,7 @@ static enum hm_status check_beside(struct hm_dns_name_change *change)
             &change->why,
             "%s has %s records by the configuration of the zone, which come first: change "
             "them there, and reload",
-            change->text, hm_dns_type_text(change->file.sets[0].type, type));
+            change->text, HM_DNS_TYPE_TEXT(change->file.sets[0].type));
         return HM_DENIED;
     }
     const struct hm_dns_own_set *same = hm_dns_own_find(own, change->type);
@@ -360,14 +356,14 @@ static enum hm_status check_beside(struct hm_dns_name_change *change)
         !hm_bytes_equal(same->rdata[0], change->rdata)) {
         hm_buf_printf(&change->why,
                       "%s has another %s record, and can have one only: remove it first",
-                      change->text, hm_dns_type_text(change->type, type));
+                      change->text, HM_DNS_TYPE_TEXT(change->type));
         return HM_DENIED;
     }
     if (!same && own->count > 0 && (is_cname || hm_dns_own_find(own, HM_DNS_CNAME))) {
         hm_buf_printf(&change->why,
                       "%s has %s records, and a CNAME stands alone: remove them first, or add "
                       "addresses instead of the CNAME",
-                      change->text, hm_dns_type_text(own->sets[0].type, type));
+                      change->text, HM_DNS_TYPE_TEXT(own->sets[0].type));
         return HM_DENIED;
     }
     return HM_OK;
@@ -375,11 +371,10 @@ static enum hm_status check_beside(struct hm_dns_name_change *change)
 
 static enum hm_status check_form(struct hm_dns_name_change *change)
 {
-    char type[HM_DNS_TYPE_TEXT_BYTES];
     if (hm_dns_form_fits(change->type, change->rdata)) {
         return HM_OK;
     }
-    hm_buf_printf(&change->why, "the %s " HM_DNS_FORM_WHY, hm_dns_type_text(change->type, type));
+    hm_buf_printf(&change->why, "the %s " HM_DNS_FORM_WHY, HM_DNS_TYPE_TEXT(change->type));
     return HM_BAD_ARGUMENT;
 }
 

@@ -107,9 +107,8 @@ static void add_reverse(struct hm_dns_composer *composer, struct hm_bytes key)
     const struct hm_dns_name *zone;
     bool may_be = !key.size || memmem(key.data, key.size, ".arpa ", strlen(".arpa "));
     for (size_t i = 0; may_be && (zone = hm_dns_build_reverse(composer->build, i)); i++) {
-        char text[HM_DNS_NAME_TEXT_BYTES];
         struct hm_bytes within;
-        (void)hm_dns_name_format(zone, text);
+        const char *text = HM_DNS_NAME_TEXT(zone);
         if (!key.size) {
             add_all_own(composer, text);
         } else if (hm_dns_zone_tail(key, text, &within)) {

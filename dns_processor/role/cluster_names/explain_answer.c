@@ -56,9 +56,8 @@ static void print_record(const ns_rr *record, struct hm_buf *out)
 {
     uint16_t type = (uint16_t)ns_rr_type(*record);
     struct hm_bytes data = {ns_rr_rdata(*record), ns_rr_rdlen(*record)};
-    char text[HM_DNS_TYPE_TEXT_BYTES];
     hm_buf_printf(out, "%s. %u IN %s ", ns_rr_name(*record), ns_rr_ttl(*record),
-                  hm_dns_type_text(type, text));
+                  HM_DNS_TYPE_TEXT(type));
     if (!hm_dns_print_data(type, data, out)) {
         hm_dns_print_unknown(data, out);
     }
@@ -152,15 +151,14 @@ static const char *explain_absence(const struct trace *trace,
 static void trace_instance(void *context, const struct hm_module_instance *instance)
 {
     struct trace *trace = context;
-    char addr[HM_ADDR_TEXT_BYTES];
     if (json_array_size(trace->instances) < INSTANCES_MAX) {
         bool answered = hm_dns_shows(trace->shown, instance->tags, instance->tag_count) &&
                         is_answered(trace, instance);
         const char *reason = answered ? instance->reason : explain_absence(trace, instance);
         json_array_append_new(trace->instances,
                               json_pack("{s:s, s:s, s:b, s:s}", "host", instance->host->text,
-                                        "addr", hm_addr_format(instance->addr, addr), "answered",
-                                        answered, "reason", reason));
+                                        "addr", HM_ADDR_TEXT(instance->addr), "answered", answered,
+                                        "reason", reason));
     }
 }
 
@@ -180,9 +178,8 @@ static void name_node(const struct hm_dns_node *node, const char *prefix,
                       char text[HM_DNS_NAME_TEXT_BYTES])
 {
     struct hm_dns_name name = {.size = node->name_size};
-    char whole[HM_DNS_NAME_TEXT_BYTES];
     memcpy(name.wire, node->name, node->name_size);
-    (void)snprintf(text, HM_DNS_NAME_TEXT_BYTES, "%s%s", prefix, hm_dns_name_format(&name, whole));
+    (void)snprintf(text, HM_DNS_NAME_TEXT_BYTES, "%s%s", prefix, HM_DNS_NAME_TEXT(&name));
 }
 
 /* Finds the source for a name without a node, like the look-up in answer.c: a wildcard or DNAME
@@ -249,9 +246,8 @@ static void find_source(const struct hm_dns_map *map, struct hm_dns_build *build
                         const struct hm_dns_name *name, uint16_t type,
                         const struct hm_name *vhost_of, struct source *out)
 {
-    char text[HM_DNS_NAME_TEXT_BYTES];
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(map, name);
-    enum hm_dns_holder holder = hm_dns_build_vhost(build, hm_dns_name_format(name, text));
+    enum hm_dns_holder holder = hm_dns_build_vhost(build, HM_DNS_NAME_TEXT(name));
     *out = (struct source){.holder = holders[holder]};
     if (zone && !hm_dns_zone_soa(zone) && hm_dns_zone_signed(zone)) {
         out->holder = "secondary";
@@ -311,9 +307,8 @@ static bool is_gip(struct hm_module_ctx *ctx, const struct hm_dns_zone *zone,
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_view view = hm_dns_cluster_view(ctx);
     struct hm_dns_own own = {0};
-    char apex[HM_DNS_NAME_TEXT_BYTES];
     char within[HM_DNS_NAME_TEXT_BYTES];
-    return view.own(view.context, hm_dns_name_format(hm_dns_zone_name(zone), apex),
+    return view.own(view.context, HM_DNS_NAME_TEXT(hm_dns_zone_name(zone)),
                     hm_dns_own_name(name, hm_dns_zone_name(zone), within), &arena, &own) &&
            own.leads;
 }
@@ -322,13 +317,11 @@ static json_t *describe_name(struct hm_module_ctx *ctx, const struct hm_dns_map 
                              struct hm_dns_build *build, const struct hm_dns_name *name,
                              uint16_t type)
 {
-    char text[HM_DNS_NAME_TEXT_BYTES];
-    char apex[HM_DNS_NAME_TEXT_BYTES];
     struct hm_name owner = {0};
     struct hm_dns_view view = hm_dns_cluster_view(ctx);
     HM_LOCAL(hm_dns_targets, hidden);
     struct source source;
-    hm_dns_name_format(name, text);
+    const char *text = HM_DNS_NAME_TEXT(name);
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(map, name);
     bool has_owner = hm_module_vhost(ctx, hm_bytes_of_text(text), &owner);
     const struct hm_dns_shown_tags *shown = hm_dns_build_shown(build, name);
@@ -342,9 +335,9 @@ static json_t *describe_name(struct hm_module_ctx *ctx, const struct hm_dns_map 
     }
     json_t *json =
         json_pack("{s:s, s:s?, s:s, s:s?, s:s?, s:s?, s:o}", "name", text, "zone",
-                  zone ? hm_dns_name_format(hm_dns_zone_name(zone), apex) : NULL, "holder",
-                  source.holder, "records_of", *source.records_of ? source.records_of : NULL,
-                  "service", source.service.size ? source.service.text : NULL, "vhost_of",
+                  zone ? HM_DNS_NAME_TEXT(hm_dns_zone_name(zone)) : NULL, "holder", source.holder,
+                  "records_of", *source.records_of ? source.records_of : NULL, "service",
+                  source.service.size ? source.service.text : NULL, "vhost_of",
                   has_owner ? owner.text : NULL, "shown_tags", list_tags(shown));
     if (type) {
         add_answer(ctx, map, name, type, &source, shown, json);

@@ -627,12 +627,11 @@ static void tell_ds(struct hm_dns *dns, const char *kind, const char *zone,
 static void tell_records(struct hm_dns *dns, const char *zone, const struct hm_dnssec_state *state)
 {
     char until[HM_TIME_TEXT_BYTES + sizeof " until "] = "";
-    char time[HM_TIME_TEXT_BYTES];
     uint32_t active = hm_dnssec_active(state);
     tell_ds(dns, "ds", zone, state, active, "");
     if (state->stage == HM_DNSSEC_RETIRING) {
         uint64_t end_s = (uint64_t)state->since + HM_DNSSEC_RETIRE_S;
-        snprintf(until, sizeof until, " until %s", hm_time_format(end_s * 1000, time));
+        snprintf(until, sizeof until, " until %s", HM_TIME_TEXT(end_s * 1000));
     }
     if (active > 0) {
         tell_ds(dns, "ds-before", zone, state, active - 1, until);

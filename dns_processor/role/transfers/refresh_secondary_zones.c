@@ -338,7 +338,6 @@ void hm_dns_secondary_configure(struct hm_dns *dns, struct hm_dns_zone_config *c
 static void answer_command(struct hm_dns *dns, struct zone *zone,
                            const struct hm_dns_refresh *refresh)
 {
-    char from[HM_ADDR_TEXT_BYTES];
     if (!zone->token || zone->whole) {
         return;
     }
@@ -347,7 +346,7 @@ static void answer_command(struct hm_dns *dns, struct zone *zone,
     } else {
         hm_dns_reply(dns, zone->token, HM_OK, "%s has serial %u, from %s", zone->name,
                      hm_dns_image_serial(zone->image),
-                     hm_addr_format(&refresh->primaries.addresses[refresh->asked], from));
+                     HM_ADDR_TEXT(&refresh->primaries.addresses[refresh->asked]));
     }
     zone->token = 0;
 }
@@ -357,12 +356,11 @@ static void log_refresh(struct hm_dns *dns, const struct zone *zone,
 {
     static const char *const how[] = {
         [HM_DNS_REFRESH_CHANGES] = "changes", [HM_DNS_REFRESH_WHOLE] = "whole"};
-    char from[HM_ADDR_TEXT_BYTES];
     if (refresh->result >= HM_DNS_REFRESH_CHANGES) {
         hm_module_log(dns->ctx, HM_LOG_INFO, "zone transferred",
                       "zone=%s serial=%u from=%s how=%s names=%zu", zone->name,
                       hm_dns_image_serial(zone->image),
-                      hm_addr_format(&refresh->primaries.addresses[refresh->asked], from),
+                      HM_ADDR_TEXT(&refresh->primaries.addresses[refresh->asked]),
                       how[refresh->result], hm_dns_image_name_count(zone->image));
         uint32_t rounds = hm_nsec3_rounds(hm_nsec3_parameters(zone->image));
         if (rounds > HM_NSEC3_ROUNDS_MAX) {
@@ -465,8 +463,7 @@ static void take_result(struct hm_module_ctx *ctx, void *argument)
             secondary->running[i] = secondary->running[i] == running ? NULL : secondary->running[i];
         }
         secondary->results[refresh->result]++;
-        char name[HM_DNS_NAME_TEXT_BYTES];
-        struct zone *zone = find_zone(dns, hm_dns_name_format(&refresh->zone, name));
+        struct zone *zone = find_zone(dns, HM_DNS_NAME_TEXT(&refresh->zone));
         if (zone && zone->running == running) {
             take_answer(dns, zone, refresh, now);
         }
@@ -518,8 +515,7 @@ static void start_refresh(struct hm_dns *dns, struct zone *zone, struct running 
         return;
     }
     take_failure(dns, zone, now);
-    char key[HM_DNS_NAME_TEXT_BYTES];
-    (void)hm_dns_name_format(&refresh->primaries.key, key);
+    const char *key = HM_DNS_NAME_TEXT(&refresh->primaries.key);
     hm_buf_clear(&zone->why);
     hm_buf_printf(&zone->why,
                   "there is no key %s here: `hivemind dns key add %s --secret-file FILE`, with the "
@@ -591,12 +587,11 @@ static void hear_notification(struct hm_module_ctx *ctx, void *argument)
     struct notification *notification = argument;
     struct hm_dns *dns = ctx ? hm_module_state(ctx) : NULL;
     struct zone *zone = dns ? find_zone(dns, notification->zone) : NULL;
-    char from[HM_ADDR_TEXT_BYTES];
     if (zone && !hm_addr_is_none(&notification->refused)) {
         hm_module_log(ctx, HM_LOG_WARN, "notification refused",
                       "zone=%s from=%s reason=\"no primary of the zone has this address: add it to "
                       "`from`, or have the primary sign with the zone's key\"",
-                      zone->name, hm_addr_format_ip(&notification->refused, from));
+                      zone->name, HM_IP_TEXT(&notification->refused));
     } else if (zone) {
         zone->first = notification->primary;
         zone->again = zone->running != NULL;
@@ -733,7 +728,6 @@ static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
 
 static void describe(const struct zone *zone, hm_ms now, struct hm_buf *text)
 {
-    char span[HM_DNS_SPAN_BYTES];
     if (!zone->image) {
         hm_buf_append_text(text, "nothing received yet, answers SERVFAIL");
     } else if (zone->expired) {
@@ -742,7 +736,7 @@ static void describe(const struct zone *zone, hm_ms now, struct hm_buf *text)
         hm_buf_printf(text, "confirmed %llu s ago, ",
                       (unsigned long long)(now - zone->checked_at) / 1000);
         hm_buf_printf(text, "expires in %s",
-                      hm_dns_span((zone->expire_at - hm_min(now, zone->expire_at)) / 1000, span));
+                      HM_DNS_SPAN_TEXT((zone->expire_at - hm_min(now, zone->expire_at)) / 1000));
     }
     if (zone->is_unkept) {
         hm_buf_append_text(text, "; not on disk, as the log says: after a restart it is answered "

@@ -89,11 +89,9 @@ static void log_reason(struct target *target, const char *reason)
     if (is_logged) {
         return;
     }
-    char zone[HM_DNS_NAME_TEXT_BYTES];
-    char to[HM_ADDR_TEXT_BYTES];
     hm_module_log(target->dns->ctx, HM_LOG_WARN, "secondary not notified",
-                  "zone=%s secondary=%s reason=\"%s\"", hm_dns_name_format(&target->apex, zone),
-                  hm_addr_format(&target->to, to), reason);
+                  "zone=%s secondary=%s reason=\"%s\"", HM_DNS_NAME_TEXT(&target->apex),
+                  HM_ADDR_TEXT(&target->to), reason);
 }
 
 /* Ends the tries for the last change. */
@@ -344,11 +342,10 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
         struct target *target = dns->send_notify->targets[i];
         struct hm_bytes zone = hm_bytes_of_text(hm_dns_transfers_zone(dns, &target->apex));
         if (hm_bytes_equal(zone, ask.zone) && is_notified(dns, target)) {
-            char to[HM_ADDR_TEXT_BYTES];
             target->tries = 0;
             target->again = false;
             target->at = hm_module_now(dns->ctx);
-            hm_buf_printf(&text, "%s%s", count++ ? ", " : "", hm_addr_format(&target->to, to));
+            hm_buf_printf(&text, "%s%s", count++ ? ", " : "", HM_ADDR_TEXT(&target->to));
         }
     }
     hm_dns_tell_peers(dns, question);
@@ -379,16 +376,14 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
     hm_ms now = hm_module_now(dns->ctx);
     for (size_t i = 0; i < dns->send_notify->count; i++) {
         const struct target *target = dns->send_notify->targets[i];
-        char span[HM_DNS_SPAN_BYTES];
         if (!is_notified(dns, target)) {
             continue;
         }
         json_t *entry = hm_dns_transfer_to(states, hm_dns_transfers_zone(dns, &target->apex),
                                            &target->apex, &target->to);
         if (target->problem == no_key) {
-            char key[HM_DNS_NAME_TEXT_BYTES];
-            (void)hm_dns_name_format(
-                key_of(target, hm_dns_transfers_secondaries(dns, &target->apex)), key);
+            const char *key =
+                HM_DNS_NAME_TEXT(key_of(target, hm_dns_transfers_secondaries(dns, &target->apex)));
             hm_dns_transfer_say(entry, "state", "not notified");
             hm_dns_transfer_say(entry, "problem",
                                 "there is no key %s here: `hivemind dns key add %s`", key, key);
@@ -398,11 +393,11 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
         } else if (target->at != HM_NEVER && !target->again) {
             hm_dns_transfer_say(
                 entry, "state", "notified without an answer for %s",
-                hm_dns_span((now - (target->silent_since ? target->silent_since : now)) / 1000,
-                            span));
+                HM_DNS_SPAN_TEXT((now - (target->silent_since ? target->silent_since : now)) /
+                                 1000));
         } else if (target->answered_at) {
             hm_dns_transfer_say(entry, "state", "notified %s ago",
-                                hm_dns_span((now - target->answered_at) / 1000, span));
+                                HM_DNS_SPAN_TEXT((now - target->answered_at) / 1000));
             if (target->changed_at) {
                 json_object_set_new(entry, "changed_s",
                                     json_integer((json_int_t)((now - target->changed_at) / 1000)));

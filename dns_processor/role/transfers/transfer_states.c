@@ -42,12 +42,11 @@ json_t *hm_dns_transfer_from(json_t *states, const char *zone, const struct hm_a
 json_t *hm_dns_transfer_to(json_t *states, const char *of, const struct hm_dns_name *zone,
                            const struct hm_addr *to)
 {
-    char name[HM_DNS_NAME_TEXT_BYTES];
-    char text[HM_ADDR_TEXT_BYTES];
     size_t i;
     json_t *entry;
-    (void)hm_dns_name_format(zone, name);
-    (void)hm_addr_format_ip(to, text);
+    const char *name = HM_DNS_NAME_TEXT(zone);
+    char text[HM_ADDR_TEXT_BYTES];
+    hm_addr_format_ip(to, text);
     json_array_foreach(states, i, entry) {
         if (strcmp(hm_json_text_at(entry, "zone"), name) == 0 &&
             strcmp(hm_json_text_at(entry, "to"), text) == 0) {
@@ -72,8 +71,7 @@ void hm_dns_transfer_say(json_t *entry, const char *key, const char *format, ...
 
 void hm_dns_transfer_time(json_t *entry, const char *key, uint64_t time_ms)
 {
-    char text[HM_TIME_TEXT_BYTES];
-    json_object_set_new(entry, key, json_string(hm_time_format(time_ms, text)));
+    json_object_set_new(entry, key, json_string(HM_TIME_TEXT(time_ms)));
 }
 
 const char *hm_dns_span(uint64_t seconds, char text[HM_DNS_SPAN_BYTES])

@@ -40,3 +40,5 @@ void hm_dns_transfer_judge(json_t *states);
 
 /* Formats a duration in its largest suitable unit: "5 min", "6 d". */
 const char *hm_dns_span(uint64_t seconds, char text[HM_DNS_SPAN_BYTES]);
+/* The same for the arguments of a call. Valid in the block where it stands. */
+#define HM_DNS_SPAN_TEXT(span) hm_dns_span(span, (char[HM_DNS_SPAN_BYTES]){0})

@@ -555,8 +555,6 @@ static void warn_of_serials(struct hm_dns *dns, hm_ms now)
     transfers->look_at = now + AHEAD_CHECK_MS;
     HM_HOLD(&transfers->lock);
     HM_EACH(transfers->taken, transfers->taken_count, taken) {
-        char zone[HM_DNS_NAME_TEXT_BYTES];
-        char client[HM_ADDR_TEXT_BYTES];
         if (taken->warned || !is_secondary(transfers, taken) || !is_ahead(dns, taken, &own)) {
             continue;
         }
@@ -564,9 +562,8 @@ static void warn_of_serials(struct hm_dns *dns, hm_ms now)
         hm_module_log(dns->ctx, HM_LOG_WARN, "secondary takes no changes",
                       "zone=%s secondary=%s reason=\"it has serial %u, which is later than %u "
                       "here: run hivemind dns serial %s %u\"",
-                      hm_dns_name_format(&taken->zone, zone),
-                      hm_addr_format_ip(&taken->client, client), taken->serial, own,
-                      hm_dns_transfers_zone(dns, &taken->zone), taken->serial + 1);
+                      HM_DNS_NAME_TEXT(&taken->zone), HM_IP_TEXT(&taken->client), taken->serial,
+                      own, hm_dns_transfers_zone(dns, &taken->zone), taken->serial + 1);
     }
 }
 
@@ -576,12 +573,9 @@ static void log_refusals(struct hm_dns *dns)
     HM_HOLD(&transfers->lock);
     for (; transfers->logged_count < transfers->refused_count; transfers->logged_count++) {
         const struct refused *refused = &transfers->refused[transfers->logged_count];
-        char zone[HM_DNS_NAME_TEXT_BYTES];
-        char client[HM_ADDR_TEXT_BYTES];
         hm_module_log(dns->ctx, HM_LOG_INFO, "dns transfer refused",
-                      "client=%s zone=%s reason=\"%s\"",
-                      hm_addr_format_ip(&refused->client, client),
-                      hm_dns_name_format(&refused->zone, zone), refused->why);
+                      "client=%s zone=%s reason=\"%s\"", HM_IP_TEXT(&refused->client),
+                      HM_DNS_NAME_TEXT(&refused->zone), refused->why);
     }
 }
 
@@ -604,7 +598,6 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
     HM_HOLD(&transfers->lock);
     HM_EACH(transfers->taken, transfers->taken_count, taken) {
         struct hm_addr client = taken->client;
-        char span[HM_DNS_SPAN_BYTES];
         uint64_t ago_s = (now_ms - hm_min(taken->time_ms, now_ms)) / 1000;
         uint32_t own;
         if (!is_secondary(transfers, taken)) {
@@ -624,7 +617,7 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
                                 taken->serial, own, hm_dns_transfers_zone(dns, &taken->zone),
                                 taken->serial + 1);
         } else {
-            hm_dns_transfer_say(entry, "state", "taken %s ago", hm_dns_span(ago_s, span));
+            hm_dns_transfer_say(entry, "state", "taken %s ago", HM_DNS_SPAN_TEXT(ago_s));
         }
     }
 }

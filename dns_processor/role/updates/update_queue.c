@@ -228,8 +228,7 @@ static struct zone *find_zone(struct hm_dns *dns, struct zone **zones,
         }
     }
     const struct hm_dns_named *named = hm_dns_zones_owner(&dns->zones, apex);
-    char text[HM_DNS_NAME_TEXT_BYTES];
-    (void)hm_dns_name_format(apex, text);
+    const char *text = HM_DNS_NAME_TEXT(apex);
     if (!named || !hm_dns_zone_is_served(named)) {
         return NULL;
     }
@@ -252,14 +251,9 @@ static struct zone *find_zone(struct hm_dns *dns, struct zone **zones,
 static void log_refusal(struct hm_dns *dns, const struct update *update,
                         const struct hm_dns_name *zone, const struct hm_buf *why)
 {
-    char client[HM_ADDR_TEXT_BYTES];
-    char key[HM_DNS_NAME_TEXT_BYTES];
-    char name[HM_DNS_NAME_TEXT_BYTES];
     hm_module_log(dns->ctx, HM_LOG_INFO, "dns update refused",
-                  "client=%s key=%s zone=%s reason=\"%.*s\"",
-                  hm_addr_format(&update->from.client, client),
-                  hm_dns_name_format(&update->tsig.key.name, key), hm_dns_name_format(zone, name),
-                  HM_TEXT(*why));
+                  "client=%s key=%s zone=%s reason=\"%.*s\"", HM_ADDR_TEXT(&update->from.client),
+                  HM_DNS_NAME_TEXT(&update->tsig.key.name), HM_DNS_NAME_TEXT(zone), HM_TEXT(*why));
 }
 
 /* True if the answer says that the zone is not as the client expected. */
@@ -275,7 +269,6 @@ static bool asks_for_hidden(const struct hm_dns *dns, const struct update *updat
                             const struct hm_dns_grants *grants, const struct hm_dns_update *read,
                             struct hm_buf *why)
 {
-    char text[HM_DNS_NAME_TEXT_BYTES];
     for (size_t i = 0; i < read->prerequisite_count && !why->size; i++) {
         const struct hm_dns_update_record *record = &read->prerequisites[i];
         uint16_t type = record->type == HM_DNS_ANY ? 0 : record->type;
@@ -283,7 +276,7 @@ static bool asks_for_hidden(const struct hm_dns *dns, const struct update *updat
                                   hm_dns_name_bytes(&record->name)) &&
             !hm_dns_grants_allow(grants, &update->tsig.key.name, &record->name, type)) {
             hm_buf_printf(why, "a prerequisite is about %s, which an acl hides from the client",
-                          hm_dns_name_format(&record->name, text));
+                          HM_DNS_NAME_TEXT(&record->name));
         }
     }
     return why->size > 0;

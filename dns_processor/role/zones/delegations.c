@@ -231,8 +231,7 @@ static void add_reverse(const struct hm_dns_zones *own, struct hm_dns_delegation
     struct hm_dns_reverse_place at = {0};
     struct hm_dns_name name;
     while (hm_dns_reverse_next(&item.zone.settings, &at, &name)) {
-        char text[HM_DNS_NAME_TEXT_BYTES];
-        item.name = hm_dns_text(&out->arena, hm_bytes_of_text(hm_dns_name_format(&name, text)));
+        item.name = hm_dns_text(&out->arena, hm_bytes_of_text(HM_DNS_NAME_TEXT(&name)));
         if (is_candidate(own, hm_bytes_of_text(item.name), true) && !has_name(out, item.name)) {
             add_delegation(out, &item);
         }

@@ -154,9 +154,8 @@ static struct hm_dns_file_sources *read_sources(const struct hm_conf_node *secti
         struct source *source = &sources->items[sources->count++];
         const struct hm_conf_node *file = find_file(at, &source->option.order, errors);
         struct hm_dns_name name;
-        char text[HM_DNS_NAME_TEXT_BYTES];
         bool sound = hm_dns_name_parse(hm_conf_text(at, "name"), &name) == HM_OK;
-        source->zone = hm_copy_text(sound ? hm_dns_name_format(&name, text) : "");
+        source->zone = hm_copy_text(sound ? HM_DNS_NAME_TEXT(&name) : "");
         hm_index_add(&sources->by_zone, hm_hash(0, hm_bytes_of_text(source->zone)),
                      (uint32_t)sources->count - 1);
         if (file) {
