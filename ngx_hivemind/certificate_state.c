@@ -91,7 +91,6 @@ void hm_https_tell_states(const struct hm_https *https, uint64_t token)
                           : "hivemind https on --wildcard ZONE  # or `https add` one of your own");
         }
     }
-    char *text = json_dumps(list, 0);
+    HM_AUTO_FREE char *text = json_dumps(list, 0);
     hm_module_reply(https->ctx, token, &(struct hm_reply){.body = hm_bytes_of_text(text)});
-    hm_free(text);
 }

@@ -52,10 +52,9 @@ bool hm_table_map(struct hm_table *table, bool writable)
     char path[32];
     snprintf(path, sizeof path, "/proc/self/fd/%d", table->fd);
     /* What is mapped from a descriptor that was opened for reading can never be made writable. */
-    int fd = writable ? -1 : open(path, O_RDONLY | O_CLOEXEC);
+    HM_AUTO_CLOSE int fd = writable ? -1 : open(path, O_RDONLY | O_CLOEXEC);
     void *map = mmap(table->map, table->map_bytes, PROT_READ | (writable ? PROT_WRITE : 0),
                      MAP_SHARED | MAP_FIXED, fd >= 0 ? fd : table->fd, 0);
-    hm_close(fd);
     return map != MAP_FAILED;
 }
 

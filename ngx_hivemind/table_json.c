@@ -121,7 +121,7 @@ void hm_table_metrics(const struct hm_table *table, const struct hm_endpoint_cou
                                            "Memory of the routing table", HM_METRIC_GAUGE, 0};
     static const struct hm_metric changes = {"hivemind_nginx_table_changes_total",
                                              "Changes of the routing table", HM_METRIC_COUNTER, 0};
-    struct hm_metrics metrics = {0};
+    HM_LOCAL(hm_metrics, metrics);
     struct hm_table_facts facts = hm_table_facts(table);
     hm_metrics_add(&metrics, &complete, NULL, 0, facts.whole);
     hm_metrics_add(&metrics, &bytes, NULL, 0, facts.bytes);
@@ -131,5 +131,4 @@ void hm_table_metrics(const struct hm_table *table, const struct hm_endpoint_cou
     }
     struct hm_message reply = hm_metrics_reply(&metrics);
     hm_metrics_text(&reply.metrics_reply, out);
-    hm_metrics_fini(&metrics);
 }

@@ -140,7 +140,7 @@ static void find_memory(struct hm_writer *writer)
     uint64_t count = 0;
     const uint64_t *slots = hm_table_slots(writer->table, &count);
     HM_ASSERT(slots);
-    struct extent *used = hm_alloc(count + 1, sizeof *used);
+    HM_AUTO_FREE struct extent *used = hm_alloc(count + 1, sizeof *used);
     size_t used_count = 1;
     used[0].place = (uint64_t)((const uint8_t *)slots - writer->table->map) / UNIT;
     used[0].units = 1ull << class_of(count * sizeof *slots);
@@ -161,7 +161,6 @@ static void find_memory(struct hm_writer *writer)
         at = used[i].place + used[i].units;
     }
     writer->end = at * UNIT;
-    hm_free(used);
 }
 
 /* Locks the table for this process. A lock of flock(2) would be shared by every process that

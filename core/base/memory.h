@@ -138,3 +138,20 @@ void hm_wipe(void *memory, size_t size);
         vsnprintf(text, sizeof(text), format, arguments); \
         va_end(arguments);                                \
     } while (0)
+
+/* Stands before the declaration of a variable with an initial value: `function` is called with the
+ * variable's address where the block ends, whichever way, and after a result has been computed. */
+#define HM_AUTO(function) __attribute__((cleanup(function)))
+/* The same for a pointer, which goes to hm_free, and for a descriptor, which goes to hm_close. */
+#define HM_AUTO_FREE  HM_AUTO(hm_free_variable)
+#define HM_AUTO_CLOSE HM_AUTO(hm_close_variable)
+
+static inline void hm_free_variable(void *pointer)
+{
+    hm_free(*(void **)pointer);
+}
+
+static inline void hm_close_variable(const int *fd)
+{
+    hm_close(*fd);
+}

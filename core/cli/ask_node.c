@@ -91,8 +91,8 @@ static void look_at(struct nodes *kinds, const char *socket, const struct hm_mac
 
 static int open_only(struct hm_client *client)
 {
-    glob_t found = hm_control_list();
-    struct hm_machine_daemons own = hm_machine_daemons_find();
+    HM_AUTO(globfree) glob_t found = hm_control_list();
+    HM_AUTO(hm_machine_daemons_fini) struct hm_machine_daemons own = hm_machine_daemons_find();
     struct nodes kinds[KINDS] = {{0}};
     enum kind meant = DAEMON;
     int code;
@@ -124,8 +124,6 @@ static int open_only(struct hm_client *client)
     for (size_t i = 0; i < KINDS; i++) {
         hm_buf_fini(&kinds[i].list);
     }
-    hm_machine_daemons_fini(&own);
-    globfree(&found);
     return code;
 }
 

@@ -135,7 +135,7 @@ static void print_restart(const char *path)
  * may have another name for its own by now. True: there are such changes. */
 static bool tell_restarts(const char *file, const struct hm_settings *settings)
 {
-    glob_t found = hm_control_list();
+    HM_AUTO(globfree) glob_t found = hm_control_list();
     struct hm_place_of_node place = {0};
     HM_LOCAL(hm_buf, keys);
     char path[PATH_MAX];
@@ -155,7 +155,6 @@ static bool tell_restarts(const char *file, const struct hm_settings *settings)
         print_restart(path);
     }
     hm_place_fini(&place);
-    globfree(&found);
     return restarts;
 }
 
@@ -208,6 +207,7 @@ static int run_check_config(struct hm_given *given)
 {
     const struct check_config *own = given->own;
     const char *file = given->words[0] ? given->words[0] : HM_SETUP_FILE;
+    HM_AUTO(hm_loader_fini)
     struct hm_loader loader = {.own_only = !hm_given_option(given, KEY_MODULES)};
     HM_LOCAL(hm_settings, settings);
     HM_LOCAL(hm_buf, error);
@@ -223,7 +223,6 @@ static int run_check_config(struct hm_given *given)
         tell_systemd(&error);
         code = EXIT_USAGE;
     }
-    hm_loader_fini(&loader);
     return code;
 }
 

@@ -165,7 +165,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
                                 struct hm_buf *error)
 {
     struct hm_restore_config *config = &restore->config;
-    struct hm_name *declared = declared_services(restore, &config->declared_count);
+    HM_AUTO_FREE struct hm_name *declared = declared_services(restore, &config->declared_count);
     config->declared = declared;
     enum hm_status status =
         hm_restore_clean(restore->files, restore->file_count, write_ops, restore);
@@ -176,7 +176,6 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
         hm_buf_printf(error, "cannot write in %s: %s; mend that, then run this again",
                       restore->target->directory, hm_status_text(status));
     }
-    hm_free(declared);
     return status;
 }
 

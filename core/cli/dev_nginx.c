@@ -59,10 +59,8 @@ static bool write_config(const struct hm_dev_nginx *nginx, const char *path)
 {
     HM_LOCAL(hm_buf, text);
     print_config(nginx, &text);
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    bool written = fd >= 0 && write(fd, text.data, text.size) == (ssize_t)text.size;
-    hm_close(fd);
-    return written;
+    HM_AUTO_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return fd >= 0 && write(fd, text.data, text.size) == (ssize_t)text.size;
 }
 
 /* ---- start and stop ---- */

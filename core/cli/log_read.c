@@ -42,13 +42,12 @@ static void print_json_item(const struct hm_log_item *item, const char *when)
 /* Prints data on one line, with control characters escaped. */
 static void print_escaped(struct hm_bytes data)
 {
-    json_t *text = json_stringn((const char *)data.data, data.size);
+    json_auto_t *text = json_stringn((const char *)data.data, data.size);
     for (size_t i = 0; i < data.size; i++) {
         uint8_t byte = data.data[i];
         bool plain = byte >= ' ' && byte != 0x7f && byte != '\\' && (byte < 0x80 || text);
         printf(plain ? "%c" : "\\x%02x", byte);
     }
-    json_decref(text);
 }
 
 static void print_item(const struct hm_given *given, const struct hm_log_item *item)

@@ -39,7 +39,7 @@ static void add_daemon(struct hm_machine_daemons *daemons, const char *file, boo
 struct hm_machine_daemons hm_machine_daemons_find(void)
 {
     struct hm_machine_daemons daemons = {0};
-    glob_t files = {0};
+    HM_AUTO(globfree) glob_t files = {0};
     if (access(HM_SETUP_FILE, F_OK) == 0) {
         add_daemon(&daemons, HM_SETUP_FILE, true);
     }
@@ -49,7 +49,6 @@ struct hm_machine_daemons hm_machine_daemons_find(void)
             add_daemon(&daemons, files.gl_pathv[i], false);
         }
     }
-    globfree(&files);
     return daemons;
 }
 

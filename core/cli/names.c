@@ -130,7 +130,7 @@ int hm_run_names_check(struct hm_given *given)
  * may be very many names. */
 static void print_items(const struct hm_message *page, bool *any)
 {
-    json_t *items = hm_show_json(page);
+    json_auto_t *items = hm_show_json(page);
     json_t *item;
     size_t i;
     json_array_foreach(items, i, item) {
@@ -138,7 +138,6 @@ static void print_items(const struct hm_message *page, bool *any)
         json_dumpf(item, stdout, JSON_COMPACT);
         *any = true;
     }
-    json_decref(items);
 }
 
 static int ask_page(struct hm_given *given, const struct hm_buf *after, struct hm_message *page)

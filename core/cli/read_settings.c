@@ -125,7 +125,7 @@ static void tell_unknown(struct hm_loader *loader, const struct hm_conf_node *it
                          const char *what, enum hm_module_kind kind, char *const *names,
                          size_t name_count, struct hm_conf_errors *errors)
 {
-    const char **fit = hm_alloc(name_count, sizeof *fit);
+    HM_AUTO_FREE const char **fit = hm_alloc(name_count, sizeof *fit);
     size_t count = 0;
     for (size_t i = 0; i < name_count; i++) {
         HM_LOCAL(hm_buf, why);
@@ -136,7 +136,6 @@ static void tell_unknown(struct hm_loader *loader, const struct hm_conf_node *it
     }
     hm_conf_check_choice(item, what, fit, count,
                          "; one of your own is found by `modules: [DIRECTORY]`", errors);
-    hm_free(fit);
 }
 
 /* Reports a module that was not loaded, because a configuration from elsewhere must not run its

@@ -20,10 +20,9 @@ static int run_schema(struct hm_given *given)
     if (hm_given_option(given, 'm')) {
         hm_conf_print_manual(schema, "Configuration", &text);
     } else {
-        json_t *json = hm_show_settings_schema(schema, "Hivemind configuration");
+        json_auto_t *json = hm_show_settings_schema(schema, "Hivemind configuration");
         hm_json_append(json, JSON_COMPACT, &text);
         hm_buf_append_text(&text, "\n");
-        json_decref(json);
     }
     fwrite(text.data, 1, text.size, stdout);
     return EXIT_OK;

@@ -98,14 +98,12 @@ static int spawn(const struct job *job, int input, pid_t *pid)
 {
     char *at = (char *)job->texts.data;
     const char *const arguments[] = {at, NULL};
-    char **environment = hm_alloc(job->variable_count + 1, sizeof *environment);
+    HM_AUTO_FREE char **environment = hm_alloc(job->variable_count + 1, sizeof *environment);
     for (size_t i = 0; i < job->variable_count; i++) {
         at += strlen(at) + 1;
         environment[i] = at;
     }
-    int why = hm_start_program(arguments[0], arguments, environment, input, -1, pid);
-    hm_free(environment);
-    return why;
+    return hm_start_program(arguments[0], arguments, environment, input, -1, pid);
 }
 
 /* Ends the command with the processes that it has started. */

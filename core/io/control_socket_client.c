@@ -65,7 +65,7 @@ bool hm_control_is_of_nginx(const struct hm_control_client *client)
 
 bool hm_control_find_nginx(struct hm_control_client *out)
 {
-    glob_t found = hm_control_list();
+    HM_AUTO(globfree) glob_t found = hm_control_list();
     HM_LOCAL(hm_buf, error);
     bool runs = false;
     for (size_t i = 0; i < found.gl_pathc && !runs; i++) {
@@ -79,7 +79,6 @@ bool hm_control_find_nginx(struct hm_control_client *out)
             }
         }
     }
-    globfree(&found);
     return runs;
 }
 

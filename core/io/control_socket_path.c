@@ -43,11 +43,9 @@ glob_t hm_control_list(void)
 
 static bool is_answered(const struct sockaddr_un *name)
 {
-    int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    bool answered = fd >= 0 && (connect(fd, (const struct sockaddr *)name, sizeof *name) == 0 ||
-                                errno == EAGAIN);
-    hm_close(fd);
-    return answered;
+    HM_AUTO_CLOSE int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    return fd >= 0 &&
+           (connect(fd, (const struct sockaddr *)name, sizeof *name) == 0 || errno == EAGAIN);
 }
 
 /* Changes the group to `hivemind`. Does not follow links: root may do this in a directory that the

@@ -332,11 +332,10 @@ static bool give_reserve(struct hm_disk *disk, const struct hm_disk_op *op)
 {
     struct stat about;
     off_t needed = (off_t)(op->size + op->bytes.size + ZERO_BYTES);
-    int fd = openat(disk->directory, HM_DISK_RESERVE_FILE, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
-    bool given = fd >= 0 && fstat(fd, &about) == 0 && about.st_size >= needed &&
-                 ftruncate(fd, about.st_size - needed) == 0;
-    hm_close(fd);
-    return given;
+    HM_AUTO_CLOSE int fd =
+        openat(disk->directory, HM_DISK_RESERVE_FILE, O_WRONLY | O_CLOEXEC | O_NOFOLLOW);
+    return fd >= 0 && fstat(fd, &about) == 0 && about.st_size >= needed &&
+           ftruncate(fd, about.st_size - needed) == 0;
 }
 
 static void do_batch(struct hm_disk *disk, struct batch *batch)

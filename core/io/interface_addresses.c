@@ -94,10 +94,9 @@ static bool is_virtual(const char *interface)
 {
     struct ethtool_drvinfo driver = {.cmd = ETHTOOL_GDRVINFO};
     struct ifreq request = {.ifr_data = (char *)&driver};
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    HM_AUTO_CLOSE int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     snprintf(request.ifr_name, sizeof request.ifr_name, "%s", interface);
     bool known = fd >= 0 && ioctl(fd, SIOCETHTOOL, &request) == 0;
-    hm_close(fd);
     return known && (strcmp(driver.driver, "bridge") == 0 || strcmp(driver.driver, "dummy") == 0);
 }
 

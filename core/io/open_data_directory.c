@@ -114,12 +114,10 @@ int hm_disk_open(int from, const char *path, bool follow)
 static bool change_owner(int at, const char *name, uid_t from, uid_t uid, gid_t gid)
 {
     struct stat about;
-    int fd = hm_disk_open_in(at, name, O_PATH);
-    bool done = fd >= 0 && fstat(fd, &about) == 0 &&
-                (about.st_uid != from || (about.st_uid == uid && about.st_gid == gid) ||
-                 fchownat(fd, "", uid, gid, AT_EMPTY_PATH) == 0);
-    hm_close(fd);
-    return done;
+    HM_AUTO_CLOSE int fd = hm_disk_open_in(at, name, O_PATH);
+    return fd >= 0 && fstat(fd, &about) == 0 &&
+           (about.st_uid != from || (about.st_uid == uid && about.st_gid == gid) ||
+            fchownat(fd, "", uid, gid, AT_EMPTY_PATH) == 0);
 }
 
 enum hm_status hm_disk_give(const char *directory, uid_t uid, gid_t gid, struct hm_buf *error)
@@ -129,7 +127,7 @@ enum hm_status hm_disk_give(const char *directory, uid_t uid, gid_t gid, struct 
         return status;
     }
     struct stat own;
-    int path = hm_disk_open(AT_FDCWD, directory, true);
+    HM_AUTO_CLOSE int path = hm_disk_open(AT_FDCWD, directory, true);
     int at = path < 0 ? -1 : hm_disk_open_in(path, ".", O_RDONLY | O_DIRECTORY);
     DIR *listing = at >= 0 ? fdopendir(at) : NULL;
     bool given = listing != NULL && fstat(at, &own) == 0;
@@ -144,7 +142,6 @@ enum hm_status hm_disk_give(const char *directory, uid_t uid, gid_t gid, struct 
     } else {
         hm_close(at);
     }
-    hm_close(path);
     return status;
 }
 
@@ -278,9 +275,8 @@ static struct source *open_source(int directory, const char *path)
 
 struct hm_disk_source *hm_disk_source_new(const char *directory)
 {
-    int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    HM_AUTO_CLOSE int fd = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     struct source *source = open_source(fd, directory);
-    hm_close(fd);
     return &source->face;
 }
 
@@ -457,7 +453,7 @@ enum hm_status hm_disk_put_aside(const char *directory, struct hm_buf *where, st
 {
     char name[32] = "";
     enum hm_status status = HM_OK;
-    int from = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    HM_AUTO_CLOSE int from = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int to = from >= 0 ? make_aside(from, name) : -1;
     if (to < 0) {
         status = explain(error, "make a directory in", directory, errno);
@@ -472,6 +468,5 @@ enum hm_status hm_disk_put_aside(const char *directory, struct hm_buf *where, st
         hm_buf_printf(where, "%s/%s", directory, name);
         close(to);
     }
-    hm_close(from);
     return status;
 }

@@ -280,10 +280,9 @@ static void on_connected(struct hm_out_link *link)
 /* Appends the empty frame that proves that we have the key. */
 static void seal_proof(struct hm_out_link *link)
 {
-    struct hm_buf empty = {0};
+    HM_LOCAL(hm_buf, empty);
     hm_put_u64(&empty, link->transport->cluster);
     hm_stream_seal(&link->seal, hm_buf_view(&empty), &link->wire);
-    hm_buf_fini(&empty);
 }
 
 static void on_greeting(struct hm_out_link *link)

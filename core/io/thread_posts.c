@@ -33,12 +33,11 @@ static void on_async(uv_async_t *async)
 {
     struct hm_posts *posts = async->data;
     size_t count;
-    struct post *items = take_posts(posts, &count);
+    HM_AUTO_FREE struct post *items = take_posts(posts, &count);
     posts->before(posts->context);
     for (size_t i = 0; i < count; i++) {
         items[i].run(items[i].ctx, items[i].argument);
     }
-    hm_free(items);
 }
 
 struct hm_posts *hm_posts_new(uv_loop_t *loop, void (*before)(void *context), void *context)

@@ -118,7 +118,7 @@ void hm_replica_describe(const struct hm_replica *replica, bool with_kept, struc
 {
     const struct hm_kept *kept = &replica->kept;
     size_t count = with_kept ? hm_kept_count(kept) : 0;
-    struct hm_log_item *items = hm_resize(NULL, count, sizeof *items);
+    HM_AUTO_FREE struct hm_log_item *items = hm_resize(NULL, count, sizeof *items);
     for (size_t i = 0; i < count; i++) {
         bool found = hm_kept_find(kept, hm_replica_oldest(replica) + i, &items[i]);
         HM_ASSERT(found);
@@ -129,7 +129,6 @@ void hm_replica_describe(const struct hm_replica *replica, bool with_kept, struc
                .items_count = (uint32_t)count, .sessions = replica->sessions.items,
                .sessions_count = (uint32_t)replica->sessions.count);
     hm_message_encode(out, &message);
-    hm_free(items);
 }
 
 void hm_replica_snapshot(const struct hm_replica *replica, bool with_kept, struct hm_buf *out)

@@ -120,9 +120,8 @@ enum hm_status hm_dns_ask(const struct hm_addr *server, const char *name, uint16
     (void)!getrandom(&id, sizeof id, GRND_NONBLOCK);
     enum hm_status status = HM_BAD_ARGUMENT;
     if (hm_dns_question_write(id, name, type, &question)) {
-        int fd = connect_to(server);
+        HM_AUTO_CLOSE int fd = connect_to(server);
         status = fd >= 0 ? exchange(fd, hm_buf_view(&question), timeout_ms, out) : HM_UNREACHABLE;
-        hm_close(fd);
     }
     return status;
 }

@@ -88,7 +88,7 @@ bool hm_nginx_loads_module(struct hm_bytes conf)
 static void find_path(const char *pattern, bool (*accept)(const char *path),
                       char out[HM_PROGRAM_PATH_BYTES])
 {
-    glob_t found = {0};
+    HM_AUTO(globfree) glob_t found = {0};
     if (glob(pattern, 0, NULL, &found) == 0) {
         for (size_t i = 0; i < found.gl_pathc && out[0] == 0; i++) {
             if (accept(found.gl_pathv[i])) {
@@ -96,7 +96,6 @@ static void find_path(const char *pattern, bool (*accept)(const char *path),
             }
         }
     }
-    globfree(&found);
 }
 
 static bool is_file(const char *path)

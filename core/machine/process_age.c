@@ -62,7 +62,7 @@ static uint64_t find_youngest_child(int pid, uint64_t start_ticks)
  * modification time of a copied or renamed file may be older. */
 static bool is_any_newer(const char *pattern, int64_t since_ms, int64_t until_ms)
 {
-    glob_t found = {0};
+    HM_AUTO(globfree) glob_t found = {0};
     bool newer = false;
     glob(pattern, 0, NULL, &found);
     for (size_t i = 0; i < found.gl_pathc && !newer; i++) {
@@ -72,7 +72,6 @@ static bool is_any_newer(const char *pattern, int64_t since_ms, int64_t until_ms
             newer = at_ms > since_ms && at_ms <= until_ms;
         }
     }
-    globfree(&found);
     return newer;
 }
 

@@ -30,7 +30,7 @@
 static enum hm_status check_section(const struct hm_module_ctx *ctx,
                                     const struct hm_conf_node *root, struct hm_buf *error)
 {
-    struct hm_conf_errors errors = {.starting = true};
+    HM_AUTO(hm_conf_errors_fini) struct hm_conf_errors errors = {.starting = true};
     if (ctx->module->check) {
         ctx->module->check(ctx->section, root, &errors);
     }
@@ -39,7 +39,6 @@ static enum hm_status check_section(const struct hm_module_ctx *ctx,
         hm_conf_errors_print(&errors, error);
         error->size--; /* without the newline */
     }
-    hm_conf_errors_fini(&errors);
     return status;
 }
 

@@ -746,7 +746,7 @@ static bool answer_events(struct hm_node *node, const struct hm_request *request
      * may lack the last few for a moment. */
     bool is_restored = from > newest + 1 + (query->wait_ms ? 0 : EVENTS_LATE);
     struct hm_message reply = HM_MSG(events_reply, .next = is_restored ? newest + 1 : from);
-    struct hm_event *events = hm_alloc(most, sizeof *events);
+    HM_AUTO_FREE struct hm_event *events = hm_alloc(most, sizeof *events);
     reply.events_reply.events = events;
     HM_LOCAL(hm_arena, arena);
     size_t bytes = 0; /* with one event of any size it fits a message */
@@ -766,7 +766,6 @@ static bool answer_events(struct hm_node *node, const struct hm_request *request
                                          : "older events are no longer held; these are the oldest");
     }
     hm_incoming_answer(node, request->token, &reply);
-    hm_free(events);
     return true;
 }
 

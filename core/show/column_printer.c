@@ -21,11 +21,10 @@ static uint8_t *sorted_rows(const struct hm_rows *rows, const void *items, uint3
 json_t *hm_rows_json(const struct hm_rows *rows, const void *items, uint32_t count)
 {
     json_t *json = json_array();
-    uint8_t *sorted = sorted_rows(rows, items, count);
+    HM_AUTO_FREE uint8_t *sorted = sorted_rows(rows, items, count);
     for (uint32_t i = 0; i < count; i++) {
         json_array_append_new(json, hm_columns_json(rows->columns, sorted + i * rows->bytes));
     }
-    hm_free(sorted);
     return json;
 }
 
@@ -85,7 +84,7 @@ json_t *hm_columns_json(const struct hm_column *columns, const void *row)
 
 json_t *hm_schema_of_types(const char *types)
 {
-    json_t *list = json_array();
+    json_auto_t *list = json_array();
     for (const char *at = types; *at;) {
         size_t size = strcspn(at, "|");
         json_array_append_new(list, json_stringn(at, size));
@@ -93,7 +92,6 @@ json_t *hm_schema_of_types(const char *types)
     }
     json_t *type =
         json_array_size(list) > 1 ? json_incref(list) : json_incref(json_array_get(list, 0));
-    json_decref(list);
     return json_pack("{s:o}", "type", type);
 }
 
@@ -175,10 +173,9 @@ static void put_cell(const struct hm_column *column, const void *row, struct hm_
     if (column->cell) {
         column->cell(row, &text);
     } else {
-        json_t *value = value_json(column, row);
+        json_auto_t *value = value_json(column, row);
         put_value(value, &text);
         none = none || !json_is_null(value) ? none : "none";
-        json_decref(value);
     }
     hm_sheet_put(sheet, text.size || !none ? hm_buf_view(&text) : hm_bytes_of_text(none));
 }
@@ -204,7 +201,7 @@ void hm_rows_table(const struct hm_rows *rows, const void *items, uint32_t count
                    struct hm_sheet *sheet)
 {
     bool begun = sheet->columns > 0;
-    uint8_t *sorted = sorted_rows(rows, items, count);
+    HM_AUTO_FREE uint8_t *sorted = sorted_rows(rows, items, count);
     for (const struct hm_column *column = rows->columns; !begun && (column->key || column->heading);
          column++) {
         if (column->heading) {
@@ -214,7 +211,6 @@ void hm_rows_table(const struct hm_rows *rows, const void *items, uint32_t count
     for (uint32_t i = 0; i < count; i++) {
         put_row(rows->columns, sorted + i * rows->bytes, sheet);
     }
-    hm_free(sorted);
 }
 
 void hm_columns_table(const struct hm_column *columns, const void *row, struct hm_sheet *sheet)

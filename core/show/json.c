@@ -37,11 +37,9 @@ json_t *hm_json_number(uint64_t number)
 json_t *hm_json_base64(struct hm_bytes bytes)
 {
     size_t size = sodium_base64_encoded_len(bytes.size, sodium_base64_VARIANT_ORIGINAL);
-    char *text = hm_alloc(size, 1);
-    json_t *json = json_string(
+    HM_AUTO_FREE char *text = hm_alloc(size, 1);
+    return json_string(
         sodium_bin2base64(text, size, bytes.data, bytes.size, sodium_base64_VARIANT_ORIGINAL));
-    hm_free(text);
-    return json;
 }
 
 void hm_json_set_data(json_t *object, struct hm_bytes data)

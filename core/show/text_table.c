@@ -32,7 +32,7 @@ static size_t width_of(const char *cell)
 
 void hm_sheet_format(const struct hm_sheet *sheet, struct hm_buf *out)
 {
-    size_t *widths = hm_alloc(sheet->columns, sizeof *widths);
+    HM_AUTO_FREE size_t *widths = hm_alloc(sheet->columns, sizeof *widths);
     for (size_t i = 0; i < sheet->count; i++) {
         size_t width = width_of(sheet->cells[i]);
         size_t *column = &widths[i % sheet->columns];
@@ -51,7 +51,6 @@ void hm_sheet_format(const struct hm_sheet *sheet, struct hm_buf *out)
             hm_buf_printf(out, "%*s", (int)(widths[column] - width_of(cell)) + 2, "");
         }
     }
-    hm_free(widths);
 }
 
 void hm_sheet_fini(struct hm_sheet *sheet)

@@ -158,7 +158,7 @@ static bool writes_before(const struct hm_request_write *request, uint32_t i)
 static bool emit_write(struct hm_state *state, const struct hm_request_write *request,
                        struct hm_outcome *out)
 {
-    struct hm_change *changes = hm_alloc(request->changes_count, sizeof *changes);
+    HM_AUTO_FREE struct hm_change *changes = hm_alloc(request->changes_count, sizeof *changes);
     uint32_t count = 0;
     bool widens = false;
     for (uint32_t i = 0; i < request->changes_count; i++) {
@@ -170,7 +170,6 @@ static bool emit_write(struct hm_state *state, const struct hm_request_write *re
         }
     }
     hm_state_emit_changes(state, changes, count, out);
-    hm_free(changes);
     return widens;
 }
 

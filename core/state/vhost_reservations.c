@@ -77,7 +77,7 @@ void hm_state_make_room_reserved(struct hm_state *state, size_t more, struct hm_
     if (count + more <= RESERVED_MAX) {
         return;
     }
-    struct candidate *all = hm_alloc(count, sizeof *all);
+    HM_AUTO_FREE struct candidate *all = hm_alloc(count, sizeof *all);
     for (size_t i = 0; i < count; i++) {
         const struct hm_record *record = records->items[range.first + i];
         /* A record that does not decode ends first. */
@@ -94,7 +94,6 @@ void hm_state_make_room_reserved(struct hm_state *state, size_t more, struct hm_
         }
         hm_bytes_free(all[i].key);
     }
-    hm_free(all);
 }
 
 /* ---- beginning and end ---- */

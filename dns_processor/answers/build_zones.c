@@ -268,7 +268,7 @@ static void delegate(struct hm_dns_build *build, const struct founding *founding
 static void found_zones(struct hm_dns_build *build)
 {
     size_t count = build->forward_count + build->reverse_count;
-    struct founding *foundings = hm_alloc(count, sizeof *foundings);
+    HM_AUTO_FREE struct founding *foundings = hm_alloc(count, sizeof *foundings);
     build->founded = hm_alloc(count, sizeof *build->founded);
     for (size_t i = 0; i < build->forward_count; i++) {
         struct hm_dns_forward *forward = &build->forward[i];
@@ -295,14 +295,14 @@ static void found_zones(struct hm_dns_build *build)
             build->founded[hm_dns_zone_place(*foundings[i].zone)] = foundings[i].founded;
         }
     }
-    hm_free(foundings);
 }
 
 size_t hm_dns_build_twice(const struct hm_dns_zone_config *zones, size_t count,
                           struct hm_dns_twice *out, size_t most)
 {
-    struct hm_dns_twice *known = NULL; /* first the configured zones, then the reverse ones */
-    struct hm_index by_name = {0};
+    /* First the configured zones, then the reverse ones. */
+    HM_AUTO_FREE struct hm_dns_twice *known = NULL;
+    HM_LOCAL(hm_index, by_name);
     size_t known_count = 0;
     size_t found = 0;
     for (size_t i = 0; i < 2 * count; i++) {
@@ -321,8 +321,6 @@ size_t hm_dns_build_twice(const struct hm_dns_zone_config *zones, size_t count,
             HM_APPEND(known, known_count) = one;
         }
     }
-    hm_index_fini(&by_name);
-    hm_free(known);
     return found;
 }
 

@@ -28,7 +28,7 @@ static bool is_members(const struct hm_dns_build *build, const struct hm_name *h
 struct hm_dns_set hm_dns_ptr_set(struct hm_dns_build *build, const struct hm_dns_forward *forward,
                                  const struct hm_addr *addr)
 {
-    struct hm_dns_name *targets = NULL;
+    HM_AUTO_FREE struct hm_dns_name *targets = NULL;
     size_t count = 0;
     size_t members = 0; /* at the front: only these count, if there are any */
     struct hm_name address = hm_dns_name_of_address(addr);
@@ -53,6 +53,5 @@ struct hm_dns_set hm_dns_ptr_set(struct hm_dns_build *build, const struct hm_dns
     HM_EACH(targets, count, target) {
         hm_dns_set_add(&set, hm_dns_name_bytes(target), true, (struct hm_bytes){0});
     }
-    hm_free(targets);
     return set;
 }

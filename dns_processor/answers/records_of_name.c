@@ -745,7 +745,7 @@ enum hm_dns_service_state hm_dns_build_service(struct hm_dns_build *build,
 /* Updates the addresses of a host in the index, and the PTR records of added and removed ones. */
 static void build_holdings(struct hm_dns_build *build, const struct hm_name *host)
 {
-    struct hm_name *touched = NULL;
+    HM_AUTO_FREE struct hm_name *touched = NULL;
     size_t count = 0;
     struct hm_name address;
     while (hm_dns_pairs_take(&build->holders, hm_name_bytes(host), &address)) {
@@ -765,7 +765,6 @@ static void build_holdings(struct hm_dns_build *build, const struct hm_name *hos
             (void)hm_dns_compose_reverse(build, &name);
         }
     }
-    hm_free(touched);
 }
 
 void hm_dns_build_host(struct hm_dns_build *build, const struct hm_name *name)

@@ -188,7 +188,7 @@ static size_t take_and_count(struct hm_dns_transfer *transfer)
 /* Counts both at the same time, so that it takes as long as the shorter one. */
 bool hm_dns_transfer_is_longer(struct hm_dns_image *const *images, size_t count)
 {
-    struct hm_dns_transfer *both = hm_alloc(2, sizeof *both);
+    HM_AUTO_FREE struct hm_dns_transfer *both = hm_alloc(2, sizeof *both);
     struct hm_dns_transfer *changes = &both[0];
     struct hm_dns_transfer *whole = &both[1];
     changes->images = images;
@@ -205,9 +205,7 @@ bool hm_dns_transfer_is_longer(struct hm_dns_image *const *images, size_t count)
             whole_size += take_and_count(whole);
         }
     }
-    bool is_longer = changes->stage != STAGE_DONE;
-    hm_free(both);
-    return is_longer;
+    return changes->stage != STAGE_DONE;
 }
 
 /* ---- messages ---- */

@@ -47,10 +47,10 @@ static int ask_transfers(struct hm_cli *cli, json_t **transfers)
 {
     struct hm_cli_answer answer;
     int code = hm_cli_ask(cli, HM_ROLE_ASK_TRANSFERS, NULL, 0, 0, &answer);
-    json_t *told =
+    json_auto_t *told =
         code == EXIT_OK ? json_loadb((const char *)answer.body, answer.size, 0, NULL) : NULL;
     size_t count = json_array_size(told);
-    json_t **entries = hm_alloc(count + 1, sizeof(json_t *));
+    HM_AUTO_FREE json_t **entries = hm_alloc(count + 1, sizeof(json_t *));
     for (size_t i = 0; i < count; i++) {
         entries[i] = json_array_get(told, i);
     }
@@ -59,8 +59,6 @@ static int ask_transfers(struct hm_cli *cli, json_t **transfers)
     HM_EACH(entries, count, entry) {
         json_array_append(*transfers, *entry);
     }
-    hm_free(entries);
-    json_decref(told);
     return code;
 }
 

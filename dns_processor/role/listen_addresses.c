@@ -102,9 +102,8 @@ static enum hm_status open_address(struct hm_dns *dns, struct refused *one, stru
     one->taken_at = told ? told->taken_at : 0;
     if (one->taken_at && now < one->taken_at + RESTART_MS) {
         struct hm_addr at = *addr;
-        int fd = hm_dns_socket_udp(&at, true, NULL);
+        HM_AUTO_CLOSE int fd = hm_dns_socket_udp(&at, true, NULL);
         one->taken_at = fd < 0 ? now : one->taken_at;
-        hm_close(fd);
         return HM_BUSY;
     }
     enum hm_status status = hm_dns_server_open(dns->server, addr, told ? NULL : error);
@@ -205,10 +204,8 @@ bool hm_dns_listening_source(const struct hm_dns *dns, const struct hm_addr *to,
     if (!dns->server || !dns->listen_addresses->configured || hm_addr_is_loopback(to)) {
         return false;
     }
-    struct hm_addr *listen = list_addresses(dns->server, &count);
-    bool found = hm_dns_socket_source(listen, count, to, out);
-    hm_free(listen);
-    return found;
+    HM_AUTO_FREE struct hm_addr *listen = list_addresses(dns->server, &count);
+    return hm_dns_socket_source(listen, count, to, out);
 }
 
 /* True if the second list has all addresses of the first one. */
@@ -255,13 +252,12 @@ static bool update_reached(struct hm_dns *dns)
 /* Closes sockets of the previous process for addresses that this node does not use. */
 static void drop_others(const struct hm_dns *dns)
 {
-    struct hm_addr *addresses = NULL;
+    HM_AUTO_FREE struct hm_addr *addresses = NULL;
     size_t count = wanted_addresses(dns, &addresses);
     if (!dns->listen_addresses->configured) {
         HM_APPEND(addresses, count) = loopback;
     }
     hm_dns_kept_drop_others(hm_module_io(dns->ctx), addresses, count);
-    hm_free(addresses);
 }
 
 static bool follows_machine(const struct hm_dns *dns)

@@ -71,12 +71,11 @@ bool hm_dns_zone_option(const struct hm_records *records, const char *zone, cons
 struct hm_dns_walk hm_dns_walk(const struct hm_records *records, const char *scope,
                                const char *zone)
 {
-    struct hm_arena arena = {.chunk_bytes = KEY_BYTES};
+    HM_AUTO(hm_arena_fini) struct hm_arena arena = {.chunk_bytes = KEY_BYTES};
     struct hm_dns_walk walk = {records, hm_name_of(scope), zone, 0};
     struct hm_bytes before = {0};
     before = zone ? hm_dns_zone_key(&arena, zone, before) : before;
     walk.place = hm_module_records_after(records, &walk.scope, before);
-    hm_arena_fini(&arena);
     return walk;
 }
 
@@ -97,13 +96,11 @@ const struct hm_module_record *hm_dns_walk_next(struct hm_dns_walk *walk, struct
 
 size_t hm_dns_record_count(const struct hm_records *records, const char *scope, const char *zone)
 {
-    struct hm_arena arena = {.chunk_bytes = KEY_BYTES};
+    HM_AUTO(hm_arena_fini) struct hm_arena arena = {.chunk_bytes = KEY_BYTES};
     struct hm_dns_walk walk = hm_dns_walk(records, scope, zone);
     struct hm_bytes end = hm_dns_zone_key(&arena, zone, (struct hm_bytes){0});
     ((uint8_t *)end.data)[end.size - 1]++; /* the first key after all keys with this prefix */
-    size_t count = hm_module_records_after(records, &walk.scope, end) - walk.place;
-    hm_arena_fini(&arena);
-    return count;
+    return hm_module_records_after(records, &walk.scope, end) - walk.place;
 }
 
 /* ---- writes ---- */

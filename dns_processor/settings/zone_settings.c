@@ -313,6 +313,7 @@ static void read_records(const struct hm_conf_node *zone, const struct hm_dns_na
                          struct hm_conf_errors *errors)
 {
     const struct hm_conf_node *list = hm_conf_get(zone, "records");
+    HM_AUTO(hm_dns_content_fini)
     struct hm_dns_content content = {.zone = *origin, .takes_all = true};
     HM_LOCAL(hm_conf_errors, left_out);
     /* A record that an earlier release has taken must not keep a node from starting. */
@@ -342,7 +343,6 @@ static void read_records(const struct hm_conf_node *zone, const struct hm_dns_na
         add_part(out, HM_DNS_SCOPE_RECORDS, hm_arena_keep(arena, hm_buf_view(&key)),
                  hm_arena_keep(arena, content.names[i].records));
     }
-    hm_dns_content_fini(&content);
 }
 
 /* True if names such as host.ZONE and _tcp.ZONE do not exceed the length limit. */

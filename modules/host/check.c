@@ -547,8 +547,8 @@ static void look_at_ports(struct hm_checks *checks, hm_ms now)
     if (count == 0) {
         return;
     }
-    struct hm_addr *addrs = hm_alloc(count, sizeof *addrs);
-    bool *listening = hm_alloc(count, sizeof *listening);
+    HM_AUTO_FREE struct hm_addr *addrs = hm_alloc(count, sizeof *addrs);
+    HM_AUTO_FREE bool *listening = hm_alloc(count, sizeof *listening);
     size_t at = 0;
     for (const struct hm_check *check = checks->first; check; check = check->next) {
         if (is_to_look(check, now)) {
@@ -563,8 +563,6 @@ static void look_at_ports(struct hm_checks *checks, hm_ms now)
             at++;
         }
     }
-    hm_free(addrs);
-    hm_free(listening);
 }
 
 bool hm_checks_tick(struct hm_checks *checks, hm_ms now)

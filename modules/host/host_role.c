@@ -37,7 +37,7 @@ uint64_t hm_host_publish(struct hm_host *host)
         return 1; /* the first version, which follows when it is known who passes */
     }
     const struct hm_host_services *services = &host->settings.services;
-    struct hm_service *list = hm_alloc(services->count + 1, sizeof *list);
+    HM_AUTO_FREE struct hm_service *list = hm_alloc(services->count + 1, sizeof *list);
     host->holds_back = false;
     for (size_t i = 0; i < services->count; i++) {
         const struct hm_host_service *own = services->items[i];
@@ -60,7 +60,6 @@ uint64_t hm_host_publish(struct hm_host *host)
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, &config);
     uint64_t version = hm_module_publish(host->ctx, hm_buf_view(&bytes));
-    hm_free(list);
     return version;
 }
 

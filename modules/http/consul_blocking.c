@@ -77,14 +77,11 @@ bool hm_http_blocking_read(const char *index, const char *wait, struct hm_http_b
 struct hm_http_blocking hm_http_blocking_take(char *target)
 {
     struct hm_http_blocking blocking = {.wait_ms = HM_HTTP_BLOCKING_MS};
-    char *rest = hm_copy_text(target);
-    char *index = hm_http_target_cut(rest, "index");
-    char *wait = hm_http_target_cut(rest, "wait");
+    HM_AUTO_FREE char *rest = hm_copy_text(target);
+    HM_AUTO_FREE char *index = hm_http_target_cut(rest, "index");
+    HM_AUTO_FREE char *wait = hm_http_target_cut(rest, "wait");
     if ((index || wait) && hm_http_blocking_read(index, wait, &blocking)) {
         memcpy(target, rest, strlen(rest) + 1);
     }
-    hm_free(index);
-    hm_free(wait);
-    hm_free(rest);
     return blocking;
 }

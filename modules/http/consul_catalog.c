@@ -245,7 +245,7 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
         while (hm_http_consul_next(&walk, &service)) {
             const char *name = service.instance->service.text;
             json_t *all = json_object_get(services, name);
-            json_t *tags = hm_http_consul_tags_json(service.instance);
+            json_auto_t *tags = hm_http_consul_tags_json(service.instance);
             if (!all) {
                 all = json_array();
                 json_object_set_new(services, name, all);
@@ -255,7 +255,6 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
                     json_array_append(all, json_array_get(tags, i));
                 }
             }
-            json_decref(tags);
         }
         hm_http_tell(call, 200, services);
     }

@@ -245,7 +245,7 @@ static void fail_check(struct hm_http_call *call, const struct hm_message *reply
 static void update_check(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_http_refusal refusal = {0};
-    json_t *body = hm_http_consul_body(call);
+    json_auto_t *body = hm_http_consul_body(call);
     const char *status = hm_http_consul_text(body, "Status", &refusal);
     const char *output = hm_http_consul_text(body, "Output", &refusal);
     bool passes = strcmp(status, "passing") == 0 || strcmp(status, "warning") == 0;
@@ -255,7 +255,6 @@ static void update_check(struct hm_http_call *call, const struct hm_message *rep
     } else if (body) {
         set_check(call, reply, passes, *output ? output : "said to be critical");
     }
-    json_decref(body);
 }
 
 /* Replaces the tags of a service by its tags without the check `id`, and with the tag `more`.
@@ -325,7 +324,7 @@ static void put_check(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_http_refusal refusal = {0};
     struct hm_http_consul_service service;
-    json_t *body = hm_http_consul_has_own(call, reply) ? hm_http_consul_body(call) : NULL;
+    json_auto_t *body = hm_http_consul_has_own(call, reply) ? hm_http_consul_body(call) : NULL;
     const char *id = hm_http_consul_text(body, "ServiceID", &refusal);
     if (body && *id && hm_http_consul_find(reply, id, &service)) {
         add_check(call, &service, body);
@@ -335,7 +334,6 @@ static void put_check(struct hm_http_call *call, const struct hm_message *reply)
                        "service",
                        id);
     }
-    json_decref(body);
 }
 
 static void drop_check(struct hm_http_call *call, const struct hm_message *reply)

@@ -100,7 +100,7 @@ static void put_key(struct hm_buf *out, const char *before, const struct hm_reco
     const char *comma = out->size && out->data[out->size - 1] == '}' ? "," : "";
     char id[HM_ID_TEXT_BYTES + 4];
     bool is_locked = !hm_id_is_none(&key->session);
-    json_t *json =
+    json_auto_t *json =
         json_pack("{s:I, s:o, s:o, s:s*, s:I, s:I}", "LockIndex", (json_int_t)key->locks, "Key",
                   hm_json_text(record->key), "Value",
                   key->value.size ? hm_json_base64(key->value) : json_null(), "Session",
@@ -110,7 +110,6 @@ static void put_key(struct hm_buf *out, const char *before, const struct hm_reco
     hm_buf_printf(out, "%s%s{\"Flags\":%llu,", comma, before, (unsigned long long)key->flags);
     hm_json_append(json, JSON_COMPACT | JSON_EMBED, out);
     hm_buf_append_text(out, "}");
-    json_decref(json);
 }
 
 /* Adds a key to a list of names, up to the separator behind the prefix that was asked for. Keys are

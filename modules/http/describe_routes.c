@@ -144,10 +144,10 @@ static json_t *operation_id(const struct hm_http_route *route)
 
 static json_t *describe_route(const struct hm_http_route *route)
 {
-    json_t *schema = hm_show_settings_schema(&route->parameters, route->path);
+    json_auto_t *schema = hm_show_settings_schema(&route->parameters, route->path);
     json_object_del(schema, "$schema");
     json_object_del(schema, "title");
-    json_t *error = json_pack("{s:s}", "error", "");
+    json_auto_t *error = json_pack("{s:s}", "error", "");
     json_t *json = json_loads(route->answer, 0, NULL);
     json_t *example = json ? json : json_string(route->answer);
     json_t *one = json_pack(
@@ -164,8 +164,6 @@ static json_t *describe_route(const struct hm_http_route *route)
         json_object_set_new(one, "security", json_array());
     }
     json_object_set_new(one, "x-right", json_string(hm_http_right_name(route->right)));
-    json_decref(schema);
-    json_decref(error);
     return one;
 }
 

@@ -107,12 +107,11 @@ char *hm_http_target_cut(char *target, const char *name)
     for (char *at = query; *at;) {
         size_t size = 1 + strcspn(at + 1, "&"); /* with the ? or & before it */
         if (strncmp(at + 1, name, name_size) == 0 && at[1 + name_size] == '=') {
-            struct hm_arena arena = {0};
+            HM_LOCAL(hm_arena, arena);
             HM_LOCAL(hm_buf, why);
             const char *text = decode(at + 2 + name_size, size - name_size - 2, true, &arena, &why);
             hm_free(value);
             value = text ? hm_copy_text(text) : NULL;
-            hm_arena_fini(&arena);
         } else {
             memmove(out, at, size);
             out += size;

@@ -60,8 +60,8 @@ static void end_listed(int fd, int orders)
 void hm_vip_end_connections(const struct hm_addr *vip)
 {
     const size_t after_head = sizeof(struct question) - offsetof(struct question, compare);
-    int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
-    int orders = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+    HM_AUTO_CLOSE int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
+    HM_AUTO_CLOSE int orders = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_SOCK_DIAG);
     struct question question = {
         .head = {.nlmsg_len = sizeof question,
                  .nlmsg_type = SOCK_DIAG_BY_FAMILY,
@@ -80,6 +80,4 @@ void hm_vip_end_connections(const struct hm_addr *vip)
             end_listed(fd, orders);
         }
     }
-    hm_close(fd);
-    hm_close(orders);
 }

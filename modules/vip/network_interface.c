@@ -120,12 +120,11 @@ int hm_vip_set(unsigned interface, const struct hm_addr *vip, uint32_t seconds)
         int length = snprintf(label, sizeof label, "%.*s" LABEL, room, name);
         put_attribute(&message.head, IFA_LABEL, label, (size_t)length + 1);
     }
-    int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
+    HM_AUTO_CLOSE int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);
     if (fd >= 0 && send(fd, &message, message.head.nlmsg_len, 0) > 0 &&
         recv(fd, &message, sizeof message, 0) >= (ssize_t)NLMSG_LENGTH(sizeof answer)) {
         memcpy(&answer, NLMSG_DATA(&message.head), sizeof answer);
     }
-    hm_close(fd);
     return -answer.error;
 }
 

@@ -269,11 +269,10 @@ void hm_check_transfers(struct hm_doctor *doctor)
 {
     size_t i;
     const json_t *entry;
-    json_t *states = hm_doctor_has_role(doctor, "dns")
-                         ? hm_doctor_ask_role(doctor, "dns", HM_ROLE_ASK_TRANSFERS)
-                         : NULL;
+    json_auto_t *states = hm_doctor_has_role(doctor, "dns")
+                              ? hm_doctor_ask_role(doctor, "dns", HM_ROLE_ASK_TRANSFERS)
+                              : NULL;
     json_array_foreach(states, i, entry) {
         judge_transfer(doctor, entry);
     }
-    json_decref(states);
 }

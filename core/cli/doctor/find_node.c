@@ -147,11 +147,10 @@ static bool connect_only(struct hm_doctor *doctor, struct hm_buf *several)
 /* Finds the only configuration in /etc/hivemind. False: there is none, or more than one. */
 static bool find_only_file(char out[PATH_MAX])
 {
-    glob_t files = {0};
+    HM_AUTO(globfree) glob_t files = {0};
     glob(CONFIGURATIONS "/*.yaml", 0, NULL, &files);
     bool only = files.gl_pathc == 1;
     snprintf(out, PATH_MAX, "%s", only ? files.gl_pathv[0] : "");
-    globfree(&files);
     return only;
 }
 
@@ -410,13 +409,12 @@ bool hm_doctor_look(struct hm_doctor *doctor, const char *file)
         doctor->has_settings = false;
     }
     if (!doctor->answers && doctor->has_settings) {
-        struct hm_buf control = {0};
+        HM_LOCAL(hm_buf, control);
         bool own = strncmp(doctor->file, CONFIGURATIONS "/", sizeof CONFIGURATIONS) == 0;
         if (own) {
             hm_place_find_control(doctor->file, &control);
         }
         (void)connect_at(doctor, (const char *)(own ? control.data : doctor->place.control.data));
-        hm_buf_fini(&control);
     }
     if (!doctor->answers && *doctor->file) {
         doctor->pid = find_pid_by_file(doctor->file);

@@ -144,7 +144,7 @@ static bool fix_nftables(struct hm_doctor *doctor, const char *protocol, uint16_
     static const char *const list[] = {"nft", "-j", "list", "ruleset", NULL};
     HM_LOCAL(hm_buf, text);
     read_output(list, &text);
-    json_t *whole = json_loads(hm_buf_text(&text), 0, NULL);
+    json_auto_t *whole = json_loads(hm_buf_text(&text), 0, NULL);
     const json_t *rules = json_object_get(whole, "nftables");
     size_t i;
     const json_t *item;
@@ -165,7 +165,6 @@ static bool fix_nftables(struct hm_doctor *doctor, const char *protocol, uint16_
     if (fixed && access("/etc/nftables.conf", F_OK) == 0) {
         hm_doctor_fix(doctor, "# the same in /etc/nftables.conf makes it last");
     }
-    json_decref(whole);
     return fixed;
 }
 

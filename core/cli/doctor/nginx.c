@@ -122,7 +122,7 @@ static bool is_member(const struct hm_nginx_install *nginx)
 /* Reports an nginx whose node stays outside the cluster, unless other findings may be the cause. */
 static void check_nginx_node(struct hm_doctor *doctor)
 {
-    struct hm_doctor node = {.options = doctor->options};
+    HM_AUTO(hm_doctor_fini) struct hm_doctor node = {.options = doctor->options};
     bool is_asked = !doctor->found.count && hm_control_find_nginx(&node.client);
     node.answers = is_asked;
     hm_doctor_ask_status(&node);
@@ -144,7 +144,6 @@ static void check_nginx_node(struct hm_doctor *doctor)
                                 "right? After a change restart nginx");
         }
     }
-    hm_doctor_fini(&node);
 }
 
 void hm_check_nginx_running(struct hm_doctor *doctor)
@@ -260,7 +259,7 @@ void hm_check_certificates(struct hm_doctor *doctor)
 {
     size_t i;
     json_t *site;
-    json_t *sites = hm_doctor_ask_role(doctor, HM_NGINX_ROLE, HM_NGINX_ASK_CERTIFICATES);
+    json_auto_t *sites = hm_doctor_ask_role(doctor, HM_NGINX_ROLE, HM_NGINX_ASK_CERTIFICATES);
     json_array_foreach(sites, i, site) {
         if (*hm_json_text_at(site, "fix")) {
             hm_doctor_find(doctor, "the certificate for %s: %s", hm_json_text_at(site, "site"),
@@ -280,5 +279,4 @@ void hm_check_certificates(struct hm_doctor *doctor)
         }
     }
     try_certificates(doctor, sites);
-    json_decref(sites);
 }

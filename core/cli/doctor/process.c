@@ -108,7 +108,7 @@ void hm_check_enabled(struct hm_doctor *doctor)
 static bool find_newer(const struct hm_doctor *doctor, uint64_t read_ms, char newer[PATH_MAX])
 {
     HM_LOCAL(hm_buf, pattern);
-    glob_t beside = {0};
+    HM_AUTO(globfree) glob_t beside = {0};
     bool found = false;
     hm_settings_directory(doctor->file, newer);
     hm_buf_printf(&pattern, "%s/" HM_SETTINGS_BESIDE, newer);
@@ -120,7 +120,6 @@ static bool find_newer(const struct hm_doctor *doctor, uint64_t read_ms, char ne
                 (uint64_t)about.st_mtim.tv_sec * 1000 + (uint64_t)about.st_mtim.tv_nsec / 1000000 >
                     read_ms;
     }
-    globfree(&beside);
     return found;
 }
 

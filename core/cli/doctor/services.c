@@ -90,7 +90,7 @@ static void try_vips(struct hm_doctor *doctor)
 {
     size_t i;
     const json_t *vip;
-    json_t *vips = hm_doctor_ask_role(doctor, "vip", HM_ROLE_ASK_VIPS);
+    json_auto_t *vips = hm_doctor_ask_role(doctor, "vip", HM_ROLE_ASK_VIPS);
     json_array_foreach(vips, i, vip) {
         struct hm_name service = hm_name_of(hm_json_text_at(vip, "service"));
         struct hm_name host = hm_name_of(hm_json_text_at(vip, "host"));
@@ -110,7 +110,6 @@ static void try_vips(struct hm_doctor *doctor)
             hm_doctor_fix_on(doctor, host, "hivemind doctor");
         }
     }
-    json_decref(vips);
 }
 
 /* Looks where each site leads clients. */
@@ -119,7 +118,7 @@ static void try_sites(struct hm_doctor *doctor)
     size_t i;
     const json_t *site;
     bool is_silent = false; /* that takes seconds, so the first one ends it */
-    json_t *sites = hm_doctor_ask_role(doctor, "dns", HM_ROLE_ASK_SITES);
+    json_auto_t *sites = hm_doctor_ask_role(doctor, "dns", HM_ROLE_ASK_SITES);
     json_array_foreach(sites, i, site) {
         const char *name = hm_json_text_at(site, "name");
         const char *record = json_string_value(json_array_get(json_object_get(site, "records"), 0));
@@ -135,7 +134,6 @@ static void try_sites(struct hm_doctor *doctor)
             hm_doctor_fix(doctor, "hivemind members; hivemind vip list  # who is to have it?");
         }
     }
-    json_decref(sites);
 }
 
 /* Connects to instances of sites as this machine's nginx does, and to the other nginx as visitors
@@ -189,7 +187,7 @@ static void look_for_datasets(struct hm_doctor *doctor)
 {
     size_t i, j;
     const json_t *dataset, *replica;
-    json_t *datasets = hm_doctor_ask_role(doctor, HM_STORE_ROLE, HM_STORE_ASK_STATUS);
+    json_auto_t *datasets = hm_doctor_ask_role(doctor, HM_STORE_ROLE, HM_STORE_ASK_STATUS);
     json_array_foreach(datasets, i, dataset) {
         const char *name = hm_json_text_at(dataset, "dataset");
         bool is_there = false;
@@ -211,7 +209,6 @@ static void look_for_datasets(struct hm_doctor *doctor)
             compare_with_backup(doctor, name);
         }
     }
-    json_decref(datasets);
 }
 
 static void look_for_engine(struct hm_doctor *doctor)
@@ -260,7 +257,7 @@ void hm_check_services(struct hm_doctor *doctor)
     for (uint32_t i = 0; host && i < doctor->services.instances_count; i++) {
         const struct hm_instance *instance = &doctor->services.instances[i];
         const char *service = instance->service.text;
-        struct hm_buf why = {0};
+        HM_LOCAL(hm_buf, why);
         bool is_own = strcmp(instance->host.text, host) == 0;
         if (is_own && !hm_port_is_open(&instance->addr, &why)) {
             const struct hm_conf_node *item = find_item(doctor, instance);
@@ -285,6 +282,5 @@ void hm_check_services(struct hm_doctor *doctor)
             is_told = true; /* a silent address takes seconds */
             tell_astray(doctor, instance);
         }
-        hm_buf_fini(&why);
     }
 }

@@ -155,11 +155,10 @@ bool hm_test_packet_size(const struct hm_addr *addr, const struct hm_key *key, u
     }
     if (exchange_preambles(fd, key, &seal) == HM_CONNECTION_GREETED &&
         getsockopt(fd, IPPROTO_TCP, TCP_MAXSEG, &segment, &size) == 0) {
-        struct hm_buf frames = {0};
+        HM_LOCAL(hm_buf, frames);
         size_t fill = 2 * (size_t)segment;
         put_frames(&seal, hm_min(fill, FILL_BYTES_MAX), &frames);
         passes = send(fd, frames.data, frames.size, MSG_NOSIGNAL) < 0 || has_arrived(fd);
-        hm_buf_fini(&frames);
     }
     close(fd);
     return passes;

@@ -208,9 +208,8 @@ static void take_events(struct reader *reader)
     struct hm_bytes whole = {reader->told.data, size};
     struct hm_bytes line;
     while (hm_text_line(&whole, &line)) { /* the head of the answer is no JSON */
-        json_t *event = json_loadb((const char *)line.data, line.size, 0, NULL);
+        json_auto_t *event = json_loadb((const char *)line.data, line.size, 0, NULL);
         take_event(reader, event);
-        json_decref(event);
     }
     HM_TAKE_OUT(reader->told.data, reader->told.size, 0, size);
     if (!is_open) {
@@ -277,11 +276,12 @@ static void ask_about(struct reader *reader, struct hm_container *container)
     const char shared[] = "container:";
     unsigned code;
     unsigned code_of_network;
-    json_t *told = ask_json(reader, container->id, "/json", &code);
+    json_auto_t *told = ask_json(reader, container->id, "/json", &code);
     const char *mode = hm_json_text_at(json_object_get(told, "HostConfig"), "NetworkMode");
-    json_t *network = strncmp(mode, shared, sizeof shared - 1) == 0
-                          ? ask_json(reader, mode + sizeof shared - 1, "/json", &code_of_network)
-                          : json_incref(told);
+    json_auto_t *network =
+        strncmp(mode, shared, sizeof shared - 1) == 0
+            ? ask_json(reader, mode + sizeof shared - 1, "/json", &code_of_network)
+            : json_incref(told);
     if (network && hm_container_read(container, told, network)) {
         struct epoll_event end = {.events = EPOLLIN};
         (void)epoll_ctl(reader->ends, EPOLL_CTL_ADD, container->process, &end);
@@ -292,8 +292,6 @@ static void ask_about(struct reader *reader, struct hm_container *container)
                 "the engine gives no answer about it that can be read; docker inspect";
         }
     }
-    json_decref(network);
-    json_decref(told);
 }
 
 /* Asks for all containers, and about those that are new or have changed. Those that are missing are

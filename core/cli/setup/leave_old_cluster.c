@@ -93,7 +93,7 @@ static int leave_all(void)
 /* Checks that no node runs: it would write its old data to the new directories. */
 static int check_ended(void)
 {
-    glob_t found = hm_control_list();
+    HM_AUTO(globfree) glob_t found = hm_control_list();
     int code = EXIT_OK;
     for (size_t i = 0; i < found.gl_pathc && code == EXIT_OK; i++) {
         struct hm_client client;
@@ -104,7 +104,6 @@ static int check_ended(void)
             code = EXIT_FAILED;
         }
     }
-    globfree(&found);
     return code;
 }
 

@@ -14,7 +14,7 @@
 void hm_lite_hosts_refresh_keepers(struct hm_node *node)
 {
     const struct hm_members *members = &node->view->members;
-    struct hm_peer *peers = hm_alloc(members->count + 1, sizeof *peers);
+    HM_AUTO_FREE struct hm_peer *peers = hm_alloc(members->count + 1, sizeof *peers);
     size_t count = 0;
     for (size_t i = 0; i < members->count; i++) {
         const struct hm_member *member = members->items[i];
@@ -26,7 +26,6 @@ void hm_lite_hosts_refresh_keepers(struct hm_node *node)
         count = hm_peers_with_role(node, "control", peers, members->count);
     }
     hm_lite_keeper_set_candidates(&node->keeper, node->now, peers, count);
-    hm_free(peers);
 }
 
 /* Reads the suspects from SWIM before each use: SWIM gives no notice when a member that this node

@@ -13,7 +13,7 @@
 static void forward_hint(struct hm_node *node, const struct hm_hint *hint)
 {
     size_t all = node->view->members.state_rings.count;
-    struct hm_peer *peers = hm_alloc(all, sizeof *peers);
+    HM_AUTO_FREE struct hm_peer *peers = hm_alloc(all, sizeof *peers);
     size_t known = hm_peers_consumers(node, &node->id, peers, all);
     size_t count = 0;
     for (size_t i = 0; i < known && count < hint->onward; i++) {
@@ -28,7 +28,6 @@ static void forward_hint(struct hm_node *node, const struct hm_hint *hint)
         message.hint.onward = (uint32_t)(count * (i + 1) / shares - first - 1);
         hm_act_send(node, &peers[first], &message);
     }
-    hm_free(peers);
 }
 
 /* Is the hint about the current boot of the host? The upper half of an incarnation is the boot,

@@ -162,7 +162,8 @@ static void tell_forgotten(struct hm_node *node, const struct hm_peer *neighbour
 
 static void follow_generation(struct hm_node *node, const struct hm_joined *digest)
 {
-    struct hm_peer *neighbours = hm_alloc(node->view->members.count, sizeof *neighbours);
+    HM_AUTO_FREE struct hm_peer *neighbours =
+        hm_alloc(node->view->members.count, sizeof *neighbours);
     size_t count = list_neighbours(node, neighbours);
     hm_act_log(node, HM_LOG_WARN, "control plane recovered",
                "epoch=%llu next=\"bootstraps anew, serving what it has\"",
@@ -171,7 +172,6 @@ static void follow_generation(struct hm_node *node, const struct hm_joined *dige
     node->stale = true;
     hm_joining_adopt(node, digest);
     tell_forgotten(node, neighbours, count);
-    hm_free(neighbours);
 }
 
 bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_joined *digest)

@@ -96,14 +96,13 @@ void hm_known_members_reach(struct hm_node *node, uint64_t position)
 
 static void start_slice(struct hm_node *node, const struct hm_members *members, bool whole)
 {
-    struct hm_peer *peers = hm_alloc(members->count, sizeof *peers);
+    HM_AUTO_FREE struct hm_peer *peers = hm_alloc(members->count, sizeof *peers);
     for (size_t i = 0; i < members->count; i++) {
         peers[i] = (struct hm_peer){members->items[i]->id, members->items[i]->addr};
     }
     bool in = hm_members_find(members, &node->id) != NULL;
     hm_slice_start(&node->slice, node->now, node->view->members_position,
                    node->view->total - (in && node->view->total > 0), peers, members->count, whole);
-    hm_free(peers);
 }
 
 /* Control nodes have the rings of all members, and so can compute their slice at any time. */

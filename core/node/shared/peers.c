@@ -59,7 +59,7 @@ size_t hm_peers_consumers(const struct hm_node *node, const struct hm_id *behind
 {
     const struct hm_members *members = &node->view->members;
     size_t all = members->state_rings.count;
-    uint32_t *numbers = hm_alloc(all, sizeof *numbers);
+    HM_AUTO_FREE uint32_t *numbers = hm_alloc(all, sizeof *numbers);
     size_t count = 0;
     all = hm_rings_beside(&members->state_rings, 0, behind, true, numbers, all);
     for (size_t i = 0; i < all && count < most; i++) {
@@ -68,7 +68,6 @@ size_t hm_peers_consumers(const struct hm_node *node, const struct hm_id *behind
             out[count++] = (struct hm_peer){member->id, member->addr};
         }
     }
-    hm_free(numbers);
     return count;
 }
 

@@ -38,7 +38,7 @@ static size_t answer_question(const struct hm_dns_map *map, const struct hm_dns_
 {
     uint8_t query[HM_DNS_HEADER_SIZE + HM_DNS_NAME_MAX + 4] = {[5] = 1};
     size_t end = HM_DNS_HEADER_SIZE + (size_t)name->size;
-    struct hm_dns_answerer *answerer = hm_alloc(1, sizeof *answerer);
+    HM_AUTO_FREE struct hm_dns_answerer *answerer = hm_alloc(1, sizeof *answerer);
     answerer->map = map;
     answerer->udp_payload = HM_DNS_UDP_MIN;
     memcpy(query + HM_DNS_HEADER_SIZE, name->wire, name->size);
@@ -47,7 +47,6 @@ static size_t answer_question(const struct hm_dns_map *map, const struct hm_dns_
     urcu_qsbr_thread_online();
     size_t size = hm_dns_answer(answerer, (struct hm_bytes){query, end + 4}, true, out).size;
     urcu_qsbr_thread_offline();
-    hm_free(answerer);
     return size;
 }
 
@@ -274,7 +273,7 @@ static void add_answer(const struct hm_module_ctx *ctx, const struct hm_dns_map 
                        const struct hm_dns_shown_tags *shown, json_t *out)
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
-    uint8_t *packet = hm_alloc(1, HM_DNS_TCP_MAX);
+    HM_AUTO_FREE uint8_t *packet = hm_alloc(1, HM_DNS_TCP_MAX);
     size_t size = answer_question(map, name, type, packet);
     struct trace trace = {
         .type = type, .tag = &source->tag, .shown = shown, .instances = json_array()};
@@ -297,7 +296,6 @@ static void add_answer(const struct hm_module_ctx *ctx, const struct hm_dns_map 
         }
     }
     json_object_set_new(out, "instances", trace.instances);
-    hm_free(packet);
 }
 
 /* Does role dc have DNS answer with the addresses of a data centre? */
@@ -350,13 +348,12 @@ static json_t *describe_name(struct hm_module_ctx *ctx, const struct hm_dns_map 
 /* Replaces this node's answer by that of a node which has the zone. */
 static bool take_peers_answer(json_t *found, const struct hm_name *, const struct hm_reply *reply)
 {
-    json_t *told = json_loadb((const char *)reply->body.data, reply->body.size, 0, NULL);
+    json_auto_t *told = json_loadb((const char *)reply->body.data, reply->body.size, 0, NULL);
     bool has_zone = reply->status == HM_OK && json_is_string(json_object_get(told, "zone"));
     if (has_zone) {
         json_object_clear(found);
         json_object_update(found, told);
     }
-    json_decref(told);
     return has_zone;
 }
 
@@ -367,7 +364,8 @@ static void tell_why(struct hm_dns *dns, const struct hm_question *question)
 {
     static const struct hm_dns_survey survey = {take_peers_answer, hm_dns_reply_json};
     struct hm_dns_name name;
-    json_t *asked = json_loadb((const char *)question->body.data, question->body.size, 0, NULL);
+    json_auto_t *asked =
+        json_loadb((const char *)question->body.data, question->body.size, 0, NULL);
     const char *text = json_string_value(json_object_get(asked, "name"));
     const char *type = json_string_value(json_object_get(asked, "type"));
     if (!text || hm_dns_name_parse(text, &name) != HM_OK) {
@@ -384,7 +382,6 @@ static void tell_why(struct hm_dns *dns, const struct hm_question *question)
             hm_dns_ask_peers(dns, question, &survey, json);
         }
     }
-    json_decref(asked);
 }
 
 /* Answers `hivemind doctor` with what clients are told of the cluster's sites. */

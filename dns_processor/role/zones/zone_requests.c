@@ -275,7 +275,8 @@ static void write_next(struct hm_dns *dns, const struct hm_question *question,
 {
     HM_LOCAL(hm_arena, arena);
     size_t count;
-    struct leaving *all = list_leaving(hm_module_records(dns->ctx), zone->key, &arena, &count);
+    HM_AUTO_FREE struct leaving *all =
+        list_leaving(hm_module_records(dns->ctx), zone->key, &arena, &count);
     size_t take = of_next_write(count);
     struct hm_module_write write = hm_dns_write_new(&arena, take + 1);
     hm_dns_write_if(&write, HM_DNS_SCOPE_ZONES, zone->key, zone->index);
@@ -297,7 +298,6 @@ static void write_next(struct hm_dns *dns, const struct hm_question *question,
             .again = take < count ? forget_zone : NULL,
             .again_after = HM_OK,
         });
-    hm_free(all);
 }
 
 /* Called again after each write, until the zone itself is deleted. */
