@@ -4,8 +4,6 @@
 #include "core/base/hash.h"
 #include "core/base/search.h"
 
-#include <string.h>
-
 /* Weighted draws before the endpoints are searched in order, because draws hit tried or dead
  * ones. */
 #define DRAWS_MAX 8

@@ -9,7 +9,6 @@
 #include "ngx_hivemind/balance_load.h"
 #include "ngx_hivemind/certificate_orders.h"
 
-#include <jansson.h>
 #include <sodium.h>
 
 #include <ctype.h>

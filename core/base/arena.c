@@ -1,7 +1,6 @@
 #include "core/base/arena.h"
 
 #include "core/base/assert.h"
-#include "core/base/memory.h"
 #include "core/base/minmax.h"
 
 #include <stdint.h>

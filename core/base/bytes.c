@@ -1,7 +1,6 @@
 #include "core/base/bytes.h"
 
 #include "core/base/assert.h"
-#include "core/base/memory.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -2,9 +2,7 @@
 
 #include "core/base/assert.h"
 
-#include <arpa/inet.h>
 #include <ctype.h>
-#include <string.h>
 #include <strings.h>
 
 bool hm_id_is_none(const struct hm_id *id)

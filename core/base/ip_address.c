@@ -1,5 +1,4 @@
 /* IP addresses with a port: compared, formatted and parsed, and from where they can be reached. */
-#include "core/base/assert.h"
 #include "core/base/ids.h"
 #include "core/base/memory.h"
 

@@ -8,7 +8,6 @@
 #include "core/wire/role_ask.h"
 
 #include <stdio.h>
-#include <string.h>
 #include <sys/stat.h>
 
 #define TTL_S_MAX (7 * 24 * 3600)

@@ -3,7 +3,6 @@
 #include "core/cli/cli.h"
 
 #include <stdio.h>
-#include <string.h>
 #include <time.h>
 
 /* Limit of the wait for the first commit of the new epoch: 10 s, enough for a slow disk. */

@@ -6,7 +6,6 @@
 #include "core/cli/node_place.h"
 #include "core/cli/read_backup.h"
 #include "core/cli/setup.h"
-#include "core/io/daemon.h"
 #include "core/io/disk.h"
 #include "core/io/key_file.h"
 #include "core/node/control/restore.h"

@@ -2,7 +2,6 @@
 
 #include "core/base/memory.h"
 #include "core/cli/cli.h"
-#include "core/machine/program.h"
 
 #include <errno.h>
 #include <fcntl.h>

@@ -3,7 +3,6 @@
 #include "core/cli/cli.h"
 #include "core/cli/setup.h"
 #include "core/cli/setup/choose_settings.h"
-#include "core/io/daemon.h"
 #include "core/io/enroll.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/key_file.h"

@@ -2,7 +2,6 @@
 #include "core/cli/join_token.h"
 
 #include "core/base/memory.h"
-#include "core/io/daemon.h"
 #include "core/io/process.h"
 #include "core/state/join_token_rules.h"
 

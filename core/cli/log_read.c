@@ -2,7 +2,6 @@
 #include "core/cli/log.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #define FOLLOW_MS 10000u
 

@@ -2,7 +2,6 @@
 
 #include "core/io/choose_own_address.h"
 #include "core/io/control_socket.h"
-#include "core/io/daemon.h"
 #include "core/io/disk.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/text_file.h"

@@ -1,7 +1,5 @@
 #include "core/io/choose_own_address.h"
 
-#include <string.h>
-
 static bool was_somewhere(const struct hm_own_facts *facts)
 {
     return !hm_addr_is_none(&facts->last) && !hm_addr_is_loopback(&facts->last);

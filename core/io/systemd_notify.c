@@ -2,7 +2,6 @@
 
 #include "core/base/assert.h"
 
-#include <stddef.h>
 #include <stdint.h>
 #include <stdlib.h>
 #include <string.h>

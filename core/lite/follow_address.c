@@ -1,7 +1,6 @@
 #include "core/lite/follow_address.h"
 
 #include "core/io/interface_addresses.h"
-#include "core/io/process.h"
 #include "core/io/socket.h"
 
 #include <sys/socket.h>

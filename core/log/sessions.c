@@ -4,8 +4,6 @@
 #include "core/base/memory.h"
 #include "core/base/search.h"
 
-#include <string.h>
-
 /* All in log time. */
 #define IDLE_MS  (60u * 60u * 1000u) /* a session that was idle for so long is forgotten */
 #define AGE_MS   (50u * 60u * 1000u) /* a new one may be so old: less than IDLE_MS */

@@ -6,7 +6,6 @@
 
 #include <arpa/nameser.h>
 #include <errno.h>
-#include <netinet/in.h>
 #include <poll.h>
 #include <resolv.h>
 #include <string.h>

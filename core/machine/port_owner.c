@@ -3,7 +3,6 @@
 #include "core/io/interface_addresses.h"
 #include "core/io/text_file.h"
 
-#include <stdio.h>
 #include <string.h>
 
 static bool is_unit(struct hm_bytes name)

@@ -40,8 +40,6 @@
 #include "core/node/status_and_lists.h"
 #include "core/wire/role_ask.h"
 
-#include <string.h>
-
 typedef void message_handler(struct hm_node *node, const struct hm_peer *from,
                              const struct hm_message *message);
 typedef void request_handler(struct hm_node *node, const struct hm_request *request);

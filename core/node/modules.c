@@ -15,7 +15,6 @@
 #include "core/wire/host_config.h"
 #include "core/wire/role_ask.h"
 
-#include <stdarg.h>
 #include <stddef.h>
 #include <stdio.h>
 #include <string.h>

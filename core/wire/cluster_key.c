@@ -2,7 +2,6 @@
  */
 #include "core/wire/seal_parts.h"
 
-#include "core/base/assert.h"
 #include "core/base/memory.h"
 
 #include <sodium.h>

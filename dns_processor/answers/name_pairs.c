@@ -5,7 +5,6 @@
 #include "core/base/minmax.h"
 
 #include <ctype.h>
-#include <string.h>
 
 #define WALKED UINT32_MAX
 

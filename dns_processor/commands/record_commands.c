@@ -8,7 +8,6 @@
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/record_types.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 /* ---- add and remove ---- */

@@ -3,7 +3,6 @@
 #include "dns_processor/commands/commands.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 static bool read_serial(const char *word, uint32_t *out)
 {

@@ -3,7 +3,6 @@
 #include "core/base/memory.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/dnssec/key.h"
-#include "dns_processor/wire/packet.h"
 
 #include <errno.h>
 #include <sodium.h>

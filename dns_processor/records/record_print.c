@@ -1,7 +1,6 @@
 #include "dns_processor/records/record_print.h"
 
 #include "core/base/memory.h"
-#include "dns_processor/wire/name.h"
 #include "dns_processor/wire/record_types.h"
 
 #include <ctype.h>

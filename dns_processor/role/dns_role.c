@@ -1,7 +1,6 @@
 /* Role `dns`: the functions that the node calls. They call the parts of the role (parts.c), which
  * do the work. */
 
-#include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/conf/error_list.h"
 #include "core/conf/print.h"

@@ -5,7 +5,6 @@
  * both. */
 #include "dns_processor/server/answer_query.h"
 
-#include "dns_processor/dnssec/signed_answer.h"
 #include "dns_processor/wire/compress.h"
 
 #include <string.h>

@@ -14,7 +14,6 @@
 #include "dns_processor/settings/update_grants.h"
 #include "dns_processor/settings/zone_options.h"
 
-#include <stdio.h>
 #include <string.h>
 
 /* Limit for the names with `records` in a zone's configuration, which are committed in one

@@ -3,8 +3,6 @@
 #include "core/base/assert.h"
 #include "core/wire/field_codec.h"
 
-#include <string.h>
-
 #define FLAG_QR     0x8000
 #define FLAG_OPCODE 0x7800
 #define FLAG_AA     0x0400

@@ -1,6 +1,5 @@
 /* Routes of Consul's agent, by which programs register the services of this host.
  * All that is registered is in the tags of the services, so nothing is stored here. */
-#include "modules/http/api.h"
 #include "modules/http/checks.h"
 #include "modules/http/consul_changes.h"
 

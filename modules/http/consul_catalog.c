@@ -3,7 +3,6 @@
 
 #include "core/base/release.h"
 #include "core/show/show.h"
-#include "modules/http/api.h"
 #include "modules/http/checks.h"
 
 #include <stdio.h>

@@ -1,7 +1,6 @@
 #include "modules/http/consul_changes.h"
 
 #include "core/base/assert.h"
-#include "modules/http/api.h"
 
 #include <string.h>
 

@@ -9,7 +9,6 @@
 #include "modules/http/match_route.h"
 
 #include <stdio.h>
-#include <string.h>
 
 /* Added to the time for which the node itself waits for other nodes. */
 #define PATIENCE_MS 2000u

@@ -1,8 +1,6 @@
 #include "modules/store/merge_rows.h"
 
 #include "core/base/hash.h"
-#include "core/base/utf8.h"
-#include "core/show/store_json.h"
 
 static bool is_newer(const struct hm_store_cell *a, const struct hm_store_cell *b)
 {

@@ -3,7 +3,6 @@
 
 #include "core/base/json_text.h"
 #include "core/base/memory.h"
-#include "core/io/daemon.h"
 #include "core/io/text_file.h"
 #include "core/machine/directory_listing.h"
 #include "core/machine/systemd.h"

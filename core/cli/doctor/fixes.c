@@ -2,7 +2,6 @@
  * configuration. */
 #include "core/cli/doctor/doctor.h"
 
-#include <stdio.h>
 #include <string.h>
 
 /* Without systemd: runs the node in the foreground, for the service manager that the user has. */

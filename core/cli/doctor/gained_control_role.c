@@ -3,8 +3,6 @@
 
 #include "core/state/members.h"
 
-#include <string.h>
-
 #define PAGE_EVENTS 256u
 
 /* Nodes that were members without role control, as the events say that are kept. */

@@ -3,7 +3,6 @@
 #include "core/cli/doctor/doctor.h"
 
 #include "core/base/json_text.h"
-#include "core/cli/print_serving_report.h"
 #include "core/cli/read_containers/container_services.h"
 #include "core/cli/setup.h"
 #include "core/io/clock.h"

@@ -1,7 +1,6 @@
 #include "core/cli/setup/node_and_nginx_config.h"
 
 #include "core/base/hash.h"
-#include "core/base/socket_address.h"
 #include "core/conf/quote.h"
 #include "core/io/daemon.h"
 #include "core/io/text_file.h"

@@ -4,7 +4,6 @@
 #include "core/node/control/propose_removals.h"
 
 #include "core/base/assert.h"
-#include "core/node/accidents/accidents.h"
 #include "core/node/control/join_requests.h"
 #include "core/node/control/proposals.h"
 #include "core/node/control/recovery.h"

@@ -5,7 +5,6 @@
 #include "core/base/assert.h"
 #include "core/node/logs/choose_voters.h"
 #include "core/node/logs/log_records.h"
-#include "core/node/logs/named_logs.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/generation.h"
 #include "core/node/shared/incoming_requests.h"

@@ -1,6 +1,5 @@
 #include "core/node/logs/log_reads.h"
 
-#include "core/node/logs/named_logs.h"
 #include "core/node/shared/incoming_requests.h"
 
 #define PAGE_ENTRIES 4096u

@@ -3,7 +3,6 @@
 #include "core/node/logs/named_logs.h"
 
 #include "core/base/hash.h"
-#include "core/node/logs/choose_voters.h"
 #include "core/node/shared/act_queue.h"
 
 #include <stdio.h>

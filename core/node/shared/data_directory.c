@@ -1,7 +1,6 @@
 /* The node's data directory: small files, the identity, and the turns of the journal. */
 #include "core/node/shared/data_directory.h"
 
-#include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/node_struct.h"

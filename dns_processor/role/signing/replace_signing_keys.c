@@ -8,7 +8,6 @@
 #include "dns_processor/dnssec/rollover_stages.h"
 #include "dns_processor/role/cluster_names/follow_catalog.h"
 #include "dns_processor/role/keys/sealed_keys.h"
-#include "dns_processor/role/parts.h"
 #include "dns_processor/settings/zone_options.h"
 
 #include <sodium.h>

@@ -13,7 +13,6 @@
 #include "dns_processor/role/signing/replace_signing_keys.h"
 #include "dns_processor/role/zone_images/make_zone_image.h"
 #include "dns_processor/role/zone_images/zone_history.h"
-#include "dns_processor/settings/zone_options.h"
 #include "dns_processor/settings/zone_settings.h"
 
 #include <string.h>

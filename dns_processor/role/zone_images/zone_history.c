@@ -1,11 +1,7 @@
 #include "dns_processor/role/zone_images/zone_history.h"
 
-#include "core/base/arena.h"
 #include "core/base/assert.h"
 #include "core/base/memory.h"
-#include "core/wire/field_codec.h"
-#include "dns_processor/axfr/received_zone.h"
-#include "dns_processor/records/added_records.h"
 #include "dns_processor/wire/packet.h"
 
 #include <string.h>
