@@ -33,10 +33,7 @@ const struct hm_conf_schema *hm_conf_compose(struct hm_arena *arena,
                                              const struct hm_conf_schema *root,
                                              const struct hm_conf_part *parts, size_t count)
 {
-    size_t room = root->count;
-    for (size_t i = 0; i < count; i++) {
-        room += parts[i].section ? 1 : parts[i].schema->count;
-    }
+    size_t room = root->count + HM_SUM(parts, count, part, part->section ? 1 : part->schema->count);
     struct hm_conf_key *keys = hm_arena_alloc(arena, room, sizeof *keys);
     memcpy(keys, root->keys, root->count * sizeof *keys);
     size_t used = root->count;

@@ -48,10 +48,7 @@ void hm_rings_init(struct hm_rings *rings, const struct hm_rings_config *config)
 void hm_rings_fini(struct hm_rings *rings)
 {
     HM_EACH(rings->rings, rings->config.rings, ring) {
-        for (size_t block = 0; block < ring->count; block++) {
-            hm_free(ring->blocks[block].members);
-        }
-        hm_free(ring->blocks);
+        HM_FREE_ALL(ring->blocks, ring->count, block, hm_free(block->members));
     }
     *rings = (struct hm_rings){0};
 }

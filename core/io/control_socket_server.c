@@ -160,8 +160,7 @@ static bool take_messages(struct connection *connection)
                                 hm_get_bytes(&in, size));
         done += sizeof size + size;
     }
-    memmove(connection->in.data, connection->in.data + done, connection->in.size - done);
-    connection->in.size -= done;
+    HM_TAKE_OUT(connection->in.data, connection->in.size, 0, done);
     if (connection->in.size == 0) {
         hm_buf_fini(&connection->in);
     }

@@ -69,12 +69,8 @@ static void derive_secret(const struct hm_enroll_ask *ask, uint8_t out[HM_ENROLL
 
 static void add_peer(struct asking *asking, const struct hm_addr *addr)
 {
-    for (size_t i = 0; i < asking->count; i++) {
-        if (hm_addr_equal(&asking->peers[i].addr, addr)) {
-            return;
-        }
-    }
-    if (asking->count < PEERS_MAX && hm_addr_is_unicast(addr)) {
+    if (asking->count < PEERS_MAX && hm_addr_is_unicast(addr) &&
+        !HM_FIND(asking->peers, asking->count, peer, hm_addr_equal(&peer->addr, addr))) {
         asking->peers[asking->count++] = (struct peer){.addr = *addr, .fd = -1};
     }
 }

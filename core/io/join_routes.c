@@ -82,23 +82,15 @@ static void try_targets(struct hm_join_routes *routes)
     }
 }
 
-static size_t find_target(const struct hm_join_routes *routes, const struct hm_addr *addr)
-{
-    size_t i = 0;
-    while (i < routes->count && !hm_addr_equal(&routes->targets[i].addr, addr)) {
-        i++;
-    }
-    return i;
-}
-
 static void set_targets(struct hm_join_routes *routes, const struct hm_addr *addrs, size_t count)
 {
     struct target fresh[HM_RESOLVER_ADDRS_MAX];
     for (size_t i = 0; i < count; i++) {
-        size_t old = find_target(routes, &addrs[i]);
+        const struct target *old =
+            HM_FIND(routes->targets, routes->count, one, hm_addr_equal(&one->addr, &addrs[i]));
         fresh[i] = (struct target){.routes = routes, .addr = addrs[i], .fd = -1};
-        if (old < routes->count) {
-            fresh[i].answered_at = routes->targets[old].answered_at;
+        if (old) {
+            fresh[i].answered_at = old->answered_at;
         }
     }
     for (size_t i = 0; i < routes->count; i++) {

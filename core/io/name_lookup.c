@@ -38,12 +38,8 @@ struct hm_resolver {
 static void take_addresses(struct hm_resolver *resolver, const struct lookup *lookup,
                            const struct hm_addr *addr)
 {
-    for (size_t i = 0; i < resolver->addr_count; i++) {
-        if (hm_addr_equal(&resolver->addrs[i], addr)) {
-            return;
-        }
-    }
-    if (resolver->addr_count < HM_RESOLVER_ADDRS_MAX) {
+    if (resolver->addr_count < HM_RESOLVER_ADDRS_MAX &&
+        !HM_FIND(resolver->addrs, resolver->addr_count, one, hm_addr_equal(one, addr))) {
         resolver->entries[resolver->addr_count] = (uint8_t)(lookup - resolver->lookups);
         resolver->addrs[resolver->addr_count++] = *addr;
     }

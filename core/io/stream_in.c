@@ -64,13 +64,6 @@ static void close_link(struct hm_in_link *link)
     hm_free(link);
 }
 
-/* Removes the first `size` bytes of the input. */
-static void consume(struct hm_in_link *link, size_t size)
-{
-    memmove(link->got.data, link->got.data + size, link->got.size - size);
-    link->got.size -= size;
-}
-
 /* Answers a preamble that was made with `key`, and closes on any other without an answer. False:
  * close the link. */
 static bool answer_preamble(struct hm_in_link *link, const struct hm_key *key)
@@ -96,7 +89,7 @@ static bool answer_preamble(struct hm_in_link *link, const struct hm_key *key)
         hm_stream_seal_init(&link->seal, key, link->got.data, ours, HM_STREAM_FROM_CONNECTOR);
         hm_stream_seal_init(&link->back, key, link->got.data, ours, HM_STREAM_FROM_ACCEPTOR);
     }
-    consume(link, HM_PREAMBLE_BYTES);
+    HM_TAKE_OUT(link->got.data, link->got.size, 0, HM_PREAMBLE_BYTES);
     link->stage = IN_PROOF;
     return send(link->fd, ours, size, MSG_NOSIGNAL) == (ssize_t)size;
 }
@@ -237,7 +230,7 @@ static bool take_frames(struct hm_in_link *link)
         }
         done += size;
     }
-    consume(link, done);
+    HM_TAKE_OUT(link->got.data, link->got.size, 0, done);
     link->frame_began = done || !link->frame_began ? link->used : link->frame_began;
     if (link->got.size == 0 && link->got.capacity > KEEP_BYTES) {
         hm_buf_fini(&link->got);

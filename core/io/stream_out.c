@@ -211,8 +211,7 @@ static void reset_if_done(struct hm_buf *buf, size_t *at)
         hm_buf_reuse(buf, KEEP_BYTES);
         *at = 0;
     } else if (*at > KEEP_BYTES && *at > buf->size / 2) {
-        memmove(buf->data, buf->data + *at, buf->size - *at);
-        buf->size -= *at;
+        HM_TAKE_OUT(buf->data, buf->size, 0, *at);
         *at = 0;
     }
 }

@@ -1,5 +1,6 @@
 #include "core/lite/lookup.h"
 
+#include "core/base/memory.h"
 #include "core/base/socket_address.h"
 #include "core/io/interface_addresses.h"
 
@@ -64,12 +65,7 @@ void lite_lookup_init(void)
 static size_t add_address(struct hm_addr *out, size_t count, size_t most,
                           const struct hm_addr *addr)
 {
-    for (size_t i = 0; i < count; i++) {
-        if (hm_addr_equal(&out[i], addr)) {
-            return count;
-        }
-    }
-    if (count < most) {
+    if (count < most && !HM_FIND(out, count, one, hm_addr_equal(one, addr))) {
         out[count++] = *addr;
     }
     return count;
@@ -86,8 +82,7 @@ size_t lite_look_up(struct lite_join_name *targets, size_t count, struct hm_addr
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_DGRAM};
     size_t found_count = 0;
-    for (size_t i = 0; i < count; i++) {
-        struct lite_join_name *target = &targets[i];
+    HM_EACH(targets, count, target) {
         struct addrinfo *found = NULL;
         struct hm_addr addr;
         if (target->host[0] == '\0') {

@@ -196,11 +196,8 @@ bool hm_event_hosts_wants(struct hm_event_hosts *hosts, const struct hm_event *e
 
 void hm_event_hosts_fini(struct hm_event_hosts *hosts)
 {
-    for (size_t i = 0; i < hosts->count; i++) {
-        hm_free(hosts->items[i].services);
-    }
+    HM_FREE_ALL(hosts->items, hosts->count, host, hm_free(host->services));
     hm_free(hosts->concerned);
-    hm_free(hosts->items);
     hm_index_fini(&hosts->by_id);
     *hosts = (struct hm_event_hosts){0};
 }

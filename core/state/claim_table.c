@@ -180,11 +180,8 @@ void hm_claims_fini(struct hm_claims *claims)
     for (size_t i = 0; i < claims->count; i++) {
         clear_claims(&claims->hosts[i]);
     }
-    for (size_t i = 0; i < claims->wanted_count; i++) {
-        hm_bytes_free(claims->wanted[i].claim.key);
-    }
+    HM_FREE_ALL(claims->wanted, claims->wanted_count, one, hm_bytes_free(one->claim.key));
     hm_free(claims->hosts);
-    hm_free(claims->wanted);
     hm_index_fini(&claims->by_host);
     hm_index_fini(&claims->by_key);
     *claims = (struct hm_claims){0};

@@ -282,11 +282,8 @@ void hm_members_fini(struct hm_members *members)
     for (size_t i = 0; i < members->roles_count; i++) {
         hm_free(members->roles[i].list);
     }
-    for (size_t i = 0; i < members->chunk_count; i++) {
-        hm_free(members->chunks[i]);
-    }
+    HM_FREE_ALL(members->chunks, members->chunk_count, chunk, hm_free(*chunk));
     hm_free(members->items);
-    hm_free(members->chunks);
     hm_free(members->roles);
     hm_index_fini(&members->by_name);
     hm_index_fini(&members->by_addr);

@@ -417,10 +417,7 @@ void hm_state_change_claims(struct hm_state *state, struct hm_claims_change chan
         grant(state, &allowed, change.host, &change.claims[i], out);
     }
     hm_state_tell_refused(state, change.host, change.claims, change.count, out);
-    for (uint32_t i = 0; i < change.old_count; i++) {
-        hm_bytes_free(change.old[i].key);
-    }
-    hm_free(change.old);
+    HM_FREE_ALL(change.old, change.old_count, one, hm_bytes_free(one->key));
 }
 
 /* Grants free virtual hosts to services that wait for them, in the order of hosts, as many as one

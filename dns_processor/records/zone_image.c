@@ -238,9 +238,8 @@ static struct hm_dns_image_node *new_entry(const struct hm_dns_image_name *from,
     size_t byte_count = from->name.size;
     for (uint32_t i = 0; i < from->set_count; i++) {
         record_count += from->sets[i].count;
-        for (uint32_t j = 0; j < from->sets[i].count; j++) {
-            byte_count += HM_DNS_RR_HEAD + from->sets[i].rdata[j].size;
-        }
+        byte_count +=
+            HM_SUM(from->sets[i].rdata, from->sets[i].count, one, HM_DNS_RR_HEAD + one->size);
     }
     struct entry *entry =
         hm_alloc(1, sizeof *entry + from->set_count * sizeof(struct hm_dns_image_set) +

@@ -184,11 +184,7 @@ static void look_at_commands(struct hm_dns *dns, hm_ms now)
 
 static hm_ms next_look(const struct hm_dns *dns)
 {
-    hm_ms next = HM_NEVER;
-    for (size_t i = 0; i < dns->replies->count; i++) {
-        next = hm_min(next, due_at(dns, &dns->replies->items[i]));
-    }
-    return next;
+    return HM_LEAST(dns->replies->items, dns->replies->count, one, due_at(dns, one));
 }
 
 static void end_commands(struct hm_dns *dns)

@@ -269,8 +269,7 @@ void hm_gip_offer_servers(const struct hm_module_ctx *ctx, const char *name, str
     snprintf(word, sizeof word, " @%s ", zone ? zone : "");
     if (zone && !memmem(offers->data, offers->size, word, strlen(word)) &&
         hm_zone_settings_read(hm_gip_record(ctx, HM_SCOPE_ZONES, zone), &arena, &settings)) {
-        for (uint32_t i = 0; i < settings.nameservers_count; i++) {
-            const struct hm_zone_nameserver *server = &settings.nameservers[i];
+        HM_EACH(settings.nameservers, settings.nameservers_count, server) {
             hm_buf_printf(&servers, "%.*s ", HM_TEXT(server->name));
             for (uint32_t k = 0; k < server->addresses_count; k++) {
                 is_elsewhere_too |= is_elsewhere(ctx, &server->addresses[k]);

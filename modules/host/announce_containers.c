@@ -118,8 +118,7 @@ bool hm_host_take_containers(struct hm_host *host, const struct hm_message *mess
             changed = true;
         }
     }
-    for (uint32_t i = 0; i < all->services_count; i++) {
-        const struct hm_container_service *item = &all->services[i];
+    HM_EACH(all->services, all->services_count, item) {
         HM_LOCAL(hm_buf, why);
         snprintf(text, sizeof text, "%.*s %.*s ", HM_TEXT(engine), HM_TEXT(item->container));
         if (!is_new && !strstr(hm_buf_text(&before), text)) {

@@ -237,8 +237,7 @@ static void refused(struct hm_module_ctx *ctx, struct hm_bytes refusals)
     if (hm_message_decode_only(refusals, HM_MSG_refusals, &arena, &message) != HM_OK) {
         message.refusals = (struct hm_refusals){0};
     }
-    for (uint32_t i = 0; i < message.refusals.refusals_count; i++) {
-        const struct hm_claim_refusal *one = &message.refusals.refusals[i];
+    HM_EACH(message.refusals.refusals, message.refusals.refusals_count, one) {
         changed |= hm_host_services_add_vhosts(&host->settings.services, &one->service, one->kept,
                                                one->kept_count);
     }

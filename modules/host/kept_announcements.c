@@ -58,8 +58,8 @@ enum hm_status hm_host_recall_announcements(struct hm_host *host, struct hm_buf 
                                   ") are damaged: remove the file and announce anew");
         return HM_DAMAGED;
     }
-    for (uint32_t i = 0; i < message.node_announcements.services_count; i++) {
-        const struct hm_service *service = &message.node_announcements.services[i];
+    HM_EACH(message.node_announcements.services, message.node_announcements.services_count,
+            service) {
         replaced = hm_host_go_on(host, hm_host_service_new(service, NULL, NULL)) || replaced;
     }
     if (replaced) {

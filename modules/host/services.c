@@ -64,10 +64,8 @@ struct hm_host_service *hm_host_service_new(const struct hm_service *service, co
 void hm_host_service_free(struct hm_host_service *service)
 {
     hm_check_free(service->check);
-    for (uint32_t i = 0; i < service->service.vhosts_count; i++) {
-        hm_bytes_free(service->service.vhosts[i].name);
-    }
-    hm_free(service->service.vhosts);
+    HM_FREE_ALL(service->service.vhosts, service->service.vhosts_count, one,
+                hm_bytes_free(one->name));
     hm_free(service->service.tags);
     hm_check_plan_fini(&service->plan);
     hm_free(service->place);
@@ -140,10 +138,7 @@ bool hm_host_services_add_vhosts(struct hm_host_services *services, const struct
 
 void hm_host_services_fini(struct hm_host_services *services)
 {
-    for (size_t i = 0; i < services->count; i++) {
-        hm_host_service_free(services->items[i]);
-    }
-    hm_free(services->items);
+    HM_FREE_ALL(services->items, services->count, one, hm_host_service_free(*one));
     *services = (struct hm_host_services){0};
 }
 
@@ -209,9 +204,7 @@ bool hm_host_services_have_room(const struct hm_host_services *services,
     size_t vhosts = more->vhosts_count;
     vhosts += HM_SUM(services->items, services->count, one, (*one)->service.vhosts_count);
     size_t bytes = bytes_of(more);
-    for (size_t i = 0; i < services->count; i++) {
-        bytes += bytes_of(&services->items[i]->service);
-    }
+    bytes += HM_SUM(services->items, services->count, one, bytes_of(&(*one)->service));
     if (bytes > BYTES_MAX) {
         hm_buf_append_text(why, "the services of this host would have more tags and virtual hosts "
                                 "than fit into one write: shorten some");

@@ -121,8 +121,7 @@ void hm_http_consul_register(struct hm_http_call *call, const struct hm_http_reg
 {
     hm_http_consul_add_step(
         call, (struct hm_message){.kind = HM_MSG_announce, .announce = read->announce});
-    for (uint32_t i = 0; i < read->checks_count; i++) {
-        const struct hm_http_check *check = &read->checks[i];
+    HM_EACH(read->checks, read->checks_count, check) {
         if (check->tag.what == HM_CHECK_TOLD && check->says != HM_HTTP_SAYS_NOTHING) {
             hm_http_consul_tell_check(call, &read->instance, &check->tag,
                                       check->says == HM_HTTP_SAYS_PASSES, "registered as critical");

@@ -137,8 +137,7 @@ static void tell_keys(struct hm_http_call *call, const struct hm_key_list *list)
     json_t *names = hm_http_consul_is_given(call, "keys") ? json_array() : NULL;
     struct hm_buf body = {0};
     struct hm_message key;
-    for (uint32_t i = 0; i < list->records_count; i++) {
-        const struct hm_record *record = &list->records[i];
+    HM_EACH(list->records, list->records_count, record) {
         if (names) {
             add_name(call, names, record->key);
         } else if (hm_message_decode_only(record->value, HM_MSG_key_value, &call->arena, &key) ==
@@ -175,8 +174,7 @@ static void tell_transaction(struct hm_http_call *call, const struct hm_answer *
         return;
     }
     hm_buf_append_text(&body, "{\"Errors\":null,\"Results\":[");
-    for (uint32_t i = 0; i < request->operations_count; i++) {
-        struct hm_key_request *one = &request->operations[i];
+    HM_EACH(request->operations, request->operations_count, one) {
         bool reads = one->what == HM_KEYS_READ;
         struct hm_record record = {.key = one->key,
                                    .index = reads ? one->found_index : said->index};

@@ -356,10 +356,7 @@ static bool add_replica(const struct hm_module_ctx *ctx, struct draft *draft,
 
 static void remove_replica(struct draft *draft, size_t place)
 {
-    struct hm_dataset *dataset = &draft->dataset;
-    dataset->replicas_count--;
-    memmove(&dataset->replicas[place], &dataset->replicas[place + 1],
-            (dataset->replicas_count - place) * sizeof *dataset->replicas);
+    HM_TAKE_OUT(draft->dataset.replicas, draft->dataset.replicas_count, place, 1);
 }
 
 /* Is the machine of a replica a member that has role store still? */

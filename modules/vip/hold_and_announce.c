@@ -59,8 +59,7 @@ static void begin_to_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms n
 {
     const struct hm_vips *vips = hm_module_state(ctx);
     HM_LOCAL(hm_buf, held);
-    for (size_t i = 0; i < vips->count; i++) {
-        const struct hm_vip *own = &vips->items[i];
+    HM_EACH(vips->items, vips->count, own) {
         hm_buf_append(&held, &own->addr, own->link.index ? sizeof own->addr : 0);
     }
     hm_module_keep(ctx, HM_VIP_HELD, hm_buf_view(&held));

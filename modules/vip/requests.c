@@ -132,8 +132,7 @@ static void tell_list(struct hm_module_ctx *ctx, uint64_t token)
 {
     const struct hm_vips *vips = hm_module_state(ctx);
     HM_LOCAL(hm_buf, body);
-    for (size_t i = 0; i < vips->count; i++) {
-        const struct hm_vip *vip = &vips->items[i];
+    HM_EACH(vips->items, vips->count, vip) {
         if (vip->index) {
             hm_buf_printf(&body, "%s{\"address\":\"%s\",\"service\":\"%s\",\"host\":\"%s\"}",
                           body.size ? "," : "[", vip->text, vip->service.text, vip->holder.text);

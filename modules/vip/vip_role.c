@@ -201,10 +201,7 @@ static void on_metrics(struct hm_module_ctx *ctx)
     static const struct hm_metric held = {"hivemind_vip_held", "VIPs that this node has",
                                           HM_METRIC_GAUGE, 0};
     const struct hm_vips *vips = hm_module_state(ctx);
-    uint64_t count = 0;
-    for (size_t i = 0; i < vips->count; i++) {
-        count += vips->items[i].link.index && !vips->items[i].is_paused;
-    }
+    uint64_t count = HM_SUM(vips->items, vips->count, vip, vip->link.index && !vip->is_paused);
     hm_module_metric(ctx, &held, NULL, 0, count);
 }
 

@@ -154,8 +154,7 @@ void hm_check_parent_zones(struct hm_doctor *doctor)
     struct hm_addr server;
     enum answer answer = find_resolver(doctor, &server) ? ANSWERED : NO_ANSWER;
     bool is_signed = false;
-    for (uint32_t i = 0; i < doctor->status.facts_count; i++) {
-        const struct hm_pair *fact = &doctor->status.facts[i];
+    HM_EACH(doctor->status.facts, doctor->status.facts_count, fact) {
         if (!hm_bytes_begin(fact->key, head)) {
             continue;
         }

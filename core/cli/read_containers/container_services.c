@@ -312,8 +312,7 @@ bool hm_container_list(struct hm_container *container, hm_ms now, struct hm_aren
         hm_close(container->process);
         container->process = -1;
     }
-    for (uint32_t i = 0; i < container->labels_count; i++) {
-        const struct hm_container_label *label = &container->labels[i];
+    HM_EACH(container->labels, container->labels_count, label) {
         const struct hm_announce *announce = &label->announce;
         struct hm_container_service *item = &list->services[list->services_count];
         HM_LOCAL(hm_buf, why);

@@ -58,8 +58,7 @@ void hm_service_counts_tally(const struct hm_catalog *catalog, uint64_t unix_ms,
     size_t cursor = 0;
     *out = (struct hm_service_counts_tally){.down = out->down, .down_max = out->down_max};
     for (const struct hm_catalog_host *host; (host = hm_catalog_next_host(catalog, &cursor));) {
-        for (uint32_t i = 0; i < host->config->services_count; i++) {
-            const struct hm_service *service = &host->config->services[i];
+        HM_EACH(host->config->services, host->config->services_count, service) {
             struct hm_catalog_instance instance = hm_catalog_instance_of(host, service);
             enum hm_instance_state state = state_of(&instance);
             struct seen *seen = see_service(&all, &service->name);

@@ -87,10 +87,7 @@ void hm_service_index_remove(struct hm_offers *offers, const struct hm_name *ser
 
 void hm_service_index_fini(struct hm_offers *offers)
 {
-    for (size_t i = 0; i < offers->count; i++) {
-        hm_free(offers->items[i].hosts);
-    }
-    hm_free(offers->items);
+    HM_FREE_ALL(offers->items, offers->count, offer, hm_free(offer->hosts));
     hm_index_fini(&offers->by_name);
     *offers = (struct hm_offers){0};
 }

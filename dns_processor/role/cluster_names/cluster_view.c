@@ -175,8 +175,7 @@ static bool is_out(const struct hm_dns_targets *nginx, const struct hm_addr *add
 {
     bool is_there = false;
     bool is_good = false;
-    for (size_t i = 0; i < nginx->instance_count; i++) {
-        const struct hm_dns_instance *one = &nginx->instances[i];
+    HM_EACH(nginx->instances, nginx->instance_count, one) {
         bool is_it = hm_addr_same_ip(&one->addr, addr);
         is_there = is_there || is_it;
         is_good = is_good || (is_it && (suspect ? !one->suspect : one->served && one->healthy));

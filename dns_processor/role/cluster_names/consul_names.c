@@ -11,8 +11,7 @@ static bool all_say_so(const struct hm_records *records, const char *zone)
         hm_dns_zone_servers(records, zone, &arena, &count);
     bool some = false;
     bool all = true;
-    for (size_t i = 0; i < count; i++) {
-        const struct hm_dns_zone_server *server = &zone_servers[i];
+    HM_EACH(zone_servers, count, server) {
         bool says =
             server->counts && hm_dns_record_find(records, HM_DNS_SCOPE_CONSUL, server->key) != NULL;
         some = some || says;

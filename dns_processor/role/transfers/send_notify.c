@@ -272,11 +272,7 @@ static void try_due(struct hm_dns *dns, hm_ms now)
 
 static hm_ms next_try(const struct hm_dns *dns)
 {
-    hm_ms next = HM_NEVER;
-    for (size_t i = 0; i < dns->send_notify->count; i++) {
-        next = hm_min(next, dns->send_notify->targets[i]->at);
-    }
-    return next;
+    return HM_LEAST(dns->send_notify->targets, dns->send_notify->count, one, (*one)->at);
 }
 
 static struct target *target_of(struct hm_dns *dns, const struct hm_dns_name *apex,

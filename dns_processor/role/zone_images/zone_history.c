@@ -41,8 +41,7 @@ static size_t count_difference(const struct hm_dns_image *before, const struct h
 static void drop_oldest(struct hm_dns_history *history)
 {
     hm_dns_image_release(history->steps[0].image);
-    history->count--;
-    memmove(history->steps, history->steps + 1, history->count * sizeof *history->steps);
+    HM_TAKE_OUT(history->steps, history->count, 0, 1);
     history->bytes -= history->steps[0].bytes;
     history->steps[0].bytes = 0; /* there is no previous step any more */
 }

@@ -405,10 +405,7 @@ bool hm_dns_zone_is_served(const struct hm_dns_named *zone)
 static void part(struct hm_dns_zones *zones, struct hm_dns_zone_config *configs)
 {
     struct hm_dns_twice twice;
-    size_t reverse = 0;
-    for (size_t i = 0; i < zones->count; i++) {
-        reverse += configs[i].settings.reverse_count;
-    }
+    size_t reverse = HM_SUM(configs, zones->count, one, one->settings.reverse_count);
     if (!reverse || hm_dns_build_twice(configs, zones->count, &twice, 1) == 0) {
         return;
     }
@@ -560,11 +557,7 @@ static void write_zone(struct hm_dns_named *zone, const struct hm_records *recor
 
 static size_t size_of(const struct hm_module_write *write)
 {
-    size_t size = 0;
-    for (uint32_t i = 0; i < write->changes_count; i++) {
-        size += write->changes[i].key.size + write->changes[i].value.size;
-    }
-    return size;
+    return HM_SUM(write->changes, write->changes_count, one, one->key.size + one->value.size);
 }
 
 bool hm_dns_zones_write(struct hm_dns_zones *zones, hm_ms now, const struct hm_records *records,
