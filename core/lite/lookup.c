@@ -12,29 +12,6 @@
 #include <nss.h>
 #endif
 
-/* Is this text a host name? Underscores are allowed, because containers have them in their names. A
- * last label of digits alone is a mistyped address. */
-static bool is_domain(const char *text, size_t size)
-{
-    struct hm_name label;
-    bool digits = true;
-    size -= size > 1 && text[size - 1] == '.';
-    for (size_t start = 0, at = 0; at <= size; at++) {
-        if (at < size && text[at] != '.') {
-            digits = digits && isdigit((unsigned char)text[at]);
-            continue;
-        }
-        if (!hm_name_set(&label, text + start, at - start) || !hm_name_is_service(&label)) {
-            return false;
-        }
-        start = at + 1;
-        if (at < size) {
-            digits = true;
-        }
-    }
-    return !digits;
-}
-
 bool lite_join_name_read(struct lite_join_name *target, const char *text, uint16_t port_default)
 {
     const char *colon = strrchr(text, ':');
@@ -45,8 +22,10 @@ bool lite_join_name_read(struct lite_join_name *target, const char *text, uint16
     if (hm_addr_parse(text, port_default, &target->literal)) {
         return target->literal.port != 0;
     }
+    size_t dot = size > 1 && text[size - 1] == '.';
     if ((colon && (!isdigit((unsigned char)colon[1]) || *end)) || port < 1 || port > UINT16_MAX ||
-        size >= LITE_HOST_MAX || !is_domain(text, size)) {
+        size >= LITE_HOST_MAX ||
+        !hm_name_is_domain((struct hm_bytes){(const uint8_t *)text, size - dot})) {
         return false;
     }
     memcpy(target->host, text, size);

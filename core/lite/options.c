@@ -2,11 +2,9 @@
 #include "core/base/release.h"
 #include "core/base/secrets.h"
 #include "core/base/utf8.h"
-#include "core/io/journald.h"
 
 #include <ctype.h>
 #include <getopt.h>
-#include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -16,32 +14,16 @@
 #define WEIGHT          100
 #define KEY_FILE        "/etc/hivemind/cluster.key"
 
-static void say_formatted(enum hm_priority priority, const char *format, va_list arguments)
+void lite_print(enum hm_priority priority, const char *format, ...)
 {
     char text[1024];
     HM_LOCAL(hm_buf, line);
-    vsnprintf(text, sizeof text, format, arguments);
+    HM_FORMAT(text, format);
     hm_buf_append_text(&line, "hivemind-lite: ");
     hm_hide_secrets(&line, text);
     hm_utf8_make_plain(line.data, line.size); /* reasons come from other machines */
     hm_put_u8(&line, '\n');
     hm_journald_say(priority, hm_buf_view(&line));
-}
-
-void lite_say(const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    say_formatted(HM_PRIORITY_WARNING, format, arguments);
-    va_end(arguments);
-}
-
-void lite_tell(const char *format, ...)
-{
-    va_list arguments;
-    va_start(arguments, format);
-    say_formatted(HM_PRIORITY_INFO, format, arguments);
-    va_end(arguments);
 }
 
 static const char help[] =

@@ -1,6 +1,7 @@
 /* The command line of hivemind-lite. */
 #pragma once
 
+#include "core/io/journald.h"
 #include "core/lite/lease.h"
 #include "core/lite/lookup.h"
 
@@ -29,6 +30,8 @@ struct lite_options {
 bool lite_options_read(struct lite_options *options, int argc, char **argv, int *code);
 
 /* Prints "hivemind-lite: ..." to stderr, as one line. */
-/* lite_tell is for what somebody should look at, lite_say for what merely happens. */
-void lite_tell(const char *format, ...) __attribute__((format(printf, 1, 2)));
-void lite_say(const char *format, ...) __attribute__((format(printf, 1, 2)));
+void lite_print(enum hm_priority priority, const char *format, ...)
+    __attribute__((format(printf, 2, 3)));
+/* lite_say is for what somebody should look at, lite_tell for what merely happens. */
+#define lite_say(...)  lite_print(HM_PRIORITY_WARNING, __VA_ARGS__)
+#define lite_tell(...) lite_print(HM_PRIORITY_INFO, __VA_ARGS__)
