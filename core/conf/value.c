@@ -103,36 +103,6 @@ static bool read_flag(const char *text, int64_t *out)
     return false;
 }
 
-static bool is_label(const char *text, size_t size)
-{
-    struct hm_name name;
-    return size > 0 && hm_name_set(&name, text, size) && hm_name_is_label(&name);
-}
-
-static bool is_service_label(const char *text, size_t size)
-{
-    struct hm_name name;
-    return size > 0 && hm_name_set(&name, text, size) && hm_name_is_service(&name);
-}
-
-static bool is_all_digits(const char *text, size_t size)
-{
-    return !HM_FIND(text, size, letter, *letter < '0' || *letter > '9');
-}
-
-static bool is_service(const char *text)
-{
-    size_t size = strlen(text);
-    return is_service_label(text, size) && !is_all_digits(text, size);
-}
-
-/* Refuses port 0, which means "no port" in hm_addr. */
-static bool read_address(const char *text, struct hm_addr *out)
-{
-    struct hm_addr with_one;
-    return hm_addr_parse(text, 1, &with_one) && with_one.port != 0 && hm_addr_parse(text, 0, out);
-}
-
 static bool read_ip(const char *text, struct hm_addr *out)
 {
     struct hm_addr with_zero, with_one;
@@ -147,7 +117,7 @@ static bool read_ip(const char *text, struct hm_addr *out)
 /* Parses an address or NAME:PORT. Cuts `text` after the name. */
 static bool read_host(char *text, struct hm_addr *out)
 {
-    if (read_address(text, out)) {
+    if (hm_addr_parse(text, 0, out)) {
         return true;
     }
     /* A join token would be sent to DNS servers, and stand in the log. */
@@ -247,11 +217,13 @@ static bool is_host(const char *text, size_t size)
 bool hm_conf_name_fits(enum hm_conf_type type, const char *text)
 {
     size_t size = strlen(text);
+    struct hm_name name;
     switch (type) {
     case HM_CONF_LABEL:
-        return is_label(text, size);
-    case HM_CONF_SERVICE:
-        return is_service(text);
+        return hm_name_set(&name, text, size) && hm_name_is_label(&name);
+    case HM_CONF_SERVICE: /* not of digits alone */
+        return hm_name_set(&name, text, size) && hm_name_is_service(&name) &&
+               strspn(text, "0123456789") < size;
     case HM_CONF_DOMAIN:
         return hm_name_is_domain(hm_bytes_of_text(text));
     case HM_CONF_HOST:
@@ -335,9 +307,8 @@ static bool read_typed(struct hm_conf_node *node, char *text)
     case HM_CONF_DURATION:
         return read_with_unit(text, duration_units, HM_COUNT(duration_units), &node->integer);
     case HM_CONF_LABEL:
-        return is_label(text, size);
     case HM_CONF_SERVICE:
-        return is_service(text);
+        return hm_conf_name_fits(node->key->type, text);
     case HM_CONF_DOMAIN:
         size -= size > 1 && text[size - 1] == '.';
         text[size] = '\0';
@@ -346,7 +317,7 @@ static bool read_typed(struct hm_conf_node *node, char *text)
     case HM_CONF_IP:
         return read_ip(text, &node->addr);
     case HM_CONF_ADDRESS:
-        return read_address(text, &node->addr);
+        return hm_addr_parse(text, 0, &node->addr);
     case HM_CONF_HOST:
         return read_host(text, &node->addr);
     case HM_CONF_PREFIX:
