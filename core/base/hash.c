@@ -105,25 +105,18 @@ uint64_t hm_hash_name_nocase(const struct hm_name *name)
 
 /* One step of four bits at a time, where the processor has no instruction for it: a table of 16
  * entries needs no set-up and stays in one line of the cache. */
-static const uint32_t *crc_table(void)
-{
 #define STEP(x)  (((x)&1) ? ((x) >> 1) ^ CRC32C_POLYNOMIAL : (x) >> 1)
 #define ENTRY(x) STEP(STEP(STEP(STEP((uint32_t)(x)))))
-    static const uint32_t table[16] = {
-        ENTRY(0), ENTRY(1), ENTRY(2),  ENTRY(3),  ENTRY(4),  ENTRY(5),  ENTRY(6),  ENTRY(7),
-        ENTRY(8), ENTRY(9), ENTRY(10), ENTRY(11), ENTRY(12), ENTRY(13), ENTRY(14), ENTRY(15)};
-#undef ENTRY
-#undef STEP
-    return table;
-}
+static const uint32_t crc_table[16] = {
+    ENTRY(0), ENTRY(1), ENTRY(2),  ENTRY(3),  ENTRY(4),  ENTRY(5),  ENTRY(6),  ENTRY(7),
+    ENTRY(8), ENTRY(9), ENTRY(10), ENTRY(11), ENTRY(12), ENTRY(13), ENTRY(14), ENTRY(15)};
 
 static uint32_t crc_by_table(uint32_t crc, struct hm_bytes bytes)
 {
-    const uint32_t *table = crc_table();
     for (size_t i = 0; i < bytes.size; i++) {
         crc ^= bytes.data[i];
-        crc = (crc >> 4) ^ table[crc & 15];
-        crc = (crc >> 4) ^ table[crc & 15];
+        crc = (crc >> 4) ^ crc_table[crc & 15];
+        crc = (crc >> 4) ^ crc_table[crc & 15];
     }
     return crc;
 }
@@ -135,9 +128,7 @@ __attribute__((target("sse4.2"))) static uint32_t crc_by_instruction(uint32_t cr
     uint64_t wide = crc;
     size_t at = 0;
     for (; bytes.size - at >= 8; at += 8) {
-        uint64_t word;
-        memcpy(&word, bytes.data + at, sizeof word);
-        wide = __builtin_ia32_crc32di(wide, word);
+        wide = __builtin_ia32_crc32di(wide, load_word(bytes.data + at));
     }
     crc = (uint32_t)wide;
     for (; at < bytes.size; at++) {

@@ -8,34 +8,28 @@ struct row {
     int exit_code;
 };
 
+#define ROW(name, number, exit_code, text) [number] = {#name, text, exit_code},
+static const struct row rows[] = {HM_STATUS_TABLE(ROW)};
+
+/* The number may come from a newer release. */
 static const struct row *find_status(enum hm_status status)
 {
-    switch (status) {
-#define HM_STATUS_CASE(name, number, exit_code, text)           \
-    case HM_##name: {                                           \
-        static const struct row row = {#name, text, exit_code}; \
-        return &row;                                            \
-    }
-        HM_STATUS_TABLE(HM_STATUS_CASE)
-#undef HM_STATUS_CASE
-    }
-    return NULL;
+    static const struct row unknown = {"UNKNOWN", "unknown status", 1};
+    return (size_t)status < sizeof rows / sizeof *rows && rows[status].name ? &rows[status]
+                                                                            : &unknown;
 }
 
 const char *hm_status_text(enum hm_status status)
 {
-    const struct row *row = find_status(status);
-    return row ? row->text : "unknown status";
+    return find_status(status)->text;
 }
 
 const char *hm_status_name(enum hm_status status)
 {
-    const struct row *row = find_status(status);
-    return row ? row->name : "UNKNOWN";
+    return find_status(status)->name;
 }
 
 int hm_status_exit_code(enum hm_status status)
 {
-    const struct row *row = find_status(status);
-    return row ? row->exit_code : 1;
+    return find_status(status)->exit_code;
 }
