@@ -460,7 +460,7 @@ void hm_out_send(struct hm_transport *transport, const struct hm_receiver *to,
     link->used = hm_transport_now(transport);
 }
 
-void hm_out_hold(struct hm_transport *transport, const struct hm_addr *to, bool hold)
+void hm_transport_hold(struct hm_transport *transport, const struct hm_addr *to, bool hold)
 {
     struct hm_out_link *link =
         hold ? find_or_make(transport, to) : find_link(transport, to, hm_hash_addr(to));

@@ -109,31 +109,18 @@ static size_t at_most(size_t value, size_t most)
 
 static void set_limits(struct hm_transport_limits *limits)
 {
-    const struct hm_transport_limits usual = {
-        .queue_bytes_max = 32u << 20,
-        .accepted_max = 4096,
-        .in_bytes_max = 256u << 20,
-        .unproved_max = 1024,
-        .unproved_per_host_max = 64,
-        .senders_max = 16384,
-        .handshake_ms = 5000,
-        .idle_ms = 60000,
-        .hold_after_ms = 1000,
-        .backoff_min_ms = 50,
-        .backoff_max_ms = 1000,
-    };
-#define OR_USUAL(field) limits->field = limits->field ? limits->field : usual.field
-    OR_USUAL(queue_bytes_max);
-    OR_USUAL(accepted_max);
-    OR_USUAL(in_bytes_max);
-    OR_USUAL(unproved_max);
-    OR_USUAL(unproved_per_host_max);
-    OR_USUAL(senders_max);
-    OR_USUAL(handshake_ms);
-    OR_USUAL(idle_ms);
-    OR_USUAL(hold_after_ms);
-    OR_USUAL(backoff_min_ms);
-    OR_USUAL(backoff_max_ms);
+#define OR_USUAL(field, usual) limits->field = limits->field ? limits->field : (usual)
+    OR_USUAL(queue_bytes_max, 32u << 20);
+    OR_USUAL(accepted_max, 4096);
+    OR_USUAL(in_bytes_max, 256u << 20);
+    OR_USUAL(unproved_max, 1024);
+    OR_USUAL(unproved_per_host_max, 64);
+    OR_USUAL(senders_max, 16384);
+    OR_USUAL(handshake_ms, 5000);
+    OR_USUAL(idle_ms, 60000);
+    OR_USUAL(hold_after_ms, 1000);
+    OR_USUAL(backoff_min_ms, 50);
+    OR_USUAL(backoff_max_ms, 1000);
 #undef OR_USUAL
     /* Where few files may be open (in an nginx), strangers and peers leave some for the rest. */
     struct rlimit files;
@@ -219,11 +206,6 @@ void hm_transport_send_to(struct hm_transport *transport, const struct hm_receiv
     } else {
         hm_out_send(transport, to, payload);
     }
-}
-
-void hm_transport_hold(struct hm_transport *transport, const struct hm_addr *to, bool hold)
-{
-    hm_out_hold(transport, to, hold);
 }
 
 const struct hm_transport_counters *hm_transport_counters(const struct hm_transport *transport)

@@ -168,7 +168,6 @@ void hm_refusals_fini(struct hm_transport *transport);
 int hm_out_connect(const struct hm_transport *transport, const struct hm_addr *to, int *fd);
 void hm_out_send(struct hm_transport *transport, const struct hm_receiver *to,
                  struct hm_bytes payload);
-void hm_out_hold(struct hm_transport *transport, const struct hm_addr *to, bool hold);
 /* A datagram came from this address, so the peer is back: ends the backoff of its stream, and
  * begins an attempt to connect anew that has taken for long. */
 void hm_out_heard(struct hm_transport *transport, const struct hm_addr *from);
