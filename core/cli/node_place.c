@@ -2,10 +2,10 @@
 
 #include "core/io/choose_own_address.h"
 #include "core/io/control_socket.h"
+#include "core/io/directory_listing.h"
 #include "core/io/disk.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/text_file.h"
-#include "core/machine/directory_listing.h"
 #include "core/node/node.h"
 
 #include <errno.h>

@@ -1,11 +1,11 @@
 #include "core/io/held_port.h"
 
+#include "core/io/directory_listing.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/text_file.h"
 
 #include <hivemind/module.h>
 
-#include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -23,7 +23,6 @@
  * becomes an IPv4 address. */
 static bool parse_ip(const char *hex, struct hm_addr *out)
 {
-    static const uint8_t mapped[12] = {[10] = 0xff, [11] = 0xff};
     size_t size = strlen(hex) / 2;
     *out = (struct hm_addr){.family = size == 4 ? 4 : 6};
     for (size_t i = 0; i < size; i += 4) {
@@ -33,11 +32,7 @@ static bool parse_ip(const char *hex, struct hm_addr *out)
         }
         memcpy(out->ip + i, &word, sizeof word);
     }
-    if (size == 16 && memcmp(out->ip, mapped, sizeof mapped) == 0) {
-        memmove(out->ip, out->ip + sizeof mapped, 4);
-        memset(out->ip + 4, 0, sizeof out->ip - 4);
-        out->family = 4;
-    }
+    hm_addr_unmap(out);
     return size == 4 || size == 16;
 }
 
@@ -166,17 +161,12 @@ static bool has_open(const char *pid, const char *wanted)
     char path[64];
     bool found = false;
     snprintf(path, sizeof path, "/proc/%.20s/fd", pid);
-    DIR *fds = opendir(path);
-    if (fds == NULL) {
-        return false;
-    }
-    struct dirent *entry;
-    while (!found && (entry = readdir(fds)) != NULL) {
+    HM_LISTING(fds, opendir(path));
+    for (struct dirent *entry; fds && !found && (entry = readdir(fds)) != NULL;) {
         char target[64] = {0};
         ssize_t size = readlinkat(dirfd(fds), entry->d_name, target, sizeof target - 1);
         found = size > 0 && strcmp(target, wanted) == 0;
     }
-    closedir(fds);
     return found;
 }
 
@@ -187,17 +177,13 @@ int hm_held_port_pid(uint64_t inode)
     char wanted[64];
     int found = 0;
     snprintf(wanted, sizeof wanted, "socket:[%" PRIu64 "]", inode);
-    DIR *processes = inode != 0 ? opendir("/proc") : NULL;
-    if (processes == NULL) {
-        return 0;
-    }
+    HM_LISTING(processes, inode != 0 ? opendir("/proc") : NULL);
     struct dirent *entry;
-    while (found <= 1 && (entry = readdir(processes)) != NULL) {
+    while (processes && found <= 1 && (entry = readdir(processes)) != NULL) {
         if (entry->d_name[0] >= '1' && entry->d_name[0] <= '9' && has_open(entry->d_name, wanted)) {
             found = atoi(entry->d_name);
         }
     }
-    closedir(processes);
     return found;
 }
 

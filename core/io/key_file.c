@@ -85,11 +85,12 @@ static enum hm_status explain(struct hm_buf *error, const char *what, const char
                            : HM_IO;
 }
 
-static enum hm_status read_open(int fd, const char *path, struct hm_key *out, struct hm_buf *error)
+enum hm_status hm_keyfile_read(const char *path, struct hm_key *out, struct hm_buf *error)
 {
     struct stat about;
     uint8_t text[FILE_BYTES_MAX];
-    if (fstat(fd, &about) != 0) {
+    HM_AUTO_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
+    if (fd < 0 || fstat(fd, &about) != 0) {
         return explain(error, "read", path, errno);
     }
     enum hm_status status = check_mode(path, &about, error);
@@ -112,17 +113,6 @@ static enum hm_status read_open(int fd, const char *path, struct hm_key *out, st
                       "is removed everywhere",
                       path);
     }
-    return status;
-}
-
-enum hm_status hm_keyfile_read(const char *path, struct hm_key *out, struct hm_buf *error)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0) {
-        return explain(error, "read", path, errno);
-    }
-    enum hm_status status = read_open(fd, path, out, error);
-    close(fd);
     return status;
 }
 

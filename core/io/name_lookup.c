@@ -29,8 +29,8 @@ struct hm_resolver {
     struct hm_addr addrs[HM_RESOLVER_ADDRS_MAX];
     uint8_t entries[HM_RESOLVER_ADDRS_MAX]; /* for each address, the index of its name */
     size_t addr_count;
-    size_t found;     /* number of names that have an address */
-    uv_timer_t *soon; /* calls back from the loop when no lookup is necessary */
+    size_t found;          /* number of names that have an address */
+    struct hm_timer *soon; /* calls back from the loop when no lookup is necessary */
     struct hm_addr self;
     struct hm_resolver_events events;
 };
@@ -47,7 +47,7 @@ static void take_addresses(struct hm_resolver *resolver, const struct lookup *lo
 
 static void free_now(struct hm_resolver *resolver)
 {
-    hm_handle_close((uv_handle_t *)resolver->soon);
+    hm_timer_close(resolver->soon);
     hm_free(resolver->lookups);
     hm_free(resolver);
 }
@@ -92,9 +92,9 @@ static void on_found(uv_getaddrinfo_t *request, int status, struct addrinfo *fou
     end_one(resolver);
 }
 
-static void on_soon(uv_timer_t *timer)
+static void on_soon(void *resolver)
 {
-    end_one(timer->data);
+    end_one(resolver);
 }
 
 /* Parses "HOST" or "HOST:PORT". A name that is too long stays empty, and does not resolve. */
@@ -123,9 +123,7 @@ struct hm_resolver *hm_resolver_new(uv_loop_t *loop, const char *const *names, s
     resolver->lookups = hm_alloc(count, sizeof *resolver->lookups);
     resolver->self = *self;
     resolver->events = *events;
-    resolver->soon = hm_alloc(1, sizeof *resolver->soon);
-    uv_timer_init(loop, resolver->soon);
-    resolver->soon->data = resolver;
+    resolver->soon = hm_timer_open(loop, on_soon, resolver);
     for (size_t i = 0; i < count; i++) {
         resolver->lookups[i].resolver = resolver;
         split(names[i], port_default, &resolver->lookups[i]);
@@ -144,7 +142,7 @@ void hm_resolver_start(struct hm_resolver *resolver)
     resolver->addr_count = resolver->found = 0;
     resolver->pending = 1; /* counts the timer, so that `done` is never called from within this
                               function */
-    uv_timer_start(resolver->soon, on_soon, 0, 0);
+    hm_timer_set(resolver->soon, 0);
     HM_EACH(resolver->lookups, resolver->count, lookup) {
         if (lookup->literal.family != 0) {
             const struct hm_addr *self = &resolver->self;

@@ -1,9 +1,9 @@
 /* Opens the data directory at the start of a node: creates, locks and reads it. */
 #include "core/base/memory.h"
+#include "core/io/directory_listing.h"
 #include "core/io/disk.h"
 #include "core/node/node.h"
 
-#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <limits.h>
@@ -335,15 +335,11 @@ enum hm_status hm_disk_load(const char *directory, struct hm_disk_file **files, 
     struct hm_disk_file *found = NULL;
     struct source *source = NULL;
     size_t found_count = 0;
-    DIR *listing = opendir(directory);
+    HM_LISTING(listing, opendir(directory));
     /* fsync of the directory first: a process that was killed may have renamed files without
      * syncing. */
     if (listing == NULL || fsync(dirfd(listing)) != 0) {
-        int why = errno;
-        if (listing) {
-            closedir(listing);
-        }
-        return explain(error, "read the data directory", directory, why);
+        return explain(error, "read the data directory", directory, errno);
     }
     enum hm_status status = HM_OK;
     while (status == HM_OK) {
@@ -376,7 +372,6 @@ enum hm_status hm_disk_load(const char *directory, struct hm_disk_file **files, 
         memcpy(file->name, name, strlen(name));
         status = take_file(listing, directory, (size_t)about.st_size, &source, file, error);
     }
-    closedir(listing);
     if (status != HM_OK) {
         hm_disk_files_free(found, found_count);
         return status;
@@ -434,14 +429,11 @@ static bool move_all(int from, int to)
                  (renameat(from, "identity", to, "identity") == 0 || errno == ENOENT) &&
                  fsync(from) == 0;
     int copy = moved ? openat(from, ".", O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    DIR *files = copy >= 0 ? fdopendir(copy) : NULL;
+    HM_LISTING(files, copy >= 0 ? fdopendir(copy) : NULL);
     for (struct dirent *file; files && moved && (file = readdir(files));) {
         if (is_control_data(file->d_name) && strcmp(file->d_name, HM_NODE_FENCED_FILE) != 0) {
             moved = renameat(from, file->d_name, to, file->d_name) == 0;
         }
-    }
-    if (files) {
-        closedir(files);
     }
     moved = moved && files && fsync(to) == 0 && fsync(from) == 0;
     return moved &&

@@ -1,8 +1,8 @@
 #include "core/machine/dns_question.h"
 
 #include "core/base/memory.h"
-#include "core/base/socket_address.h"
 #include "core/io/clock.h"
+#include "core/io/socket.h"
 
 #include <arpa/nameser.h>
 #include <errno.h>
@@ -71,18 +71,6 @@ bool hm_dns_response_next(const struct hm_dns_response *reply,
 
 /* ---- sending ---- */
 
-static int connect_to(const struct hm_addr *server)
-{
-    struct sockaddr_storage name;
-    socklen_t size = hm_socket_address(server, 0, &name);
-    int fd = socket(name.ss_family, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-    if (fd >= 0 && connect(fd, (struct sockaddr *)&name, size) != 0) {
-        close(fd);
-        return -1;
-    }
-    return fd;
-}
-
 /* Sends the query and waits for the reply. An ICMP refusal is reported as a socket error, and ends
  * the wait. */
 static enum hm_status exchange(int fd, struct hm_bytes question, uint32_t timeout_ms,
@@ -119,7 +107,7 @@ enum hm_status hm_dns_ask(const struct hm_addr *server, const char *name, uint16
     (void)!getrandom(&id, sizeof id, GRND_NONBLOCK);
     enum hm_status status = HM_BAD_ARGUMENT;
     if (hm_dns_question_write(id, name, type, &question)) {
-        HM_AUTO_CLOSE int fd = connect_to(server);
+        HM_AUTO_CLOSE int fd = hm_socket_connect(server, SOCK_DGRAM);
         status = fd >= 0 ? exchange(fd, hm_buf_view(&question), timeout_ms, out) : HM_UNREACHABLE;
     }
     return status;

@@ -102,14 +102,9 @@ bool hm_file_append(int fd, struct hm_bytes text)
 
 static bool fill_file(const char *path, struct hm_bytes text, const struct hm_file_owner *owner)
 {
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (fd < 0) {
-        return false;
-    }
-    bool good = hm_file_append(fd, text) && fchown(fd, owner->uid, owner->gid) == 0 &&
-                fchmod(fd, owner->mode) == 0 && fsync(fd) == 0;
-    hm_close(fd);
-    return good;
+    HM_AUTO_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return fd >= 0 && hm_file_append(fd, text) && fchown(fd, owner->uid, owner->gid) == 0 &&
+           fchmod(fd, owner->mode) == 0 && fsync(fd) == 0;
 }
 
 bool hm_file_sync_name(const char *path)

@@ -52,18 +52,14 @@ enum hm_status hm_http_get_status(const struct hm_addr *server, const char *host
     struct timeval most = {.tv_sec = timeout_ms / 1000, .tv_usec = timeout_ms % 1000 * 1000};
     struct sockaddr_storage to;
     socklen_t size = hm_socket_address(server, 0, &to);
-    int fd = socket(to.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    HM_AUTO_CLOSE int fd = socket(to.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     if (fd < 0) {
         return HM_UNREACHABLE;
     }
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &most, sizeof most);
     (void)setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &most, sizeof most);
-    enum hm_status status = HM_UNREACHABLE;
-    if (connect(fd, (const struct sockaddr *)&to, size) == 0) {
-        status = exchange(fd, host, path, out);
-    } else if (errno == EINPROGRESS) {
-        status = HM_TIMEOUT;
+    if (connect(fd, (const struct sockaddr *)&to, size) != 0) {
+        return errno == EINPROGRESS ? HM_TIMEOUT : HM_UNREACHABLE;
     }
-    close(fd);
-    return status;
+    return exchange(fd, host, path, out);
 }

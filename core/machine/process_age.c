@@ -1,7 +1,7 @@
 #include "core/machine/process_age.h"
 #include "core/io/clock.h"
+#include "core/io/directory_listing.h"
 #include "core/io/text_file.h"
-#include "core/machine/directory_listing.h"
 
 #include <ctype.h>
 #include <glob.h>

@@ -1,6 +1,6 @@
 /* Checks of the file system with the data directory: space, write access, and latency. */
 #include "core/cli/doctor/doctor.h"
-#include "core/machine/directory_listing.h"
+#include "core/io/directory_listing.h"
 
 #include <fcntl.h>
 #include <stdio.h>

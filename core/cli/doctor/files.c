@@ -1,10 +1,10 @@
 /* Checks of the node's files: its configuration, the cluster key, and the data directory. */
 #include "core/cli/doctor/doctor.h"
 
+#include "core/io/directory_listing.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/key_file.h"
 #include "core/io/text_file.h"
-#include "core/machine/directory_listing.h"
 
 #include <errno.h>
 #include <fcntl.h>

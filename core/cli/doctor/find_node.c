@@ -3,8 +3,8 @@
 
 #include "core/base/json_text.h"
 #include "core/base/memory.h"
+#include "core/io/directory_listing.h"
 #include "core/io/text_file.h"
-#include "core/machine/directory_listing.h"
 #include "core/machine/systemd.h"
 #include "core/wire/role_ask.h"
 

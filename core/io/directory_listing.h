@@ -2,12 +2,15 @@
 #pragma once
 
 #include <dirent.h>
+#include <errno.h>
 
 static inline void hm_listing_close(DIR **listing)
 {
+    int why = errno;
     if (*listing) {
         closedir(*listing);
     }
+    errno = why;
 }
 
 /* A directory as opendir() gives it, or NULL. It is closed where the block ends. */
