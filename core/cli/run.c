@@ -503,7 +503,6 @@ static int run_once(const struct hm_run_options *options, struct hm_kept_sockets
             code = put_aside(&run);
             *again = code == EXIT_OK && !run.stopping;
         }
-        hm_log_flush(&run.log);
         hm_log_fini(&run.log);
     } else {
         hm_journald_say(HM_PRIORITY_ERROR, hm_buf_view(&error));

@@ -107,12 +107,6 @@ static void serve(const struct hm_settings *settings, int connection)
 
 /* ---- the unit ---- */
 
-static void read_settings(const char *file, struct hm_loader *loader, struct hm_settings *settings)
-{
-    hm_settings_fini(settings);
-    hm_settings_peek(file, loader, settings);
-}
-
 static int run_checks(struct hm_given *given)
 {
     const char *file = hm_given_option(given, 'c');
@@ -134,11 +128,12 @@ static int run_checks(struct hm_given *given)
     sigaddset(&reload, SIGHUP);
     sigprocmask(SIG_BLOCK, &reload, NULL);
     struct pollfd wait[] = {{LISTENER, POLLIN, 0}, {signalfd(-1, &reload, SFD_CLOEXEC), POLLIN, 0}};
-    read_settings(file, &loader, &settings);
+    hm_settings_peek(file, &loader, &settings);
     while (poll(wait, 2, -1) > 0) {
         if (wait[1].revents) {
             (void)!read(wait[1].fd, &signal_read, sizeof signal_read);
-            read_settings(file, &loader, &settings);
+            hm_settings_fini(&settings);
+            hm_settings_peek(file, &loader, &settings);
         }
         if (!wait[0].revents) {
             continue;
