@@ -67,7 +67,7 @@ void hm_json_print_index(uint64_t index)
 void hm_complain(const char *format, ...)
 {
     va_list arguments;
-    char *text = NULL;
+    HM_AUTO_FREE char *text = NULL;
     HM_LOCAL(hm_buf, line);
     va_start(arguments, format);
     int size = vasprintf(&text, format, arguments);
@@ -76,7 +76,6 @@ void hm_complain(const char *format, ...)
     hm_hide_secrets(&line, size < 0 ? format : text);
     hm_put_u8(&line, '\n');
     hm_journald_say(HM_PRIORITY_ERROR, hm_buf_view(&line));
-    free(text);
 }
 
 bool hm_went_well(enum hm_status status, struct hm_buf *error)

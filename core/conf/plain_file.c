@@ -47,7 +47,7 @@ const char *hm_plain_file_read(const char *path, size_t most, struct hm_buf *out
 {
     size_t before = out->size;
     ssize_t got = 1;
-    int fd = open_plain(path, about);
+    HM_AUTO_CLOSE int fd = open_plain(path, about);
     if (fd < 0) {
         return errno == EINVAL  ? "this is no plain file"
                : errno == EXDEV ? "this is a link of another user to a private file: let it belong "
@@ -59,7 +59,5 @@ const char *hm_plain_file_read(const char *path, size_t most, struct hm_buf *out
         got = read(fd, hm_buf_extend(out, room), room);
         out->size -= room - (got > 0 ? (size_t)got : 0);
     }
-    const char *why = got < 0 ? strerror(errno) : NULL;
-    close(fd);
-    return why;
+    return got < 0 ? strerror(errno) : NULL;
 }

@@ -1,6 +1,7 @@
 #include "core/io/systemd_notify.h"
 
 #include "core/base/assert.h"
+#include "core/base/memory.h"
 
 #include <stdint.h>
 #include <stdlib.h>
@@ -26,7 +27,7 @@ bool hm_notify_with(const char *state, const int *fds, size_t count)
     if (path[0] == '@') {
         name.sun_path[0] = 0; /* abstract namespace */
     }
-    int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    HM_AUTO_CLOSE int fd = socket(AF_UNIX, SOCK_DGRAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     if (fd < 0) {
         return false;
     }
@@ -48,7 +49,5 @@ bool hm_notify_with(const char *state, const int *fds, size_t count)
         header->cmsg_len = CMSG_LEN(sizeof *fds * count);
         memcpy(CMSG_DATA(header), fds, sizeof *fds * count);
     }
-    bool sent = sendmsg(fd, &message, MSG_NOSIGNAL) == (ssize_t)part.iov_len;
-    close(fd);
-    return sent;
+    return sendmsg(fd, &message, MSG_NOSIGNAL) == (ssize_t)part.iov_len;
 }

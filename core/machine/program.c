@@ -164,8 +164,7 @@ enum hm_status hm_program_run(const char *const argv[], uint32_t timeout_ms,
 bool hm_program_succeeds(const char *const argv[], uint32_t timeout_ms)
 {
     HM_LOCAL(hm_program_result, result);
-    bool good = hm_program_run(argv, timeout_ms, &result) == HM_OK && result.exit_code == 0;
-    return good;
+    return hm_program_run(argv, timeout_ms, &result) == HM_OK && result.exit_code == 0;
 }
 
 void hm_program_result_fini(struct hm_program_result *result)

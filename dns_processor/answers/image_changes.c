@@ -33,7 +33,7 @@ static uint32_t choose(const struct hm_dns_name *name, const struct hm_dns_set *
     if (wanted == set->count && set->wire.size <= SET_BYTES_MAX) {
         return wanted;
     }
-    struct choice *choices = hm_alloc(set->count, sizeof *choices);
+    HM_AUTO_FREE struct choice *choices = hm_alloc(set->count, sizeof *choices);
     uint64_t seed = hm_hash(set->type, hm_dns_name_bytes(name));
     for (uint32_t i = 0; i < set->count; i++) {
         choices[i] = (struct choice){rdata[i], i < set->preferred, hm_hash(seed, rdata[i])};
@@ -48,7 +48,6 @@ static uint32_t choose(const struct hm_dns_name *name, const struct hm_dns_set *
         }
         rdata[taken] = choices[taken].rdata;
     }
-    hm_free(choices);
     return taken;
 }
 

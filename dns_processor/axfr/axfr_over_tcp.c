@@ -77,7 +77,7 @@ static const char *transfer(struct hm_dns_axfr *axfr, const struct connection *c
     if (send(connection->fd, question, size + 2, MSG_NOSIGNAL) != (ssize_t)size + 2) {
         return strerror(errno);
     }
-    uint8_t *message = hm_alloc(HM_DNS_TCP_MAX, 1);
+    HM_AUTO_FREE uint8_t *message = hm_alloc(HM_DNS_TCP_MAX, 1);
     const char *wrong = NULL;
     while (!wrong && !axfr->done) {
         uint8_t head[2];
@@ -90,7 +90,6 @@ static const char *transfer(struct hm_dns_axfr *axfr, const struct connection *c
             break;
         }
     }
-    hm_free(message);
     return wrong;
 }
 

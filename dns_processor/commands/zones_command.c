@@ -255,9 +255,8 @@ void hm_dns_command_changed(struct hm_cli *cli, const char *zone, uint64_t index
 
 void hm_dns_command_json(struct hm_cli *cli, const char *key, json_t *json)
 {
-    char *text = json_dumps(json, JSON_COMPACT | JSON_ENCODE_ANY);
+    HM_AUTO_FREE char *text = json_dumps(json, JSON_COMPACT | JSON_ENCODE_ANY);
     (void)!(text && hm_cli_json_value(cli, key, text, strlen(text)));
-    free(text);
     json_decref(json);
 }
 

@@ -48,9 +48,8 @@ void hm_dns_reply(struct hm_dns *dns, uint64_t token, enum hm_status status, con
 
 void hm_dns_reply_json(struct hm_dns *dns, uint64_t token, json_t *json)
 {
-    char *text = json_dumps(json, JSON_COMPACT);
+    HM_AUTO_FREE char *text = json_dumps(json, JSON_COMPACT);
     hm_module_reply(dns->ctx, token, &(struct hm_reply){.body = hm_bytes_of_text(text)});
-    free(text);
     json_decref(json);
 }
 

@@ -60,9 +60,8 @@ static void ask_role(struct hm_http_call *call, const struct hm_message *reply)
     const struct role_route *own = (const struct role_route *)call->route;
     if (!reply) {
         json_auto_t *values = value_json(call->values);
-        char *text = json_dumps(values, JSON_COMPACT);
+        HM_AUTO_FREE char *text = json_dumps(values, JSON_COMPACT);
         hm_http_ask_role(call, own->role.text, own->number, hm_bytes_of_text(text), 0);
-        free(text);
     } else if (!hm_http_refused(call, reply, HM_MSG_answer)) {
         struct hm_bytes said = reply->answer.data;
         json_t *json = json_loadb((const char *)said.data, said.size, JSON_DECODE_ANY, NULL);

@@ -496,9 +496,9 @@ static void create_session(struct hm_http_call *call, const struct hm_message *r
 {
     struct hm_http_refusal refusal = {0};
     struct hm_key_request *request = begin_request(call, HM_SCOPE_KEY_SESSIONS, reply);
-    json_t *body = !request                   ? NULL
-                   : call->request->body.size ? hm_http_consul_body(call)
-                                              : json_object();
+    json_auto_t *body = !request                   ? NULL
+                        : call->request->body.size ? hm_http_consul_body(call)
+                                                   : json_object();
     if (!body) {
         return;
     }
@@ -541,7 +541,6 @@ static void create_session(struct hm_http_call *call, const struct hm_message *r
             .ttl_ms = ttl_ms, .delay_ms = delay_ms, .deletes = strcmp(behavior, "delete") == 0);
         ask_leader(call);
     }
-    json_decref(body);
 }
 
 /* Reads, renews or ends sessions: all, those of a node, or the one in the path. */

@@ -160,7 +160,8 @@ static bool add_body(struct hm_conf *conf, struct hm_bytes body, struct hm_conf_
                      struct hm_buf *why)
 {
     json_error_t error;
-    json_t *json = json_loadb((const char *)body.data, body.size, JSON_REJECT_DUPLICATES, &error);
+    json_auto_t *json =
+        json_loadb((const char *)body.data, body.size, JSON_REJECT_DUPLICATES, &error);
     if (!json) {
         hm_buf_printf(why, "the body is no JSON: line %d, column %d: %s", error.line, error.column,
                       error.text);
@@ -173,7 +174,6 @@ static bool add_body(struct hm_conf *conf, struct hm_bytes body, struct hm_conf_
     } else {
         hm_conf_add(conf, BODY, body, errors);
     }
-    json_decref(json);
     return why->size == 0;
 }
 

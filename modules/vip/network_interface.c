@@ -26,14 +26,13 @@
 bool hm_vip_read_link(struct hm_vip_link *link)
 {
     struct ifreq request = {0};
-    int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
+    HM_AUTO_CLOSE int fd = socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0);
     bool runs = if_indextoname(link->index, request.ifr_name) &&
                 ioctl(fd, SIOCGIFFLAGS, &request) == 0 && request.ifr_flags & IFF_RUNNING;
     memcpy(link->name, request.ifr_name, sizeof link->name);
     if (runs && ioctl(fd, SIOCGIFHWADDR, &request) == 0) {
         memcpy(link->mac, request.ifr_hwaddr.sa_data, sizeof link->mac);
     }
-    close(fd);
     return runs;
 }
 

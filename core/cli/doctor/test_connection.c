@@ -100,14 +100,13 @@ enum hm_connection_result hm_test_connection(const struct hm_addr *addr, const s
 {
     HM_LOCAL(hm_stream_seal, seal);
     enum hm_connection_result result = HM_CONNECTION_TAKEN;
-    int fd = open_to(addr, 0, &result);
+    HM_AUTO_CLOSE int fd = open_to(addr, 0, &result);
     if (fd < 0) {
         return result;
     }
     if (key) {
         result = exchange_preambles(fd, key, &seal);
     }
-    close(fd);
     return result;
 }
 
@@ -149,7 +148,7 @@ bool hm_test_packet_size(const struct hm_addr *addr, const struct hm_key *key, u
     int segment = 0;
     socklen_t size = sizeof segment;
     bool passes = true;
-    int fd = open_to(addr, mtu, &why);
+    HM_AUTO_CLOSE int fd = open_to(addr, mtu, &why);
     if (fd < 0) {
         return true;
     }
@@ -160,6 +159,5 @@ bool hm_test_packet_size(const struct hm_addr *addr, const struct hm_key *key, u
         put_frames(&seal, hm_min(fill, FILL_BYTES_MAX), &frames);
         passes = send(fd, frames.data, frames.size, MSG_NOSIGNAL) < 0 || has_arrived(fd);
     }
-    close(fd);
     return passes;
 }
