@@ -60,13 +60,12 @@ static void tell_left_out(const char *file, const struct hm_loader *loader)
 /* What is wrong with the place of the node itself is not of this check. */
 static bool keeps_name(const char *file, const struct hm_settings *settings, struct hm_buf *error)
 {
-    struct hm_place_of_node place = {0};
+    HM_AUTO(hm_place_fini) struct hm_place_of_node place = {0};
     HM_LOCAL(hm_buf, unknown);
     hm_buf_clear(error);
     bool keeps = hm_place_find(settings, &place, &unknown) != HM_OK ||
                  hm_place_check_name(file, settings, &place, error) == HM_OK;
     hm_buf_append_text(error, "\n");
-    hm_place_fini(&place);
     return keeps;
 }
 
@@ -136,7 +135,7 @@ static void print_restart(const char *path)
 static bool tell_restarts(const char *file, const struct hm_settings *settings)
 {
     HM_AUTO(globfree) glob_t found = hm_control_list();
-    struct hm_place_of_node place = {0};
+    HM_AUTO(hm_place_fini) struct hm_place_of_node place = {0};
     HM_LOCAL(hm_buf, keys);
     char path[PATH_MAX];
     enum hm_status status = realpath(file, path) && hm_place_find(settings, &place, &keys) == HM_OK
@@ -154,7 +153,6 @@ static bool tell_restarts(const char *file, const struct hm_settings *settings)
                 hm_buf_text(&keys));
         print_restart(path);
     }
-    hm_place_fini(&place);
     return restarts;
 }
 

@@ -287,7 +287,7 @@ static struct hm_addr address_of(const struct hm_place_of_node *place)
 static int restore_node(const struct hm_settings *settings, struct hm_backup_check *check,
                         const struct hm_given *given)
 {
-    struct hm_place_of_node place = {0};
+    HM_AUTO(hm_place_fini) struct hm_place_of_node place = {0};
     struct hm_buf error = {0};
     struct hm_restore_target target = {.root = settings->root,
                                        .roles = settings->roles,
@@ -310,7 +310,6 @@ static int restore_node(const struct hm_settings *settings, struct hm_backup_che
         printf("restored into %s: epoch %llu begins when node %s is started\n", target.directory,
                (unsigned long long)hm_restore_epoch(&check->file.head), target.name.text);
     }
-    hm_place_fini(&place);
     return code;
 }
 

@@ -72,8 +72,6 @@ static void take_option(struct hm_given *given, int key, char *text, struct argp
     case KEY_HTTP_PORT:
         init->setup.http_port = (uint16_t)hm_option_number(state, text, "--http-port", 1, 65535);
         break;
-    default:
-        break;
     }
 }
 

@@ -84,8 +84,6 @@ static void take_option(struct hm_given *given, int key, char *text, struct argp
     case KEY_HTTP_PORT:
         own->setup.http_port = (uint16_t)hm_option_number(state, text, "--http-port", 1, 65535);
         break;
-    default:
-        break;
     }
     if (!good) {
         argp_error(state, "%s", hm_buf_text(&error));

@@ -54,8 +54,6 @@ static void take_create(struct hm_given *given, int key, char *text, struct argp
     case 'r':
         add_roles(wish, state, text);
         break;
-    default:
-        break;
     }
 }
 

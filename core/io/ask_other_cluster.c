@@ -35,9 +35,7 @@ static void free_ask(struct hm_cluster_ask *ask)
     *place = ask->next;
     hm_watch_close(ask->watch);
     hm_timer_close(ask->timer);
-    if (ask->fd >= 0) {
-        close(ask->fd);
-    }
+    hm_close(ask->fd);
     hm_stream_seal_fini(&ask->seal);
     hm_buf_fini(&ask->question);
     hm_buf_fini(&ask->got);

@@ -205,9 +205,9 @@ static void tick(struct hm_daemon *daemon)
     settle_acts(daemon);
 }
 
-static void on_idle(uv_idle_t *idle)
+static void on_idle(uv_idle_t *)
 {
-    (void)idle; /* an active idle handle keeps the loop from blocking in its poll */
+    /* an active idle handle keeps the loop from blocking in its poll */
 }
 
 /* Defers the node's tick until after the next poll. When this process was delayed because the
@@ -617,9 +617,8 @@ static enum hm_status start_node(struct hm_daemon *daemon, const struct hm_daemo
     return status;
 }
 
-static void on_settled(void *user)
+static void on_settled(void *)
 {
-    (void)user;
 #ifdef __GLIBC__
     malloc_trim(0); /* returns memory that reading the configuration and joining needed */
 #endif

@@ -343,7 +343,6 @@ static void explain_peer(const struct peer *peer, struct hm_buf *error)
 
 static enum hm_status explain(struct asking *asking, struct hm_buf *error)
 {
-    enum hm_status status = HM_UNREACHABLE;
     try_tcp(asking);
     for (size_t i = 0; i < asking->count; i++) {
         if (asking->peers[i].said == HM_NO_QUORUM) {
@@ -358,7 +357,7 @@ static enum hm_status explain(struct asking *asking, struct hm_buf *error)
     if (asking->count > PEERS_TOLD) {
         hm_buf_printf(error, "; and %zu other addresses", asking->count - PEERS_TOLD);
     }
-    return status;
+    return HM_UNREACHABLE;
 }
 
 /* ---- the whole exchange ---- */

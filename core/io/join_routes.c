@@ -112,9 +112,9 @@ static void on_resolved(void *context, const struct hm_addr *addrs, size_t count
     routes->changed(routes->user);
 }
 
-static void on_unresolved(void *context, const char *, const char *)
+static void on_unresolved(void *, const char *, const char *)
 {
-    (void)context; /* the node resolves the same names, and reports this */
+    /* the node resolves the same names, and reports this */
 }
 
 struct hm_join_routes *hm_join_routes_new(uv_loop_t *loop, const char *const *join, size_t count,

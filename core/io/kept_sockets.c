@@ -76,11 +76,8 @@ struct hm_kept_sockets *hm_kept_sockets_open(void)
 
 void hm_kept_sockets_free(struct hm_kept_sockets *kept)
 {
-    for (size_t i = 0; kept && i < kept->count; i++) {
-        close(kept->items[i].fd);
-    }
     if (kept) {
-        hm_free(kept->items);
+        HM_FREE_ALL(kept->items, kept->count, item, close(item->fd));
     }
     hm_free(kept);
 }

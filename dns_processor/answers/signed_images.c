@@ -52,10 +52,7 @@ void hm_dnssec_served_drop(struct hm_dnssec_served *served, const struct hm_dns_
 
 void hm_dnssec_served_fini(struct hm_dnssec_served *served)
 {
-    while (served->count > 0) {
-        end_zone(&served->zones[--served->count]);
-    }
-    hm_free(served->zones);
+    HM_FREE_ALL(served->zones, served->count, zone, end_zone(zone));
     *served = (struct hm_dnssec_served){0};
 }
 

@@ -172,9 +172,7 @@ static int open_connection(const struct hm_addr *addr)
     socklen_t size = hm_socket_address(addr, 0, &to);
     int fd = socket(to.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
     if (fd >= 0 && connect(fd, (struct sockaddr *)&to, size) != 0 && errno != EINPROGRESS) {
-        int why = errno;
-        close(fd);
-        errno = why;
+        hm_close(fd);
         return -1;
     }
     return fd;

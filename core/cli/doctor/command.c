@@ -78,16 +78,14 @@ static void print_indented(const struct hm_buf *text, const char *indent)
 static void print_remarks(const struct hm_findings *remarks, const char *kind)
 {
     HM_EACH(remarks->items, remarks->count, remark) {
-        printf("%s: %s: %.*s\n", kind, remark->check, (int)remark->what.size,
-               (const char *)remark->what.data);
+        printf("%s: %s: %.*s\n", kind, remark->check, HM_TEXT(remark->what));
     }
 }
 
 static void print_findings(const struct hm_doctor *doctor, size_t passed)
 {
     HM_EACH(doctor->found.items, doctor->found.count, finding) {
-        printf("%s: %.*s\n", finding->check, (int)finding->what.size,
-               (const char *)finding->what.data);
+        printf("%s: %.*s\n", finding->check, HM_TEXT(finding->what));
         if (finding->on.size) {
             printf("  on %s:\n", finding->on.text);
         }

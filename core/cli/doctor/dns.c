@@ -142,7 +142,7 @@ void hm_check_signatures(struct hm_doctor *doctor)
         }
         hm_doctor_find(doctor, "the signatures of zone %.*s %.*s",
                        (int)(fact->key.size - head.size), (const char *)fact->key.data + head.size,
-                       (int)fact->value.size, (const char *)fact->value.data);
+                       HM_TEXT(fact->value));
         hm_doctor_fix(doctor, "# on each control node and dns node, to find a wrong clock:");
         hm_doctor_fix(doctor, "hivemind doctor");
     }

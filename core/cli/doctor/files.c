@@ -62,7 +62,7 @@ void hm_check_configuration(struct hm_doctor *doctor)
     struct stat about;
     while (!doctor->has_settings && hm_text_line(&rest, &line)) {
         char text[1024];
-        snprintf(text, sizeof text, "%.*s", (int)line.size, (const char *)line.data);
+        snprintf(text, sizeof text, "%.*s", HM_TEXT(line));
         if (*text) {
             tell_error(doctor, text);
         }

@@ -112,7 +112,7 @@ static bool is_member(const struct hm_nginx_install *nginx)
         while (!found && hm_text_line(&rest, &line)) {
             char text[64];
             char brace = 0;
-            snprintf(text, sizeof text, "%.*s", (int)line.size, (const char *)line.data);
+            snprintf(text, sizeof text, "%.*s", HM_TEXT(line));
             found = sscanf(text, " hivemind %c", &brace) == 1 && brace == '{';
         }
     }

@@ -109,7 +109,7 @@ static void judge_records(struct hm_doctor *doctor, const char *zone, struct hm_
         hm_doctor_note(doctor,
                        "zone %s is signed, but its parent zone has no DS record of it, so nobody "
                        "checks the signatures. It is to have: %s. IN DS %.*s",
-                       zone, zone, (int)wanted.size, (const char *)wanted.data);
+                       zone, zone, HM_TEXT(wanted));
     } else if (parent->has_wanted && before.size && !until) {
         hm_doctor_note(doctor,
                        "the parent zone of %s has the DS record of the new key: `hivemind dns roll "
@@ -125,12 +125,12 @@ static void judge_records(struct hm_doctor *doctor, const char *zone, struct hm_
         hm_doctor_note(doctor,
                        "zone %s has a new key: its parent zone is to have %s. IN DS %.*s in place "
                        "of the old record, and then `hivemind dns roll %s` ends the replacement",
-                       zone, zone, (int)wanted.size, (const char *)wanted.data, zone);
+                       zone, zone, HM_TEXT(wanted), zone);
     } else if (!parent->has_wanted) {
         hm_doctor_find(doctor,
                        "the parent zone of %s has DS records of keys that the zone does not have, "
                        "so resolvers take all its answers for forged: %.*s",
-                       zone, (int)parent->records.size, (const char *)parent->records.data);
+                       zone, HM_TEXT(parent->records));
         fix_record(doctor, zone, wanted);
     }
 }
@@ -162,7 +162,7 @@ void hm_check_parent_zones(struct hm_doctor *doctor)
         struct parent parent = {0};
         struct hm_bytes name = {fact->key.data + head.size, fact->key.size - head.size};
         struct hm_bytes before = find_fact(doctor, "dns.ds-before.", name);
-        snprintf(zone, sizeof zone, "%.*s", (int)name.size, (const char *)name.data);
+        snprintf(zone, sizeof zone, "%.*s", HM_TEXT(name));
         is_signed = true;
         answer =
             answer == NO_ANSWER ? answer : ask_parent(&server, zone, fact->value, before, &parent);
