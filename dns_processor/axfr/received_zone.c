@@ -83,11 +83,6 @@ static int compare_records(const void *left, const void *right)
     return order ? order : (a->order > b->order) - (a->order < b->order);
 }
 
-static void sort(struct hm_dns_received *received)
-{
-    HM_SORT(received->records, received->count, compare_records);
-}
-
 static const struct hm_dns_image_name *find_present(const struct hm_dns_image *before,
                                                     struct hm_bytes owner)
 {
@@ -101,7 +96,7 @@ static const struct hm_dns_image_name *find_present(const struct hm_dns_image *b
 static void add_present(struct hm_dns_received *received, const struct hm_dns_image *before)
 {
     size_t count = received->count;
-    sort(received);
+    HM_SORT(received->records, received->count, compare_records);
     for (size_t i = 0; i < count; i++) {
         struct hm_bytes owner = received->records[i].name;
         bool again = i > 0 && hm_bytes_equal(owner, received->records[i - 1].name);
@@ -191,7 +186,7 @@ struct hm_dns_image *hm_dns_received_image(struct hm_dns_received *received,
     if (before) {
         add_present(received, before);
     }
-    sort(received);
+    HM_SORT(received->records, received->count, compare_records);
     struct gathered room = {
         .names = hm_alloc(received->count + 1, sizeof *room.names),
         .sets = hm_alloc(received->count + 1, sizeof *room.sets),

@@ -102,21 +102,19 @@ static void tell_instances(struct hm_cli *cli, const json_t *answer)
 int hm_dns_command_explain(struct hm_cli *cli, const char *name, const char *type, json_t **told)
 {
     struct hm_cli_answer answer;
-    json_t *ask = json_pack("{s:s, s:s}", "name", name, "type", type);
-    char *text = ask ? json_dumps(ask, JSON_COMPACT) : NULL;
-    json_decref(ask);
+    json_auto_t *ask = json_pack("{s:s, s:s}", "name", name, "type", type);
+    HM_AUTO_FREE char *text = ask ? json_dumps(ask, JSON_COMPACT) : NULL;
     if (!text) {
         return hm_cli_misused(cli, "name and type are text in UTF-8");
     }
     int code = hm_cli_ask(cli, HM_DNS_ASK_WHY, text, strlen(text), 0, &answer);
-    free(text);
     *told = code ? NULL : json_loadb((const char *)answer.body, answer.size, 0, NULL);
     return code;
 }
 
 static int run_query(struct hm_cli *cli)
 {
-    json_t *told;
+    json_auto_t *told = NULL;
     const char *type = hm_cli_word(cli, 1);
     int code = hm_dns_command_explain(cli, hm_cli_word(cli, 0), type ? type : "A", &told);
     if (code != 0) {
@@ -129,7 +127,6 @@ static int run_query(struct hm_cli *cli)
         tell_instances(cli, told);
     }
     hm_cli_json_close(cli);
-    json_decref(told);
     return code;
 }
 

@@ -39,7 +39,7 @@ static void warn_of_nothing(struct hm_cli *cli, uint16_t type, struct hm_bytes r
 {
     struct hm_dns_name name;
     uint16_t at;
-    json_t *told = NULL;
+    json_auto_t *told = NULL;
     if (!hm_dns_own_finds_addresses(type, &at) && type != HM_DNS_CNAME) {
         return;
     }
@@ -51,7 +51,6 @@ static void warn_of_nothing(struct hm_cli *cli, uint16_t type, struct hm_bytes r
         hm_cli_say(cli, "nothing is at %s yet, where it leads: that is a name, not an address",
                    text);
     }
-    json_decref(told);
 }
 
 /* Sends the request. The arguments from `place` on are TYPE and DATA. */
@@ -226,8 +225,7 @@ int hm_dns_command_names(struct hm_cli *cli, const char *zone,
             each(context, &names.items[i]);
         }
         if (code == EXIT_OK && names.items_count) {
-            struct hm_bytes last = names.items[names.items_count - 1].name;
-            hm_buf_set(&after, last);
+            hm_buf_set(&after, names.items[names.items_count - 1].name);
         }
         names.more = names.more && names.items_count;
     }

@@ -182,7 +182,7 @@ static int run_zones(struct hm_cli *cli)
                                            "COMMITTED", "NAMED BY", NULL};
     HM_LOCAL(hm_buf, after);
     struct hm_dns_list list = {.more = true};
-    json_t *transfers;
+    json_auto_t *transfers = NULL;
     int code = ask_transfers(cli, &transfers);
     hm_cli_table(cli, headings);
     hm_cli_json_array(cli, NULL);
@@ -191,7 +191,7 @@ static int run_zones(struct hm_cli *cli)
         HM_LOCAL(hm_buf, ask);
         struct hm_cli_answer answer;
         hm_dns_zones_ask_write(&(struct hm_dns_zones_ask){hm_buf_view(&after)}, &ask);
-        json_t *contents = ask_content(cli, &ask);
+        json_auto_t *contents = ask_content(cli, &ask);
         code = hm_cli_ask(cli, HM_DNS_ASK_ZONES, ask.data, ask.size, 0, &answer);
         list = (struct hm_dns_list){0};
         if (code == EXIT_OK &&
@@ -201,10 +201,8 @@ static int run_zones(struct hm_cli *cli)
         for (uint32_t i = 0; code == EXIT_OK && i < list.zones_count; i++) {
             put_zone(cli, &list.zones[i], contents, transfers);
         }
-        json_decref(contents);
         if (code == EXIT_OK && list.zones_count) {
-            struct hm_bytes last = list.zones[list.zones_count - 1].zone;
-            hm_buf_set(&after, last);
+            hm_buf_set(&after, list.zones[list.zones_count - 1].zone);
         }
         list.more = list.more && list.zones_count;
     }
@@ -212,7 +210,6 @@ static int run_zones(struct hm_cli *cli)
     if (code == EXIT_OK) {
         table_transfers(cli, transfers);
     }
-    json_decref(transfers);
     return code;
 }
 
@@ -270,8 +267,7 @@ int hm_dns_command_ask(struct hm_cli *cli, uint32_t number, struct hm_dns_forget
     }
     ask.zone = hm_bytes_of_text(zone);
     hm_dns_forget_ask_write(&ask, &body);
-    code = hm_cli_ask(cli, number, body.data, body.size, ask.timeout_ms, answer);
-    return code;
+    return hm_cli_ask(cli, number, body.data, body.size, ask.timeout_ms, answer);
 }
 
 static int run_forget(struct hm_cli *cli)

@@ -12,12 +12,9 @@
 #define REPORT_MS 1000u
 
 /* Answers a request with an error and a sentence, which ends it. */
-static enum hm_status refuse(struct hm_host *host, const struct hm_host_request *request,
-                             enum hm_status status, const char *format, ...)
-    __attribute__((format(printf, 4, 5)));
-
-static enum hm_status refuse(struct hm_host *host, const struct hm_host_request *request,
-                             enum hm_status status, const char *format, ...)
+__attribute__((format(printf, 4, 5))) static enum hm_status
+refuse(struct hm_host *host, const struct hm_host_request *request, enum hm_status status,
+       const char *format, ...)
 {
     char reason[512];
     HM_FORMAT(reason, format);

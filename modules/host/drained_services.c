@@ -16,11 +16,6 @@ static struct hm_drained_service *find_exception(const struct hm_host *host,
                    each->port == own->service.port && hm_name_equal_nocase(&each->name, &key));
 }
 
-static void add_exception(struct hm_host *host, const struct hm_drained_service *service)
-{
-    HM_APPEND(host->exceptions, host->exceptions_count) = *service;
-}
-
 bool hm_host_is_drained(const struct hm_host *host, const struct hm_host_service *own)
 {
     return host->drain_all != (find_exception(host, own) != NULL);
@@ -72,8 +67,8 @@ void hm_host_set_drained(struct hm_host *host, const struct hm_host_service *own
         if (host->exceptions_count == HM_HOST_SERVICES_MAX) {
             HM_TAKE_OUT(host->exceptions, host->exceptions_count, 0, 1);
         }
-        add_exception(host,
-                      &(struct hm_drained_service){hm_host_service_key(own, 0), own->service.port});
+        HM_APPEND(host->exceptions, host->exceptions_count) =
+            (struct hm_drained_service){hm_host_service_key(own, 0), own->service.port};
     }
     keep_drains(host);
 }
@@ -87,7 +82,7 @@ void hm_host_recall_drains(struct hm_host *host)
         const struct hm_node_drained *drained = &message.node_drained;
         host->drain_all = drained->all;
         for (uint32_t i = 0; i < drained->exceptions_count; i++) {
-            add_exception(host, &drained->exceptions[i]);
+            HM_APPEND(host->exceptions, host->exceptions_count) = drained->exceptions[i];
         }
     }
 }

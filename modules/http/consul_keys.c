@@ -468,7 +468,7 @@ static void read_operation(struct hm_http_call *call, const json_t *json,
 static void serve_transaction(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct hm_key_request *request = begin_request(call, HM_SCOPE_KEYS, reply);
-    json_t *body = request ? hm_http_consul_body(call) : NULL;
+    json_auto_t *body = request ? hm_http_consul_body(call) : NULL;
     size_t count = json_array_size(body);
     if (!body) {
         return;
@@ -485,7 +485,6 @@ static void serve_transaction(struct hm_http_call *call, const struct hm_message
         read_operation(call, hm_http_consul_field(item, "KV"),
                        &request->operations[request->operations_count++]);
     }
-    json_decref(body);
     if (!call->request->replied) {
         ask_leader(call);
     }

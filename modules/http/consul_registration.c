@@ -28,10 +28,8 @@ json_t *hm_http_consul_body(struct hm_http_call *call)
     return body;
 }
 
-static void refuse(struct hm_http_refusal *refusal, unsigned http_status, const char *format, ...)
-    __attribute__((format(printf, 3, 4)));
-
-static void refuse(struct hm_http_refusal *refusal, unsigned http_status, const char *format, ...)
+__attribute__((format(printf, 3, 4))) static void
+refuse(struct hm_http_refusal *refusal, unsigned http_status, const char *format, ...)
 {
     if (refusal->http_status == 0) { /* only the first error is reported */
         HM_FORMAT(refusal->text, format);

@@ -64,12 +64,11 @@ static void render(struct hm_http_feed *feed, const struct hm_event *event,
                    const struct hm_message *body, struct hm_http_event *out)
 {
     const struct hm_name *host = hm_event_hosts_subject(&feed->hosts, event, body);
-    json_t *json = hm_show_event(&feed->hosts, event, body);
+    json_auto_t *json = hm_show_event(&feed->hosts, event, body);
     hm_buf_printf(&out->frame, "id: %llu-%llu\ndata: ", (unsigned long long)event->epoch,
                   (unsigned long long)event->index);
     hm_json_append(json, JSON_COMPACT, &out->frame);
     hm_buf_append_text(&out->frame, "\n\n");
-    json_decref(json);
     out->host = host ? hm_event_hosts_service(host->text) : 0;
     out->service_count = feed->hosts.concerned_count;
     out->services = hm_alloc(out->service_count, sizeof *out->services);
@@ -108,12 +107,6 @@ static void add_event(struct hm_http_feed *feed, const struct hm_event *event)
 
 /* ---- reading them ---- */
 
-static void take_members(struct hm_http_feed *feed, const struct hm_members_reply *reply)
-{
-    hm_event_hosts_note_members(&feed->hosts, reply);
-    feed->knows_members = true;
-}
-
 static void take_events(struct hm_http_feed *feed, const struct hm_events_reply *reply)
 {
     for (uint32_t i = 0; i < reply->events_count; i++) {
@@ -131,7 +124,8 @@ static bool take_reply(struct hm_http_feed *feed, enum hm_status status, struct 
     struct hm_message reply;
     bool taken = status == HM_OK && hm_message_decode_first(body, &arena, &reply) == HM_OK;
     if (taken && reply.kind == HM_MSG_members_reply && reply.members_reply.status == HM_OK) {
-        take_members(feed, &reply.members_reply);
+        hm_event_hosts_note_members(&feed->hosts, &reply.members_reply);
+        feed->knows_members = true;
     } else if (taken && reply.kind == HM_MSG_events_reply &&
                (reply.events_reply.status == HM_OK || reply.events_reply.status == HM_COMPACTED)) {
         take_events(feed, &reply.events_reply);

@@ -85,12 +85,6 @@ static bool take_page(struct hm_http_call *call, struct reading *reading,
     return page->events_count == 0 || json_array_size(reading->events) == reading->most;
 }
 
-static void learn_members(struct reading *reading, const struct hm_members_reply *reply)
-{
-    hm_event_hosts_note_members(&reading->hosts, reply);
-    reading->knows_members = true;
-}
-
 /* Starts a stream of events. Without `from` it starts behind the newest event that this node knows,
  * so that no later one is missed. */
 static void begin_stream(struct hm_http_call *call, const struct hm_message *reply)
@@ -131,7 +125,8 @@ static void get_events(struct hm_http_call *call, const struct hm_message *reply
         hm_http_ask(call, &HM_MSG(members_query, .all = true), 0);
     } else if (!reading->knows_members) {
         if (!hm_http_refused(call, reply, HM_MSG_members_reply)) {
-            learn_members(reading, &reply->members_reply);
+            hm_event_hosts_note_members(&reading->hosts, &reply->members_reply);
+            reading->knows_members = true;
             ask_page(call, reading);
         }
     } else if (!hm_http_refused(call, reply, HM_MSG_events_reply)) {
