@@ -761,6 +761,15 @@ static void tell_replica(const struct hm_module_ctx *ctx, const struct hm_store_
     hm_buf_append_text(out, "}");
 }
 
+/* Does this node's replica know of no write at all? The replicas' latest writes do not tell that:
+ * they lack writers that have ended, as by a restart, and those of former replicas. */
+static bool is_unwritten(const struct hm_store_dataset *dataset)
+{
+    const struct hm_store_vector *has = &dataset->has;
+    return dataset->files && has->ended == 0 &&
+           !HM_FIND(has->writers, has->writers_count, known, known->wrote != 0);
+}
+
 void hm_store_tell_status(struct hm_module_ctx *ctx, struct hm_buf *out)
 {
     struct hm_store *store = hm_module_state(ctx);
@@ -774,7 +783,7 @@ void hm_store_tell_status(struct hm_module_ctx *ctx, struct hm_buf *out)
                 hm_buf_append_text(out, j ? "," : "");
                 tell_replica(ctx, dataset, j, out);
             }
-            hm_buf_append_text(out, "]}");
+            hm_buf_append_text(out, is_unwritten(dataset) ? "],\"unwritten\":true}" : "]}");
             before = ",";
         }
     }

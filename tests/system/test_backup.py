@@ -585,9 +585,9 @@ def test_a_dataset_without_its_disk():
         dumps.mkdir(parents=True)
         (dumps / "blog.gz").write_bytes(gzip.compress(node.ask("store export", "blog").stdout.encode()))
 
-        def doctor():
+        def doctor(at=node):
             script = f"mount -t tmpfs none /var; mkdir /var/backups; mount --bind {cluster.dir}/backups /var/backups; "
-            return subprocess.run(["unshare", "--mount", "sh", "-ec", f"{script} exec {HIVEMIND} doctor --socket {node.socket}"],
+            return subprocess.run(["unshare", "--mount", "sh", "-ec", f"{script} exec {HIVEMIND} doctor --socket {at.socket}"],
                                   env=ENVIRONMENT, text=True, capture_output=True, check=False).stdout
         assert "dataset blog" not in doctor()
         node.stop()
@@ -608,6 +608,14 @@ def test_a_dataset_without_its_disk():
         node.start()
         pathlib.Path(f"{file}.damaged").unlink()
         until("it takes rows again", lambda: node.ask("store set", "blog", "ann", "age=35").returncode == 0)
+
+        # A dataset is not empty because its present replicas have written none of its rows.
+        other = cluster.add("s2", free_ports(1)[0], "store", f"join: [127.0.0.1:{node.port}]\n").start()
+        until("it gets a replica", lambda: node.ask("store add", "blog", "s2").returncode == 0)
+        until("it has the rows", lambda: other.facts().get("store.blog") == "ready")
+        until("the first one is removed", lambda: node.ask("store remove", "blog", "c1").returncode == 0)
+        until("it is the only one", lambda: "c1" not in other.ask("store status").stdout)
+        assert "dataset blog" not in doctor(other), doctor(other)
 
 
 if __name__ == "__main__":

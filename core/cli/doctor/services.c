@@ -190,11 +190,8 @@ static void look_for_datasets(struct hm_doctor *doctor)
     json_array_foreach(datasets, i, dataset) {
         const char *name = hm_json_text_at(dataset, "dataset");
         bool is_there = false;
-        bool is_new = true;
         json_array_foreach(json_object_get(dataset, "replicas"), j, replica) {
-            const json_t *wrote = json_object_get(replica, "latest_write_ms");
             is_there |= strcmp(hm_json_text_at(replica, "state"), "gone") != 0;
-            is_new &= wrote && json_integer_value(wrote) == 0;
         }
         if (!is_there) {
             hm_doctor_find(doctor, "dataset %s is lost: all machines that have it are gone", name);
@@ -204,7 +201,7 @@ static void look_for_datasets(struct hm_doctor *doctor)
                           "store drop %s --yes && hivemind store create %s && gzip -dc "
                           "/var/backups/hivemind/store/%s.gz | hivemind store import %s",
                           name, name, name, name);
-        } else if (is_new) {
+        } else if (json_is_true(json_object_get(dataset, "unwritten"))) {
             compare_with_backup(doctor, name);
         }
     }
