@@ -9,7 +9,8 @@
 #include <stdio.h>
 #include <string.h>
 
-#define LASTS_MS (24u * 3600u * 1000u)
+#define ROLES_SENT 8u /* the limit of message token_change */
+#define LASTS_MS   (24u * 3600u * 1000u)
 
 #define PAGE_EVENTS 256u
 
@@ -32,7 +33,7 @@ static void add_roles(struct hm_token_wish *wish, struct argp_state *state, char
     char *rest = text;
     for (char *role; (role = strsep(&rest, ",")) != NULL;) {
         if (wish->role_count == HM_TOKEN_ROLES_MAX) {
-            argp_error(state, "a token has at most %u roles", HM_TOKEN_ROLES_MAX);
+            argp_error(state, "a token has at most %u roles", ROLES_SENT);
         }
         wish->roles[wish->role_count++].name = hm_option_name(state, hm_role_word(role), "a role");
     }
@@ -88,6 +89,12 @@ int hm_token_make(struct hm_client *client, const struct hm_token_wish *wish,
     struct hm_message reply;
     char text[HM_TOKEN_TEXT_BYTES];
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
+    if (wish->role_count > ROLES_SENT) {
+        hm_complain("a token has at most %u roles: name those by --roles, and add the others after "
+                    "`join` by `hivemind role add`",
+                    ROLES_SENT);
+        return EXIT_USAGE;
+    }
     hm_process_hide_memory();
     if (sodium_init() < 0) {
         hm_complain("the system gives no random bytes");

@@ -70,6 +70,8 @@ def test_any_member_gives_the_key():
             return
         cluster, net, machine = there
         host = cluster.nodes["h1"]
+        done = host.ask("token create", "--roles", "control,dns,host,http,names,store,vip,dc,nginx")
+        assert done.returncode == 2 and "at most 8 roles" in done.stderr, done
         token = create(host, "--uses", "2")
         assert token.endswith(f"@{net.places[1].address}") and len(token.split("@")[0]) == 58
         told = joined(machine, token, "new-1")
