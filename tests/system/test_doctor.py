@@ -662,6 +662,13 @@ def test_other_users():
         until("a member of the group is told, too", lambda: "udp" in ask(group)[0])
         web.stop()
         assert "running" in ask()[0]
+        # Any user can start a process with the node's arguments. He is not to be given the key.
+        (web.world.dir / "run").write_text("echo; read line")
+        with subprocess.Popen(["setpriv", f"--reuid={STRANGER}", "sh", "run", "-c", web.file], cwd=web.world.dir,
+                              stdin=subprocess.PIPE, stdout=subprocess.PIPE) as impostor:
+            impostor.stdout.readline()
+            found = ask()[0]
+            assert "running" in found and "key-file" not in found, found
 
 
 def test_notes():

@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #define CONFIGURATIONS "/etc/hivemind"
@@ -65,21 +66,6 @@ static bool is_of_this_system(int pid)
            readlink("/proc/self/ns/pid", ours, sizeof ours - 1) <= 0 || strcmp(theirs, ours) == 0;
 }
 
-/* Finds the process of a node by its configuration file, in case its control socket refuses this
- * user or is missing. 0: none. */
-static int find_pid_by_file(const char *file)
-{
-    HM_LISTING(processes, opendir("/proc"));
-    int found = 0;
-    for (struct dirent *entry; processes && !found && (entry = readdir(processes)) != NULL;) {
-        char theirs[PATH_MAX];
-        int pid = atoi(entry->d_name);
-        bool is_it = pid > 0 && find_file_of(pid, theirs) && strcmp(theirs, file) == 0;
-        found = is_it && is_of_this_system(pid) ? pid : 0;
-    }
-    return found;
-}
-
 static bool find_uid_of(int pid, uid_t *out)
 {
     HM_LOCAL(hm_buf, text);
@@ -88,6 +74,37 @@ static bool find_uid_of(int pid, uid_t *out)
     const char *line = strstr(hm_buf_text(&text), "\nUid:");
     bool found = line && sscanf(line + 5, "%u", &uid) == 1;
     *out = uid;
+    return found;
+}
+
+/* Any user can start a process with the arguments of a node, and would be proposed as the owner of
+ * the key. The node's user is root, or has one of the node's files already. */
+static bool has_user_of_node(const struct hm_doctor *doctor, int pid)
+{
+    uid_t uid;
+    struct stat about;
+    if (!doctor->has_settings) {
+        return true; /* then no file is looked at */
+    }
+    const char *const paths[] = {hm_conf_text(doctor->settings.root, "key"),
+                                 (const char *)doctor->place.data.data, HM_CONTROL_DIRECTORY};
+    return find_uid_of(pid, &uid) &&
+           (uid == 0 || HM_FIND(paths, HM_COUNT(paths), path,
+                                *path && stat(*path, &about) == 0 && about.st_uid == uid));
+}
+
+/* Finds the process of a node by its configuration file, in case its control socket refuses this
+ * user or is missing. 0: none. */
+static int find_pid_by_file(const struct hm_doctor *doctor)
+{
+    HM_LISTING(processes, opendir("/proc"));
+    int found = 0;
+    for (struct dirent *entry; processes && !found && (entry = readdir(processes)) != NULL;) {
+        char theirs[PATH_MAX];
+        int pid = atoi(entry->d_name);
+        bool is_it = pid > 0 && find_file_of(pid, theirs) && strcmp(theirs, doctor->file) == 0;
+        found = is_it && is_of_this_system(pid) && has_user_of_node(doctor, pid) ? pid : 0;
+    }
     return found;
 }
 
@@ -416,7 +433,7 @@ bool hm_doctor_look(struct hm_doctor *doctor, const char *file)
         (void)connect_at(doctor, (const char *)(own ? control.data : doctor->place.control.data));
     }
     if (!doctor->answers && *doctor->file) {
-        doctor->pid = find_pid_by_file(doctor->file);
+        doctor->pid = find_pid_by_file(doctor);
     }
     doctor->file_word = hm_doctor_word(doctor, doctor->file);
     doctor->data_word =
