@@ -11,7 +11,7 @@ bool hm_vip_record_read(struct hm_bytes value, struct hm_vip_record *out)
     } else { /* the text of release 0.5, "SERVICE HOLDER", which goes with the next release */
         is_read = hm_text_name(&value, &out->service) && hm_text_name(&value, &out->holder);
     }
-    return is_read && hm_name_is_service(&out->service);
+    return is_read && hm_name_is_service(&out->service) && hm_text_is_word(out->holder.text);
 }
 
 bool hm_gip_read(struct hm_bytes *text, struct hm_gip *out)

@@ -42,7 +42,9 @@ struct hm_dc_record *hm_dc_load(struct hm_module_ctx *ctx, struct hm_dc_draft *d
         draft->index = record->index;
         draft->before = record->value;
         if (hm_message_decode_only(record->value, HM_MSG_dc_record, &draft->arena,
-                                   &draft->message) != HM_OK) {
+                                   &draft->message) != HM_OK ||
+            hm_dc_is_forged(&draft->message.dc_record.list) ||
+            hm_dc_is_forged(&draft->message.dc_record.plan)) {
             draft->message = HM_MSG(dc_record);
         }
     }

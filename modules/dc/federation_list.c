@@ -17,6 +17,11 @@ uint32_t hm_dc_place(const struct hm_dc_list *list, const struct hm_name *name)
     return place;
 }
 
+bool hm_dc_is_forged(const struct hm_dc_list *list)
+{
+    return HM_FIND(list->sites, list->sites_count, site, !hm_name_is_label(&site->name)) != NULL;
+}
+
 static bool has(const struct hm_dc_list *list, const struct hm_name *name)
 {
     return hm_dc_place(list, name) < list->sites_count;
@@ -96,14 +101,12 @@ static void hear_list(struct hm_dc_record *own, const struct hm_name *from,
     bool concerns = has(list, &own->name) || has(&own->list, from);
     bool awaits = own->state == HM_DC_STANDALONE ||
                   (own->state == HM_DC_INVITED && own->plan.federation == list->federation);
-    for (uint32_t i = 0; i < list->sites_count; i++) {
-        if (!hm_name_is_label(&list->sites[i].name)) {
-            return; /* forged: `hivemind doctor` prints commands with these names */
-        }
+    if (hm_dc_is_forged(list)) {
+        return;
     }
     if (list->federation && own->list.federation == list->federation) {
-        bool is_forged = list->number > own->list.number + FORGED_STEP;
-        if (concerns && !is_forged && compare(list, &own->list) > 0) {
+        bool is_too_far = list->number > own->list.number + FORGED_STEP;
+        if (concerns && !is_too_far && compare(list, &own->list) > 0) {
             take_list(own, list, arena);
         }
     } else if (awaits && has(list, name) && is_news(own, list)) {

@@ -25,6 +25,8 @@ enum hm_dc_what { HM_DC_COMPARE = 1, HM_DC_REACH, HM_DC_PROMISE, HM_DC_RELEASE }
 
 /* The place of a DC; sites_count: it is not in the list. */
 uint32_t hm_dc_place(const struct hm_dc_list *list, const struct hm_name *name);
+/* Has the list a name that no DC can have? `hivemind doctor` prints commands with these names. */
+bool hm_dc_is_forged(const struct hm_dc_list *list);
 bool hm_dc_same_list(const struct hm_dc_list *a, const struct hm_dc_list *b);
 
 /* Ends a plan or a promise, and nothing is decided. */

@@ -10,6 +10,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define OFFER_MARKS "=@* "
+
 char *hm_dc_lower(char *text)
 {
     for (char *c = text; *c; c++) {
@@ -19,7 +21,7 @@ char *hm_dc_lower(char *text)
 }
 
 /* Has the text only what names and addresses consist of, and these marks? `hivemind doctor` prints
- * commands with what other DCs offer. */
+ * commands with what other DCs offer, and with records, which any node with this role writes. */
 static bool is_plain(struct hm_bytes text, const char *marks)
 {
     return !HM_FIND(text.data, text.size, letter,
@@ -63,7 +65,10 @@ uint64_t hm_gip_put_record(struct hm_module_ctx *ctx, const char *scope, const c
 bool hm_gip_next(const struct hm_module_ctx *ctx, size_t *place, char name[HM_GIP_NAME_MAX + 1],
                  struct hm_gip *gip)
 {
-    const struct hm_module_record *record = hm_role_next_record(ctx, HM_GIP_SCOPE, place);
+    const struct hm_module_record *record;
+    do {
+        record = hm_role_next_record(ctx, HM_GIP_SCOPE, place);
+    } while (record && !is_plain(record->key, "*"));
     struct hm_bytes value = record ? record->value : (struct hm_bytes){0};
     (void)hm_gip_read(&value, gip);
     return record && hm_text_copy(record->key, name, HM_GIP_NAME_MAX + 1);
@@ -190,7 +195,8 @@ static struct hm_bytes offers_of(const struct hm_module_ctx *ctx, const struct h
 {
     char key[HM_NAME_MAX + 8];
     snprintf(key, sizeof key, HM_GIP_OFFERS "%s", site->text);
-    return hm_gip_record(ctx, HM_DC_SCOPE, key);
+    struct hm_bytes offers = hm_gip_record(ctx, HM_DC_SCOPE, key);
+    return is_plain(offers, OFFER_MARKS) ? offers : (struct hm_bytes){0};
 }
 
 /* Finds what follows "=GIP" or "@ZONE" in the offers. False: they do not have it. */
@@ -328,7 +334,7 @@ void hm_gips_take(struct hm_module_ctx *ctx, const struct hm_dc_list *list, stru
         struct hm_bytes old = hm_gip_record(ctx, HM_DC_SCOPE, key);
         if (text.size > name->size && text.data[name->size] == ' ' &&
             text.size <= HM_GIP_OFFERS_MAX && hm_bytes_begin(text, hm_name_bytes(name)) &&
-            is_plain(text, "=@* ") && !hm_bytes_equal(old, text)) {
+            is_plain(text, OFFER_MARKS) && !hm_bytes_equal(old, text)) {
             prove(ctx, "add", text, old);
             prove(ctx, "remove", old, text);
             (void)hm_gip_put_record(ctx, HM_DC_SCOPE, key, text);

@@ -239,8 +239,9 @@ void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_anew)
     size_t place = hm_module_records_after(records, &scope, (struct hm_bytes){0});
     for (; (record = hm_module_record_at(records, &scope, place)); place++) {
         struct hm_name name;
-        if (!hm_name_set(&name, (const char *)record->key.data, record->key.size)) {
-            continue;
+        if (!hm_name_set(&name, (const char *)record->key.data, record->key.size) ||
+            !hm_name_is_label(&name)) {
+            continue; /* forged: the name becomes part of paths and of commands */
         }
         struct hm_store_dataset *dataset = hm_store_find(store, &name);
         if (!dataset) {

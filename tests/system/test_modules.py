@@ -325,6 +325,25 @@ def test_a_role_that_lies_to_doctor():
         assert not [line for line in commands if "evil" in line.replace("'a;evil?    evil'", "")], said
 
 
+def test_a_role_that_forges_records():
+    """Any host may say that it has a role. The keys of its records become neither paths nor commands on others."""
+    with Cluster() as cluster:
+        subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", f"-I{ROOT}", f"-I{ROOT}/core/include", f"-I{BUILD}/core/include",
+                        ROOT / "tests" / "system" / "role_forger.c", "-o", cluster.dir / "forger.so"], check=True)
+        ports = free_ports(2)
+        dc = f"dc: {{key: {cluster.dir}/federation.key}}\n"
+        assert hivemind("keygen", "-o", cluster.dir / "federation.key").returncode == 0
+        node = cluster.add("n1", ports[0], "control, store, dc", "control: {bootstrap: true}\n" + dc).start()
+        cluster.add("h1", ports[1], "store, dc, forger",
+                    f"join: [127.0.0.1:{ports[0]}]\nmodules: [{cluster.dir}/forger.so]\n" + dc).start()
+        for step in "first", "second":
+            until("there is a dataset", lambda: node.ask("store create", step).returncode == 0)
+            until("the records are there", lambda: f"failing gip {step}.done" in node.facts())
+            said = node.ask("status", "--all").stdout + node.ask("dc list").stdout
+            assert "evil" not in said, said
+        assert not list(cluster.dir.rglob("evil*"))
+
+
 def test_a_dns_filter():
     """docs/examples/dns_blocklist.c."""
     with Cluster() as cluster:

@@ -831,6 +831,8 @@ TEST(test_a_vip_for_sites)
         put_record(&running, HM_VIP_SCOPE, "10.0.0.100", hm_buf_view(&value));
         expect_addresses(&running, "10.0.0.100", rows[i].leads ? 1 : 2);
     }
+    struct hm_vip_record forged; /* `hivemind doctor` would take its holder for a command */
+    assert_false(hm_vip_record_read(hm_bytes_of_text("web h1;evil"), &forged));
     put_record(&running, HM_SITE_VIP_SCOPE, " 10.0.0.100", (struct hm_bytes){0});
     expect_committed(&running, 1);
     put_consumer(&running, 4, "h1", "dns", false); /* role vip is taken from the machine */

@@ -1,0 +1,58 @@
+/* For test_modules.py: a machine that was broken into writes records with names that no command
+ * takes. It begins when there is a dataset `first`, and goes on when there is one called `second`.
+ */
+#include "core/roles/records.h"
+
+static void put_record(struct hm_module_ctx *ctx, const char *scope, const char *key,
+                       struct hm_bytes value)
+{
+    struct hm_module_change change = {hm_name_of(scope), hm_bytes_of_text(key), true, value};
+    (void)!hm_module_write(ctx, &(struct hm_module_write){NULL, 0, &change, 1}, HM_NEVER);
+}
+
+static void put_federation(struct hm_module_ctx *ctx, const char *other)
+{
+    HM_LOCAL(hm_buf, value);
+    struct hm_dc_site sites[] = {{.name = hm_name_of("own")}, {.name = hm_name_of(other)}};
+    struct hm_dc_list list = {.federation = 1, .number = 2, .sites = sites, .sites_count = 2};
+    hm_message_encode(&value, &HM_MSG(dc_record, .name = sites->name, .state = 2, .list = list));
+    put_record(ctx, "dc", "state", hm_buf_view(&value));
+}
+
+static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
+{
+    int *step = hm_module_state(ctx);
+    const struct hm_module_record *dataset =
+        hm_module_has_state(ctx) && *step < 2
+            ? hm_role_record(ctx, "datasets", hm_bytes_of_text(*step ? "second" : "first"))
+            : NULL;
+    if (dataset && *step == 0) {
+        put_record(ctx, "datasets", "../evil", dataset->value);
+        put_record(ctx, "gips", "a.b; evil #", hm_bytes_of_text("web"));
+        put_record(ctx, "dc", "offers other", hm_bytes_of_text("other =a;evil 127.0.0.1 "));
+    }
+    if (dataset) {
+        put_federation(ctx, *step ? "b; evil #" : "other");
+        put_record(ctx, "gips", *step ? "second.done" : "first.done", hm_bytes_of_text("web"));
+        ++*step;
+    }
+    hm_module_wake(ctx, now + 50);
+}
+
+static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
+{
+    (void)error;
+    hm_module_wake(ctx, hm_module_now(ctx));
+    return HM_OK;
+}
+
+static const char *const performs[] = {"forger", NULL};
+
+const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
+                                    .kind = HM_MODULE_ROLE,
+                                    .name = "forger",
+                                    .performs = performs,
+                                    .feeds = HM_FEEDS_STATE,
+                                    .state_size = sizeof(int),
+                                    .start = on_start,
+                                    .tick = on_tick};
