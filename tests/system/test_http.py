@@ -431,6 +431,12 @@ def test_configuration():
             until("its vote does not wait for the port", node.is_healthy)
             why = f"http.listen: TCP 127.0.0.1:{taken} is in use by python3 (pid {os.getpid()})"
             assert node.logged(why) and why in hivemind("doctor", "-c", node.file).stdout
+            name = pathlib.Path("/proc/self/comm")  # any user chooses that of his processes
+            before = name.read_text().strip()
+            name.write_text("; evil #")
+            said = hivemind("doctor", "-c", node.file).stdout
+            name.write_text(before)
+            assert f"by ? evil # (pid {os.getpid()})\n    ss -ltnp sport = :{taken}  # end that" in said, said
         until("the port is free", lambda: "http.listen" in node.facts())
         assert Api(taken).get("/services") == []
 

@@ -88,6 +88,7 @@ TEST(reads_units)
         {"0::/system.slice/dnsmasq.service\n", "dnsmasq.service"},
         {"0::/system.slice/system-hivemind.slice/hivemind@a.service/x\n", "hivemind@a.service"},
         {"12:cpu:/\n1:name=systemd:/system.slice/unbound.service\n0::/\n", "unbound.service"},
+        {"0::/user.slice/user-7.slice/user@7.service/app.slice/ssh.service\n", ""},
         {"0::/init.scope\n", "init.scope"},
         {"0::/\n", ""},
         {"", ""},
