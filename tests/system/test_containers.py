@@ -138,9 +138,10 @@ def test_networks_of_their_own():
         until("it is gone", lambda: seen() == {"127.0.0.8": "served"})
         # An image may have a label, but cannot know a network that somebody has chosen.
         engine.run("image-1", port, {"hivemind": "shop --address bridge"}, address="127.0.0.9", listens=False)
+        engine.run("image-2", port, {"hivemind": "shop --address default"}, network="corp_default", address="127.0.0.9", listens=False)
         engine.run("wrong-1", port, {"hivemind": "shop --address 127.0.0.8"}, network="lan", address="127.0.0.9", listens=False)
         until("they are told", lambda: all("--address is for one of its networks" in node.facts().get(f"failing container {name}", "")
-                                           for name in ("image-1", "wrong-1")))
+                                           for name in ("image-1", "image-2", "wrong-1")))
         assert seen() == {"127.0.0.8": "served"}
         # A container that runs gets a network, when all that its start had asked for is told.
         engine.run("late-1", port, label, address="127.0.0.9", listens=False)

@@ -189,7 +189,8 @@ static void add_published(struct hm_container_service *item, const char *ip, int
 }
 
 /* The container's address in a network, which compose calls PROJECT_NETWORK; empty: it does not
- * run. NULL: it is not in it, or that is the engine's own one, which any image could name. */
+ * run. NULL: it is not in it, or any image could name it so: the engine's own one, and compose's
+ * `default`. */
 static const char *address_in(const struct hm_container *container, const char *network)
 {
     const json_t *settings = json_object_get(container->network, "NetworkSettings");
@@ -198,7 +199,8 @@ static const char *address_in(const struct hm_container *container, const char *
     json_object_foreach(json_object_get(settings, "Networks"), key, value) {
         const char *tail = strrchr(key, '_');
         if ((strcmp(key, network) == 0 || (tail && strcmp(tail + 1, network) == 0)) &&
-            strcmp(key, "bridge") != 0 && strcmp(key, "podman") != 0) {
+            strcmp(key, "bridge") != 0 && strcmp(key, "podman") != 0 &&
+            strcmp(network, "default") != 0) {
             const char *ip = hm_json_text_at(value, "IPAddress");
             return *ip ? ip : hm_json_text_at(value, "GlobalIPv6Address");
         }
@@ -248,7 +250,8 @@ static uint16_t find_port(const struct hm_container *container,
     }
     const char *ip = label->address ? address_in(container, label->network) : "";
     if (!ip) {
-        item->why = hm_bytes_of_text("--address is for one of its networks that others reach");
+        item->why = hm_bytes_of_text("--address is for one of its networks that others reach, and "
+                                     "`default` is written PROJECT_default");
     } else if (is_open && port && !(label->address && !*ip)) {
         add_published(item, ip, port);
     }
