@@ -68,7 +68,8 @@ static bool went_on_alone(const struct hm_store_vector *vector, const struct hm_
 
 bool hm_vector_needs_copy(const struct hm_store_vector *vector, const struct hm_store_vector *asker)
 {
-    if (went_on_alone(vector, asker) || went_on_alone(asker, vector)) {
+    /* The version of a reader has no writer, and `ended` in the place of `stable`. */
+    if (asker->writer && (went_on_alone(vector, asker) || went_on_alone(asker, vector))) {
         return vector->stable < asker->stable;
     }
     if (asker->stable < hm_min(vector->forgotten, vector->ended) ||

@@ -306,6 +306,10 @@ TEST(test_who_copies_after_one_was_alone)
     b.stable = parted + HM_STORE_TIME(1000);
     assert_true(hm_vector_needs_copy(&b, &a));
     assert_false(hm_vector_needs_copy(&a, &b));
+    a.forgotten = parted + HM_STORE_TIME(2000); /* a reader is no replica: it gets the rows anew */
+    a.writers_count = 1;
+    assert_true(hm_vector_needs_copy(&a, &(struct hm_store_vector){.stable = own}));
+    a.writers_count = 2;
     b.stable = a.stable; /* it was added, and has copied the only one */
     assert_false(hm_vector_needs_copy(&b, &a) || hm_vector_needs_copy(&a, &b));
     b.stable = 0; /* it has no file */
