@@ -635,11 +635,13 @@ static void print_later(struct hm_store_replica *replica, const struct hm_store_
     }
 }
 
-/* Writes what no other replica has to a file, as lines for `hivemind store import`. What all had
- * was agreed on without this one, if it was off the list. False: there is no room for it. */
+/* Writes what no other replica has to a file, as lines for `hivemind store import`. `stable` of the
+ * other one does not count: it was agreed on without this one, if that was off the list, and the
+ * other one may have begun empty. What it really got is with its writers, or up to `ended`. False:
+ * there is no room for it. */
 static bool put_aside(struct hm_store_replica *replica, struct hm_store_vector has)
 {
-    has.stable = hm_min(has.stable, replica->has.stable);
+    has.stable = hm_min(has.ended, replica->has.stable);
     HM_LOCAL(hm_buf, name);
     HM_LOCAL(hm_buf, line);
     FILE *file = NULL;

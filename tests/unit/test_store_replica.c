@@ -317,6 +317,41 @@ TEST(test_who_copies_after_one_was_alone)
     assert_false(hm_vector_needs_copy(&b, &a));
 }
 
+/* Replica 1 returns to the dataset and copies replica 0, whose `stable` is later than a row. It
+ * puts that row aside if replica 0 never had it, as when a restored record names a machine that has
+ * given its replica away, and begins empty. */
+TEST(test_a_copy_of_a_replica_that_began_empty)
+{
+    enum { NEVER_HAD_IT, HAS_IT, WRITER_HAS_ENDED };
+    for (int kind = NEVER_HAD_IT; kind <= WRITER_HAS_ENDED; kind++) {
+        struct pair pair;
+        char file[] = "/tmp/hm-test-XXXXXX";
+        char aside[sizeof file + 8];
+        begin_pair(&pair);
+        struct hm_store_replica *other = &pair.replicas[0], *replica = &pair.replicas[1];
+        char *path = replica->path;
+        close(mkstemp(file));
+        snprintf(aside, sizeof aside, "%s.aside", file);
+        patch(&pair, 1, "{\"a\":1}");
+        if (kind != NEVER_HAD_IT) {
+            exchange(&pair);
+        }
+        pair.now_ms += 2 * HM_STORE_FORGET_MS;
+        other->has.stable = replica->has.stable = HM_STORE_TIME(pair.now_ms);
+        if (kind == WRITER_HAS_ENDED) {
+            const struct hm_store_vector *all[] = {&other->has, &other->has};
+            assert_true(hm_vector_trim(&other->has, all, 2, 0));
+        }
+        replica->must_copy = true;
+        replica->path = file;
+        assert_false(pull(&pair, NULL));
+        replica->path = path;
+        unlink(file);
+        assert_int_equal(unlink(aside) == 0, kind == NEVER_HAD_IT);
+        end_pair(&pair);
+    }
+}
+
 /* ---- a full disk ---- */
 
 /* Lets the file of a replica grow by so many pages; -1: as it likes. */
