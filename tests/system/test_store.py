@@ -746,7 +746,7 @@ def test_an_image_from_when_it_had_the_only_replica():
         until("three vote", lambda: all(node.facts().get("control.voters") == "3" for node in (b, c)))
         for node in b, c:
             run(a, "add", "blog", node.name)
-        run(a, "set", "blog", "late", "x:=2")
+        until("it takes a write", lambda: a.ask("store set", "blog", "late", "x:=2").returncode == 0)
         until("all have the rows", lambda: all("late" in own_rows(node) for node in (b, c)))
         a.kill()
         shutil.rmtree(a.data)
