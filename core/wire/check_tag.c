@@ -15,6 +15,7 @@ static const struct {
 } numbers[] = {
     {" every=", offsetof(struct hm_check_tag, every_ms)},
     {" timeout=", offsetof(struct hm_check_tag, timeout_ms)},
+    {" fall=", offsetof(struct hm_check_tag, fall)},
     {" gone=", offsetof(struct hm_check_tag, gone_ms)},
     {" here=", offsetof(struct hm_check_tag, here)},
 };

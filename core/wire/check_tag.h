@@ -17,6 +17,7 @@ struct hm_check_tag {
     uint32_t every_ms;   /* of `told`: it has failed unless it is told so often, 0: it is told only
                             when something has changed; of others 0: the default */
     uint32_t timeout_ms; /* 0: the default */
+    uint32_t fall;       /* failures in a row after which it counts as failing; 0: the default */
     uint32_t gone_ms;    /* the service ends when the check has failed for so long; 0: never */
     uint32_t here;       /* 1: the program listens on the loopback address */
     char path[HM_TAG_BYTES_MAX + 1]; /* empty: none */

@@ -83,6 +83,7 @@ static struct hm_check_plan plan_of_tag(const struct hm_check_tag *tag, const ch
 {
     bool told = tag->what == HM_CHECK_TOLD;
     uint32_t every_ms = told ? HM_CHECK_TOLD_ONCE : 500;
+    uint32_t fall = tag->fall ? tag->fall : 3;
     struct hm_check_plan plan = {
         .told = told,
         .here = tag->here,
@@ -94,7 +95,7 @@ static struct hm_check_plan plan_of_tag(const struct hm_check_tag *tag, const ch
         .every_ms = tag->every_ms ? hm_max(tag->every_ms, 100) : every_ms,
         .timeout_ms = tag->timeout_ms ? tag->timeout_ms : 1000,
         .gone_ms = tag->gone_ms,
-        .fall = told ? 1 : 3,
+        .fall = told ? 1 : fall,
         .rise = 1,
     };
     return hm_check_plan_copy(&plan);

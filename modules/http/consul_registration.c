@@ -227,6 +227,8 @@ bool hm_http_check_read(const json_t *body, const struct hm_addr *service,
         tag->every_ms = hm_http_consul_time(body, "Interval", refusal);
         tag->timeout_ms = hm_http_consul_time(body, "Timeout", refusal);
         tag->timeout_ms = tag->timeout_ms ? tag->timeout_ms : 10000; /* as Consul has it */
+        json_int_t fall = json_integer_value(hm_http_consul_field(body, "FailuresBeforeCritical"));
+        tag->fall = fall > 1 ? (uint32_t)hm_min((uint64_t)fall, UINT32_MAX) : 1;
     } else {
         tag->what = HM_CHECK_TOLD;
         tag->every_ms = hm_http_consul_time(body, "TTL", refusal);

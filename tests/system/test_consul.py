@@ -296,6 +296,20 @@ def test_checks():
         put(api, "service/register", {"Name": "web", "Port": 8080, "Checks": checks})
         until("one fails", lambda: states()["service:web:1"][0] == "critical" and states()["up"][0] == "passing")
 
+        # As in Consul the first failure counts, unless the check names another number.
+        for more, failures in ({}, 1), ({"FailuresBeforeCritical": 5}, 5):
+            with socket.create_server(("127.0.0.1", 0)) as program:
+                program.settimeout(30)
+                check = {"HTTP": f"http://127.0.0.1:{program.getsockname()[1]}/", "Interval": "100ms", "Timeout": "5m", **more}
+                put(api, "service/register", {"Name": "web", "Port": 8080, "Check": check})
+                for number, code in enumerate([200] + failures * [503]):
+                    with program.accept()[0] as asker:
+                        asker.recv(4096)
+                        if number > 0:
+                            until(f"it is served before failure {number}", is_served)
+                        asker.sendall(b"HTTP/1.0 %d X\r\n\r\n" % code)
+                until(f"it is critical after failure {failures}", lambda: not is_served())
+
         for scheme, port in ("http", 80), ("https", 443):
             put(api, "service/register", {"Name": "web", "Port": 8080, "Check": {"HTTP": f"{scheme}://localhost/up", "Interval": "1m"}})
             assert f":{port}/up" in str(node.json("services", "web")), node.json("services", "web")
