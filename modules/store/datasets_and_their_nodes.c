@@ -157,10 +157,10 @@ static void print_path(const struct hm_store *store, const struct hm_name *name,
 /* In the writer's thread, which has closed the file if it was open. */
 static void run_remove(struct hm_store_job *job)
 {
-    static const char *const suffixes[] = {"", "-wal", "-shm"};
+    static const char *const suffixes[] = {"", "-wal", "-shm", "." HM_STORE_BEFORE};
     struct hm_buf *path = &job->body;
     size_t size = path->size;
-    for (size_t i = 0; i < 3; i++) {
+    for (size_t i = 0; i < HM_COUNT(suffixes); i++) {
         path->size = size;
         hm_buf_append_text(path, suffixes[i]);
         (void)!unlink(hm_buf_text(path));

@@ -8,6 +8,9 @@
 #include <errno.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
 
 /* A replica whose clock is further ahead than this is refused: its writes would win for ever. */
 #define AHEAD_MS 300000u
@@ -16,11 +19,12 @@
 /* Larger changes are not pushed: the others hear of them, and ask, one page after the other. They
  * ask each second, so a push that takes longer would come twice. */
 #define PUSH_BYTES    (128u << 10)
-#define PAGE_ROWS     8192u  /* that are looked at for an answer */
-#define HEARD_MS      10000u /* a replica that was not heard for so long is away */
-#define NAMED_BYTES   200u   /* of a key, in a refusal */
-#define ENDED_AT_ONCE 1000   /* rows that are deleted in one round, because they have ended */
-#define ROW_HAS_ENDED 0      /* besides enum hm_store_what: a deletion that ends no later row */
+#define SPARE_BYTES   (64u << 20) /* of the disk, which PATH.before leaves free */
+#define PAGE_ROWS     8192u       /* that are looked at for an answer */
+#define HEARD_MS      10000u      /* a replica that was not heard for so long is away */
+#define NAMED_BYTES   200u        /* of a key, in a refusal */
+#define ENDED_AT_ONCE 1000        /* rows that are deleted in one round, because they have ended */
+#define ROW_HAS_ENDED 0 /* besides enum hm_store_what: a deletion that ends no later row */
 
 /* ---- time ---- */
 
@@ -662,6 +666,37 @@ static bool put_aside(struct hm_store_replica *replica, struct hm_store_vector h
     return (!file || fclose(file) == 0) && is_saved;
 }
 
+/* Writes all rows to a file, as lines for `hivemind store import`, where the disk has room to
+ * spare. Version vectors cannot tell a row that the others have deleted from one that they have
+ * lost, as by an older image or a restore, so put_aside may leave out the last copy of a row. */
+static void keep_rows(struct hm_store_replica *replica)
+{
+    HM_LOCAL(hm_buf, name);
+    HM_LOCAL(hm_buf, line);
+    struct stat about;
+    struct statvfs disk;
+    hm_buf_printf(&name, "%s.%s", replica->path, HM_STORE_BEFORE);
+    bool has_room =
+        stat(replica->path, &about) == 0 && statvfs(replica->path, &disk) == 0 &&
+        (uint64_t)disk.f_bavail * disk.f_frsize > 2 * (uint64_t)about.st_size + SPARE_BYTES;
+    FILE *file = has_room ? fopen(hm_buf_text(&name), "we") : NULL;
+    if (!file) {
+        return;
+    }
+    sqlite3_stmt *statement =
+        hm_store_sql(&replica->file, "SELECT cells, key FROM kept WHERE " HM_STORE_IS_THERE, "");
+    while (hm_store_step(&replica->file, statement)) {
+        struct hm_store_row row = read_cells(replica, statement);
+        print_later(replica, &row, hm_store_column(statement, 1), &(struct hm_store_vector){0},
+                    &line);
+        fputs(hm_buf_text(&line), file);
+        hm_buf_clear(&line);
+        hm_arena_clear(&replica->arena);
+    }
+    (void)!(fflush(file) || fsync(fileno(file)));
+    fclose(file);
+}
+
 /* Begins to copy another replica, which has this. If this one's clock was ahead, its times are
  * forgotten. */
 static bool begin_copy(struct hm_store_replica *replica, uint64_t now_ms,
@@ -669,6 +704,9 @@ static bool begin_copy(struct hm_store_replica *replica, uint64_t now_ms,
 {
     if (!put_aside(replica, *has)) {
         return false;
+    }
+    if (replica->has.writer) { /* else it is new, or has only a part of a copy */
+        keep_rows(replica);
     }
     open_transaction(replica);
     hm_store_run(&replica->file, "DELETE FROM kept");

@@ -18,6 +18,8 @@
 #define HM_STORE_FORGET_MS 600000u
 /* What a replica alone had when it took a fresh copy of another one is in the file PATH.aside. */
 #define HM_STORE_ASIDE "aside"
+/* All rows that it had before its last fresh copy are in the file PATH.before. */
+#define HM_STORE_BEFORE "before"
 
 /* Another replica, as it was when it last told of itself. */
 struct hm_store_replica_other {
