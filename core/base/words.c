@@ -3,7 +3,10 @@
 #include "core/base/assert.h"
 #include "core/base/utf8.h"
 
+#include <stdio.h>
 #include <string.h>
+
+#define TEXT_BYTES 4096 /* limit of an argument in a command */
 
 bool hm_text_line(struct hm_bytes *rest, struct hm_bytes *line)
 {
@@ -91,22 +94,66 @@ void hm_text_put_word(struct hm_buf *out, const char *word)
     hm_buf_append_text(out, quote);
 }
 
-void hm_text_put_command(struct hm_buf *out, const char *format, va_list arguments)
+/* Prints the conversion of printf that begins at `at` with the next arguments, which it consumes.
+ * Returns its last letter. */
+static const char *convert(char text[TEXT_BYTES], const char *at, va_list *arguments)
+{
+    char conversion[16];
+    va_list copy;
+    const char *last = at + 1 + strcspn(at + 1, "%scdiouxXefgp");
+    HM_ASSERT(*last && last - at < (int)sizeof conversion - 1);
+    snprintf(conversion, sizeof conversion, "%.*s", (int)(last + 1 - at), at);
+    va_copy(copy, *arguments);
+    vsnprintf(text, TEXT_BYTES, conversion, copy);
+    va_end(copy);
+    for (const char *star = conversion; (star = strchr(star, '*')); star++) {
+        (void)va_arg(*arguments, int);
+    }
+    if (strchr("efg", *last)) {
+        (void)va_arg(*arguments, double);
+    } else if (strstr(conversion, "ll") || strchr(conversion, 'j')) {
+        (void)va_arg(*arguments, long long);
+    } else if (strpbrk(conversion, "splzt")) {
+        (void)va_arg(*arguments, size_t); /* as wide as a pointer and a long */
+    } else if (*last != '%') {
+        (void)va_arg(*arguments, int);
+    }
+    return last;
+}
+
+static void put_formatted(struct hm_buf *out, const char *format, va_list given, bool is_command)
 {
     size_t before = out->size;
     bool is_quoted = false;
+    char text[TEXT_BYTES];
+    va_list arguments;
+    va_copy(arguments, given);
     for (const char *at = format; *at; at++) {
-        is_quoted ^= *at == '\'';
-        if (*at != '%' || *++at == '%') {
+        bool is_comment = at >= format + 2 && strncmp(at - 2, "# ", 2) == 0;
+        is_quoted ^= is_command && *at == '\'';
+        is_command |= strncmp(at, "; ", 2) == 0;
+        if (*at != '%') {
             hm_put_u8(out, (uint8_t)*at);
-        } else if (*at != 's') {
-            HM_ASSERT(*at == 'u' || *at == 'd');
-            hm_buf_printf(out, *at == 'u' ? "%u" : "%d", va_arg(arguments, int));
-        } else if (is_quoted) {
-            put_quoted(out, va_arg(arguments, const char *));
+        } else if (*(at = convert(text, at, &arguments)) != 's' || (is_command && is_comment)) {
+            hm_buf_append_text(out, text);
+        } else if (!is_command) {
+            for (const char *letter = text; *letter; letter++) {
+                hm_put_u8(out, *letter == ';' ? ',' : (uint8_t)*letter);
+            }
         } else {
-            hm_text_put_word(out, va_arg(arguments, const char *));
+            (is_quoted ? put_quoted : hm_text_put_word)(out, text);
         }
     }
+    va_end(arguments);
     hm_utf8_make_plain(out->data + before, out->size - before);
+}
+
+void hm_text_put_command(struct hm_buf *out, const char *format, va_list arguments)
+{
+    put_formatted(out, format, arguments, true);
+}
+
+void hm_text_put_finding(struct hm_buf *out, const char *format, va_list arguments)
+{
+    put_formatted(out, format, arguments, false);
 }

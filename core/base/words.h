@@ -22,7 +22,10 @@ bool hm_text_copy(struct hm_bytes text, char *out, size_t size);
 bool hm_text_is_word(const char *text);
 /* Appends a word as a shell takes it, in quotes if it needs them. */
 void hm_text_put_word(struct hm_buf *out, const char *word);
-/* Appends a command for people to paste. Each %s of the format stays one word for the shell,
- * whatever it has, also between single quotes of the format; %u, %d and %% are as in printf, and
- * nothing else is there. Control characters become question marks. */
+/* Appends a command for people to paste, by a format of printf. Each %s stays one word for the
+ * shell, whatever it has, also between single quotes of the format; one that follows "# " is the
+ * text of a comment. Control characters become question marks. */
 void hm_text_put_command(struct hm_buf *out, const char *format, va_list arguments);
+/* Appends a sentence, and behind the first "; " of the format such a command. No argument can begin
+ * the command: in the sentence its semicolons become commas. */
+void hm_text_put_finding(struct hm_buf *out, const char *format, va_list arguments);

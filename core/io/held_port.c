@@ -194,11 +194,7 @@ void hm_held_port_program(int pid, char name[HM_PROGRAM_NAME_BYTES])
     bool known = hm_text_read_proc(pid, "comm", &text) && text.size;
     text.size -= known; /* its newline */
     snprintf(name, HM_PROGRAM_NAME_BYTES, "%s", known ? hm_buf_text(&text) : "a process");
-    /* Any user chooses this name, and in a fact a command begins behind a semicolon. */
-    hm_utf8_make_plain(name, strlen(name));
-    for (char *at = name; (at = strchr(at, ';'));) {
-        *at = '?';
-    }
+    hm_utf8_make_plain(name, strlen(name)); /* any user chooses it */
 }
 
 bool hm_module_port_holder(const struct hm_addr *addr, bool tcp, struct hm_buf *out)

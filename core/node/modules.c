@@ -1,6 +1,7 @@
 /* Runs the modules of a node, and implements functions of hivemind/module.h. */
 #include "core/node/modules.h"
 
+#include "core/base/words.h"
 #include "core/conf/error_list.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/host/own_services.h"
@@ -295,7 +296,7 @@ void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const cha
 
 static bool matters(struct hm_bytes key)
 {
-    return hm_bytes_begin(key, hm_bytes_of_text("failing ")) ||
+    return hm_bytes_begin(key, hm_bytes_of_text(HM_FACT_FAILING)) ||
            hm_bytes_equal(key, hm_bytes_of_text(HM_FACT_ONLY_HERE)) ||
            hm_bytes_equal(key, hm_bytes_of_text(HM_FACT_MORE));
 }
@@ -303,7 +304,8 @@ static bool matters(struct hm_bytes key)
 void hm_modules_add_fact(struct hm_node *node, const char *key, const char *format,
                          va_list arguments)
 {
-    char value[512];
+    HM_LOCAL(hm_buf, value);
+    char text[512];
     struct hm_facts *facts = node->facts;
     size_t place = facts->count;
     if (facts->count == HM_FACTS_MAX) {
@@ -319,10 +321,14 @@ void hm_modules_add_fact(struct hm_node *node, const char *key, const char *form
         hm_bytes_free(facts->items[place - 1].value);
         facts->items[place - 1] = facts->items[--facts->count];
     }
-    vsnprintf(value, sizeof value, format, arguments);
-    HM_APPEND(node->facts->items, node->facts->count) =
-        (struct hm_pair){.key = hm_bytes_copy(hm_bytes_of_text(key)),
-                         .value = hm_bytes_copy(hm_bytes_of_text(value))};
+    if (hm_bytes_begin(hm_bytes_of_text(key), hm_bytes_of_text(HM_FACT_FAILING))) {
+        hm_text_put_finding(&value, format, arguments);
+    } else {
+        vsnprintf(text, sizeof text, format, arguments);
+        hm_buf_append_text(&value, text);
+    }
+    HM_APPEND(node->facts->items, node->facts->count) = (struct hm_pair){
+        .key = hm_bytes_copy(hm_bytes_of_text(key)), .value = hm_bytes_copy(hm_buf_view(&value))};
 }
 
 void hm_module_fact(struct hm_module_ctx *ctx, const char *key, const char *format, ...)

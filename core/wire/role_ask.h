@@ -66,6 +66,9 @@ enum hm_nginx_ask {
 
 /* The key of a status fact about data that would be lost with this machine: `leave` is refused. */
 #define HM_FACT_ONLY_HERE "only here"
+/* Begins the keys of facts that `hivemind doctor` reports, such as "failing dataset blog". The
+ * value is a sentence, and behind the first "; " the command that helps (hm_text_put_finding). */
+#define HM_FACT_FAILING "failing "
 
 /* What role store is asked. */
 #define HM_STORE_ROLE  "store"

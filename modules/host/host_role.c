@@ -280,21 +280,25 @@ static bool is_waiting(const struct hm_host_service *service)
            hm_check_health(service->check) == HM_HEALTH_UNKNOWN;
 }
 
-/* Writes what gives the service the virtual host that the refusal names. */
-static void write_way_out(const struct hm_service *service, bool in_container,
-                          struct hm_bytes refusal, struct hm_buf *out)
+/* Tells why a virtual host was refused, and what gives it to the service. */
+static void tell_refusal(struct hm_module_ctx *ctx, const char *key,
+                         const struct hm_service *service, bool in_container,
+                         struct hm_bytes refusal)
 {
+    const uint8_t *end = memchr(refusal.data, ';', refusal.size);
+    struct hm_bytes why = {refusal.data, end ? (size_t)(end - refusal.data) : refusal.size};
     struct hm_bytes site = hm_text_word(&refusal);
     bool is_own = HM_FIND(service->vhosts, service->vhosts_count, one,
                           hm_bytes_equal(one->name, site)) != NULL;
     if (is_own && memmem(refusal.data, refusal.size, "--take", strlen("--take"))) {
-        hm_buf_printf(out,
-                      "hivemind announce %s 0 --vhost '%.*s' --take  # on a control node or DNS "
-                      "server, if the other one is gone for good",
-                      service->name.text, HM_TEXT(site));
+        hm_module_fact(
+            ctx, key,
+            "%.*s; hivemind announce %s 0 --vhost '%.*s' --take  # on a control node or DNS "
+            "server, if the other one is gone for good",
+            HM_TEXT(why), service->name.text, HM_TEXT(site));
     } else {
-        hm_buf_append_text(out,
-                           in_container ? "change its label" : "announce it with another --vhost");
+        hm_module_fact(ctx, key, "%.*s; # %s", HM_TEXT(why),
+                       in_container ? "change its label" : "announce it with another --vhost");
     }
 }
 
@@ -312,7 +316,6 @@ static void tell_refusals(const struct hm_host *host)
             HM_FIND(host->settings.services.items, host->settings.services.count, one,
                     hm_name_equal_nocase(&(*one)->service.name, &refusal->service));
         const char *container = own ? hm_host_container(*own) : NULL;
-        const uint8_t *end = memchr(refusal->reason.data, ';', refusal->reason.size);
         char key[300];
         struct hm_bytes words = hm_bytes_of_text(container ? container : "service ");
         struct hm_bytes kind = hm_text_word(&words);
@@ -320,11 +323,7 @@ static void tell_refusals(const struct hm_host *host)
                                          : hm_name_bytes(&refusal->service);
         snprintf(key, sizeof key, "failing %.*s %.*s", HM_TEXT(kind), HM_TEXT(name));
         if (own) {
-            HM_LOCAL(hm_buf, way_out);
-            write_way_out(&(*own)->service, container, refusal->reason, &way_out);
-            hm_module_fact(host->ctx, key, "%.*s; %s",
-                           (int)(end ? (size_t)(end - refusal->reason.data) : refusal->reason.size),
-                           (const char *)refusal->reason.data, hm_buf_text(&way_out));
+            tell_refusal(host->ctx, key, &(*own)->service, container, refusal->reason);
         } else if (refusal->service.size == 0) { /* of the whole host */
             hm_module_fact(host->ctx, "failing virtual hosts",
                            "a host is granted %u; # announce the others on another machine",

@@ -514,7 +514,8 @@ static void on_status(struct hm_module_ctx *ctx)
     struct http *http = hm_module_state(ctx);
     HM_LOCAL(hm_buf, why);
     if (http->port_is_taken && start_server(ctx, &why) != HM_OK) {
-        hm_module_fact(ctx, "failing http", "%.*s", HM_TEXT(why));
+        hm_module_fact(ctx, "failing http", "%.*s; ss -ltnp sport = :%u", HM_TEXT(why),
+                       http->settings.listen.port);
     }
     if (http->server) {
         hm_module_fact(ctx, "http.listen", "%s", HM_ADDR_TEXT(&http->listens));

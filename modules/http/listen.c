@@ -18,8 +18,7 @@ static void explain(const struct hm_addr *addr, const char *key, int code, struc
         if (!hm_module_port_holder(addr, true, error)) {
             hm_buf_append_text(error, "a process of another user");
         }
-        hm_buf_printf(error, "; ss -ltnp sport = :%u  # end that, or choose another port",
-                      addr->port);
+        hm_buf_append_text(error, ": end that, or choose another port");
     } else if (code == EADDRNOTAVAIL) {
         hm_buf_append_text(error, "is no address of this machine; `ip address` lists those");
     } else if (code == EACCES) {

@@ -248,26 +248,40 @@ static void on_fini(struct hm_module_ctx *ctx)
     }
 }
 
-/* What is wrong with this node's replica, and a command that helps; NULL: nothing. */
-static const char *find_fault(const struct hm_store_dataset *dataset)
+/* Tells what is wrong with this node's replica, and a command that helps. */
+static void tell_fault(struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset)
 {
-    if (dataset->is_refused) {
-        return "the other replicas refuse it, as this machine's clock is more than 5 minutes "
-               "ahead; timedatectl set-ntp true";
-    }
-    switch (dataset->status) {
-    case HM_OK:
-        return dataset->differs
-                   ? "another replica has the same changes, and other rows; hivemind store status"
-                   : NULL;
-    case HM_NOT_READY:
-        return NULL; /* it copies another one */
-    case HM_NO_SPACE:
-        return "the disk is full; df -h /var/lib/hivemind";
-    default:
-        return "its file cannot be used; journalctl -u hivemind -g dataset";
+    char key[HM_NAME_MAX + 20];
+    const char *name = dataset->name.text;
+    snprintf(key, sizeof key, "failing dataset %s", name);
+    if (dataset->status == HM_DAMAGED) {
+        hm_module_fact(ctx, key,
+                       "its file is damaged, and no other machine has the rows; gzip -dc "
+                       "/var/backups/hivemind/store/%s.gz >/root/rows && mv %s.damaged* /root "
+                       "&& hivemind store import %s </root/rows  # control nodes have backups",
+                       name, dataset->files->path, name);
+    } else if (dataset->is_refused) {
+        hm_module_fact(ctx, key,
+                       "the other replicas refuse it, as this machine's clock is more than 5 "
+                       "minutes ahead; timedatectl set-ntp true");
+    } else if (dataset->status == HM_OK && dataset->differs) {
+        hm_module_fact(
+            ctx, key,
+            "another replica has the same changes, and other rows; hivemind store status");
+    } else if (dataset->status == HM_NO_SPACE) {
+        hm_module_fact(ctx, key, "the disk is full; df -h /var/lib/hivemind");
+    } else if (dataset->status != HM_OK && dataset->status != HM_NOT_READY) { /* or it copies */
+        hm_module_fact(ctx, key, "its file cannot be used; journalctl -u hivemind -g dataset");
     }
 }
+
+/* What doctor proposes for a file that `read` prints rows of. Nothing is deleted behind a pipe: its
+ * first program may fail, or not be there. */
+#define LEFT_FILE(read)                                                                            \
+    "it may lack rows that this machine alone had, whose import replaces newer ones with the "     \
+    "same "                                                                                        \
+    "keys; f=%s && " read " >/root/rows && hivemind store export %.*s >/root/before-$(date +%%s) " \
+    "&& hivemind store import %.*s </root/rows && rm \"$f\""
 
 /* Names files with rows that are in no dataset. A replica's own file is one when its dataset was
  * made anew while this machine was away. */
@@ -290,18 +304,12 @@ static void tell_left_files(struct hm_module_ctx *ctx)
         snprintf(key, sizeof key, "failing dataset %.*s", name_size, file);
         if (!dataset) {
             bool is_aside = strcmp(strrchr(file, '.'), "." HM_STORE_ASIDE) == 0;
-            /* Nothing is deleted behind a pipe: its first program may fail, or not be there. The
-             * path stands once, as a long fact is cut. */
             hm_module_fact(ctx, key,
-                           "it may lack rows that this machine alone had, whose import replaces "
-                           "newer ones with the same keys; f=%s && %s >/root/rows && "
-                           "hivemind store export %.*s >/root/before-$(date +%%s) && "
-                           "hivemind store import %.*s </root/rows && rm $f",
-                           path,
-                           is_aside ? "cat $f"
-                                    : "sqlite3 -readonly $f \"SELECT json_object('put', key, "
-                                      "'row', json(row)) FROM rows\"",
-                           name_size, file, name_size, file);
+                           is_aside
+                               ? LEFT_FILE("cat \"$f\"")
+                               : LEFT_FILE("sqlite3 -readonly \"$f\" \"SELECT json_object('put', "
+                                           "key, 'row', json(row)) FROM rows\""),
+                           path, name_size, file, name_size, file);
         }
     }
     globfree(&found);
@@ -317,16 +325,7 @@ static void on_status(struct hm_module_ctx *ctx)
         if (dataset->files) {
             snprintf(key, sizeof key, "store.%s", dataset->name.text);
             hm_module_fact(ctx, key, "%s", hm_store_state(dataset));
-        }
-        snprintf(key, sizeof key, "failing dataset %s", dataset->name.text);
-        if (dataset->files && dataset->status == HM_DAMAGED) {
-            hm_module_fact(ctx, key,
-                           "its file is damaged, and no other machine has the rows; gzip -dc "
-                           "/var/backups/hivemind/store/%s.gz >/root/rows && mv %s.damaged* /root "
-                           "&& hivemind store import %s </root/rows  # control nodes have backups",
-                           dataset->name.text, dataset->files->path, dataset->name.text);
-        } else if (dataset->files && find_fault(dataset)) {
-            hm_module_fact(ctx, key, "%s", find_fault(dataset));
+            tell_fault(ctx, dataset);
         }
         if (hm_store_is_only_here(ctx, dataset)) {
             const char *name = dataset->name.text;

@@ -85,7 +85,7 @@ def test_labels():
         # The virtual host of another service, until it has no label for that.
         engine.run("thief", ports[10], {"hivemind": "thief --vhost shop.corp.internal"})
         until("it is named", lambda: node.facts().get("failing container thief") ==
-              "shop.corp.internal belongs to service shop; change its label")
+              "shop.corp.internal belongs to service shop; # change its label")
         engine.remove("thief")
         until("it is not any more", lambda: "failing container thief" not in node.facts())
         # What cannot be announced says so.

@@ -758,6 +758,21 @@ def test_an_image_from_when_it_had_the_only_replica():
         assert sorted(own_rows(a)) == ["early", "late"], own_rows(a)
         aside, = (a.data / "store").glob("*.aside")
         assert json.loads(aside.read_text()) == {"patch": "astray", "row": {"x": 3}}
+        before, = (a.data / "store").glob("*.before")
+        assert sorted(line.get("put") or line["patch"] for line in map(json.loads, before.read_text().splitlines())) == ["astray", "early"]
+        run(a, "drop", "blog", "--yes")
+        until("it goes with the dataset", lambda: not before.exists())
+
+
+def test_names_of_files_are_no_commands():
+    with Cluster() as cluster:
+        data = cluster.dir / "a; b"
+        node = cluster.add("s1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n", data=data).start()
+        until("a dataset is made", lambda: node.ask("store create", "blog").returncode == 0)
+        run(node, "set", "blog", "k", "v:=1")
+        (data / "store" / "$(reboot)-1.aside").touch()
+        said = node.facts()["failing dataset $(reboot)"]
+        assert f"; f='{data}/store/$(reboot)-1.aside' && " in said and "import '$(reboot)' <" in said, said
 
 
 def test_one_stands_in():

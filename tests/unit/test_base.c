@@ -323,15 +323,28 @@ static void put_command(struct hm_buf *out, const char *format, ...)
     va_end(arguments);
 }
 
+static void put_finding(struct hm_buf *out, const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    hm_text_put_finding(out, format, arguments);
+    va_end(arguments);
+}
+
 /* What another machine said stays one word, and on its line. */
 TEST(test_a_command_with_foreign_words)
 {
     HM_LOCAL(hm_buf, out);
     assert_true(hm_text_is_word("corp.internal") && !hm_text_is_word("a;b") &&
                 !hm_text_is_word(""));
-    put_command(&out, "mv %s '%s %u' 100%% # %s", "a;b", "it's $(c)", 7u, "d\nreboot");
-    assert_string_equal(hm_buf_text(&out), "mv 'a;b' 'it'\\''s $(c) 7' 100% # 'd?reboot'");
+    put_command(&out, "mv %s '%s %u' 100%% # rm %s", "a;b", "it's $(c)", 7u, "d\nreboot");
+    assert_string_equal(hm_buf_text(&out), "mv 'a;b' 'it'\\''s $(c) 7' 100% # rm 'd?reboot'");
     hm_buf_clear(&out);
     put_command(&out, "kill %d; cp %s %s", -9, "/a/b-c.d", "");
     assert_string_equal(hm_buf_text(&out), "kill -9; cp /a/b-c.d ''");
+    hm_buf_clear(&out);
+    put_finding(&out, "%s has %llu of %.1f%%, %.*s; rm %.*s # %s, or %s", "a; reboot", 1ull << 40,
+                0.5, 1, ";x", 2, "`b`", "it's\ngone", "$c");
+    assert_string_equal(hm_buf_text(&out),
+                        "a, reboot has 1099511627776 of 0.5%, ,; rm '`b' # it's?gone, or '$c'");
 }

@@ -8,6 +8,7 @@
 #include "core/state/members.h"
 #include "core/wire/role_ask.h"
 
+#include <ctype.h>
 #include <libgen.h>
 #include <stdio.h>
 #include <string.h>
@@ -226,14 +227,19 @@ void hm_check_zones(struct hm_doctor *doctor)
 
 /* ---- transfers ---- */
 
-/* Adds the commands that a sentence has between backticks. False: it has none. */
+/* Adds the commands of this program that a sentence has between backticks, if they consist of plain
+ * words. False: it has none. */
 static bool fix_as_told(struct hm_doctor *doctor, const char *sentence)
 {
     bool found = false;
     const char *from = strchr(sentence, '`');
     for (const char *to; from && (to = strchr(from + 1, '`')); from = strchr(to + 1, '`')) {
-        hm_doctor_fix_composed(doctor, "%.*s", (int)(to - from - 1), from + 1);
-        found = true;
+        if (strncmp(from, "`hivemind ", 10) == 0 &&
+            !HM_FIND(from + 1, (size_t)(to - from - 1), letter,
+                     !isalnum((uint8_t)*letter) && !strchr(" ._-", *letter))) {
+            hm_doctor_fix_composed(doctor, "%.*s", (int)(to - from - 1), from + 1);
+            found = true;
+        }
     }
     return found;
 }

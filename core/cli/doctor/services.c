@@ -65,12 +65,10 @@ static void tell_astray(struct hm_doctor *doctor, const struct hm_instance *inst
     }
 }
 
-/* Reports what modules say of themselves: facts whose key begins with "failing ", such as "failing
- * dataset blog". The value is a sentence, and behind the first "; " the command that helps, so a
- * module lets no text from elsewhere in the sentence have a semicolon. */
+/* Reports what modules say of themselves. The node has quoted the words of their commands. */
 static void tell_failing(struct hm_doctor *doctor)
 {
-    const char begins[] = "failing ";
+    const char begins[] = HM_FACT_FAILING;
     HM_EACH(doctor->status.facts, doctor->status.facts_count, fact) {
         const char *value = (const char *)fact->value.data;
         const char *fix = memmem(value, fact->value.size, "; ", 2);

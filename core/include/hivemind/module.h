@@ -228,7 +228,9 @@ void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const cha
                    const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* Are lines of this level logged? For modules that need some work to make a line. */
 bool hm_module_logs(const struct hm_module_ctx *ctx, enum hm_log_level level);
-/* Adds a line to `hivemind status`. A number whose key has a dot is only shown with --all. */
+/* Adds a line to `hivemind status`. A number whose key has a dot is only shown with --all. With a
+ * key "failing THING" and a format "SENTENCE; COMMAND" `hivemind doctor` reports it, and proposes
+ * the command; each %s in the command is quoted as one word of a shell. */
 void hm_module_fact(struct hm_module_ctx *ctx, const char *key, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Reports a value, or a whole histogram, from the hook `metrics`. Everything is copied. A metric
