@@ -10,6 +10,8 @@
 #include "core/io/key_file.h"
 #include "core/node/control/restore.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
@@ -40,6 +42,7 @@ struct restore {
     int lock;                    /* of the directory; -1: not locked yet */
     struct hm_disk_file *files;  /* in the directory, when it was locked */
     size_t file_count;
+    int opened; /* the directory, if root restores; else -1 */
 };
 
 static void describe_self(struct restore *restore, const struct hm_backup_check *check)
@@ -110,11 +113,17 @@ static enum hm_status check_backup(const struct restore *restore,
 }
 
 /* Locks the directory, so that no node can start in it, then checks that it is empty enough for a
- * restore. */
+ * restore. Root follows no link that the node's user may have put in its place. */
 static enum hm_status look_inside(struct restore *restore, const struct hm_backup_head *head,
                                   struct hm_buf *error)
 {
     const char *directory = restore->target->directory;
+    if (geteuid() == 0 && (restore->opened = hm_disk_open(AT_FDCWD, directory, true)) < 0) {
+        hm_buf_printf(error,
+                      "cannot open %s: %s; remove a link there, or write its target under `data`",
+                      directory, strerror(errno));
+        return HM_IO;
+    }
     enum hm_status status = hm_disk_lock(directory, &restore->lock, error);
     if (status == HM_OK) {
         status = hm_disk_load(directory, &restore->files, &restore->file_count, error);
@@ -144,7 +153,9 @@ static enum hm_status hand_over(const char *directory, bool made, struct hm_buf 
 static enum hm_status write_ops(void *context, const struct hm_disk_op *ops, size_t count)
 {
     const struct restore *restore = context;
-    return hm_disk_do(restore->target->directory, ops, count);
+    char opened[sizeof "/proc/self/fd/-2147483648"];
+    snprintf(opened, sizeof opened, "/proc/self/fd/%d", restore->opened);
+    return hm_disk_do(restore->opened >= 0 ? opened : restore->target->directory, ops, count);
 }
 
 /* Lists the services that the configuration declares. Only role host has this key. */
@@ -243,7 +254,7 @@ int hm_restore_check(const struct hm_restore_target *target, const struct hm_bac
 int hm_restore_into(const struct hm_restore_target *target, struct hm_backup_check *check,
                     const struct hm_given *given)
 {
-    struct restore restore = {.target = target, .lock = -1};
+    struct restore restore = {.target = target, .lock = -1, .opened = -1};
     struct hm_buf error = {0};
     bool done = false;
     describe_self(&restore, check);
@@ -255,6 +266,7 @@ int hm_restore_into(const struct hm_restore_target *target, struct hm_backup_che
         code = hm_given_option(given, KEY_CHECK) ? EXIT_OK : EXIT_FAILED;
     }
     hm_close(restore.lock);
+    hm_close(restore.opened);
     hm_disk_files_free(restore.files, restore.file_count);
     return code;
 }

@@ -93,6 +93,14 @@ def test_a_lost_control_plane_comes_back():
         assert "epoch 65537 follows epoch 1" in asked.stdout, asked
         assert restore(nodes[1], file, "--check").returncode == 0
         assert not nodes[1].data.exists()
+        if os.geteuid() == 0:  # the node's user has put a link in the place of its directory
+            (cluster.dir / "of-root").mkdir()
+            nodes[1].data.symlink_to(cluster.dir / "of-root")
+            os.lchown(nodes[1].data, 65534, 65534)
+            refused = restore(nodes[1], file, "--yes")
+            assert not list((cluster.dir / "of-root").iterdir()), refused
+            bad(refused, 1, "write its target under `data`")
+            nodes[1].data.unlink()
         done = restore(nodes[1], file, "--yes")
         assert done.returncode == 0 and "epoch 65537 begins" in done.stdout, done
         bad(restore(nodes[1], file, "--yes"), 1, "is there already")
