@@ -1,5 +1,6 @@
 #include "core/cli/node_place.h"
 
+#include "core/conf/value.h"
 #include "core/io/choose_own_address.h"
 #include "core/io/control_socket.h"
 #include "core/io/directory_listing.h"
@@ -171,9 +172,9 @@ enum hm_status hm_place_check_name(const char *file, const struct hm_settings *s
     bool begins = line && line->origin.line && access(path, F_OK) != 0 && errno == ENOENT;
     HM_LISTING(listing, begins && realpath(file, path) ? opendir(DATA_PARENT) : NULL);
     const struct dirent *entry = listing ? readdir(listing) : NULL;
-    /* No node's name has a dot, so directories that were put aside do not count. */
+    /* Only names of nodes count: not directories that were put aside, nor text for a shell. */
     while (entry &&
-           (strchr(entry->d_name, '.') || !ran_with(entry->d_name, path) ||
+           (!hm_conf_name_fits(HM_CONF_LABEL, entry->d_name) || !ran_with(entry->d_name, path) ||
             (moves && strcmp(entry->d_name, place->name.text) != 0) || !was_here(entry->d_name))) {
         entry = readdir(listing);
     }

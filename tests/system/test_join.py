@@ -82,6 +82,9 @@ def test_four_machines():
         others[0].run("unshare --net hivemind check-config")  # the clone of a disk, with another address, may
         assert others[0].run("systemctl restart hivemind", check=False).returncode != 0
         assert "write `name: m2`" in others[0].journal("hivemind")
+        # The node's user chooses the names of directories there, and root pastes the commands that are proposed.
+        said = others[0].run("cd /var/lib/hivemind; systemctl stop hivemind; mv m2 'a;reboot'; hivemind check-config 2>&1; mv 'a;reboot' m2").stdout
+        assert "reboot" not in said, said
         # The same for a larger disk, which is empty; and a file that the node's user cannot read.
         moves = "mkdir -pm 700 /srv/disk && chown --reference=/var/lib/hivemind/m2 /srv/disk && mv /var/lib/hivemind/m2/* /srv/disk"
         others[0].run("systemctl stop hivemind")
