@@ -161,8 +161,9 @@ def test_life_of_a_package():
                   'exec hivemind.own "$@"\n')
         one.run("chmod +x /usr/bin/hivemind; systemctl stop hivemind@second; systemctl disable --now hivemind; ! apt-get purge -y hivemind && "
                 "mv /usr/bin/hivemind.own /usr/bin/hivemind && systemctl enable hivemind")
-        one.run("mkdir -p /var/lib/hivemind/second/store; touch /var/lib/hivemind/second/store/a-1.db; ! apt-get purge -y hivemind && "
-                "rm -r /var/lib/hivemind/second/store; systemctl start hivemind@second")
+        one.run("mkdir -p /var/lib/hivemind/second/store; touch /var/lib/hivemind/second/store/a-1.db; ! apt-get purge -y hivemind")
+        one.run("cd /var/lib/hivemind/second; ln -sf /etc/nologin lock; ! /var/lib/dpkg/info/hivemind.prerm remove && test ! -e /etc/nologin")
+        one.run("rm -r /var/lib/hivemind/second/store /var/lib/hivemind/second/lock; systemctl start hivemind@second")
         assert "web" in services(), "the package stays while it has the last copy"
         said = one.run("apt-get remove -y hivemind 2>&1").stdout
         assert said.count("left, committed at") == 1 and "one stops without having left" in said, said
