@@ -595,6 +595,8 @@ def test_dev():
                     lite_is_routed(directory, path, int(nginx[1]), port, env)
             said = expect(0, "services", "--socket", path, "web").stdout
             assert f"127.0.0.1:{port}" in said, said
+            done = hivemind("role", "list", env={"HIVEMIND_SOCKET": path, "PATH": f"{HIVEMIND.parent}:{env['PATH']}"})
+            assert name in done.stdout, done
             # Its program has ended, and no virtual host leads to it.
             done = expect(0, "announce", "--socket", path, "wiki", port)
             assert f"nothing listens on port {port}: wiki gets no answer" in done.stderr, done
