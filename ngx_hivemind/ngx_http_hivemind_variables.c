@@ -19,9 +19,10 @@ static ngx_int_t get_vhost(ngx_http_request_t *r, ngx_http_variable_value_t *v, 
     return NGX_OK;
 }
 
-/* The variable $hivemind_account: the answer to an authority that asks for the proof of an order
- * that runs; empty for all other requests. The site's application may have orders of its own. */
-static ngx_int_t get_account(ngx_http_request_t *r, ngx_http_variable_value_t *v, uintptr_t data)
+/* The variable $hivemind_proof: the answer to an authority that asks for the proof of an order that
+ * runs, TOKEN.HASH; empty for all other requests, as the site's application may have orders of its
+ * own. With `data` 0 it is $hivemind_account, the hash alone. */
+static ngx_int_t get_proof(ngx_http_request_t *r, ngx_http_variable_value_t *v, uintptr_t data)
 {
     HM_LOCAL(hm_buf, proofs);
     HM_LOCAL(hm_buf, name);
@@ -38,7 +39,7 @@ static ngx_int_t get_account(ngx_http_request_t *r, ngx_http_variable_value_t *v
     }
     ngx_str_t answer = ngx_null_string;
     if (found) {
-        found += site.size + strlen(" :");
+        found += data ? site.size + strlen(" :") : name.size;
         answer = (ngx_str_t){strcspn(found, " "), (u_char *)found};
     }
     *v = (ngx_http_variable_value_t){
@@ -70,16 +71,21 @@ static ngx_int_t get_https(ngx_http_request_t *r, ngx_http_variable_value_t *v, 
  * (ngx_http_hivemind_certificates.c). */
 ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf)
 {
-    static ngx_str_t names[] = {ngx_string("hivemind_vhost"), ngx_string("hivemind_certificate"),
-                                ngx_string("hivemind_certificate_key"),
-                                ngx_string("hivemind_account"), ngx_string("hivemind_https")};
-    for (size_t i = 0; i < HM_COUNT(names); i++) {
-        ngx_http_variable_t *variable = ngx_http_add_variable(cf, &names[i], 0);
+    static ngx_http_variable_t variables[] = {
+        {ngx_string("hivemind_vhost"), .get_handler = get_vhost},
+        {ngx_string("hivemind_certificate"), .get_handler = get_vhost, .data = 1},
+        {ngx_string("hivemind_certificate_key"), .get_handler = get_vhost, .data = 1},
+        {ngx_string("hivemind_account"), .get_handler = get_proof},
+        {ngx_string("hivemind_proof"), .get_handler = get_proof, .data = 1},
+        {ngx_string("hivemind_https"), .get_handler = get_https},
+    };
+    HM_EACH(variables, HM_COUNT(variables), row) {
+        ngx_http_variable_t *variable = ngx_http_add_variable(cf, &row->name, 0);
         if (variable == NULL) {
             return NGX_ERROR;
         }
-        variable->get_handler = i < 3 ? get_vhost : i < 4 ? get_account : get_https;
-        variable->data = i;
+        variable->get_handler = row->get_handler;
+        variable->data = row->data;
     }
     return NGX_OK;
 }

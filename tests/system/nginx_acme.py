@@ -24,7 +24,7 @@ ACCOUNT = "zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W"  # 
 PROOF = """
     server {
         listen 127.0.0.1:%(proof)d;
-        if ($hivemind_account) { return 200 $hivemind_account; }
+        if ($hivemind_proof) { return 200 $hivemind_proof; }
         location / {
             if ($hivemind_https) { return 307 https://$host$request_uri; }
             return 200;

@@ -21,7 +21,7 @@ http {
     access_log off;
     server {
         listen 80;
-        if ($hivemind_account) { return 200 $hivemind_account; }
+        if ($hivemind_proof) { return 200 TOKEN.$hivemind_account; }
         return 200;
     }
 }

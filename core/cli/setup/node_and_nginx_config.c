@@ -269,7 +269,7 @@ void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf 
         "    proxy_set_header Connection $hivemind_connection;\n"
         "    proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n"
         "    proxy_set_header X-Forwarded-Proto $hivemind_scheme;\n"
-        "    if ($hivemind_account) { return 200 $hivemind_account; }  # `hivemind https on`\n"
+        "    if ($hivemind_proof) { return 200 $hivemind_proof; }  # `hivemind https on`\n"
         "    location / {\n"
         "        if ($hivemind_vhost = \"\") { return 404; }\n"
         "        if ($hivemind_https) { return 307 https://$host$request_uri; }\n"
