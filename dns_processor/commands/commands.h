@@ -9,7 +9,7 @@
 #include <jansson.h>
 
 /* Exit codes that do not follow from an answer. */
-enum { EXIT_OK = 0, EXIT_FAILED = 1 };
+enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
 extern const struct hm_cli_command hm_dns_command_commit;
 extern const struct hm_cli_command hm_dns_command_add;
@@ -32,10 +32,10 @@ extern const struct hm_cli_command hm_dns_command_notify;
 /* Prints the zone that was changed, and the index of the event, as JSON. */
 void hm_dns_command_changed(struct hm_cli *cli, const char *zone, uint64_t index);
 /* Reads an argument as the name of a zone: in lower case, without the final dot; also into `name`,
- * unless that is NULL. False: it is no domain name; the error was printed, and `code` is the exit
- * code. */
+ * unless that is NULL. False: it is no domain name; the error was printed, and the exit code is
+ * EXIT_USAGE. */
 bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MAX + 1],
-                         struct hm_dns_name *name, int *code);
+                         struct hm_dns_name *name);
 /* Asks a dns node for something to be done with the zone that the first argument names, which is in
  * `zone` then. Returns the exit code. */
 int hm_dns_command_ask(struct hm_cli *cli, uint32_t number, struct hm_dns_forget_ask ask,

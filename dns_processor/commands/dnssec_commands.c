@@ -84,19 +84,18 @@ static int run_ds(struct hm_cli *cli)
     char zone[HM_DOMAIN_MAX + 1];
     struct hm_dnssec_state state;
     struct hm_dns_name name;
-    int code;
-    if (!hm_dns_command_zone(cli, 0, zone, &name, &code)) {
-        return code;
+    if (!hm_dns_command_zone(cli, 0, zone, &name)) {
+        return EXIT_USAGE;
     }
     const char *reverse = hm_cli_word(cli, 1) ? hm_cli_word(cli, 1) : "";
     if (reverse[0] && hm_dns_name_parse(reverse, &name) != HM_OK) {
         return hm_cli_misused(cli, "a zone is a domain name such as 10.in-addr.arpa, not '%s'",
                               reverse);
     }
-    code = ask_keys(cli,
-                    &(struct hm_dnssec_take){.ask = {.zone = hm_bytes_of_text(zone),
-                                                     .reverse = hm_bytes_of_text(reverse)}},
-                    &state);
+    int code = ask_keys(cli,
+                        &(struct hm_dnssec_take){.ask = {.zone = hm_bytes_of_text(zone),
+                                                         .reverse = hm_bytes_of_text(reverse)}},
+                        &state);
     if (code == EXIT_OK) {
         open_json(cli, zone, &state);
         tell_ds(cli, &state, &name);
@@ -222,11 +221,10 @@ static int run_roll(struct hm_cli *cli)
     struct hm_dnssec_state state;
     struct hm_dns_name name;
     uint8_t ds[HM_DNSSEC_DS_BYTES];
-    int code;
-    if (!hm_dns_command_zone(cli, 0, zone, &name, &code)) {
-        return code;
+    if (!hm_dns_command_zone(cli, 0, zone, &name)) {
+        return EXIT_USAGE;
     }
-    code = ask_zone(cli, zone, HM_DNSSEC_TELL, &state);
+    int code = ask_zone(cli, zone, HM_DNSSEC_TELL, &state);
     if (code != EXIT_OK) {
         return code;
     }

@@ -100,11 +100,10 @@ static int run_export(struct hm_cli *cli)
     struct hm_dns_name name;
     struct zone zone = {0};
     struct record record;
-    int code;
-    if (!hm_dns_command_zone(cli, 0, text, &name, &code)) {
-        return code;
+    if (!hm_dns_command_zone(cli, 0, text, &name)) {
+        return EXIT_USAGE;
     }
-    code = fetch(cli, &name, &zone);
+    int code = fetch(cli, &name, &zone);
     struct hm_reader in = hm_reader_of(hm_buf_view(&zone.records));
     hm_cli_json_array(cli, NULL);
     while (code == EXIT_OK && hm_reader_left(&in) > 0 && get_record(&in, &record)) {

@@ -592,11 +592,10 @@ int hm_dns_command_hidden(struct hm_cli *cli, const char *zone)
 static int run_import(struct hm_cli *cli)
 {
     struct import import = {.cli = cli};
-    int code;
-    if (!hm_dns_command_zone(cli, 1, import.zone, &import.content.zone, &code)) {
-        return code;
+    if (!hm_dns_command_zone(cli, 1, import.zone, &import.content.zone)) {
+        return EXIT_USAGE;
     }
-    code = read_content(&import);
+    int code = read_content(&import);
     if (code == EXIT_OK) {
         code = hm_dns_command_names(cli, import.zone, take_name, &import);
     }

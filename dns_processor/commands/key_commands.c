@@ -17,13 +17,13 @@
 
 enum { KEY_ALGORITHM = 'a', KEY_SECRET = 's', KEY_FOR = 'f', KEY_FORCE = 'r' };
 
-/* Reads an argument as the name of a key: a domain name in lower case, without the final dot. */
-static bool read_name(struct hm_cli *cli, const char *word, char out[HM_DNS_NAME_TEXT_BYTES],
-                      int *code)
+/* Reads an argument as the name of a key: a domain name in lower case, without the final dot.
+ * False: it is none, which was printed. */
+static bool read_name(struct hm_cli *cli, const char *word, char out[HM_DNS_NAME_TEXT_BYTES])
 {
     struct hm_dns_name name;
     if (hm_dns_name_parse(word, &name) != HM_OK || name.size == 1) {
-        *code = hm_cli_misused(cli, "a key is called by a domain name such as ns2, not '%s'", word);
+        (void)hm_cli_misused(cli, "a key is called by a domain name such as ns2, not '%s'", word);
         return false;
     }
     hm_dns_name_format(&name, out);
@@ -94,8 +94,8 @@ static int run_add(struct hm_cli *cli)
     const char *algorithm = hm_cli_option(cli, KEY_ALGORITHM);
     const char *path = hm_cli_option(cli, KEY_SECRET);
     int code = EXIT_OK;
-    if (!read_name(cli, hm_cli_word(cli, 0), name, &code)) {
-        return code;
+    if (!read_name(cli, hm_cli_word(cli, 0), name)) {
+        return EXIT_USAGE;
     }
     enum hm_dns_tsig_algorithm number = HM_DNS_TSIG_SHA256;
     if (algorithm && !hm_dns_tsig_algorithm_parse(algorithm, &number)) {
@@ -144,13 +144,12 @@ static int run_remove(struct hm_cli *cli)
     char name[HM_DNS_NAME_TEXT_BYTES];
     struct hm_dns_key_ask ask = {.action = HM_DNS_KEY_REMOVE};
     struct hm_cli_answer answer;
-    int code;
-    if (!read_name(cli, hm_cli_word(cli, 0), name, &code)) {
-        return code;
+    if (!read_name(cli, hm_cli_word(cli, 0), name)) {
+        return EXIT_USAGE;
     }
     ask.name = hm_bytes_of_text(name);
     ask.force = hm_cli_option(cli, KEY_FORCE);
-    code = ask_node(cli, &ask, &answer);
+    int code = ask_node(cli, &ask, &answer);
     if (code == EXIT_OK) {
         tell_change(cli, name, "removed", answer.index);
     }
@@ -288,11 +287,10 @@ int hm_dns_command_key(struct hm_cli *cli, const char *word, struct hm_dns_tsig_
     char name[HM_DNS_NAME_TEXT_BYTES];
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_key_item *item;
-    int code;
-    if (!read_name(cli, word, name, &code)) {
-        return code;
+    if (!read_name(cli, word, name)) {
+        return EXIT_USAGE;
     }
-    code = show_key(cli, name, &arena, &item);
+    int code = show_key(cli, name, &arena, &item);
     if (code == EXIT_OK &&
         (hm_dns_name_parse(name, &out->name) != HM_OK || item->secret.size > sizeof out->secret)) {
         code = hm_cli_failed(cli, HM_BAD_BYTES, "what the dns node said was no key");
@@ -312,17 +310,16 @@ static int run_export(struct hm_cli *cli)
     struct hm_dns_key_item *item;
     const char *server = hm_cli_option(cli, KEY_FOR);
     size_t chosen = 0;
-    int code;
     while (server && chosen < FORMATS && strcmp(server, formats[chosen].server) != 0) {
         chosen++;
     }
     if (chosen == FORMATS) {
         return hm_cli_misused(cli, "keys are written for bind, knot or nsd, not for '%s'", server);
     }
-    if (!read_name(cli, hm_cli_word(cli, 0), name, &code)) {
-        return code;
+    if (!read_name(cli, hm_cli_word(cli, 0), name)) {
+        return EXIT_USAGE;
     }
-    code = show_key(cli, name, &arena, &item);
+    int code = show_key(cli, name, &arena, &item);
     if (code == EXIT_OK) {
         tell_key(cli, chosen, name, item);
     }

@@ -57,14 +57,14 @@ static void warn_of_nothing(struct hm_cli *cli, uint16_t type, struct hm_bytes r
 static int ask_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_ask *ask)
 {
     char zone[HM_DOMAIN_MAX + 1];
-    int code;
-    if (!hm_dns_command_zone(cli, 0, zone, NULL, &code)) {
-        return code;
+    if (!hm_dns_command_zone(cli, 0, zone, NULL)) {
+        return EXIT_USAGE;
     }
     HM_LOCAL(hm_buf, rdata);
     HM_LOCAL(hm_buf, error);
     HM_LOCAL(hm_buf, body);
     struct hm_cli_answer answer;
+    int code;
     const char *name = hm_cli_word(cli, 1);
     enum hm_status status = read_record(cli, zone, place, ask, &rdata, &error);
     if (status == HM_BAD_ARGUMENT) {
@@ -236,13 +236,12 @@ static int run_list(struct hm_cli *cli)
 {
     static const char *const headings[] = {"NAME", "TTL", "TYPE", "BY", "DATA", NULL};
     char zone[HM_DOMAIN_MAX + 1];
-    int code;
-    if (!hm_dns_command_zone(cli, 0, zone, NULL, &code)) {
-        return code;
+    if (!hm_dns_command_zone(cli, 0, zone, NULL)) {
+        return EXIT_USAGE;
     }
     hm_cli_table(cli, headings);
     hm_cli_json_array(cli, NULL);
-    code = hm_dns_command_names(cli, zone, put_name, cli);
+    int code = hm_dns_command_names(cli, zone, put_name, cli);
     hm_cli_json_close(cli);
     return code == EXIT_OK ? hm_dns_command_hidden(cli, zone) : code;
 }

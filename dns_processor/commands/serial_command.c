@@ -18,9 +18,8 @@ static int run_serial(struct hm_cli *cli)
     struct hm_dns_serial_ask ask = {.timeout_ms = hm_cli_timeout_ms(cli)};
     HM_LOCAL(hm_buf, body);
     struct hm_cli_answer answer;
-    int code;
-    if (!hm_dns_command_zone(cli, 0, zone, NULL, &code)) {
-        return code;
+    if (!hm_dns_command_zone(cli, 0, zone, NULL)) {
+        return EXIT_USAGE;
     }
     if (!read_serial(hm_cli_word(cli, 1), &ask.serial)) {
         return hm_cli_misused(cli, "'%s' is no serial: a number up to %u", hm_cli_word(cli, 1),
@@ -28,7 +27,7 @@ static int run_serial(struct hm_cli *cli)
     }
     ask.zone = hm_bytes_of_text(zone);
     hm_dns_serial_ask_write(&ask, &body);
-    code = hm_cli_ask(cli, HM_DNS_ASK_SERIAL, body.data, body.size, ask.timeout_ms, &answer);
+    int code = hm_cli_ask(cli, HM_DNS_ASK_SERIAL, body.data, body.size, ask.timeout_ms, &answer);
     if (code == EXIT_OK) {
         hm_cli_say(cli, "%s has serial %u or a later one: committed at %llu", zone, ask.serial,
                    (unsigned long long)answer.index);

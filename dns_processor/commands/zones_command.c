@@ -228,7 +228,7 @@ static const struct hm_cli_command zones = {
 /* ---- forget ---- */
 
 bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MAX + 1],
-                         struct hm_dns_name *name, int *code)
+                         struct hm_dns_name *name)
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
     struct hm_dns_name parsed;
@@ -236,8 +236,7 @@ bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MA
     name = name ? name : &parsed;
     if (hm_dns_name_parse(word, name) != HM_OK || name->size == 1 ||
         strlen(hm_dns_name_format(name, text)) > HM_DOMAIN_MAX) {
-        *code =
-            hm_cli_misused(cli, "a zone is a domain name such as corp.internal, not '%s'", word);
+        (void)hm_cli_misused(cli, "a zone is a domain name such as corp.internal, not '%s'", word);
         return false;
     }
     memcpy(out, text, strlen(text) + 1);
@@ -261,9 +260,8 @@ int hm_dns_command_ask(struct hm_cli *cli, uint32_t number, struct hm_dns_forget
                        char zone[HM_DOMAIN_MAX + 1], struct hm_cli_answer *answer)
 {
     HM_LOCAL(hm_buf, body);
-    int code;
-    if (!hm_dns_command_zone(cli, 0, zone, NULL, &code)) {
-        return code;
+    if (!hm_dns_command_zone(cli, 0, zone, NULL)) {
+        return EXIT_USAGE;
     }
     ask.zone = hm_bytes_of_text(zone);
     hm_dns_forget_ask_write(&ask, &body);
