@@ -29,14 +29,6 @@ const struct hm_module_record *hm_dns_keys_find(const struct hm_dns *dns, const 
                               hm_dns_zone_key(&arena, kind, name));
 }
 
-const struct hm_module_record *hm_dns_keys_next(const struct hm_dns *dns, const char *kind,
-                                                size_t *cursor, struct hm_bytes *name)
-{
-    struct hm_dns_walk walk = hm_dns_walk(hm_module_records(dns->ctx), HM_DNS_SCOPE_KEYS, kind);
-    walk.place += (*cursor)++;
-    return hm_dns_walk_next(&walk, name);
-}
-
 size_t hm_dns_keys_open(const struct hm_dns *dns, const struct hm_module_record *record,
                         uint8_t *out)
 {

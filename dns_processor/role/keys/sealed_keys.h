@@ -27,9 +27,6 @@ bool hm_dns_keys_lost(const struct hm_dns *dns);
 /* Finds the record of a key; NULL: there is none. Valid until the records change. */
 const struct hm_module_record *hm_dns_keys_find(const struct hm_dns *dns, const char *kind,
                                                 struct hm_bytes name);
-/* Iterates over the keys of a kind, in order: `cursor` is 0 at first. NULL at the end. */
-const struct hm_module_record *hm_dns_keys_next(const struct hm_dns *dns, const char *kind,
-                                                size_t *cursor, struct hm_bytes *name);
 /* Decrypts a key into `out` (HM_DNS_KEY_BYTES_MAX bytes), which the caller must wipe. Returns its
  * size; 0: this node cannot decrypt it. */
 size_t hm_dns_keys_open(const struct hm_dns *dns, const struct hm_module_record *record,

@@ -40,29 +40,24 @@ static bool read_key(const struct hm_dns *dns, const struct hm_module_record *re
 
 static size_t count_keys(const struct hm_dns *dns)
 {
-    struct hm_bytes name;
-    size_t cursor = 0;
-    while (hm_dns_keys_next(dns, HM_DNS_KEY_KIND_TSIG, &cursor, &name)) {
-    }
-    return cursor - 1; /* the cursor is after the last one */
+    return hm_dns_record_count(hm_module_records(dns->ctx), HM_DNS_SCOPE_KEYS,
+                               HM_DNS_KEY_KIND_TSIG);
 }
 
 static void replace_table(struct hm_dns *dns)
 {
     struct hm_dns_tsig_keys *old = dns->tsig_key_requests->table;
     struct hm_dns_tsig_keys *table = NULL;
-    struct hm_bytes name;
     size_t count = count_keys(dns);
     if (count > 0) {
+        struct hm_dns_walk walk =
+            hm_dns_walk(hm_module_records(dns->ctx), HM_DNS_SCOPE_KEYS, HM_DNS_KEY_KIND_TSIG);
+        const struct hm_module_record *record;
         table = hm_dns_tsig_keys_new(count);
         table->count = 0;
-    }
-    const struct hm_module_record *record;
-    for (size_t i = 0;
-         table && (record = hm_dns_keys_next(dns, HM_DNS_KEY_KIND_TSIG, &i, &name));) {
-        table->count += read_key(dns, record, name, &table->keys[table->count]);
-    }
-    if (table) {
+        for (struct hm_bytes name; (record = hm_dns_walk_next(&walk, &name));) {
+            table->count += read_key(dns, record, name, &table->keys[table->count]);
+        }
         hm_dns_tsig_keys_sort(table);
     }
     dns->tsig_key_requests->table = table;
@@ -189,8 +184,9 @@ static void tell_keys(struct hm_dns *dns, const struct hm_question *question,
     struct hm_dns_tsig_key key = {0};
     const struct hm_module_record *record;
     struct hm_bytes name;
-    for (size_t i = 0; list.items_count < HM_DNS_TSIG_KEYS_MAX &&
-                       (record = hm_dns_keys_next(dns, HM_DNS_KEY_KIND_TSIG, &i, &name));) {
+    struct hm_dns_walk walk =
+        hm_dns_walk(hm_module_records(dns->ctx), HM_DNS_SCOPE_KEYS, HM_DNS_KEY_KIND_TSIG);
+    while (list.items_count < HM_DNS_TSIG_KEYS_MAX && (record = hm_dns_walk_next(&walk, &name))) {
         if (shows && !hm_bytes_equal(name, ask->name)) {
             continue;
         }

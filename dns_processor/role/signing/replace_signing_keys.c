@@ -241,9 +241,8 @@ static bool is_used(const struct hm_dns *dns, struct hm_bytes name)
 /* Removes the secrets of replaced keys and of deleted zones. */
 static void remove_unused(struct hm_dns *dns)
 {
-    size_t cursor = 0;
-    struct hm_bytes name;
-    while (hm_dns_keys_next(dns, KEY_KIND, &cursor, &name)) {
+    struct hm_dns_walk walk = hm_dns_walk(hm_module_records(dns->ctx), HM_DNS_SCOPE_KEYS, KEY_KIND);
+    for (struct hm_bytes name; hm_dns_walk_next(&walk, &name);) {
         if (!is_used(dns, name)) {
             HM_LOCAL(hm_arena, arena);
             struct hm_module_write write = hm_dns_write_new(&arena, 1);
