@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/queue.h>
 
 /* The reason of a refusal can be the owner of the name, which is the longest reason. */
 _Static_assert(HIVEMIND_NAME_BYTES_MAX == NAMES_TEXT_BYTES_MAX, "");
@@ -20,8 +21,7 @@ _Static_assert(HIVEMIND_NAMES_BYTES_MAX + HIVEMIND_NAMES_BYTES_MAX / 18 * 8 <
 
 /* A request that has not been answered. */
 struct names_call {
-    struct names_call *next;
-    struct names_call **link; /* the pointer that points to this call */
+    LIST_ENTRY(names_call) others;
     struct hivemind_names *names;
     hivemind_names_done *done;
     void *context;
@@ -33,7 +33,7 @@ struct names_call {
 struct hivemind_names {
     struct hivemind_participant *participant;
     struct names registry;
-    struct names_call *calls;
+    LIST_HEAD(, names_call) calls;
 };
 
 /* ---- the machine ---- */
@@ -82,18 +82,15 @@ static enum hm_status install(void *context, const void *data, size_t size)
 
 static void drop_call(struct names_call *call)
 {
-    *call->link = call->next;
-    if (call->next) {
-        call->next->link = call->link;
-    }
+    LIST_REMOVE(call, others);
     hm_free(call);
 }
 
 static void close_names(void *context)
 {
     struct hivemind_names *names = context;
-    while (names->calls) {
-        drop_call(names->calls);
+    while (!LIST_EMPTY(&names->calls)) {
+        drop_call(LIST_FIRST(&names->calls));
     }
     names_fini(&names->registry);
     hm_free(names);
@@ -145,12 +142,7 @@ static struct names_call *add_call(struct hivemind_names *names, const char *nam
     call->context = context;
     snprintf(call->name, sizeof call->name, "%s", name);
     snprintf(call->owner, sizeof call->owner, "%s", owner);
-    call->next = names->calls;
-    call->link = &names->calls;
-    if (call->next) {
-        call->next->link = &call->next;
-    }
-    names->calls = call;
+    LIST_INSERT_HEAD(&names->calls, call, others);
     return call;
 }
 
