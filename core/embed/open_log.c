@@ -5,6 +5,7 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/base/memory.h"
+#include "core/base/minmax.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -239,10 +240,8 @@ static enum hm_status take_peers(struct hivemind_server *server, const struct hi
                               "peer %zu: an id that is not zero and an address IP:PORT are wanted",
                               i);
         }
-        for (size_t at = 0; at < end; at++) {
-            if (hm_id_equal(&known[at].id, &peer.id)) {
-                return embed_fail(server, HM_BAD_ARGUMENT, "peer %zu is there twice", i);
-            }
+        if (HM_FIND(known, end, one, hm_id_equal(&one->id, &peer.id))) {
+            return embed_fail(server, HM_BAD_ARGUMENT, "peer %zu is there twice", i);
         }
         known[end++] = peer;
     }
@@ -303,15 +302,13 @@ static enum hm_status check_config(struct hivemind_server *server,
                           HM_NAME_MAX);
     }
     uint32_t log = embed_number_of(config->name);
-    for (size_t i = 0; i < server->participant_count; i++) {
-        const struct hivemind_participant *other = server->participants[i];
-        if (other->log == log) {
-            bool same = hm_name_equal(&other->name, name);
-            return embed_fail(server, same ? HM_EXISTS : HM_CONFLICT,
-                              same ? "log %s is open already"
-                                   : "log %s cannot be told from one that is open: rename it",
-                              config->name);
-        }
+    const struct hivemind_participant *other = embed_participant_of(server, log);
+    if (other) {
+        bool same = hm_name_equal(&other->name, name);
+        return embed_fail(server, same ? HM_EXISTS : HM_CONFLICT,
+                          same ? "log %s is open already"
+                               : "log %s cannot be told from one that is open: rename it",
+                          config->name);
     }
     if (server->participant_count == HIVEMIND_LOGS_MAX) {
         return embed_fail(server, HM_FULL, "a server has at most %u logs", HIVEMIND_LOGS_MAX);
@@ -352,13 +349,11 @@ enum hm_status hivemind_open(struct hivemind_server *server,
         .context = config->context,
         .joins = config->joins,
         .keep = {config->keep_entries ? config->keep_entries : HM_KEEP_ENTRIES,
-                 config->keep_bytes ? config->keep_bytes : KEEP_BYTES},
+                 config->keep_bytes ? hm_min(config->keep_bytes, KEEP_BYTES_MAX) : KEEP_BYTES},
         .peer_count = known_count,
         .changes_at = HM_NEVER,
     };
     embed_calls_init(participant);
-    participant->keep.bytes =
-        participant->keep.bytes < KEEP_BYTES_MAX ? participant->keep.bytes : KEEP_BYTES_MAX;
     memcpy(participant->peers, known, sizeof known);
     if (config->snapshot) {
         participant->snapshot =
@@ -486,11 +481,7 @@ static bool is_free_to_go(const struct hivemind_participant *participant)
 static void end_participant(struct hivemind_participant *participant)
 {
     struct hivemind_server *server = participant->server;
-    size_t at = 0;
-    while (server->participants[at] != participant) {
-        at++;
-    }
-    HM_TAKE_OUT(server->participants, server->participant_count, at, 1);
+    HM_KEEP(server->participants, server->participant_count, one, *one != participant);
     embed_participant_free(participant);
     embed_wake(server); /* to write the deletion to the disk */
 }

@@ -3,6 +3,7 @@
 #include "core/embed/internal.h"
 
 #include "core/base/memory.h"
+#include "core/base/search.h"
 
 /* Most entries that one watch is told in a round, so that heartbeats are not delayed. */
 #define ENTRIES_A_ROUND 256u
@@ -74,21 +75,9 @@ enum hm_status hivemind_watch(struct hivemind_participant *participant, uint64_t
     return HM_OK;
 }
 
-static size_t place_of(const struct hivemind_participant *participant, uint64_t number)
-{
-    size_t at = 0;
-    while (at < participant->watch_count && participant->watches[at].number != number) {
-        at++;
-    }
-    return at;
-}
-
 void hivemind_unwatch(struct hivemind_participant *participant, uint64_t watch)
 {
-    size_t at = place_of(participant, watch);
-    if (at < participant->watch_count) {
-        HM_TAKE_OUT(participant->watches, participant->watch_count, at, 1);
-    }
+    HM_KEEP(participant->watches, participant->watch_count, one, one->number != watch);
 }
 
 /* Tells a watch its next entry. False: it has them all. The callback may have removed the watch. */
@@ -115,7 +104,6 @@ static bool push_one(struct hivemind_participant *participant, struct embed_watc
 bool embed_watches_push(struct hivemind_participant *participant)
 {
     bool more = false;
-    uint64_t last = 0;
     for (size_t at = 0; at < participant->watch_count;) {
         uint64_t number = participant->watches[at].number;
         size_t told = 0;
@@ -127,11 +115,7 @@ bool embed_watches_push(struct hivemind_participant *participant)
         more |= told == ENTRIES_A_ROUND;
         /* Callbacks may add watches at the end and remove any. Numbers rise, so the search goes on
          * behind this number. */
-        last = number;
-        at = 0;
-        while (at < participant->watch_count && participant->watches[at].number <= last) {
-            at++;
-        }
+        at = HM_SEARCH(participant->watch_count, i, participant->watches[i].number <= number);
     }
     return more;
 }
