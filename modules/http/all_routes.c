@@ -75,11 +75,6 @@ static void ask_role(struct hm_http_call *call, const struct hm_message *reply)
 
 /* ---- the table ---- */
 
-static void add_route(struct list *list, const struct hm_http_route *route)
-{
-    HM_APPEND(list->items, list->count) = route;
-}
-
 static void add_module(struct list *list, const struct hm_loader *loader, const char *name,
                        struct hm_buf *complaints)
 {
@@ -100,7 +95,7 @@ static void add_module(struct list *list, const struct hm_loader *loader, const 
                                              .answer = path->answer},
                                    .role = hm_name_of(name),
                                    .number = path->number};
-        add_route(list, &own->route);
+        HM_APPEND(list->items, list->count) = &own->route;
     }
 }
 
@@ -111,13 +106,13 @@ const struct hm_http_route *const *hm_http_role_routes(const struct hm_conf_node
     struct list list = {0};
     size_t count;
     for (size_t i = 0; hm_http_routes_own[i]; i++) {
-        add_route(&list, hm_http_routes_own[i]);
+        HM_APPEND(list.items, list.count) = hm_http_routes_own[i];
     }
     static const struct hm_http_route *const tables[] = {
         hm_http_consul_reads, hm_http_consul_agent, hm_http_consul_checks, hm_http_consul_keys};
     for (size_t i = 0; consul && i < HM_COUNT(tables); i++) {
         for (const struct hm_http_route *route = tables[i]; route->method; route++) {
-            add_route(&list, route);
+            HM_APPEND(list.items, list.count) = route;
         }
     }
     for (const struct hm_conf_node *at = root ? hm_conf_first(root, "modules") : NULL; at;
@@ -130,7 +125,7 @@ const struct hm_http_route *const *hm_http_role_routes(const struct hm_conf_node
         add_module(&list, &loader, names[i], complaints);
     }
     hm_loader_names_free(names, count);
-    add_route(&list, NULL);
+    HM_APPEND(list.items, list.count) = NULL;
     return list.items;
 }
 

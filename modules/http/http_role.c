@@ -427,12 +427,6 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 
 /* ---- its life ---- */
 
-static void on_check(const struct hm_conf_node *section, const struct hm_conf_node *,
-                     struct hm_conf_errors *errors)
-{
-    hm_http_settings_check(section, errors);
-}
-
 static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_node *section,
                               const struct hm_conf_node *root, struct hm_buf *error)
 {
@@ -550,7 +544,7 @@ const struct hm_module hm_http_module = {
     .feeds = HM_FEEDS_STATE,
     .schema = &hm_http_schema,
     .state_size = sizeof(struct http),
-    .check = on_check,
+    .check = hm_http_settings_check,
     .init = on_init,
     .start = on_start,
     .reload = on_reload,

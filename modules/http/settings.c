@@ -15,7 +15,8 @@ static const struct hm_conf_key keys[] = {
 };
 const struct hm_conf_schema hm_http_schema = {keys, HM_COUNT(keys), "The HTTP API of this node."};
 
-void hm_http_settings_check(const struct hm_conf_node *section, struct hm_conf_errors *errors)
+void hm_http_settings_check(const struct hm_conf_node *section, const struct hm_conf_node *,
+                            struct hm_conf_errors *errors)
 {
     const struct hm_conf_node *tokens = section ? hm_conf_get(section, "tokens") : NULL;
     struct hm_addr listen =
