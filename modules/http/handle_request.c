@@ -191,11 +191,9 @@ static void shrink(struct hm_http_call *call)
     if (!call->request->stream) { /* a stream uses `own` to its end */
         end_own(call);
     }
-    if (call->conf) {
-        hm_conf_free(call->conf);
-        call->conf = NULL;
-        call->values = NULL;
-    }
+    hm_conf_free(call->conf);
+    call->conf = NULL;
+    call->values = NULL;
     call->grant = NULL;
     hm_arena_fini(&call->arena);
     hm_buf_fini(&call->reason);
@@ -645,11 +643,7 @@ void hm_http_api_end(void *, struct hm_http_request *request)
         hm_http_shared_drop(call->follows);
     }
     end_own(call);
-    if (call->conf) {
-        hm_conf_free(call->conf);
-    }
-    hm_arena_fini(&call->arena);
-    hm_buf_fini(&call->reason);
+    shrink(call);
     drop_body(call->api, &call->body);
     hm_buf_fini(&call->sites);
     hm_free(call);
