@@ -2,6 +2,7 @@
 
 #include "dns_processor/wire/packet.h"
 
+#include <ctype.h>
 #include <string.h>
 
 /* ---- parts ---- */
@@ -45,16 +46,6 @@ static bool is_made_of(struct hm_bytes data, const char *parts)
     return take_parts(&data, parts) && data.size == 0;
 }
 
-static bool is_digit(uint8_t byte)
-{
-    return byte >= '0' && byte <= '9';
-}
-
-static bool is_alphanumeric(uint8_t byte)
-{
-    return is_digit(byte) || ((byte | 0x20) >= 'a' && (byte | 0x20) <= 'z');
-}
-
 /* ---- regular expressions ---- */
 
 /* Skips "[a-z]"; `at` is after the first character. Collating elements are not supported: zones do
@@ -90,7 +81,7 @@ static bool take_bounds(struct hm_bytes text, size_t *at)
     for (size_t n = 0; n < 2; n++) {
         size_t start = i;
         unsigned number = 0;
-        for (; i < text.size && is_digit(text.data[i]) && number <= 255; i++) {
+        for (; i < text.size && isdigit(text.data[i]) && number <= 255; i++) {
             number = number * 10 + (unsigned)(text.data[i] - '0');
         }
         bounds[n] = i > start ? number : bounds[n];
@@ -122,7 +113,7 @@ static int count_groups(struct hm_bytes text)
         bool ends = byte == '|' || byte == ')';
         if ((repeats && !is_atom) || (ends && is_empty) || (byte == ')' && open == 0) ||
             (byte == '{' && !take_bounds(text, &i)) || (byte == '[' && !take_bracket(text, &i)) ||
-            (byte == '\\' && (i == text.size || is_alphanumeric(text.data[i++])))) {
+            (byte == '\\' && (i == text.size || isalnum(text.data[i++])))) {
             return -1;
         }
         groups += byte == '(';
@@ -141,15 +132,14 @@ static bool is_substitution(struct hm_bytes text)
     size_t found = 0;
     int groups_used = 0;
     uint8_t delimiter = text.size ? text.data[0] : 0;
-    if (is_digit(delimiter) || delimiter == '\\' || delimiter == 'i' || delimiter == 0 ||
+    if (isdigit(delimiter) || delimiter == '\\' || delimiter == 'i' || delimiter == 0 ||
         memchr(text.data, 0, text.size)) {
         return false;
     }
     for (size_t i = 1; i < text.size && found < 2; i++) {
         if (text.data[i] == delimiter) {
             ends[found++] = i;
-        } else if (text.data[i] == '\\' && ++i < text.size && found == 1 &&
-                   is_digit(text.data[i])) {
+        } else if (text.data[i] == '\\' && ++i < text.size && found == 1 && isdigit(text.data[i])) {
             int group = text.data[i] - '0';
             groups_used =
                 group == 0 || group > groups_used ? (group ? group : INT32_MAX) : groups_used;
@@ -166,7 +156,7 @@ static bool is_naptr(struct hm_bytes data)
 {
     bool is_sound = take_parts(&data, "4") && data.size > 0;
     for (size_t i = 1; is_sound && i <= data.data[0] && i < data.size; i++) {
-        is_sound = is_alphanumeric(data.data[i]); /* flags (RFC 3403, section 4.1) */
+        is_sound = isalnum(data.data[i]); /* flags (RFC 3403, section 4.1) */
     }
     if (!is_sound || !take_parts(&data, "tt") || data.size == 0) {
         return false;
@@ -317,14 +307,9 @@ static bool is_caa(struct hm_bytes data)
     struct hm_bytes value = data; /* may be empty: then nobody may issue */
     bool is_sound = take_parts(&value, "1t") && data.data[1] > 0;
     for (size_t i = 0; is_sound && i < data.data[1]; i++) {
-        is_sound = is_alphanumeric(data.data[2 + i]);
+        is_sound = isalnum(data.data[2 + i]);
     }
     return is_sound;
-}
-
-static bool is_nsec3param(struct hm_bytes data)
-{
-    return is_made_of(data, "4t");
 }
 
 /* Checks a GPOS record, which has numbers such as "-32.6882". */
@@ -336,9 +321,9 @@ static bool is_gpos(struct hm_bytes data)
         size_t points = 0;
         for (size_t i = 1; i <= data.data[0]; i++) {
             bool is_sign = i == 1 && data.data[i] == '-';
-            digits += is_digit(data.data[i]);
+            digits += isdigit(data.data[i]) != 0;
             points += data.data[i] == '.';
-            if (!is_sign && !is_digit(data.data[i]) && data.data[i] != '.') {
+            if (!is_sign && !isdigit(data.data[i]) && data.data[i] != '.') {
                 return false;
             }
         }
@@ -361,7 +346,7 @@ static bool is_atma(struct hm_bytes data)
 {
     bool is_sound = is_made_of(data, "1+") && data.data[0] <= 1;
     for (size_t i = 1; is_sound && i < data.size; i++) {
-        is_sound = data.data[0] == 0 || is_digit(data.data[i]);
+        is_sound = data.data[0] == 0 || isdigit(data.data[i]);
     }
     return is_sound;
 }
@@ -370,7 +355,7 @@ static bool is_x25(struct hm_bytes data)
 {
     bool is_sound = is_made_of(data, "t") && data.data[0] >= 4;
     for (size_t i = 1; is_sound && i < data.size; i++) {
-        is_sound = is_digit(data.data[i]);
+        is_sound = isdigit(data.data[i]);
     }
     return is_sound;
 }
@@ -466,35 +451,35 @@ static const struct {
 } forms[] = {
     {3, NULL, NULL}, /* MD */
     {4, NULL, NULL}, /* MF */
-    {11, NULL, is_wks},        {19, NULL, is_x25},    {20, NULL, is_isdn},
+    {11, NULL, is_wks},       {19, NULL, is_x25},    {20, NULL, is_isdn},
     {22, "+", NULL},  /* NSAP */
     {23, "n", NULL},  /* NSAP-PTR */
     {24, NULL, NULL}, /* SIG */
-    {25, NULL, is_old_key},    {27, NULL, is_gpos},   {29, NULL, is_location},
-    {30, NULL, NULL},                                                   /* NXT */
-    {31, "+", NULL},                                                    /* EID */
-    {32, "+", NULL},                                                    /* NIMLOC */
-    {34, NULL, is_atma},       {35, NULL, is_naptr},  {37, "5+", NULL}, /* CERT */
-    {38, NULL, NULL},                                                   /* A6 */
-    {40, "3+", NULL},                                                   /* SINK */
-    {42, NULL, is_apl},        {43, NULL, is_ds},     {44, NULL, is_sshfp},
-    {45, NULL, is_ipseckey},   {48, NULL, is_key},    {49, "+", NULL}, /* DHCID */
-    {51, NULL, is_nsec3param}, {52, NULL, is_tlsa},   {53, NULL, is_tlsa},
-    {55, NULL, is_hip},        {56, NULL, is_texts},                   /* NINFO */
-    {57, NULL, is_rkey},       {58, "nn", NULL},                       /* TALINK */
-    {59, NULL, is_ds},         {60, NULL, is_key},    {61, "+", NULL}, /* OPENPGPKEY */
-    {62, NULL, is_csync},      {63, NULL, is_zonemd}, {64, NULL, is_service},
-    {65, NULL, is_service},    {104, "28", NULL},     /* NID */
-    {105, "24", NULL},                                /* L32 */
-    {106, "28", NULL},                                /* L64 */
-    {107, "2n", NULL},                                /* LP */
-    {108, "6", NULL},                                 /* EUI48 */
-    {109, "8", NULL},                                 /* EUI64 */
-    {256, "4+", NULL},                                /* URI */
-    {257, NULL, is_caa},       {258, NULL, is_texts}, /* AVC */
-    {259, "9t+", NULL},                               /* DOA */
-    {260, NULL, is_amtrelay},  {32768, NULL, is_ds},  /* TA */
-    {32769, NULL, is_ds},                             /* DLV */
+    {25, NULL, is_old_key},   {27, NULL, is_gpos},   {29, NULL, is_location},
+    {30, NULL, NULL},                                                  /* NXT */
+    {31, "+", NULL},                                                   /* EID */
+    {32, "+", NULL},                                                   /* NIMLOC */
+    {34, NULL, is_atma},      {35, NULL, is_naptr},  {37, "5+", NULL}, /* CERT */
+    {38, NULL, NULL},                                                  /* A6 */
+    {40, "3+", NULL},                                                  /* SINK */
+    {42, NULL, is_apl},       {43, NULL, is_ds},     {44, NULL, is_sshfp},
+    {45, NULL, is_ipseckey},  {48, NULL, is_key},    {49, "+", NULL}, /* DHCID */
+    {51, "4t", NULL},         {52, NULL, is_tlsa},   {53, NULL, is_tlsa},
+    {55, NULL, is_hip},       {56, NULL, is_texts},                   /* NINFO */
+    {57, NULL, is_rkey},      {58, "nn", NULL},                       /* TALINK */
+    {59, NULL, is_ds},        {60, NULL, is_key},    {61, "+", NULL}, /* OPENPGPKEY */
+    {62, NULL, is_csync},     {63, NULL, is_zonemd}, {64, NULL, is_service},
+    {65, NULL, is_service},   {104, "28", NULL},     /* NID */
+    {105, "24", NULL},                               /* L32 */
+    {106, "28", NULL},                               /* L64 */
+    {107, "2n", NULL},                               /* LP */
+    {108, "6", NULL},                                /* EUI48 */
+    {109, "8", NULL},                                /* EUI64 */
+    {256, "4+", NULL},                               /* URI */
+    {257, NULL, is_caa},      {258, NULL, is_texts}, /* AVC */
+    {259, "9t+", NULL},                              /* DOA */
+    {260, NULL, is_amtrelay}, {32768, NULL, is_ds},  /* TA */
+    {32769, NULL, is_ds},                            /* DLV */
 };
 
 bool hm_dns_form_fits(uint16_t type, struct hm_bytes rdata)

@@ -3,16 +3,9 @@
 #include "core/base/memory.h"
 #include "core/base/utf8.h"
 
+#include <ctype.h>
+#include <stdlib.h>
 #include <string.h>
-
-static int read_digit(char c)
-{
-    if (c >= '0' && c <= '9') {
-        return c - '0';
-    }
-    c = (char)(c | 0x20);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
 
 /* Decodes a part of the target. NULL: the text contains control characters, or is no UTF-8. */
 static const char *decode(const char *text, size_t size, bool query, struct hm_arena *arena,
@@ -21,16 +14,16 @@ static const char *decode(const char *text, size_t size, bool query, struct hm_a
     char *out = hm_arena_alloc(arena, size + 1, 1);
     size_t count = 0;
     for (size_t i = 0; i < size; i++) {
-        int high = text[i] == '%' && i + 2 < size ? read_digit(text[i + 1]) : -1;
-        int low = high >= 0 ? read_digit(text[i + 2]) : -1;
-        if (text[i] == '%' && low < 0) {
+        bool is_escape = text[i] == '%';
+        if (is_escape && (i + 2 >= size || !isxdigit((unsigned char)text[i + 1]) ||
+                          !isxdigit((unsigned char)text[i + 2]))) {
             hm_buf_append_text(why,
                                "in a URL, % stands before two hexadecimal digits: write %25 for "
                                "a percent sign");
             return NULL;
         }
-        if (low >= 0) {
-            out[count++] = (char)(high << 4 | low);
+        if (is_escape) {
+            out[count++] = (char)strtoul((char[]){text[i + 1], text[i + 2], '\0'}, NULL, 16);
             i += 2;
         } else {
             out[count++] = query && text[i] == '+' ? ' ' : text[i];
