@@ -310,7 +310,7 @@ static const struct hm_column names_page[] = {
 
 static const struct hm_column *columns_of(enum hm_message_kind kind)
 {
-    static const struct {
+    static const struct shown {
         enum hm_message_kind kind;
         const struct hm_column *columns;
     } all[] = {
@@ -327,11 +327,8 @@ static const struct hm_column *columns_of(enum hm_message_kind kind)
         {HM_MSG_status_reply, status_reply},
         {HM_MSG_tokens_reply, tokens_reply},
     };
-    size_t i = 0;
-    while (i < HM_COUNT(all) && all[i].kind != kind) {
-        i++;
-    }
-    return i < HM_COUNT(all) ? all[i].columns : NULL;
+    const struct shown *found = HM_FIND(all, HM_COUNT(all), one, one->kind == kind);
+    return found ? found->columns : NULL;
 }
 
 json_t *hm_show_json(const struct hm_message *reply)

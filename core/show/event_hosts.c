@@ -7,14 +7,9 @@
 
 static struct hm_event_host *find_host(const struct hm_event_hosts *hosts, const struct hm_id *id)
 {
-    size_t cursor = 0;
-    uint32_t slot;
-    while ((slot = hm_index_next(&hosts->by_id, hm_hash_id(0, id), &cursor)) != HM_INDEX_END) {
-        if (hm_id_equal(&hosts->items[slot].id, id)) {
-            return &hosts->items[slot];
-        }
-    }
-    return NULL;
+    uint32_t at = HM_INDEX_FIND(&hosts->by_id, hm_hash_id(0, id), slot,
+                                hm_id_equal(&hosts->items[slot].id, id));
+    return at == HM_INDEX_END ? NULL : &hosts->items[at];
 }
 
 void hm_event_hosts_note(struct hm_event_hosts *hosts, const struct hm_id *id,
@@ -22,10 +17,9 @@ void hm_event_hosts_note(struct hm_event_hosts *hosts, const struct hm_id *id,
 {
     struct hm_event_host *host = find_host(hosts, id);
     if (!host) {
-        hosts->items = hm_grow(hosts->items, hosts->count, sizeof *hosts->items);
-        host = &hosts->items[hosts->count];
+        hm_index_add(&hosts->by_id, hm_hash_id(0, id), (uint32_t)hosts->count);
+        host = &HM_APPEND(hosts->items, hosts->count);
         *host = (struct hm_event_host){.id = *id};
-        hm_index_add(&hosts->by_id, hm_hash_id(0, id), (uint32_t)hosts->count++);
     }
     host->name = *name;
 }
