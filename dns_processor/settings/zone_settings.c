@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/base/search.h"
+#include "core/base/words.h"
 #include "core/conf/error_list.h"
 #include "dns_processor/answers/service_records.h"
 #include "dns_processor/answers/shown_tags.h"
@@ -399,12 +400,8 @@ static bool is_name(struct hm_bytes text)
 {
     char copied[HM_DNS_NAME_TEXT_BYTES];
     struct hm_dns_name name;
-    if (text.size >= sizeof copied || memchr(text.data, 0, text.size)) {
-        return false;
-    }
-    memcpy(copied, text.data, text.size);
-    copied[text.size] = '\0';
-    return hm_dns_name_parse(copied, &name) == HM_OK;
+    return hm_text_copy(text, copied, sizeof copied) && strlen(copied) == text.size &&
+           hm_dns_name_parse(copied, &name) == HM_OK;
 }
 
 static bool are_sound(const struct hm_zone_settings *settings)

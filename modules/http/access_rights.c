@@ -77,8 +77,7 @@ static bool read_line(struct hm_http_rights *rights, unsigned line, struct hm_by
     if (token.size == 0 || *token.data == '#') {
         return true;
     }
-    if (hm_bytes_equal(token, hm_bytes_of_text("*")) &&
-        hm_bytes_equal(right, hm_bytes_of_text(names[HM_HTTP_READ]))) {
+    if (hm_text_is(token, "*") && hm_text_is(right, names[HM_HTTP_READ])) {
         token = HM_HTTP_NO_TOKEN;
     } else if (token.size < TOKEN_BYTES_MIN || token.size > TOKEN_BYTES_MAX || !is_token(token)) {
         hm_buf_printf(error,

@@ -1,6 +1,7 @@
 #include "modules/http/match_route.h"
 
 #include "core/base/memory.h"
+#include "core/base/words.h"
 #include "core/conf/similar_words.h"
 #include "core/conf/tree.h"
 
@@ -31,8 +32,7 @@ static bool fits(const struct hm_http_route *route, const struct hm_http_target 
     const char *at = route->path;
     for (size_t i = 0; i < target->segment_count; i++) {
         struct hm_bytes part = next_part(&at);
-        if (part.size == 0 ||
-            (!is_parameter(part) && !hm_bytes_equal(part, hm_bytes_of_text(target->segments[i])))) {
+        if (part.size == 0 || (!is_parameter(part) && !hm_text_is(part, target->segments[i]))) {
             return false;
         }
     }
@@ -62,11 +62,10 @@ static void suggest(const struct hm_http_route *const *routes, const struct hm_h
     for (size_t i = 0; routes[i] && target->segment_count; i++) {
         const char *at = routes[i]->path;
         struct hm_bytes part = next_part(&at);
-        if (part.size == 0 || part.size >= sizeof words[0] || is_parameter(part)) {
+        if (part.size == 0 || is_parameter(part) ||
+            !hm_text_copy(part, words[spare], sizeof words[0])) {
             continue;
         }
-        memcpy(words[spare], part.data, part.size);
-        words[spare][part.size] = '\0';
         const char *nearer = hm_conf_nearer(target->segments[0], near, words[spare]);
         if (nearer == words[spare]) {
             near = nearer;

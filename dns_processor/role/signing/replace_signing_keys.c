@@ -1,6 +1,7 @@
 #include "dns_processor/role/signing/replace_signing_keys.h"
 
 #include "core/base/memory.h"
+#include "core/base/words.h"
 #include "core/io/clock.h"
 #include "core/roles/clock_check.h"
 
@@ -91,9 +92,7 @@ static struct wish find_wish(const struct hm_dns *dns, const char *zone)
     char text[OPTION_BYTES_MAX] = "";
     char *rest;
     (void)hm_dns_zone_option(hm_module_records(dns->ctx), zone, HM_DNS_OPTION_DNSSEC, &value);
-    if (value.size > 0 && value.size < sizeof text) {
-        memcpy(text, value.data, value.size);
-    }
+    (void)hm_text_copy(value, text, sizeof text);
     const char *algorithm = strtok_r(text, " ", &rest);
     struct wish wish = {.algorithm =
                             algorithm ? hm_dnssec_algorithm_find(hm_bytes_of_text(algorithm)) : 0};
@@ -411,9 +410,9 @@ static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
         return;
     }
     struct hm_bytes tail = hm_dns_key_tail(note->key);
-    bool is_option = hm_name_is(&note->scope, HM_DNS_SCOPE_OPTIONS) &&
-                     (hm_bytes_equal(tail, hm_bytes_of_text(HM_DNS_OPTION_DNSSEC)) ||
-                      hm_bytes_equal(tail, hm_bytes_of_text(HM_DNS_OPTION_SIGNING)));
+    bool is_option =
+        hm_name_is(&note->scope, HM_DNS_SCOPE_OPTIONS) &&
+        (hm_text_is(tail, HM_DNS_OPTION_DNSSEC) || hm_text_is(tail, HM_DNS_OPTION_SIGNING));
     if (is_option ||
         (hm_name_is(&note->scope, HM_DNS_SCOPE_KEYS) && dns->signing_keys->look_at != HM_NEVER)) {
         hm_dns_follow_zones(dns, true);

@@ -2,6 +2,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/memory.h"
+#include "core/base/words.h"
 #include "dns_processor/role/cluster_names/cluster_view.h"
 #include "dns_processor/settings/zone_options.h"
 
@@ -15,12 +16,8 @@ static bool is_ours(const struct hm_dns_zones *own, struct hm_bytes name, bool r
     if (hm_dns_zones_find(own, name)) {
         return true;
     }
-    if (!reverse || name.size >= sizeof text || !memmem(name.data, name.size, ".arpa", 5)) {
-        return false;
-    }
-    memcpy(text, name.data, name.size);
-    text[name.size] = 0;
-    return hm_dns_name_parse(text, &parsed) == HM_OK &&
+    return reverse && memmem(name.data, name.size, ".arpa", 5) &&
+           hm_text_copy(name, text, sizeof text) && hm_dns_name_parse(text, &parsed) == HM_OK &&
            hm_dns_zone_has_reverse(&own->items[0].committed.settings, &parsed);
 }
 
