@@ -580,11 +580,7 @@ static struct hm_bytes find_common(struct hm_bytes name, struct hm_bytes other)
 static bool names_server(const struct hm_dns_image_name *top, struct hm_bytes name)
 {
     const struct hm_dns_image_set *ns = hm_dns_image_find_set(top, HM_DNS_NS);
-    uint32_t i = 0;
-    while (ns && i < ns->count && !hm_bytes_equal(ns->rdata[i], name)) {
-        i++;
-    }
-    return ns && i < ns->count;
+    return ns && HM_FIND(ns->rdata, ns->count, one, hm_bytes_equal(*one, name));
 }
 
 /* A DNAME hides all names below it (RFC 6672, section 2.4), and is no delegation. The zone's own

@@ -19,13 +19,6 @@ struct hm_dns_hidden_records {
         told; /* "ZONE NAME\n" for each name that was logged and that the cluster still uses */
 };
 
-static void forget_name(struct hm_buf *told, struct hm_bytes line, uint8_t *at)
-{
-    size_t behind = told->size - (size_t)(at - told->data) - line.size;
-    memmove(at, at + line.size, behind);
-    told->size -= line.size;
-}
-
 /* Appends the types of the hidden records at a name, "A, AAAA", and why the first of them is
  * hidden. False: there are none. */
 static bool list_hidden(struct hm_dns *dns, const char *zone, struct hm_bytes within,
@@ -59,7 +52,7 @@ static void look_at_name(struct hm_dns *dns, const char *zone, struct hm_bytes w
     hm_buf_printf(&line, "%s %.*s\n", zone, HM_TEXT(within));
     uint8_t *at = told->size ? memmem(told->data, told->size, line.data, line.size) : NULL;
     if (at && !hidden) {
-        forget_name(told, hm_buf_view(&line), at);
+        HM_TAKE_OUT(told->data, told->size, (size_t)(at - told->data), line.size);
     } else if (hidden && !at) {
         if (told->size > TOLD_BYTES_MAX) {
             hm_buf_clear(told);

@@ -199,8 +199,7 @@ static void find_other_source(const struct hm_dns_map *map, const struct hm_dns_
         return;
     }
     while (!node) { /* the apex always has a node */
-        size_t label = 1U + at.data[0];
-        at = (struct hm_bytes){at.data + label, at.size - label};
+        at = hm_dns_name_parent(at);
         node = hm_dns_map_at(map, at);
     }
     bool is_dname = hm_dns_node_find_set(node, HM_DNS_DNAME);

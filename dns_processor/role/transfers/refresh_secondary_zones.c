@@ -603,20 +603,6 @@ static void hear_notification(struct hm_module_ctx *ctx, void *argument)
     hm_free(notification);
 }
 
-/* Finds the primary with this address; returns their number if there is none. */
-static size_t find_primary(const struct hm_dns_primaries *primaries, const struct hm_addr *from)
-{
-    size_t i = 0;
-    struct hm_addr addr = *from;
-    for (; i < primaries->count; i++) {
-        addr.port = primaries->addresses[i].port;
-        if (hm_addr_equal(&addr, &primaries->addresses[i])) {
-            break;
-        }
-    }
-    return i;
-}
-
 /* Takes a notification, in a thread of the server. Forged notifications can at most make this node
  * check the zone once a second. */
 static bool take_notification(struct hm_dns_notified *notified, const struct hm_dns_name *apex,
@@ -631,9 +617,10 @@ static bool take_notification(struct hm_dns_notified *notified, const struct hm_
     struct zone *zone = find_zone(hm_module_state(secondary->ctx), notification->zone);
     if (zone) {
         struct hm_dns_primaries primaries = primaries_of(zone);
-        size_t primary = find_primary(&primaries, from);
-        taken = primary < primaries.count || (key && hm_dns_name_equal(key, &primaries.key));
-        notification->primary = primary % primaries.count;
+        const struct hm_addr *primary =
+            HM_FIND(primaries.addresses, primaries.count, one, hm_addr_same_ip(one, from));
+        taken = primary || (key && hm_dns_name_equal(key, &primaries.key));
+        notification->primary = primary ? (size_t)(primary - primaries.addresses) : 0;
     }
     bool is_new = taken && !zone->told;
     if (is_new) {

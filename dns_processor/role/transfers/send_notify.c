@@ -287,8 +287,7 @@ static struct target *target_of(struct hm_dns *dns, const struct hm_dns_name *ap
     }
     struct target *target = hm_alloc(1, sizeof *target);
     *target = (struct target){.dns = dns, .apex = *apex, .to = *to, .fd = -1};
-    notify->targets = hm_resize(notify->targets, notify->count + 1, sizeof *notify->targets);
-    notify->targets[notify->count++] = target;
+    HM_APPEND(notify->targets, notify->count) = target;
     return target;
 }
 

@@ -72,9 +72,7 @@ struct hm_dns_image *hm_dns_committed_get(struct hm_dns_committed_zones *committ
 {
     HM_HOLD(&committed->lock);
     const struct published *published = find_published(committed, apex);
-    struct hm_dns_image *image =
-        published && published->image ? hm_dns_image_hold(published->image) : NULL;
-    return image;
+    return published && published->image ? hm_dns_image_hold(published->image) : NULL;
 }
 
 /* A copied zone has the records of a serial only if it was received with that: other DNS servers
@@ -202,10 +200,8 @@ static struct published *add_published(struct hm_dns_committed_zones *committed,
     published->apex = *apex;
     published->zone = hm_copy_text(zone);
     HM_HOLD(&committed->lock);
-    committed->published =
-        hm_resize(committed->published, committed->published_count + 1, sizeof(struct published *));
     hm_index_add(&committed->by_apex, hm_dns_apex_hash(apex), (uint32_t)committed->published_count);
-    committed->published[committed->published_count++] = published;
+    HM_APPEND(committed->published, committed->published_count) = published;
     return published;
 }
 
@@ -366,10 +362,9 @@ static void add_zone(struct hm_dns *dns, const char *name)
         committed->hosts = (struct hm_dns_committed_hosts){
             dns->ctx, hm_committed_hosts_new(hm_module_records(dns->ctx))};
     }
-    committed->zones = hm_resize(committed->zones, committed->zone_count + 1,
-                                 sizeof(struct hm_dns_committed_zone *));
-    committed->zones[committed->zone_count++] =
+    struct hm_dns_committed_zone *zone =
         hm_dns_committed_zone_new(dns, &committed->hosts, &committed->slice, name);
+    HM_APPEND(committed->zones, committed->zone_count) = zone;
 }
 
 static void remove_zone(struct hm_dns_committed_zones *committed, size_t place)
