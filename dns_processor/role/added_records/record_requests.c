@@ -15,38 +15,6 @@
 #define PAGE_BYTES (256u << 10)
 #define SERVED_MS  1000u /* less than the time for which a dns node waits for others */
 
-/* An edit while it is checked. */
-struct plan {
-    struct hm_arena arena;
-    struct hm_dns_edit_ask ask;
-    struct hm_dns_name_change change;
-};
-
-/* Parses a request; free the result with free_plan. */
-static struct plan *read_plan(struct hm_dns *dns, struct hm_bytes ask, enum hm_status *status)
-{
-    struct plan *plan = hm_alloc(1, sizeof *plan);
-    struct hm_dns_name_change *change = &plan->change;
-    change->dns = dns;
-    change->records = hm_module_records(dns->ctx);
-    change->arena = &plan->arena;
-    *status = HM_BAD_BYTES;
-    if (hm_dns_edit_ask_read(ask, NULL, &plan->ask)) {
-        change->type = plan->ask.type;
-        change->ttl = plan->ask.ttl;
-        change->rdata = plan->ask.rdata;
-        *status = hm_dns_name_change_read(change, plan->ask.zone, plan->ask.name);
-    }
-    return plan;
-}
-
-static void free_plan(struct plan *plan)
-{
-    hm_buf_fini(&plan->change.why);
-    hm_arena_fini(&plan->arena);
-    hm_free(plan);
-}
-
 static enum hm_status add_record(struct hm_dns_name_change *change)
 {
     enum hm_status status = hm_dns_name_change_check_data(change);
@@ -81,14 +49,10 @@ static enum hm_status set_record(struct hm_dns_name_change *change)
     return status;
 }
 
-static enum hm_status try_edit(struct plan *plan)
-{
-    static enum hm_status (*const edits[HM_DNS_EDIT_KINDS])(struct hm_dns_name_change *) = {
-        [HM_DNS_EDIT_ADD] = add_record,
-        [HM_DNS_EDIT_REMOVE] = take_away,
-        [HM_DNS_EDIT_SET] = set_record};
-    return edits[plan->ask.kind](&plan->change);
-}
+static enum hm_status (*const edits[HM_DNS_EDIT_KINDS])(struct hm_dns_name_change *) = {
+    [HM_DNS_EDIT_ADD] = add_record,
+    [HM_DNS_EDIT_REMOVE] = take_away,
+    [HM_DNS_EDIT_SET] = set_record};
 
 /* Writes the change, or refuses it. Where nothing has to change, as this node sees it, the write
  * has only the condition: this node may not have heard yet of what others have committed. */
@@ -101,12 +65,20 @@ static bool write_edit(struct hm_dns *dns, const struct hm_question *question, h
         .again = write_edit,
         .again_after = HM_CONFLICT,
     };
-    enum hm_status status;
-    struct plan *plan = read_plan(dns, question->body, &status);
-    struct hm_dns_name_change *change = &plan->change;
+    HM_LOCAL(hm_arena, arena);
+    struct hm_dns_edit_ask ask;
+    (void)hm_dns_edit_ask_read(question->body, NULL, &ask); /* take_edit has checked it */
+    struct hm_dns_name_change *change = hm_arena_alloc(&arena, 1, sizeof *change);
+    *change = (struct hm_dns_name_change){.dns = dns,
+                                          .records = hm_module_records(dns->ctx),
+                                          .arena = &arena,
+                                          .type = ask.type,
+                                          .ttl = ask.ttl,
+                                          .rdata = ask.rdata};
+    enum hm_status status = hm_dns_name_change_read(change, ask.zone, ask.name);
     uint64_t index = change->record ? change->record->index : 0;
     if (status == HM_OK) {
-        status = try_edit(plan);
+        status = edits[ask.kind](change);
         then.confirms = status == HM_NOT_FOUND;
     }
     if (status == HM_OK) {
@@ -119,7 +91,7 @@ static bool write_edit(struct hm_dns *dns, const struct hm_question *question, h
                                    .reason = hm_buf_view(&change->why),
                                    .index = status == HM_OK ? index : 0};
     if (status == HM_OK || then.confirms) {
-        struct hm_module_write write = hm_dns_write_new(&plan->arena, 1);
+        struct hm_module_write write = hm_dns_write_new(&arena, 1);
         hm_dns_write_if(&write, HM_DNS_SCOPE_RECORDS, change->key, index);
         if (!then.confirms) {
             hm_dns_write_change(&write, HM_DNS_SCOPE_RECORDS, change->key, change->own.count > 0,
@@ -129,7 +101,7 @@ static bool write_edit(struct hm_dns *dns, const struct hm_question *question, h
     } else {
         hm_module_reply(dns->ctx, question->token, &then.found);
     }
-    free_plan(plan);
+    hm_buf_fini(&change->why);
     return true;
 }
 
