@@ -100,27 +100,25 @@ static bool change_name(struct import *import, const struct hm_dns_list_name *th
 {
     HM_LOCAL(hm_buf, merged);
     struct hm_bytes records = name->records;
-    bool sound = true;
     if (there && !hm_cli_option(import->cli, REPLACE)) {
-        sound = merge(there, name, &merged);
+        if (!merge(there, name, &merged)) {
+            fprintf(stderr,
+                    "%.*s has records here that cannot stand beside those of the file, such as a "
+                    "CNAME\n",
+                    HM_TEXT(name->name));
+            return false;
+        }
         records = hm_buf_view(&merged);
     }
-    if (!sound) {
-        fprintf(
-            stderr,
-            "%.*s has records here that cannot stand beside those of the file, such as a CNAME\n",
-            HM_TEXT(name->name));
-    } else if (there && hm_bytes_equal(records, there->records)) {
+    if (there && hm_bytes_equal(records, there->records)) {
+        records = there->records;
         import->unchanged++;
     } else {
         records = hm_arena_keep(&import->arena, records);
         add_name(&import->changes, name->name, there ? there->index : 0, records);
     }
-    if (sound) {
-        count(import, name->name,
-              there && hm_bytes_equal(records, there->records) ? there->records : records);
-    }
-    return sound;
+    count(import, name->name, records);
+    return true;
 }
 
 static void leave_name(struct import *import, const struct hm_dns_list_name *there)
@@ -250,20 +248,13 @@ static bool raise_serial(struct import *import)
 
 /* ---- what other records take away ---- */
 
-static int compare_names(const void *left, const void *right)
-{
-    const struct hm_dns_list_name *a = left;
-    const struct hm_dns_list_name *b = right;
-    return hm_bytes_compare(a->name, b->name);
-}
-
 static bool find_after(void *context, const char *name, struct hm_arena *arena,
                        struct hm_dns_own *out)
 {
     const struct import *import = context;
     const struct hm_dns_list_name key = {.name = hm_bytes_of_text(name)};
-    const struct hm_dns_list_name *found =
-        bsearch(&key, import->after.items, import->after.count, sizeof key, compare_names);
+    const struct hm_dns_list_name *found = bsearch(&key, import->after.items, import->after.count,
+                                                   sizeof key, hm_dns_compare_list_names);
     return found && hm_dns_own_read(found->records, arena, out);
 }
 
@@ -581,7 +572,7 @@ int hm_dns_command_hidden(struct hm_cli *cli, const char *zone)
         for (size_t i = 0; i < import.there.count; i++) {
             count(&import, import.there.items[i].name, import.there.items[i].records);
         }
-        HM_SORT(import.after.items, import.after.count, compare_names);
+        HM_SORT(import.after.items, import.after.count, hm_dns_compare_list_names);
         code = find_occluded(&import, import.there.items, import.there.count);
         say_hidden(&import, false);
     }

@@ -184,7 +184,7 @@ static void add_name(struct hm_dns_content *content, const struct hm_dns_content
     }
 }
 
-static int compare_names(const void *left, const void *right)
+int hm_dns_compare_list_names(const void *left, const void *right)
 {
     const struct hm_dns_list_name *a = left;
     const struct hm_dns_list_name *b = right;
@@ -194,15 +194,16 @@ static int compare_names(const void *left, const void *right)
 static bool is_below_dname(const struct hm_dns_content *content, struct hm_bytes name)
 {
     struct hm_dns_list_name apex = {.name = hm_bytes_of_text("@")};
-    const struct hm_dns_list_name *above =
-        hm_bytes_equal(name, apex.name)
-            ? NULL
-            : bsearch(&apex, content->names, content->name_count, sizeof apex, compare_names);
+    const struct hm_dns_list_name *above = hm_bytes_equal(name, apex.name)
+                                               ? NULL
+                                               : bsearch(&apex, content->names, content->name_count,
+                                                         sizeof apex, hm_dns_compare_list_names);
     const uint8_t *end = name.data + name.size;
     const uint8_t *dot = memchr(name.data, '.', name.size);
     while (dot && !(above && hm_dns_own_has(above->records, HM_DNS_DNAME))) {
         struct hm_dns_list_name key = {.name = {dot + 1, (size_t)(end - dot - 1)}};
-        above = bsearch(&key, content->names, content->name_count, sizeof key, compare_names);
+        above = bsearch(&key, content->names, content->name_count, sizeof key,
+                        hm_dns_compare_list_names);
         dot = memchr(dot + 1, '.', (size_t)(end - dot - 1));
     }
     return above && hm_dns_own_has(above->records, HM_DNS_DNAME);

@@ -37,3 +37,6 @@ void hm_dns_content_take(void *context, const struct hm_dns_file_record *record,
  * together. */
 void hm_dns_content_finish(struct hm_dns_content *content, struct hm_conf_errors *errors);
 void hm_dns_content_fini(struct hm_dns_content *content);
+
+/* Compares two of struct hm_dns_list_name, in the order of `names`, as for qsort. */
+int hm_dns_compare_list_names(const void *left, const void *right);

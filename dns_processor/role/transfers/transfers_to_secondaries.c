@@ -427,18 +427,15 @@ static void follow_setting(struct zone *zone, bool is_set, struct hm_bytes value
                            struct hm_bytes more)
 {
     struct hm_dns_secondaries read;
-    struct hm_buf both = {0};
+    HM_LOCAL(hm_buf, both);
     hm_buf_append(&both, value.data, value.size);
     hm_buf_append(&both, more.data, more.size);
     if (is_set && !hm_bytes_equal(hm_buf_view(&both), hm_buf_view(&zone->value)) &&
         hm_dns_secondaries_read(value, more, &read)) {
         hm_dns_secondaries_fini(&zone->secondaries);
         zone->secondaries = read;
-        hm_buf_fini(&zone->value);
-        zone->value = both;
-        both = (struct hm_buf){0};
+        hm_buf_set(&zone->value, hm_buf_view(&both));
     }
-    hm_buf_fini(&both);
     zone->is_open = is_set && zone->value.size > 0;
 }
 
