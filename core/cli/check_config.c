@@ -46,15 +46,13 @@ static bool modules_accept(const char *file, const struct hm_settings *settings,
 static void tell_left_out(const char *file, const struct hm_loader *loader)
 {
     HM_LOCAL(hm_buf, complaints);
-    size_t count;
-    char **names = hm_loader_names(loader, &count);
-    for (size_t i = 0; i < count; i++) {
-        hm_loader_http_paths(loader, names[i], &complaints);
+    HM_AUTO(hm_module_names_fini) struct hm_module_names names = hm_loader_names(loader);
+    HM_EACH(names.items, names.count, name) {
+        hm_loader_http_paths(loader, *name, &complaints);
     }
     if (complaints.size) {
         fprintf(stderr, "%s: role http leaves out: %s\n", file, hm_buf_text(&complaints));
     }
-    hm_loader_names_free(names, count);
 }
 
 /* What is wrong with the place of the node itself is not of this check. */

@@ -270,15 +270,13 @@ static const struct hm_command **make_groups(const char *name)
         groups = hm_alloc(2, sizeof *groups);
         groups[0] = hm_conf_name_fits(HM_CONF_LABEL, name) ? make_group(&loader, name, true) : NULL;
     } else {
-        size_t found;
-        char **names = hm_loader_names(&loader, &found);
-        groups = hm_alloc(found + 2, sizeof *groups);
+        HM_AUTO(hm_module_names_fini) struct hm_module_names names = hm_loader_names(&loader);
+        groups = hm_alloc(names.count + 2, sizeof *groups);
         groups[count++] = make_group(&loader, HTTPS, false);
-        for (size_t i = 0; i < found; i++) {
-            groups[count] = make_group(&loader, names[i], false);
+        for (size_t i = 0; i < names.count; i++) {
+            groups[count] = make_group(&loader, names.items[i], false);
             count += groups[count] != NULL;
         }
-        hm_loader_names_free(names, found);
     }
     return groups;
 }

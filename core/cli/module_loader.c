@@ -270,36 +270,35 @@ static int compare_names(const void *a, const void *b)
     return strcmp(*(char *const *)a, *(char *const *)b);
 }
 
-char **hm_loader_names(const struct hm_loader *loader, size_t *count)
+struct hm_module_names hm_loader_names(const struct hm_loader *loader)
 {
-    char **names = NULL;
-    *count = 0;
+    struct hm_module_names names = {0};
     for (const struct hm_builtin *builtin = first_builtin(); builtin->module; builtin++) {
-        add_name(&names, count, hm_copy_text(builtin->module->name));
+        add_name(&names.items, &names.count, hm_copy_text(builtin->module->name));
     }
     for (size_t i = 0; i < loader->place_count; i++) {
         const char *place = loader->places[i];
         HM_LISTING(directory, opendir(place));
         if (is_file(place)) {
-            add_name(&names, count, name_of(place));
+            add_name(&names.items, &names.count, name_of(place));
         }
         for (struct dirent *entry; directory && (entry = readdir(directory));) {
             if (is_module_file(entry->d_name)) {
-                add_name(&names, count, name_of(entry->d_name));
+                add_name(&names.items, &names.count, name_of(entry->d_name));
             }
         }
     }
-    HM_SORT(names, *count, compare_names);
+    HM_SORT(names.items, names.count, compare_names);
     return names;
 }
 
-void hm_loader_names_free(char **names, size_t count)
+void hm_module_names_fini(struct hm_module_names *names)
 {
-    HM_FREE_ALL(names, count, name, hm_free(*name));
+    HM_FREE_ALL(names->items, names->count, name, hm_free(*name));
 }
 
 void hm_loader_fini(struct hm_loader *loader)
 {
-    hm_loader_names_free(loader->places, loader->place_count);
+    HM_FREE_ALL(loader->places, loader->place_count, place, hm_free(*place));
     *loader = (struct hm_loader){0};
 }

@@ -52,8 +52,11 @@ const struct hm_http_path *hm_loader_http_paths(const struct hm_loader *loader, 
                                                 struct hm_buf *complaints);
 /* Is the path below /NAME? Role http leaves out the others of a module. */
 bool hm_loader_is_below(const char *path, const char *name);
-/* The names of all modules that can be found, in order, an array of *count. Free it with
- * hm_loader_names_free. */
-char **hm_loader_names(const struct hm_loader *loader, size_t *count);
-void hm_loader_names_free(char **names, size_t count);
+/* The names of all modules that can be found, in order. */
+struct hm_module_names {
+    char **items;
+    size_t count;
+};
+struct hm_module_names hm_loader_names(const struct hm_loader *loader);
+void hm_module_names_fini(struct hm_module_names *names);
 void hm_loader_fini(struct hm_loader *loader);

@@ -121,16 +121,16 @@ static void tell_none(const struct hm_loader *loader, const struct hm_conf_node 
 /* Reports an unknown module, with the modules of this kind that exist. These are loaded, because
  * only a loaded module tells its kind. */
 static void tell_unknown(struct hm_loader *loader, const struct hm_conf_node *item,
-                         const char *what, enum hm_module_kind kind, char *const *names,
-                         size_t name_count, struct hm_conf_errors *errors)
+                         const char *what, enum hm_module_kind kind,
+                         const struct hm_module_names *names, struct hm_conf_errors *errors)
 {
-    HM_AUTO_FREE const char **fit = hm_alloc(name_count, sizeof *fit);
+    HM_AUTO_FREE const char **fit = hm_alloc(names->count, sizeof *fit);
     size_t count = 0;
-    for (size_t i = 0; i < name_count; i++) {
+    HM_EACH(names->items, names->count, name) {
         HM_LOCAL(hm_buf, why);
-        const struct hm_module *module = hm_loader_load(loader, names[i], &why);
+        const struct hm_module *module = hm_loader_load(loader, *name, &why);
         if (module && module->kind == kind) {
-            fit[count++] = names[i];
+            fit[count++] = *name;
         }
     }
     hm_conf_check_choice(item, what, fit, count,
@@ -152,8 +152,7 @@ static void load_named(struct hm_settings *settings, struct hm_loader *loader,
                        const struct hm_conf_node *list, const char *what, enum hm_module_kind kind,
                        const char *left_away, struct hm_conf_errors *errors)
 {
-    size_t name_count;
-    char **names = hm_loader_names(loader, &name_count);
+    HM_AUTO(hm_module_names_fini) struct hm_module_names names = hm_loader_names(loader);
     for (const struct hm_conf_node *item = list; item; item = item->next) {
         HM_LOCAL(hm_buf, why);
         const struct hm_module *module = hm_loader_load(loader, item->text, &why);
@@ -168,13 +167,12 @@ static void load_named(struct hm_settings *settings, struct hm_loader *loader,
         } else if (!module && left_away) {
             loader->left_away = true;
             tell_left_away(item, what, left_away, errors);
-        } else if (!module && name_count == 0) {
+        } else if (!module && names.count == 0) {
             tell_none(loader, item, what, errors);
         } else if (!module) {
-            tell_unknown(loader, item, what, kind, names, name_count, errors);
+            tell_unknown(loader, item, what, kind, &names, errors);
         }
     }
-    hm_loader_names_free(names, name_count);
 }
 
 static void tell_no_place(const struct hm_conf_node *path, int why, struct hm_conf_errors *errors)
@@ -230,13 +228,11 @@ static const struct hm_conf_schema *compose(struct hm_arena *arena, const struct
 
 static void load_all(struct hm_loader *loader)
 {
-    size_t name_count;
-    char **names = hm_loader_names(loader, &name_count);
-    for (size_t i = 0; i < name_count; i++) {
+    HM_AUTO(hm_module_names_fini) struct hm_module_names names = hm_loader_names(loader);
+    HM_EACH(names.items, names.count, name) {
         HM_LOCAL(hm_buf, why);
-        hm_loader_load(loader, names[i], &why);
+        hm_loader_load(loader, *name, &why);
     }
-    hm_loader_names_free(names, name_count);
 }
 
 const struct hm_conf_schema *hm_settings_schema(struct hm_arena *arena, struct hm_loader *loader)

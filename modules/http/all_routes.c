@@ -104,7 +104,6 @@ const struct hm_http_route *const *hm_http_role_routes(const struct hm_conf_node
 {
     HM_LOCAL(hm_loader, loader);
     struct list list = {0};
-    size_t count;
     for (size_t i = 0; hm_http_routes_own[i]; i++) {
         HM_APPEND(list.items, list.count) = hm_http_routes_own[i];
     }
@@ -120,11 +119,10 @@ const struct hm_http_route *const *hm_http_role_routes(const struct hm_conf_node
         hm_loader_add_path(&loader, at->text);
     }
     hm_loader_add_defaults(&loader);
-    char **names = hm_loader_names(&loader, &count);
-    for (size_t i = 0; i < count; i++) {
-        add_module(&list, &loader, names[i], complaints);
+    HM_AUTO(hm_module_names_fini) struct hm_module_names names = hm_loader_names(&loader);
+    HM_EACH(names.items, names.count, name) {
+        add_module(&list, &loader, *name, complaints);
     }
-    hm_loader_names_free(names, count);
     HM_APPEND(list.items, list.count) = NULL;
     return list.items;
 }
