@@ -20,28 +20,19 @@ struct plan {
     struct hm_buf why;    /* the reason of a refusal */
 };
 
-/* True if records are sorted as by hm_dns_own_add, so that equal records have equal bytes. */
-static bool are_in_order(const struct hm_dns_own *own)
+/* True if records have the form of their type, and are sorted as by hm_dns_own_add, so that equal
+ * records have equal bytes. */
+static bool are_well_formed(const struct hm_dns_own *own)
 {
-    for (uint32_t i = 0; i < own->count; i++) {
-        for (uint32_t j = 1; j < own->sets[i].count; j++) {
-            if (hm_bytes_compare(own->sets[i].rdata[j - 1], own->sets[i].rdata[j]) >= 0) {
+    HM_EACH(own->sets, own->count, set) {
+        for (uint32_t i = 0; i < set->count; i++) {
+            bool in_order = i == 0 || hm_bytes_compare(set->rdata[i - 1], set->rdata[i]) < 0;
+            if (!in_order || !hm_dns_form_fits(set->type, set->rdata[i])) {
                 return false;
             }
         }
     }
     return true;
-}
-
-static bool are_in_form(const struct hm_dns_own *own)
-{
-    bool fit = true;
-    for (uint32_t i = 0; i < own->count; i++) {
-        for (uint32_t j = 0; j < own->sets[i].count && fit; j++) {
-            fit = hm_dns_form_fits(own->sets[i].type, own->sets[i].rdata[j]);
-        }
-    }
-    return fit;
 }
 
 /* Checks a name, which must have the form of a record's key, and its records. */
@@ -61,8 +52,8 @@ static bool is_sound(struct plan *plan, const struct hm_dns_list_name *name, str
     }
     bool is_apex = hm_dns_name_equal(&parsed, &plan->zone_name);
     return name->records.size <= HM_DNS_OWN_BYTES_MAX &&
-           hm_dns_own_read(name->records, &plan->arena, own) && are_in_order(own) &&
-           are_in_form(own) && !(is_apex && hm_dns_own_find(own, HM_DNS_CNAME));
+           hm_dns_own_read(name->records, &plan->arena, own) && are_well_formed(own) &&
+           !(is_apex && hm_dns_own_find(own, HM_DNS_CNAME));
 }
 
 static void tell_hidden(struct plan *plan, struct hm_bytes name, const struct hm_dns_own *own)
