@@ -15,13 +15,6 @@
 #define PROOF_NAME "_acme-challenge" /* RFC 8555, section 8.4 */
 #define PROOFS_MAX 100u
 
-static struct hm_bytes key_of(struct hm_dns_name_change *change, const struct hm_dns_name *name)
-{
-    char within[HM_DNS_NAME_TEXT_BYTES];
-    hm_dns_own_name(name, &change->zone_name, within);
-    return hm_dns_zone_key(change->arena, change->zone, hm_bytes_of_text(within));
-}
-
 bool hm_dns_takes_records(const struct hm_module_ctx *ctx, const char *zone)
 {
     const struct hm_records *records = hm_module_records(ctx);
@@ -72,14 +65,12 @@ enum hm_status hm_dns_name_change_read(struct hm_dns_name_change *change, struct
 }
 
 /* Adds the records of the zone file, by precedence. */
-static void add_zone_file(struct hm_dns_name_change *change)
+static void add_zone_file(struct hm_dns_name_change *change, struct hm_bytes within)
 {
-    char within[HM_DNS_NAME_TEXT_BYTES];
     struct hm_bytes value;
     struct hm_dns_own own;
-    hm_dns_own_name(&change->name, &change->zone_name, within);
     if (hm_dns_file_option_of(change->records, change->zone).order == HM_DNS_FILE_FIRST &&
-        hm_dns_blocks_find(change->records, change->zone, hm_bytes_of_text(within), &value) &&
+        hm_dns_blocks_find(change->records, change->zone, within, &value) &&
         hm_dns_own_read(value, change->arena, &own)) {
         hm_dns_own_merge(&change->file, &own);
     }
@@ -87,8 +78,11 @@ static void add_zone_file(struct hm_dns_name_change *change)
 
 void hm_dns_name_change_begin(struct hm_dns_name_change *change)
 {
+    char text[HM_DNS_NAME_TEXT_BYTES];
+    struct hm_bytes within =
+        hm_bytes_of_text(hm_dns_own_name(&change->name, &change->zone_name, text));
     hm_dns_name_format(&change->name, change->text);
-    change->key = key_of(change, &change->name);
+    change->key = hm_dns_zone_key(change->arena, change->zone, within);
     change->record = hm_dns_record_find(change->records, HM_DNS_SCOPE_RECORDS, change->key);
     if (change->record && !hm_dns_own_read(change->record->value, change->arena, &change->own)) {
         change->own.count = 0; /* the committed value is invalid: the new records replace it */
@@ -100,7 +94,7 @@ void hm_dns_name_change_begin(struct hm_dns_name_change *change)
     if (file && !hm_dns_own_read(file->value, change->arena, &change->file)) {
         change->file.count = 0;
     }
-    add_zone_file(change);
+    add_zone_file(change, within);
 }
 
 enum hm_status hm_dns_name_change_check_data(struct hm_dns_name_change *change)
