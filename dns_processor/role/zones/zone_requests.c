@@ -223,7 +223,7 @@ static void tell_plan(struct hm_dns *dns, const struct hm_question *question,
 
 /* A record that is deleted with a zone. */
 struct leaving {
-    size_t scope; /* index in `leaving_scopes`; LEAVING_SCOPES: the zone itself */
+    const char *scope;
     struct hm_bytes key;
     /* The node that the record belongs to; NULL: it belongs to the zone. */
     const struct hm_dns_zone_server *zone_server;
@@ -233,7 +233,6 @@ struct leaving {
 static const char *const leaving_scopes[] = {HM_DNS_SCOPE_NAMED, HM_DNS_SCOPE_RECORDS,
                                              HM_DNS_SCOPE_FILES, HM_DNS_SCOPE_OPTIONS,
                                              HM_SCOPE_VHOSTS_ALLOW};
-#define LEAVING_SCOPES HM_COUNT(leaving_scopes)
 
 /* Lists all records to delete, in their order: the records of its servers, added records, records
  * from its configuration, and the zone itself. The caller frees the list. */
@@ -244,14 +243,15 @@ static struct leaving *list_leaving(const struct hm_records *records, struct hm_
     const struct hm_dns_zone_server *zone_server = hm_dns_zone_servers(records, name, arena, count);
     struct leaving *all = NULL;
     *count = 0;
-    for (size_t i = 0; i < LEAVING_SCOPES; i++) {
+    for (size_t i = 0; i < HM_COUNT(leaving_scopes); i++) {
         struct hm_dns_walk walk = hm_dns_walk(records, leaving_scopes[i], name);
         const struct hm_module_record *at;
         for (; (at = hm_dns_walk_next(&walk, NULL)); zone_server += i == 0) {
-            HM_APPEND(all, *count) = (struct leaving){i, at->key, i == 0 ? zone_server : NULL};
+            HM_APPEND(all, *count) =
+                (struct leaving){leaving_scopes[i], at->key, i == 0 ? zone_server : NULL};
         }
     }
-    HM_APPEND(all, *count) = (struct leaving){LEAVING_SCOPES, zone, NULL};
+    HM_APPEND(all, *count) = (struct leaving){HM_DNS_SCOPE_ZONES, zone, NULL};
     return all;
 }
 
@@ -281,9 +281,7 @@ static void write_next(struct hm_dns *dns, const struct hm_question *question,
     struct hm_module_write write = hm_dns_write_new(&arena, take + 1);
     hm_dns_write_if(&write, HM_DNS_SCOPE_ZONES, zone->key, zone->index);
     for (size_t i = 0; i < take; i++) {
-        const char *scope =
-            all[i].scope < LEAVING_SCOPES ? leaving_scopes[all[i].scope] : HM_DNS_SCOPE_ZONES;
-        hm_dns_write_change(&write, scope, all[i].key, false, (struct hm_bytes){0});
+        hm_dns_write_change(&write, all[i].scope, all[i].key, false, (struct hm_bytes){0});
         if (all[i].zone_server) {
             hm_dns_write_if(&write, HM_SCOPE_CONSUMERS, all[i].zone_server->node,
                             all[i].zone_server->consumer);
