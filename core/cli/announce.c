@@ -118,17 +118,15 @@ static int declare(const struct hm_given *given)
     const struct arguments *own = given->own;
     const struct hm_name *service = &own->announce.service;
     HM_LOCAL(hm_buf, lines);
-    int code = EXIT_USAGE;
     put_service(own, &lines);
     if (hm_may_declare(given)) {
-        code = hm_declare(service, own->announce.port, &lines);
-    } else {
-        hm_complain(
-            "--check '%s' is neither /PATH, tcp nor none, and a command is for root and the unit "
-            "hivemind: write this into the node's configuration, and reload it:\n%s",
-            own->command, hm_buf_text(&lines));
+        return hm_declare(service, own->announce.port, &lines);
     }
-    return code;
+    hm_complain(
+        "--check '%s' is neither /PATH, tcp nor none, and a command is for root and the unit "
+        "hivemind: write this into the node's configuration, and reload it:\n%s",
+        own->command, hm_buf_text(&lines));
+    return EXIT_USAGE;
 }
 
 static void take_option(struct hm_given *given, int key, char *text, struct argp_state *state)

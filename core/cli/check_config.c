@@ -207,19 +207,16 @@ static int run_check_config(struct hm_given *given)
     struct hm_loader loader = {.own_only = !hm_given_option(given, KEY_MODULES)};
     HM_LOCAL(hm_settings, settings);
     HM_LOCAL(hm_buf, error);
-    int code = EXIT_OK;
     if (hm_settings_read(file, &loader, &settings, &error) == HM_OK &&
         modules_accept(file, &settings, &error) && can_read_secrets(file, &settings, &error) &&
         keeps_name(file, &settings, &error)) {
         printf("%s: ok\n", file);
         tell_left_out(file, &loader);
-        code = compare_with_node(file, &settings, own->reload);
-    } else {
-        fwrite(error.data, 1, error.size, stderr);
-        tell_systemd(&error);
-        code = EXIT_USAGE;
+        return compare_with_node(file, &settings, own->reload);
     }
-    return code;
+    fwrite(error.data, 1, error.size, stderr);
+    tell_systemd(&error);
+    return EXIT_USAGE;
 }
 
 const struct hm_command hm_command_check_config = {

@@ -235,12 +235,11 @@ static int keep_secret(const struct hm_key *secret)
 static int find_secret(struct hm_key *secret)
 {
     HM_LOCAL(hm_buf, error);
-    int code = EXIT_OK;
-    if (hm_keyfile_read(HM_SETUP_SECRET, secret, &error) != HM_OK) {
-        hm_key_draw(secret);
-        code = keep_secret(secret);
+    if (hm_keyfile_read(HM_SETUP_SECRET, secret, &error) == HM_OK) {
+        return EXIT_OK;
     }
-    return code;
+    hm_key_draw(secret);
+    return keep_secret(secret);
 }
 
 /* ---- asking the cluster ---- */

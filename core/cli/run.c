@@ -477,15 +477,13 @@ static int put_aside(struct run *run)
 {
     HM_LOCAL(hm_buf, where);
     HM_LOCAL(hm_buf, error);
-    int code = EXIT_FAILED;
     if (hm_disk_put_aside((const char *)run->place.data.data, &where, &error) != HM_OK) {
         hm_complain("%s", hm_buf_text(&error));
-    } else {
-        hm_log_event(&run->log, HM_LOG_WARN, "control data put aside", "directory=%s",
-                     hm_buf_text(&where));
-        code = EXIT_OK;
+        return EXIT_FAILED;
     }
-    return code;
+    hm_log_event(&run->log, HM_LOG_WARN, "control data put aside", "directory=%s",
+                 hm_buf_text(&where));
+    return EXIT_OK;
 }
 
 static int run_once(const struct hm_run_options *options, struct hm_kept_sockets *kept, bool *again)

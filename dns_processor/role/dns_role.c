@@ -166,8 +166,7 @@ static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_no
     HM_DNS_CALL_PARTS(init, dns)
     configure(dns, section, false, &errors);
     hm_conf_errors_print(&errors, error);
-    bool good = errors.count == 0;
-    return good ? HM_OK : HM_BAD_CONFIG;
+    return errors.count == 0 ? HM_OK : HM_BAD_CONFIG;
 }
 
 static void on_reload(struct hm_module_ctx *ctx, const struct hm_conf_node *section,
