@@ -55,7 +55,9 @@ const char *hm_cli_word(const struct hm_cli *cli, size_t place)
 
 static const struct argp_option *find_option(const struct hm_cli *cli, int key)
 {
-    const struct argp_option *option = cli->given->command->options;
+    static const struct argp_option none;
+    const struct argp_option *options = cli->given->command->options;
+    const struct argp_option *option = options ? options : &none;
     while (option->name && option->key != key) {
         option++;
     }

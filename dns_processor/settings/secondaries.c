@@ -187,7 +187,7 @@ bool hm_dns_secondaries_read(struct hm_bytes value, struct hm_bytes more,
     while (hm_reader_left(&further) && read.key_count > 0 && read.key_count < KEYS_MAX) {
         read.keys[read.key_count++] = hm_dns_get_name(&further);
     }
-    in.bad = !hm_wire_is_read(&further);
+    in.bad = in.bad || !hm_wire_is_read(&further);
     read.notify_count = hm_wire_get_count(&in, NOTIFY_MAX);
     read.notify = hm_alloc(read.notify_count, sizeof *read.notify);
     for (size_t i = 0; i < read.notify_count; i++) {
