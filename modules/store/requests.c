@@ -302,6 +302,15 @@ static void read_slowly(struct hm_module_ctx *ctx, struct hm_store_job *job)
     hm_worker_add(job->message.store_read.sql.size ? &store->queries : &store->slow, job);
 }
 
+/* The next commit then fails, as if the writer had met the damage, and the file is put aside. A
+ * replica that copies has a new file already. */
+static void run_note_damage(struct hm_store_job *job)
+{
+    if (job->files->is_open && !job->files->replica.must_copy) {
+        job->files->replica.file.error = SQLITE_CORRUPT;
+    }
+}
+
 static void end_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     const struct hm_store_read *read = &job->message.store_read;
@@ -309,6 +318,9 @@ static void end_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
     if (ctx && job->status == HM_TIMEOUT) {
         read_slowly(ctx, job);
         return;
+    }
+    if (ctx && job->status == HM_DAMAGED && job->files && job->files == job->dataset->files) {
+        hm_store_add_job(ctx, hm_store_job_new(job->dataset, run_note_damage, hm_store_end));
     }
     if (ctx && !is_answer(job->status)) {
         hm_store_pass_on(ctx, job);

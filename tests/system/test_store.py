@@ -731,6 +731,27 @@ def test_a_disk_that_is_lost():
             assert saved == ['{"put":"k","row":{"v":2}}\n'], ("the newer row is nowhere", saved)
 
 
+def test_damage_that_only_reads_meet():
+    with Cluster() as cluster:
+        a = cluster.add("s1", free_ports(1)[0], "control, store", "control: {bootstrap: true}\n").start()
+        until("it has a dataset", lambda: a.ask("store create", "blog").returncode == 0)
+        lines = "".join(json.dumps({"put": f"k{i}", "row": {"x": f"text {i}." * 20}}) + "\n" for i in range(500))
+        subprocess.run([HIVEMIND, "store", "import", "blog", "--socket", a.socket], input=lines, text=True, env=ENVIRONMENT, check=True)
+        a.kill()
+        file, = (a.data / "store").glob("blog-*.db")
+        with contextlib.closing(sqlite3.connect(file)) as database:
+            database.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+        with open(file, "r+b") as damaged:
+            damaged.seek(file.read_bytes().index(b"text 250.") // 4096 * 4096)
+            damaged.write(bytes(4096))
+        a.start()
+        until("other rows are read", lambda: row(a, "k1"))
+        with subprocess.Popen([HIVEMIND, "store", "get", "blog", "k250", "--socket", a.socket], env=ENVIRONMENT) as reader:
+            until("it tells", lambda: "its file is damaged" in a.facts().get("failing dataset blog", ""))
+            reader.kill()
+        until("the file is put aside", file.with_name(f"{file.name}.damaged").exists)
+
+
 def test_an_image_from_when_it_had_the_only_replica():
     """It is the only voter by its old log, so it goes on alone until `control rejoin`."""
     with Cluster() as cluster:
