@@ -540,6 +540,8 @@ def test_lost_keys():
         node.start()
         until("it knows", lambda: "cannot read its keys" in node.facts().get(f"dns.signed.{ZONE}", ""))
         assert dig(server[1], "ns1", "A", "+norecurse")[0] == "SERVFAIL"
+        told = system.hivemind("doctor", "-c", node.file).stdout
+        assert "answers SERVFAIL" in told and f"hivemind dns roll {ZONE} --lost" in told, told
         until("that is believed", lambda: node.ask("dns roll", ZONE, "--lost", "--yes").returncode == 0)
         until("there is another key", lambda: node.ask("dns ds", ZONE).stdout.strip() not in ("", ds))
         until("it signs", lambda: len(signatures(server[1], "ns1", "A")) == 2)

@@ -641,7 +641,7 @@ static void tell_facts(struct hm_dns *dns)
     for (size_t i = 0; i < dns->zones.count && dns->complete; i++) {
         const char *zone = dns->zones.items[i].name;
         const struct hm_dnssec_signer *signer = NULL;
-        char key[HM_DNS_NAME_TEXT_BYTES + sizeof "dns.signed."];
+        char key[HM_DNS_NAME_TEXT_BYTES + sizeof "failing zone "];
         struct hm_dnssec_state state;
         if (!is_wanted(dns, zone)) {
             continue;
@@ -656,6 +656,13 @@ static void tell_facts(struct hm_dns *dns)
         } else if (!hm_dns_signing_find(dns, zone, &signer)) {
             hm_module_fact(dns->ctx, key,
                            "no: this node cannot read its keys, and answers SERVFAIL");
+            snprintf(key, sizeof key, "failing zone %s", zone);
+            hm_module_fact(dns->ctx, key,
+                           "this node cannot read its keys, and answers SERVFAIL; hivemind members "
+                           " # start a DNS server that had them, or put a copy of its file "
+                           "dns-keys into this node's data directory and restart. If there is "
+                           "none: hivemind dns roll %s --lost",
+                           zone);
         } else if (!signer) {
             hm_module_fact(dns->ctx, key, "not yet: it gets a key");
         } else if (known && state.algorithm != wanted) {
