@@ -73,6 +73,19 @@ static void begin_to_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms n
     }
 }
 
+/* Has the machine's own address in the VIP's network gone to another interface, as when its card
+ * is put into a bridge or a bond? A larger network around that one does not count. */
+static bool has_network_moved(struct hm_vip *vip, hm_ms now)
+{
+    struct hm_vip_link link;
+    if (now < vip->looked_at + REFRESH_MS) { /* reading all addresses of a machine takes time */
+        return false;
+    }
+    vip->looked_at = now;
+    return hm_vip_find_link(&vip->addr, false, &link) && link.index != vip->link.index &&
+           link.bits >= vip->link.bits && !link.is_tied;
+}
+
 /* Reads the interface anew: its MAC address may be another one, as that of a bridge when a virtual
  * machine starts. Without a cable the address goes to another interface of that network. False:
  * nobody reaches it here. */
@@ -80,7 +93,7 @@ static bool follow_interface(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_m
 {
     const struct hm_vips *vips = hm_module_state(ctx);
     struct hm_vip_link link = vip->link;
-    if (link.index && hm_vip_read_link(&link)) {
+    if (link.index && hm_vip_read_link(&link) && !has_network_moved(vip, now)) {
         if (memcmp(link.mac, vip->link.mac, sizeof link.mac) != 0) {
             vip->announce_end = now + ANNOUNCE_MS;
         }

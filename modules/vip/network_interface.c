@@ -60,11 +60,13 @@ bool hm_vip_find_link(const struct hm_addr *vip, bool anywhere, struct hm_vip_li
         /* Of networks that overlap the smallest counts, as for routes. */
         fits = is_inside ? !out->index || bits > out->bits : fits && anywhere && !out->index;
         bits = is_inside ? bits : 0;
-        if (fits || has_it) {
+        if (fits || has_it || is_inside) {
             char name[IF_NAMESIZE];
             snprintf(name, sizeof name, "%.*s", (int)strcspn(at->ifa_name, ":"), at->ifa_name);
             unsigned index = if_nametoindex(name);
             out->has_it = has_it ? index : out->has_it;
+            out->is_tied |= is_inside && bits == out->bits && index != out->index;
+            out->is_tied &= !fits;
             out->index = fits ? index : out->index;
             out->bits = fits ? bits : out->bits;
             /* Networks of two addresses have no others (RFC 3021, RFC 6164). */

@@ -31,6 +31,7 @@ struct hm_vip_link {
     unsigned has_it; /* index of the interface that has the VIP as an address now; 0: none */
     unsigned bits;   /* length of its network's prefix; 0: the VIP may be in another one */
     bool is_edge;    /* the VIP is the first or last address of that network: no machine's */
+    bool is_tied;    /* another interface is in that network, too */
 };
 
 /* Finds the interface in whose network `vip` is; with `anywhere` any, if there is none. One
@@ -100,6 +101,7 @@ struct hm_vip {
     hm_ms renew_at;
     hm_ms announce_end;
     hm_ms announced_at;
+    hm_ms looked_at;                 /* whether its network is on another interface now */
     struct hm_module_runner *runner; /* of the command; NULL: it has not run */
     uint64_t failures;               /* of that, before the last run */
     unsigned runs;                   /* since this node has the address */

@@ -452,6 +452,10 @@ def test_requests():
         for address, card in ("10.7.0.1/16", "eth0"), ("10.7.7.1/24", "other0"):
             subprocess.run([*one.inside, "ip", "address", "add", address, "dev", card], check=True)
         assert one.json("vip add", "10.7.7.100", "--service", "web")["interface"] == "other0"
+        # The machine's address goes to another interface, as to a bridge that its card was put into.
+        for verb, card in ("delete", "other0"), ("add", "other1"):
+            subprocess.run([*one.inside, "ip", "address", verb, "10.7.7.1/24", "dev", card], check=True)
+        until("the VIP follows", lambda: one.logged("addr=10.7.7.100 service=web interface=other1"), 15)
         assert one.ask("vip remove", "10.7.7.100").returncode == 0
 
         subprocess.run([*one.inside, "ip", "link", "set", "eth0", "address", "02:00:00:00:00:77"], check=True)
