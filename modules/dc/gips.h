@@ -22,7 +22,8 @@
 struct hm_gip_addrs {
     struct hm_addr items[HM_GIP_ADDRS_MAX]; /* IPv4 first, sorted */
     size_t count;
-    bool is_given; /* by --address, or VIPs */
+    bool is_given;                       /* by --address, or VIPs */
+    const struct hm_module_ctx *vips_of; /* not NULL: they are VIPs of this node's cluster */
     bool is_healthy;
     bool has_all; /* also the addresses of instances that are not healthy */
 };

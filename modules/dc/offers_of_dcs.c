@@ -78,7 +78,10 @@ static void see_instance(void *context, const struct hm_module_instance *instanc
 {
     struct hm_gip_addrs *addrs = context;
     bool is_healthy = instance->served && instance->healthy && !instance->suspect;
-    addrs->is_healthy |= is_healthy;
+    struct hm_name host = hm_name_lower(instance->host);
+    /* A host without role vip cannot stand in for the holder of a VIP that fails its check. */
+    addrs->is_healthy |=
+        is_healthy && (!addrs->vips_of || hm_role_has_member(addrs->vips_of, "vip", &host));
     if (!addrs->is_given && (is_healthy || (addrs->has_all && instance->served))) {
         add_addr(addrs, *instance->addr);
     }
@@ -152,6 +155,7 @@ struct hm_gip_addrs hm_gip_own_addrs(const struct hm_module_ctx *ctx, const char
     }
     if (gip->count == 0) {
         add_vips(ctx, &gip->service, NULL, &addrs);
+        addrs.vips_of = addrs.count ? ctx : NULL;
     }
     addrs.is_given = addrs.count > 0;
     hm_module_instances(ctx, &gip->service, see_instance, &addrs);

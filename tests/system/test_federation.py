@@ -25,6 +25,7 @@ class DC(cluster.Cluster):
     def __init__(self, net, number, count, federation, roles="control, dc", text=""):
         super().__init__()
         self.places = net.places[3 * number:3 * number + count]
+        self.spare = net.places[3 * number + 2]  # for a host, where there are fewer than three
         join = ", ".join(place.address for place in self.places)
         for i, place in enumerate(self.places):
             node = self.add(f"c{i}", PORT, roles, text + f"join: [{join}]\ndc: {{key: {federation}, near: [sto, typo]}}\n" +
@@ -277,11 +278,18 @@ def test_answers():
         until("nor for those near it", lambda: near_sto() == ["203.0.113.3"])
         sto.node().signal(signal.SIGCONT)
         says(ber.node().ask("dns query", "shop.example", "A", "--trace"), "source: federation in zone example")
+        # A healthy host that cannot have the VIP does not make it work.
+        plain = sto.add("plain", PORT, "host", f"join: [{sto.places[0].address}]\nservices: [{{name: web, port: 80}}]\n",
+                        host=sto.spare.address)
+        plain.inside = sto.spare.inside
+        plain.start()
+        until("it serves", lambda: len(sto.node().json("services", "web") or []) == 2)
         start = time.monotonic()
         sto.node().ask("withdraw", "web")
         until("and the one after it", lambda: answers(ber, "203.0.113.3") and answers(sto, "203.0.113.3"))
         until("so do those near sto", lambda: near_sto() == ["203.0.113.3"])
         print(f"a service is gone in one DC: the others lead elsewhere after {time.monotonic() - start:.2f} s")
+        says(plain.ask("drain"), "drained")
         says(ber.dc("undrain"), "for itself")
         until("it answers for itself again", lambda: answers(ber, "203.0.113.1"))
         until("so does the next one", lambda: answers(sto, "203.0.113.1"))
