@@ -3,6 +3,7 @@
 #include "core/base/hash.h"
 #include "core/base/words.h"
 #include "core/roles/records.h"
+#include "core/wire/field_codec.h"
 #include "dns_processor/wire/messages.h"
 #include "modules/dc/gips.h"
 
@@ -106,19 +107,39 @@ static bool answer_nearer(struct hm_module_ctx *ctx, const char *name,
     return writes;
 }
 
+/* Do the records with this key lead to an address? MX or TXT records alone do not. They are read
+ * here, as hm_dns_stored_sets_read takes their data for text, and refuses a byte 0. */
+static bool has_address(const struct hm_module_ctx *ctx, const char *key)
+{
+    struct hm_reader in = hm_reader_of(hm_gip_record(ctx, "zone_records", key));
+    for (uint32_t sets = hm_wire_get_count(&in, UINT32_MAX); sets > 0; sets--) {
+        uint16_t type = hm_wire_get_u16(&in);
+        if (type == 1 || type == 28 || type == 5) { /* A, AAAA, CNAME */
+            return true;
+        }
+        (void)hm_wire_get_u32(&in); /* the TTL */
+        for (uint32_t count = hm_wire_get_count(&in, UINT32_MAX); count > 0; count--) {
+            (void)hm_wire_get_bytes(&in);
+        }
+    }
+    return false;
+}
+
 /* Does the zone answer for a name itself, without a GIP: for the service of that name, a virtual
- * host, or records that people have added? */
+ * host, or addresses that people have added, by command or in the configuration? */
 static bool has_answer(const struct hm_module_ctx *ctx, const char *name,
                        const struct hm_name *service)
 {
     char within[HM_GIP_NAME_MAX + 1];
     char key[2 * HM_GIP_NAME_MAX + 2];
+    char configured[sizeof key + 8];
     struct hm_name unused;
     const char *zone = hm_gip_zone(ctx, name, within);
     snprintf(key, sizeof key, "%s %s", zone ? zone : "", within);
+    snprintf(configured, sizeof configured, "%s file", key);
     return strcasecmp(service->text, within) == 0 ||
-           hm_module_vhost(ctx, hm_bytes_of_text(name), &unused) ||
-           hm_gip_record(ctx, "zone_records", key).size;
+           hm_module_vhost(ctx, hm_bytes_of_text(name), &unused) || has_address(ctx, key) ||
+           has_address(ctx, configured);
 }
 
 /* Does a name without a healthy instance keep its addresses, as the zone says (`none_healthy`)? */

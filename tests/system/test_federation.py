@@ -265,11 +265,16 @@ def test_answers():
         until("so does the zone's own name", lambda: near_sto("example") == ["203.0.113.2"])
         for dc in (ber, sto):
             says(dc.dc("gip", "remove", "example"), "has the answers of its zone")
+        says(ber.node().ask("dns add", "example", "plain", "60", "TXT", "no-address"), "committed")
         says(ber.dc("gip", "add", "plain.example.", "--service", "wbe"), "no healthy instance of service wbe")
         says(ber.dc("gip", "add", "plain.example.", "--service", "web"), "plain.example is a GIP\n")
-        until("a name that the zone does not have gets the service's hosts",
+        until("a name without an address in the zone gets the service's hosts",
               lambda: "10.9.0.1" in ber.node().ask("dns query", "plain.example", "A").stdout)
         assert {gip["name"] for gip in ber.node().json("dc gip list")} == {"shop.example", "plain.example"}
+        says(ber.node().ask("dns add", "example", "plain", "60", "MX", "0 mail"), "committed")
+        says(ber.node().ask("dns add", "example", "plain", "60", "AAAA", "2001:db8::1"), "committed")
+        until("one with an address keeps that answer",
+              lambda: "10.9.0.1" not in ber.node().ask("dns query", "plain.example", "A").stdout)
         says(ber.dc("drain"), "the other DCs answer")
         assert ber.rows()["ber"] == "drained"
         until("the next one stands in", lambda: answers(ber, "203.0.113.2"))
