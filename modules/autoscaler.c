@@ -336,6 +336,7 @@ static void see_host(void *context, const struct hm_module_committed_host *host)
 struct stand_in {
     const struct hm_module_ctx *ctx;
     const struct hm_name *host;
+    bool has_vips; /* the host has role vip, so the other one needs it, too */
     bool is_there;
     bool is_missing; /* for one of the services */
 };
@@ -343,7 +344,9 @@ struct stand_in {
 static void see_stand_in(void *context, const struct hm_module_instance *instance)
 {
     struct stand_in *other = context;
-    other->is_there |= instance->served && !hm_name_equal_nocase(instance->host, other->host);
+    struct hm_name name = hm_name_lower(instance->host);
+    other->is_there |= instance->served && !hm_name_equal_nocase(&name, other->host) &&
+                       (!other->has_vips || hm_role_has_member(other->ctx, "vip", &name));
 }
 
 static void see_service(void *context, const struct hm_module_instance *instance)
@@ -354,11 +357,12 @@ static void see_service(void *context, const struct hm_module_instance *instance
     other->is_missing |= !other->is_there;
 }
 
-/* Not control nodes, those that may have the rows of a dataset, and the last host of any service.
- */
+/* Not control nodes, those that may have the rows of a dataset, and the last host of any service,
+ * or the last one that can have its VIPs. */
 static bool may_stop(const struct hm_module_ctx *ctx, const struct hm_module_member *host)
 {
-    struct stand_in other = {.ctx = ctx, .host = &host->name};
+    struct stand_in other = {
+        .ctx = ctx, .host = &host->name, .has_vips = hm_module_member_has(host, "vip")};
     hm_module_host_instances(ctx, &host->name, see_service, &other);
     return !other.is_missing && !hm_module_member_has(host, "control") &&
            !hm_module_member_has(host, "store");

@@ -15,7 +15,7 @@ class Pool(Cluster):
     """Hosts web-1, web-2, .. are ready to be started, web-N by order N. Each autoscaler has commands of its own, which
     write a line "NAME start|stop ORDER HOST" before they do anything."""
 
-    def __init__(self, hosts, settings):
+    def __init__(self, hosts, settings, first_roles="host"):
         super().__init__()
         self.settings = settings
         self.ports = free_ports(3)  # of the control nodes
@@ -23,7 +23,8 @@ class Pool(Cluster):
         self.orders = self.dir / "orders"
         self.orders.touch()
         for number, port in enumerate(free_ports(hosts), 1):
-            self.add(f"web-{number}", port, "host", self.join + f"services: [{{name: web, port: {port}}}]\n")
+            self.add(f"web-{number}", port, "host" if number > 1 else first_roles,
+                     self.join + f"services: [{{name: web, port: {port}}}]\n")
 
     def command(self, autoscaler, what, text):
         path = self.dir / f"{autoscaler}-{what}"
@@ -35,7 +36,7 @@ class Pool(Cluster):
     def supervise(self, name, port, text):
         start = self.command(name, "start", f"""
             test -e lazy && exit
-            export LD_PRELOAD={CLOCK_LIBRARY} HIVEMIND_LOAD={self.dir}/load
+            export LD_PRELOAD={CLOCK_LIBRARY} HIVEMIND_LOAD={self.dir}/load-$HIVEMIND_ORDER
             export ASAN_OPTIONS=verify_asan_link_order=0
             {HIVEMIND} run -c web-$HIVEMIND_ORDER/node.yaml >> web-$HIVEMIND_ORDER.log 2>&1 &
             echo $! > web-$HIVEMIND_ORDER.pid""")
@@ -88,16 +89,16 @@ def test_least():
 
 
 def test_load():
-    with Pool(2, "least: 1, most: 2, load: 70") as pool:
-        load = pool.dir / "load"
-        load.write_text("90")
+    with Pool(2, "least: 1, most: 2, load: 70", "host, vip") as pool:
+        (pool.dir / "load-1").write_text("90")
+        (pool.dir / "load-2").write_text("40")
         c1 = pool.supervise("c1", pool.ports[0], "control: {bootstrap: true}\n")
         until("c1 is ready", c1.is_healthy)
         until("one host is started", lambda: hosts(c1) == {"web-1"})
         until("it is busy, and there is another", lambda: hosts(c1) == {"web-1", "web-2"}, 90)
-        load.write_text("30")
+        (pool.dir / "load-1").write_text("10")
         stopped = until("one is stopped", lambda: pool.lines()[2:], 90)[0].split()
-        assert stopped[:3] == ["c1", "stop", "3"], stopped
+        assert stopped == ["c1", "stop", "3", "web-2"], f"the idlest alone can have a VIP: {stopped}"
         until("it has left", lambda: stopped[3] not in c1.members())
         until("the other one serves", lambda: hosts(c1) == {"web-1", "web-2"} - {stopped[3]})
 
