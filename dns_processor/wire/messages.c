@@ -21,7 +21,7 @@ static void put_bytes(struct hm_buf *out, const struct hm_bytes *in)
 
 static void get_bytes(struct hm_reader *in, struct hm_arena *, struct hm_bytes *out)
 {
-    *out = hm_wire_get_text(in);
+    *out = hm_wire_get_bytes(in);
 }
 
 #include "core/wire/put_structs.h"

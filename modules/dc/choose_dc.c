@@ -3,7 +3,6 @@
 #include "core/base/hash.h"
 #include "core/base/words.h"
 #include "core/roles/records.h"
-#include "core/wire/field_codec.h"
 #include "dns_processor/wire/messages.h"
 #include "modules/dc/gips.h"
 
@@ -107,22 +106,14 @@ static bool answer_nearer(struct hm_module_ctx *ctx, const char *name,
     return writes;
 }
 
-/* Do the records with this key lead to an address? MX or TXT records alone do not. They are read
- * here, as hm_dns_stored_sets_read takes their data for text, and refuses a byte 0. */
+/* Do the records with this key lead to an address? MX or TXT records alone do not. */
 static bool has_address(const struct hm_module_ctx *ctx, const char *key)
 {
-    struct hm_reader in = hm_reader_of(hm_gip_record(ctx, "zone_records", key));
-    for (uint32_t sets = hm_wire_get_count(&in, UINT32_MAX); sets > 0; sets--) {
-        uint16_t type = hm_wire_get_u16(&in);
-        if (type == 1 || type == 28 || type == 5) { /* A, AAAA, CNAME */
-            return true;
-        }
-        (void)hm_wire_get_u32(&in); /* the TTL */
-        for (uint32_t count = hm_wire_get_count(&in, UINT32_MAX); count > 0; count--) {
-            (void)hm_wire_get_bytes(&in);
-        }
-    }
-    return false;
+    HM_LOCAL(hm_arena, arena);
+    struct hm_dns_stored_sets stored;
+    return hm_dns_stored_sets_read(hm_gip_record(ctx, "zone_records", key), &arena, &stored) &&
+           HM_FIND(stored.sets, stored.sets_count, set,
+                   set->type == 1 || set->type == 28 || set->type == 5); /* A, AAAA, CNAME */
 }
 
 /* Does the zone answer for a name itself, without a GIP: for the service of that name, a virtual
