@@ -157,7 +157,7 @@ static void print_path(const struct hm_store *store, const struct hm_name *name,
 /* In the writer's thread, which has closed the file if it was open. */
 static void run_remove(struct hm_store_job *job)
 {
-    static const char *const suffixes[] = {"", "-wal", "-shm", "." HM_STORE_BEFORE};
+    static const char *const suffixes[] = {"", "-wal", "-shm"};
     struct hm_buf *path = &job->body;
     size_t size = path->size;
     for (size_t i = 0; i < HM_COUNT(suffixes); i++) {
@@ -208,6 +208,9 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     }
     HM_EACH(dataset->record.dataset.dropped, dataset->record.dataset.dropped_count, dropped) {
         remove_files(store, dataset, dropped->id);
+        print_path(store, &dataset->name, dropped->id, &path);
+        hm_buf_append_text(&path, "." HM_STORE_BEFORE); /* it outlasts the replica until now */
+        (void)!unlink(hm_buf_text(&path));
     }
     if (has_replica && store->directory) {
         if (!dataset->files) {

@@ -679,22 +679,23 @@ static void keep_rows(struct hm_store_replica *replica)
     bool has_room =
         stat(replica->path, &about) == 0 && statvfs(replica->path, &disk) == 0 &&
         (uint64_t)disk.f_bavail * disk.f_frsize > 2 * (uint64_t)about.st_size + SPARE_BYTES;
-    FILE *file = has_room ? fopen(hm_buf_text(&name), "we") : NULL;
-    if (!file) {
-        return;
-    }
+    FILE *file = NULL; /* without a row the last such file stays */
     sqlite3_stmt *statement =
         hm_store_sql(&replica->file, "SELECT cells, key FROM kept WHERE " HM_STORE_IS_THERE, "");
-    while (hm_store_step(&replica->file, statement)) {
+    while (has_room && hm_store_step(&replica->file, statement)) {
         struct hm_store_row row = read_cells(replica, statement);
         print_later(replica, &row, hm_store_column(statement, 1), &(struct hm_store_vector){0},
                     &line);
-        fputs(hm_buf_text(&line), file);
+        if (file || (file = fopen(hm_buf_text(&name), "we"))) {
+            fputs(hm_buf_text(&line), file);
+        }
         hm_buf_clear(&line);
         hm_arena_clear(&replica->arena);
     }
-    (void)!(fflush(file) || fsync(fileno(file)));
-    fclose(file);
+    if (file) {
+        (void)!(fflush(file) || fsync(fileno(file)));
+        fclose(file);
+    }
 }
 
 /* Begins to copy another replica, which has this. If this one's clock was ahead, its times are
