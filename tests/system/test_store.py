@@ -782,9 +782,11 @@ def test_an_image_from_when_it_had_the_only_replica():
         before, = (a.data / "store").glob("*.before")
         assert sorted(line.get("put") or line["patch"] for line in map(json.loads, before.read_text().splitlines())) == ["astray", "early"]
         until("it gives its replica away", lambda: a.ask("store remove", "blog", a.name).returncode == 0)
-        until("its file goes", lambda: not list((a.data / "store").glob("*.db*[lmb]")))
+        until("its file goes", lambda: not list((a.data / "store").glob("*.db")))
+        a.stop()  # a thread of its own removes the rest
         assert before.exists(), "so a machine that has returned goes, too, where the dataset has enough copies"
-        run(a, "drop", "blog", "--yes")
+        a.start()
+        until("it is dropped", lambda: b.ask("store drop", "blog", "--yes").returncode == 0)
         until("it goes with the dataset", lambda: not before.exists())
 
 
