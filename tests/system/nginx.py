@@ -719,6 +719,7 @@ def test_accidents_with_files(nginx, ports):
             reload(nginx)
             load.more()
             expect(nginx.feed(endpoint(ports[0]), "vhost shop.example web"), "ok")
+            until("the write has ended", lambda: not table.is_dir() or "is not kept in" in nginx.log())
     assert "is not kept in" in nginx.log(), "what a directory in its place does"
     reload(nginx)
     expect(nginx.feed(endpoint(ports[3]), "vhost shop.example web"), "ok")
