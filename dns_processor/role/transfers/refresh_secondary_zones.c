@@ -136,7 +136,8 @@ static const struct hm_dns_image *served(const struct zone *zone)
 struct hm_dns_image *hm_dns_secondary_last(const struct hm_dns *dns, const struct hm_dns_name *apex)
 {
     char name[HM_DNS_NAME_TEXT_BYTES];
-    const struct zone *zone = find_zone(dns, hm_dns_name_format(apex, name));
+    const struct zone *zone =
+        dns->refresh_secondary_zones ? find_zone(dns, hm_dns_name_format(apex, name)) : NULL;
     return zone && zone->image ? hm_dns_image_hold(zone->image) : NULL;
 }
 
