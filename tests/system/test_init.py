@@ -267,7 +267,7 @@ def test_a_persons_files():
         assert "left /etc/nginx/conf.d/hivemind.conf as you have edited it" in said, said
         assert one.read("/etc/nginx/conf.d/hivemind.conf") == sites
         done = one.run("hivemind init --zone corp.internal", check=False)
-        assert "it does not serve the zone corp.internal, as /etc/hivemind/hivemind.yaml says" \
+        assert "it does not serve the zone corp.internal, which each DNS server is to have, as /etc/hivemind/hivemind.yaml says" \
             in done.stderr, done
 
 
