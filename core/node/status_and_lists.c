@@ -126,7 +126,6 @@ static const char *without_disk(const struct hm_node *node)
 static bool tell_of_claim(const struct hm_node *node, const char *begin, char *text, size_t size)
 {
     const struct hm_generation_claim *claim = hm_recovery_claim(node);
-    char addr[HM_ADDR_TEXT_BYTES];
     char what[128] = "leads this cluster with other voters, so the data here is an older copy";
     if (!claim) {
         return false;
@@ -138,7 +137,7 @@ static bool tell_of_claim(const struct hm_node *node, const char *begin, char *t
     }
     snprintf(text, size,
              "%s %s %s; if that one counts, `hivemind control rejoin` here gives way to it%s",
-             begin, hm_addr_format(&claim->by, addr), what,
+             begin, HM_ADDR_TEXT(&claim->by), what,
              hm_peers_is_only_voter(node)
                  ? "; if this one does, `hivemind control recover` here goes beyond it"
                  : "");
