@@ -100,7 +100,7 @@ static const char *convert(char text[TEXT_BYTES], const char *at, va_list *argum
 {
     char conversion[16];
     va_list copy;
-    const char *last = at + 1 + strcspn(at + 1, "%scdiouxXefgp");
+    const char *last = at + 1 + strcspn(at + 1, "%mscdiouxXaefgAEFGp");
     HM_ASSERT(*last && last - at < (int)sizeof conversion - 1);
     snprintf(conversion, sizeof conversion, "%.*s", (int)(last + 1 - at), at);
     va_copy(copy, *arguments);
@@ -109,13 +109,13 @@ static const char *convert(char text[TEXT_BYTES], const char *at, va_list *argum
     for (const char *star = conversion; (star = strchr(star, '*')); star++) {
         (void)va_arg(*arguments, int);
     }
-    if (strchr("efg", *last)) {
+    if (strchr("aefgAEFG", *last)) {
         (void)va_arg(*arguments, double);
     } else if (strstr(conversion, "ll") || strchr(conversion, 'j')) {
         (void)va_arg(*arguments, long long);
     } else if (strpbrk(conversion, "splzt")) {
         (void)va_arg(*arguments, size_t); /* as wide as a pointer and a long */
-    } else if (*last != '%') {
+    } else if (!strchr("%m", *last)) {
         (void)va_arg(*arguments, int);
     }
     return last;

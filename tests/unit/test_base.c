@@ -10,6 +10,7 @@
 #include "core/base/words.h"
 #include "tests/unit/test.h"
 
+#include <errno.h>
 #include <malloc.h>
 #include <string.h>
 
@@ -347,4 +348,8 @@ TEST(test_a_command_with_foreign_words)
                 0.5, 1, ";x", 2, "`b`", "it's\ngone", "$c");
     assert_string_equal(hm_buf_text(&out),
                         "a, reboot has 1099511627776 of 0.5%, ,; rm '`b' # it's?gone, or '$c'");
+    hm_buf_clear(&out);
+    errno = EPERM; /* the format may be that of any module */
+    put_finding(&out, "%.0E %s: %m", 20.0, "x");
+    assert_string_equal(hm_buf_text(&out), "2E+01 x: Operation not permitted");
 }
