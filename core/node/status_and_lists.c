@@ -126,7 +126,8 @@ static const char *without_disk(const struct hm_node *node)
 static bool tell_of_claim(const struct hm_node *node, const char *begin, char *text, size_t size)
 {
     const struct hm_generation_claim *claim = hm_recovery_claim(node);
-    char what[128] = "leads this cluster with other voters, so the data here is an older copy";
+    char what[128] =
+        "leads this cluster with other voters: it or this node runs on an older copy of its disk";
     if (!claim) {
         return false;
     }

@@ -264,7 +264,7 @@ def test_an_image_from_when_it_alone_voted():
             shutil.move(cluster.dir / "image", first.data)
             until("the others go on", lambda: others[0].ask("announce", "late", "8080").returncode == 0)
             first.start()
-            until("it tells of them", lambda: "leads this cluster with other voters" in first.ask("status").stdout)
+            until("it tells of them", lambda: "with other voters: it or this node runs on an older copy" in first.ask("status").stdout)
             assert others[0].ask("announce", "later", "8080").returncode == 0 and others[0].leader() != "c0"
             assert first.ask("control rejoin", "--yes").returncode == 0
             until("it is one of them", lambda: "later" in first.ask("services").stdout)
