@@ -185,7 +185,9 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     uint64_t id_before = dataset->record.dataset.id;
     HM_LOCAL(hm_buf, path);
     hm_arena_clear(&dataset->arena);
-    if (record->index < dataset->index) { /* restored: its dead machines are members for a while */
+    /* After a restore the backup's dead machines are members for a while. A node that has just
+     * started cannot tell whether there was one. */
+    if (record->index < dataset->index || !dataset->index) {
         dataset->returns_ms = hm_wall_ms() + SETTLE_MS;
     }
     dataset->index = record->index;
@@ -370,10 +372,9 @@ static bool is_there(const struct hm_module_ctx *ctx, const struct hm_dataset_re
     return member && hm_module_member_has(member, HM_STORE_ROLE);
 }
 
-static bool has_member(const struct hm_module_ctx *ctx, const struct hm_dataset *dataset)
+static bool is_any_there(const struct hm_module_ctx *ctx, const struct hm_dataset *dataset)
 {
-    return HM_FIND(dataset->replicas, dataset->replicas_count, replica,
-                   hm_module_find_member(ctx, &replica->node));
+    return HM_FIND(dataset->replicas, dataset->replicas_count, replica, is_there(ctx, replica));
 }
 
 /* The files of a dataset whose machines are all away, or without role store, stay there: they may
@@ -441,7 +442,7 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
     case HM_STORE_CREATE:
         if (dataset->replicas_count) {
             hm_buf_printf(why, "there is a dataset %s already", name);
-            if (!has_member(ctx, dataset)) {
+            if (!is_any_there(ctx, dataset)) {
                 hm_buf_printf(why,
                               ", and all machines that have it are away: start %s; if none comes "
                               "back, `hivemind store drop %s` first",
@@ -460,8 +461,7 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
         }
         return HM_OK;
     case HM_STORE_DROP:
-        drop_dataset(draft,
-                     HM_FIND(dataset->replicas, dataset->replicas_count, one, is_there(ctx, one)));
+        drop_dataset(draft, is_any_there(ctx, dataset));
         return HM_OK;
     case HM_STORE_ADD:
         if (place < dataset->replicas_count ||
@@ -653,7 +653,7 @@ static void return_to_dataset(struct hm_module_ctx *ctx, const struct hm_store_d
         before->node = hm_module_node_id(ctx);
     }
     uint64_t now = hm_wall_ms();
-    bool may_add = now >= dataset->returns_ms && has_member(ctx, &draft.dataset);
+    bool may_add = now >= dataset->returns_ms && is_any_there(ctx, &draft.dataset);
     if (access(hm_buf_text(&path), F_OK) == 0 &&
         (before || (may_add && add_replica(ctx, &draft, own, (uint32_t)(now / 1000))))) {
         write_draft(ctx, &dataset->name, dataset->index, &draft);
@@ -770,7 +770,7 @@ static void tell_replica(const struct hm_module_ctx *ctx, const struct hm_store_
 static bool is_unwritten(const struct hm_store_dataset *dataset)
 {
     const struct hm_store_vector *has = &dataset->has;
-    return dataset->files && has->ended == 0 &&
+    return dataset->files && dataset->is_ready && has->ended == 0 &&
            !HM_FIND(has->writers, has->writers_count, known, known->wrote != 0);
 }
 

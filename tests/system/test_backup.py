@@ -581,6 +581,29 @@ def test_what_is_newer_than_the_backup():
         assert "dataset blog: it may lack rows" in doctor(host)
 
 
+def test_a_replica_that_starts_just_after_a_restore():
+    """It is newer than the backup, whose only replica is dead, but still a member. It would wait for a copy for ever."""
+    with Cluster() as cluster:
+        node = cluster.add("c1", free_ports(1)[0], "control", "control: {bootstrap: true}\n").start()
+        dead, late = (cluster.add(name, free_ports(1)[0], "store", f"join: [127.0.0.1:{node.port}]\n") for name in ("s1", "s2"))
+        dead.start()
+        until("a dataset is made", lambda: node.ask("store create", "blog").returncode == 0)
+        until("both are members", late.start().is_healthy)
+        file = cluster.dir / "backup"
+        good(node, "control backup", file)
+        good(node, "store add", "blog", "s2")
+        until("both have a row", lambda: "on 2 of 2" in late.ask("store set", "blog", "ann", "age=33").stdout)
+        for one in node, dead, late:
+            one.kill()
+        shutil.rmtree(node.data)
+        node.file.write_text(node.text.replace("control: {bootstrap: true}\n", ""))
+        assert restore(node, file, "--yes").returncode == 0
+        node.start()
+        late.start()
+        until("it follows", lambda: late.facts().get("epoch") == str(1 + EPOCH))
+        until("nobody has the dataset", lambda: "are away" in node.ask("store create", "blog").stderr, 60)
+
+
 def test_a_dataset_without_its_disk():
     """The only replica begins anew, and doctor knows that there were rows."""
     needs("mounts")
@@ -624,6 +647,12 @@ def test_a_dataset_without_its_disk():
         until("the first one is removed", lambda: node.ask("store remove", "blog", "c1").returncode == 0)
         until("it is the only one", lambda: "c1" not in other.ask("store status").stdout)
         assert "dataset blog" not in doctor(other), doctor(other)
+
+        # Nor because the replica that answers waits for its first copy.
+        other.stop()
+        good(node, "store add", "blog", "c1")
+        until("it waits", lambda: node.facts().get("store.blog"))
+        assert "is empty" not in doctor(), doctor()
 
 
 if __name__ == "__main__":
