@@ -84,6 +84,9 @@ static enum hm_status open_replica(struct hm_store_job *job, bool is_damaged)
         status = hm_store_replica_open(&files->replica, files->path, dataset->id, own->number,
                                        own->added, now_ms);
         files->replica.must_copy = true;
+        if (status == HM_OK) { /* No replica was added at -1, so it copies after a restart, too. */
+            hm_store_run(&files->replica.file, "PRAGMA user_version = -1");
+        }
     }
     return status;
 }

@@ -752,6 +752,33 @@ def test_damage_that_only_reads_meet():
         until("the file is put aside", file.with_name(f"{file.name}.damaged").exists)
 
 
+def test_damage_while_the_other_replica_is_away():
+    with Cluster() as cluster:
+        ports = free_ports(2)
+        a = cluster.add("s1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
+        b = cluster.add("s2", ports[1], "store", f"join: [127.0.0.1:{ports[0]}]\n").start()
+        until("both are there", lambda: a.ask("members").stdout.count("alive") == 2)
+        until("they have a dataset", lambda: a.ask("store create", "blog").returncode == 0)
+        until("both have the row", lambda: "2 of 2" in a.ask("store set", "blog", "k", "x:=1").stdout)
+        b.kill()
+        a.kill()
+        file, = (a.data / "store").glob("blog-*.db")
+        file.with_name(f"{file.name}-wal").unlink(missing_ok=True)
+        file.write_bytes(b"no database" * 1000)
+        a.start()
+        until("the file is put aside", file.with_name(f"{file.name}.damaged").exists)
+        until("it waits", lambda: a.facts().get("store.blog") == "not ready")
+        with contextlib.closing(sqlite3.connect(f"file:{file}?mode=ro", uri=True)) as database:
+            until("the new file is written", lambda: database.execute("SELECT 1 FROM replica").fetchall())
+        a.kill()
+        a.start()
+        until("it has the dataset", lambda: "store.blog" in a.facts())
+        assert "no replica" in a.ask("store get", "blog", "k").stderr
+        assert a.facts()["store.blog"] == "not ready", "the new file is empty, and must not answer"
+        b.start()
+        until("it has copied the other one", lambda: own_keys(a) == own_keys(b) != [])
+
+
 def test_an_image_from_when_it_had_the_only_replica():
     """It is the only voter by its old log, so it goes on alone until `control rejoin`."""
     with Cluster() as cluster:
