@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #define TICK_MS 1000u
 
@@ -253,6 +254,9 @@ static void tell_fault(struct hm_module_ctx *ctx, const struct hm_store_dataset 
 {
     char key[HM_NAME_MAX + 20];
     const char *name = dataset->name.text;
+    HM_LOCAL(hm_buf, damaged);
+    hm_buf_printf(&damaged, "%s.damaged", dataset->files->path);
+    bool was_damaged = access(hm_buf_text(&damaged), F_OK) == 0;
     snprintf(key, sizeof key, "failing dataset %s", name);
     if (dataset->status == HM_DAMAGED) {
         hm_module_fact(ctx, key,
@@ -272,6 +276,18 @@ static void tell_fault(struct hm_module_ctx *ctx, const struct hm_store_dataset 
         hm_module_fact(ctx, key, "the disk is full; df -h /var/lib/hivemind");
     } else if (dataset->status != HM_OK && dataset->status != HM_NOT_READY) { /* or it copies */
         hm_module_fact(ctx, key, "its file cannot be used; journalctl -u hivemind -g dataset");
+    } else if (was_damaged && dataset->status == HM_NOT_READY) {
+        hm_module_fact(ctx, key,
+                       "its file was damaged, and it waits for a copy of another replica; hivemind "
+                       "store status %s  # start those that are away. If all are lost or damaged: "
+                       "drop, create, and import the backup",
+                       name);
+    } else if (was_damaged) {
+        hm_module_fact(
+            ctx, key,
+            "its file was damaged, so it may lack writes that this machine alone had; "
+            "mv %s* /root  # if other replicas were away, look for them there by sqlite3",
+            hm_buf_text(&damaged));
     }
 }
 

@@ -775,8 +775,12 @@ def test_damage_while_the_other_replica_is_away():
         until("it has the dataset", lambda: "store.blog" in a.facts())
         assert "no replica" in a.ask("store get", "blog", "k").stderr
         assert a.facts()["store.blog"] == "not ready", "the new file is empty, and must not answer"
+        assert "waits for a copy" in a.facts().get("failing dataset blog", "")
         b.start()
         until("it has copied the other one", lambda: own_keys(a) == own_keys(b) != [])
+        until("it names the file", lambda: "may lack writes" in a.facts().get("failing dataset blog", ""))
+        file.with_name(f"{file.name}.damaged").unlink()
+        assert "failing dataset blog" not in a.facts()
 
 
 def test_an_image_from_when_it_had_the_only_replica():
