@@ -98,7 +98,7 @@ size_t hm_dns_record_count(const struct hm_records *records, const char *scope, 
 {
     HM_AUTO(hm_arena_fini) struct hm_arena arena = {.chunk_bytes = KEY_BYTES};
     struct hm_dns_walk walk = hm_dns_walk(records, scope, zone);
-    struct hm_bytes end = hm_dns_zone_key(&arena, zone, (struct hm_bytes){0});
+    struct hm_bytes end = hm_dns_zone_key(&arena, zone ? zone : "\xff", (struct hm_bytes){0});
     ((uint8_t *)end.data)[end.size - 1]++; /* the first key after all keys with this prefix */
     return hm_module_records_after(records, &walk.scope, end) - walk.place;
 }

@@ -79,6 +79,32 @@ TEST(test_zones_of_others_cost_nothing)
     stop(&running);
 }
 
+/* Another dns node records thousands of zones, many with each event. This node looks at all records
+ * to find out whether it has to write, and must not do so for each of them. */
+TEST(test_many_servers_are_looked_at_together)
+{
+    struct running running = {0};
+    char key[32];
+    set_catalog();
+    start(&running, free_port(), "zones: [{name: corp.internal}]\n");
+    put_consumer(&running, 2, "d2", "dns", false);
+    complete(&running);
+    commit(&running);
+    hm_module.tick(&running.ctx, running.ctx.now += 2000);
+    for (unsigned i = 0; i < 1000; i++) {
+        snprintf(key, sizeof key, "z%u.example d2", i);
+        put_namer(&running, key);
+    }
+    uint64_t writes = running.ctx.writes;
+    put_namer(&running, "corp.internal d3"); /* no member */
+    assert_int_equal(running.ctx.writes, writes);
+    assert_in_range(running.ctx.wake, running.ctx.now + 1, running.ctx.now + 20);
+    hm_module.tick(&running.ctx, running.ctx.now = running.ctx.wake);
+    commit(&running);
+    assert_null(find(&running, HM_DNS_SCOPE_NAMED, "corp.internal d3"));
+    stop(&running);
+}
+
 /* With very many zones changes of their settings are gathered. What others write of their servers
  * all the time does not delay them. */
 TEST(test_servers_delay_no_settings)

@@ -4,13 +4,15 @@
 #include "dns_processor/role/parts.h"
 #include "dns_processor/role/zones/zone_servers.h"
 
-#define CHECK_MS   1000
-#define ARRIVAL_MS 10000 /* until what was written is known here, with very many zones */
+#define CHECK_MS    1000
+#define ARRIVAL_MS  10000 /* until what was written is known here, with very many zones */
+#define LOOKED_A_MS 100u  /* zones and records of their servers for each ms of rest */
 
 struct hm_dns_commit_zone_settings {
     uint64_t write;         /* number of the present write; 0: none */
     uint64_t written_index; /* index of the event of the last write */
     hm_ms names_at;         /* earliest time to write which node serves which zone */
+    hm_ms rests_until;      /* earliest time to look again whether something has to be written */
 };
 
 /* Logs once that the committed settings of a zone differ from this node's configuration. */
@@ -73,12 +75,19 @@ static void write_what_is_due(struct hm_dns *dns, hm_ms now)
     } else { /* what arrives wakes this */
         dns->zones.write_at = now + CHECK_MS;
     }
+    /* Each changed record asks for this look at all zones, and other nodes may change thousands. */
+    size_t looked = dns->zones.count +
+                    hm_dns_record_count(hm_module_records(dns->ctx), HM_DNS_SCOPE_NAMED, NULL);
+    if (!dns->commit_zone_settings->write) {
+        dns->commit_zone_settings->rests_until = now + looked / LOOKED_A_MS;
+    }
 }
 
 /* There is nothing to write before the answer to the previous write. */
 static hm_ms writing_deadline(const struct hm_dns *dns)
 {
-    return dns->complete && !dns->commit_zone_settings->write ? dns->zones.write_at : HM_NEVER;
+    hm_ms at = hm_max(dns->zones.write_at, dns->commit_zone_settings->rests_until);
+    return dns->complete && !dns->commit_zone_settings->write ? at : HM_NEVER;
 }
 
 /* Handles the answer for a zone in the write. True: something may be left to write, as the zone
