@@ -10,7 +10,7 @@ from dnsquery import A, NOERROR, ask
 from test_hostile import resident_kib
 from test_transfer import transferred
 
-DNSKEY = 48
+NS, DNSKEY = 2, 48
 ZONE = "corp.example"
 NAMES = 10000
 # Of computing without reading messages: a busy machine takes 0.02 s. To sign the zone takes more than 0.4 s.
@@ -77,12 +77,18 @@ def test_a_large_signed_zone():
 def test_many_zones():
     """Each has records, and all are committed at the first start: no change has all zones looked at."""
     with Cluster() as cluster:
-        port, dns = free_ports(2)
+        port, dns, port_2, dns_2 = free_ports(4)
         zones = "".join(f"  - {{name: z{i}.example, sources: [records], records: [www 1h A 10.0.0.1]}}\n" for i in range(1500))
+        zones += "  - {name: consul, compat: consul}\n"
         node = cluster.add("n1", port, "control, dns", "control: {bootstrap: true}\n"
                            f"dns:\n  listen: ['127.0.0.1:{dns}']\n  threads: 1\n  zones:\n{zones}").start()
         until("all are committed", lambda: node.facts().get("dns.zones") == "1500 more, as in the file", WAIT_S)
         check(node, "first start")
+        cluster.add("n2", port_2, "dns", f"join: ['127.0.0.1:{port}']\n"
+                    f"dns:\n  listen: ['127.0.0.1:{dns_2}']\n  threads: 1\n  zones:\n{zones}").start()
+        until("a second server has recorded some zones",
+              lambda: len((ask(("127.0.0.1", dns), "z200.example", NS) or (None, []))[1]) == 2, WAIT_S)
+        check(node, "a second server")
 
 
 def test_reloads():

@@ -20,15 +20,18 @@ static bool all_say_so(const struct hm_records *records, const char *zone)
     return some && all;
 }
 
-bool hm_dns_consul_look(struct hm_dns_zones *zones, const struct hm_records *records)
+bool hm_dns_consul_look(struct hm_dns_zones *zones, const struct hm_records *records,
+                        struct hm_bytes name)
 {
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_CONSUL, NULL);
     bool some = hm_dns_walk_next(&walk, NULL) != NULL;
     bool changed = false;
-    for (size_t i = 0; i < zones->count; i++) {
-        bool consul = some && all_say_so(records, zones->items[i].name);
-        changed = changed || consul != zones->items[i].consul;
-        zones->items[i].consul = consul;
+    struct hm_dns_named *first = name.size ? hm_dns_zones_find(zones, name) : zones->items;
+    size_t count = name.size ? first != NULL : zones->count;
+    HM_EACH(first, count, zone) {
+        bool consul = some && all_say_so(records, zone->name);
+        changed = changed || consul != zone->consul;
+        zone->consul = consul;
     }
     return changed;
 }

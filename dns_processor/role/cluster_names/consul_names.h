@@ -9,8 +9,9 @@
 
 #define HM_DNS_SCOPE_CONSUL "zones_consul"
 
-/* Reads the records again. True if the answers of a zone change. */
-bool hm_dns_consul_look(struct hm_dns_zones *zones, const struct hm_records *records);
+/* Reads the records of a zone again, or with an empty `name` of all. True if answers change. */
+bool hm_dns_consul_look(struct hm_dns_zones *zones, const struct hm_records *records,
+                        struct hm_bytes name);
 /* Makes the write that brings the records of this node in line with its configuration, allocated in
  * `arena`. False: nothing has to be written. */
 bool hm_dns_consul_write(const struct hm_records *records, const struct hm_dns_self *self,

@@ -191,7 +191,8 @@ void hm_dns_follow_zones(struct hm_dns *dns, bool anew)
 {
     bool changed =
         hm_dns_zones_look(&dns->zones, hm_module_records(dns->ctx), (struct hm_bytes){0});
-    changed = hm_dns_consul_look(&dns->zones, hm_module_records(dns->ctx)) || changed;
+    changed = hm_dns_consul_look(&dns->zones, hm_module_records(dns->ctx), (struct hm_bytes){0}) ||
+              changed;
     changed = (has_answers(dns) && hm_dns_composer_delegates(&dns->composer)) || changed;
     if (changed || anew) {
         rebuild(dns);
@@ -232,7 +233,9 @@ static void look_at_record(struct hm_dns *dns, const struct hm_name *scope, stru
         update_proxies(dns);
     }
     if (hm_dns_tells_servers(scope)) {
-        (void)hm_dns_consul_look(&dns->zones, hm_module_records(dns->ctx));
+        struct hm_bytes zone =
+            hm_name_is(scope, HM_DNS_SCOPE_NAMED) ? hm_dns_key_zone(key) : (struct hm_bytes){0};
+        (void)hm_dns_consul_look(&dns->zones, hm_module_records(dns->ctx), zone);
         dns->zones.write_at = 0;
     }
 }
