@@ -3,6 +3,7 @@
 
 import contextlib
 import os
+import pathlib
 import signal
 import subprocess
 
@@ -324,6 +325,31 @@ def test_many_at_once():
         until("it has its virtual host", lambda: node.json("services", "small")[0]["vhosts"] == ["small.example"])
         assert "shorten this label" in node.facts()["failing container large-19"], node.facts()
         assert list(services(node).values()) == ["served"] * len(ports)
+
+
+def test_many_open_ports():
+    """An event has not all ports looked at, and one that closes is noticed all the same."""
+    with Cluster() as cluster:
+        node = cluster.add("web-1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n").start()
+        path, ports = cluster.dir / "engine.sock", free_ports(30)
+        until("it is healthy", node.is_healthy)
+        with contextlib.closing(Engine(path)) as engine, reader(cluster, node, path) as process:
+            def reads():
+                return int(pathlib.Path(f"/proc/{process.pid}/io").read_text().split("syscr:")[1].split()[0])
+
+            for i, port in enumerate(ports):
+                engine.run(f"shop-{i}", port, {"hivemind": "shop"})
+            until("all are served", lambda: list(services(node).values()) == ["served"] * len(ports))
+            # The reader reads this table line by line, up to the port.
+            lines = pathlib.Path("/proc/net/tcp").read_text().splitlines()
+            one_look = sum(i + 1 for i, line in enumerate(lines) for port in ports if f" 00000000:{port:04X} " in line)
+            before = reads()
+            for what, status in 6 * [("pause", "paused"), ("unpause", "running")]:
+                engine.change("shop-0", what, Status=status)
+                until(status, lambda: (services(node)[ports[0]] == "served") == (status == "running"))
+            assert reads() - before < 8 * one_look, (reads() - before, one_look)
+            engine.listeners[1].close()
+            until("the closed port is left out", lambda: "nothing listens" in services(node)[ports[1]])
 
 
 if __name__ == "__main__":

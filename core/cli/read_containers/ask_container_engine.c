@@ -17,6 +17,7 @@
 #define ANSWER_MS        10000u     /* the engine has not answered after this time */
 #define LIST_MS          10000u     /* from one list to the next; events tell most changes before */
 #define LOOK_MS          1000u      /* from one look into the containers to the next */
+#define LOOKED_AT        10u        /* so many open ports are looked at in that time */
 #define START_MS         20u        /* the same while a program starts */
 
 #define LISTED_MAX             1024u /* services and problems in a message `containers` */
@@ -113,8 +114,11 @@ static void tell_node(struct reader *reader)
         list->services[list->services_count++] = (struct hm_container_service){
             .container = hm_bytes_of_text("engine"), .why = hm_bytes_of_text(silence)};
     }
+    /* For each look at a port the kernel walks its table of all connections: some milliseconds. */
+    hm_ms open_ms =
+        HM_SUM(reader->items, reader->count, one, (*one)->process >= 0) / LOOKED_AT * LOOK_MS;
     for (size_t i = 0; i < reader->count; i++) {
-        waits = hm_container_list(reader->items[i], now, &arena, list) || waits;
+        waits = hm_container_list(reader->items[i], now, open_ms, &arena, list) || waits;
     }
     reader->look_ms = waits ? hm_min(2 * reader->look_ms, LOOK_MS) : LOOK_MS;
     reader->look_at = now + reader->look_ms;

@@ -160,6 +160,9 @@ bool hm_container_read(struct hm_container *container, json_t *told, json_t *net
     }
     if (pid != container->pid) {
         container->stops_until = 0; /* it has ended, or runs again */
+        HM_EACH(container->labels, container->labels_count, label) {
+            label->open_until = 0;
+        }
     }
     hm_close(container->process);
     container->process = pid > 0 ? pidfd_open(pid, 0) : -1;
@@ -268,9 +271,10 @@ static uint16_t find_port(const struct hm_container *container,
  * on its port. One that was asked to stop, which may take longer than its stop timeout, is healthy
  * only while something listens there, whatever its HEALTHCHECK looks at. */
 static enum hm_health find_fault(const struct hm_container *container,
-                                 const struct hm_announce *announce, uint16_t port,
-                                 struct hm_buf *why)
+                                 struct hm_container_label *label, uint16_t port, hm_ms now,
+                                 hm_ms open_ms, struct hm_buf *why)
 {
+    const struct hm_announce *announce = &label->announce;
     const json_t *state = json_object_get(container->told, "State");
     const json_t *health = json_object_get(state, "Health");
     const json_t *log = json_object_get(health, "Log");
@@ -288,12 +292,13 @@ static enum hm_health find_fault(const struct hm_container *container,
         strcmp(status, "healthy") == 0 || /* or the node makes the check */
         HM_FIND(announce->tags + 1, announce->tags_count - 1, tag,
                 hm_bytes_begin(hm_name_bytes(&tag->name), hm_bytes_of_text(HM_CHECK_TAG)));
-    if ((container->stops_until || (port && !is_known)) &&
-        !(port && hm_held_port_is_inside(container->pid, port))) {
+    bool looks = container->stops_until || (port && !is_known && now >= label->open_until);
+    if (looks && !(port && hm_held_port_is_inside(container->pid, port))) {
         hm_buf_printf(why, "nothing listens on its port %u%s", port,
                       container->stops_until ? ", as it is stopping" : "");
         return HM_HEALTH_CLOSED;
     }
+    label->open_until = looks ? now + open_ms : label->open_until;
     if (is_known || *status == '\0' || strcmp(status, "none") == 0) {
         return HM_HEALTH_PASSING;
     }
@@ -305,8 +310,8 @@ static enum hm_health find_fault(const struct hm_container *container,
     return HM_HEALTH_FAILING;
 }
 
-bool hm_container_list(struct hm_container *container, hm_ms now, struct hm_arena *arena,
-                       struct hm_containers *list)
+bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
+                       struct hm_arena *arena, struct hm_containers *list)
 {
     bool waits = false;
     struct pollfd end = {container->process, POLLIN, 0};
@@ -331,7 +336,7 @@ bool hm_container_list(struct hm_container *container, hm_ms now, struct hm_aren
             }
             item->why = hm_bytes_of_text("it ends as soon as it starts; see its log");
         } else if (item->why.size == 0) {
-            enum hm_health health = find_fault(container, announce, port, &why);
+            enum hm_health health = find_fault(container, label, port, now, open_ms, &why);
             waits = waits || health == HM_HEALTH_CLOSED;
             item->why = hm_bytes_of_text(keep_plain(arena, hm_buf_text(&why), why.size));
             if (label->address && item->published_count) {

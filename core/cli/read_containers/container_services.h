@@ -15,6 +15,7 @@ struct hm_container_label {
      * none. */
     struct hm_name *address;
     char network[HM_NAME_MAX + 1];
+    hm_ms open_until; /* its port was open, and is not looked at again before this time */
 };
 
 struct hm_container {
@@ -41,9 +42,9 @@ bool hm_container_is_labelled(const json_t *labels);
  * be the same. False: it cannot be read. */
 bool hm_container_read(struct hm_container *container, json_t *told, json_t *network);
 /* Appends its services, and what is wrong with them. True: a program does not listen on its port,
- * and may be starting. */
-bool hm_container_list(struct hm_container *container, hm_ms now, struct hm_arena *arena,
-                       struct hm_containers *list);
+ * and may be starting. A port that is open counts so for `open_ms`. */
+bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
+                       struct hm_arena *arena, struct hm_containers *list);
 void hm_container_free(struct hm_container *container);
 
 /* The socket of this machine's engine: that of Podman if only that is there, else Docker's. */
