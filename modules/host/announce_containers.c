@@ -131,6 +131,7 @@ bool hm_host_take_containers(struct hm_host *host, const struct hm_message *mess
                           strstr(hm_buf_text(&why), "; ") ? "" : "; change its label");
         }
     }
+    hm_host_forget_container_drains(host);
     hm_host_keep(host);
     return changed;
 }

@@ -214,6 +214,13 @@ def test_health_and_end():
               "passing" in [one["health"] for one in node.json("services", "shop")])
         engine.remove("shop-2")
         until("it is gone", lambda: services(node) == {ports[0]: "served"})
+        # A drain lasts while the only container is made anew, but does not wait at a port that the service has left.
+        assert node.ask("drain", "shop").returncode == 0
+        for old, new, port, state in (1, 3, 0, "draining"), (3, 4, 1, "served"), (4, 5, 0, "served"):
+            engine.remove(f"shop-{old}")
+            until("none is left", lambda: not services(node))
+            engine.run(f"shop-{new}", ports[port], {"hivemind": "shop"}, listens=False, Health={"Status": "healthy"})
+            until(f"shop-{new} is {state}", lambda port=port, state=state: services(node) == {ports[port]: state})
 
 
 def test_accidents():
