@@ -289,6 +289,11 @@ def test_changed_by_hand():
         assert "reloaded nginx.service" in one.run("hivemind init").stdout
         check_second_run(one)
 
+        # Machines with IPv6 alone are to join.
+        one.run("ip address add fd00:9::1/64 dev eth0 nodad; echo 'advertise: fd00:9::1' >>/etc/hivemind/hivemind.yaml; hivemind init")
+        until("nginx follows", lambda: re.search(r"\[fd00:9::1\]:9611 +nginx +alive", one.run("hivemind members --all").stdout))
+        check_second_run(one)
+
 
 def test_a_lost_cluster_comes_back():
     """The steps of docs/RECOVERY.md: the first machine is a new one, another control node has its files, and a host lives."""

@@ -208,6 +208,11 @@ void hm_setup_write_nginx_node(const struct hm_setup_plan *plan, struct hm_buf *
                             "../conf.d/hivemind.conf.\nhivemind {\n    key_file " HM_SETUP_KEY
                             ";\n    join");
     write_peers(plan, out);
+    /* By itself nginx's node would keep an IPv4 address, which nodes with IPv6 do not reach. */
+    if (plan->own.family == 6 &&
+        (plan->asked->advertise || !hm_addr_is_none(&plan->place.advertise))) {
+        hm_buf_printf(out, ";\n    advertise %s", HM_IP_TEXT(&plan->own));
+    }
     put_value(out, HM_CONF_NGINX, ";\n    name ", name_nginx(plan).text, ";\n}\n");
 }
 
