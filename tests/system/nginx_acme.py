@@ -260,7 +260,8 @@ def test_orders(nginx, cluster, ports):
         on = "on", "--yes", "--directory", nginx.authority.url
         until("the added one is removed, whose key is lost", lambda: "no certificate" in https("remove", "*.wiki.example", to=other))
         until("both have the key", lambda: "certificates are ordered" in https(*on, "--zone", "none.example", to=other))
-        assert "those of the last authority stay" in https("on", "--yes", "--zone", "none.example")
+        said = https("on", "--yes", "--zone", "none.example")
+        assert "those of the last authority stay" in said and "the sites are: none" in said, said
         assert "no longer" in https("off", "--zone", "none.example")
         assert "a zone is a domain name" in https("on", "--yes", "--zone", "nonsense..x")
         assert "`--directory URL` names another authority" in https("on", "--yes", "--zone", "home.arpa")
