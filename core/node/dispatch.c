@@ -4,6 +4,7 @@
 #include "core/node/dispatch.h"
 
 #include "core/base/assert.h"
+#include "core/base/words.h"
 #include "core/node/accidents/accidents.h"
 #include "core/node/connectivity.h"
 #include "core/node/consumer/first_copy.h"
@@ -305,8 +306,11 @@ static void pass_on(struct hm_node *node, const struct hm_request *request)
     } else if (travels && knows_all) {
         /* What was asked for may exist: nobody is there to tell. */
         hm_incoming_answer_status(node, request->token, HM_UNREACHABLE,
-                                  "no member has role %s, which does this: `sudo hivemind role "
-                                  "add %s` gives a machine's node the role",
+                                  hm_text_is(hm_name_bytes(&whom.role), HM_NGINX_ROLE)
+                                      ? "no member has role %s, which does this: install %s and "
+                                        "libnginx-mod-http-hivemind, then run `sudo hivemind init`"
+                                      : "no member has role %s, which does this: `sudo hivemind "
+                                        "role add %s` gives a machine's node the role",
                                   whom.role.text, whom.role.text);
     } else {
         hm_incoming_answer_status(

@@ -174,6 +174,8 @@ def test_a_refusal_ends():
         node.signal(signal.SIGHUP)
         until("the container has it", lambda: "that of container shop-1" in node.ask("withdraw", "shop").stderr)
         assert "failing container shop-1" not in node.facts()
+        said = node.ask("https list")
+        assert "install nginx and" in said.stderr, said
 
 
 def test_health_and_end():
