@@ -299,6 +299,10 @@ void hm_orders_switch(struct hm_https *https, const struct hm_question *question
                                                          : check_zone(zone, url);
     if (wrong) {
         hm_https_refuse(https, question->token, HM_BAD_ARGUMENT, wrong);
+    } else if (is_off && zone.size && !hm_https_find(https, ON, zone)) {
+        hm_https_refuse(https, question->token, HM_NOT_FOUND,
+                        "HTTPS was not switched on for this zone alone, so nothing changes: name "
+                        "it as in `hivemind https on`, or end all orders by `hivemind https off`");
     } else if (!is_off && access(PROGRAM, X_OK) != 0) {
         hm_https_refuse(
             https, question->token, HM_NOT_FOUND,
