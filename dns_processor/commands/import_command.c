@@ -387,6 +387,11 @@ static void tell_left_out(struct import *import)
                    "Left out: %zu name%s below a DNAME record, where nobody would find them.",
                    content->below_dname, content->below_dname == 1 ? "" : "s");
     }
+    if (content->is_alias) {
+        hm_cli_say(import->cli, "The zone becomes an alias: the DNAME record at its own name hides "
+                                "all names below, also services. Secondaries need `sources: "
+                                "[records]`, and `nameservers` outside of it.");
+    }
     if (content->addresses) {
         hm_cli_say(import->cli, "Records that lead to an address, as MX and CNAME cannot: %zu.",
                    content->addresses);

@@ -112,6 +112,7 @@ void hm_dns_content_take(void *context, const struct hm_dns_file_record *record,
         content->record_count ? &content->records[content->record_count - 1] : NULL;
     bool same = before && hm_bytes_equal(before->name, hm_bytes_of_text(text));
     content->has_dname = content->has_dname || record->type == HM_DNS_DNAME;
+    content->is_alias = content->is_alias || (is_apex && record->type == HM_DNS_DNAME);
     content->addresses += is_address;
     content->shortened += record->ttl > HM_DNS_OWN_TTL_MAX;
     content->records[content->record_count++] = (struct hm_dns_content_record){

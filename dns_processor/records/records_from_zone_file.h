@@ -25,6 +25,7 @@ struct hm_dns_content {
     size_t addresses;  /* number of records that lead to an address, where a name belongs */
     size_t shortened;  /* number of records whose TTL was reduced to a week */
     bool has_dname;
+    bool is_alias;                  /* the zone's own name has a DNAME record */
     size_t below_dname;             /* names below a DNAME record, left out */
     struct hm_dns_list_name *names; /* sorted; set by hm_dns_content_finish */
     size_t name_count;

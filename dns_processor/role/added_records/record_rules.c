@@ -154,13 +154,6 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
     };
     uint16_t type = change->type;
     bool apex = hm_dns_name_equal(&change->name, &change->zone_name);
-    if (apex && (type == HM_DNS_CNAME || type == HM_DNS_DNAME)) {
-        hm_buf_printf(&change->why,
-                      "%s is the zone's own name, which has other records: a CNAME or DNAME cannot "
-                      "stand there",
-                      change->text);
-        return HM_BAD_ARGUMENT;
-    }
     bool is_cut = type == HM_DNS_NS && !apex;
     if (is_cut && hm_dns_build_reserves(change->dns->composer.build, &change->name)) {
         hm_buf_printf(&change->why,
@@ -365,6 +358,15 @@ static enum hm_status check_beside(struct hm_dns_name_change *change)
 
 static enum hm_status check_form(struct hm_dns_name_change *change)
 {
+    /* A zone becomes an alias only as a whole, by an import or a zone file. */
+    if (hm_dns_name_equal(&change->name, &change->zone_name) &&
+        (change->type == HM_DNS_CNAME || change->type == HM_DNS_DNAME)) {
+        hm_buf_printf(&change->why,
+                      "%s is the zone's own name, which has other records: a CNAME or DNAME cannot "
+                      "stand there",
+                      change->text);
+        return HM_BAD_ARGUMENT;
+    }
     if (hm_dns_form_fits(change->type, change->rdata)) {
         return HM_OK;
     }
