@@ -89,7 +89,8 @@ void hm_dns_content_take(void *context, const struct hm_dns_file_record *record,
         return;
     }
     if (!hm_dns_form_fits(record->type, record->rdata)) {
-        hm_conf_error(errors, &record->at, "the %s " HM_DNS_FORM_WHY,
+        hm_conf_error(errors, &record->at, "%s: the %s " HM_DNS_FORM_WHY,
+                      hm_dns_name_format(&record->name, text),
                       hm_dns_type_text(record->type, type));
         return;
     }

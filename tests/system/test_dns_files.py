@@ -255,6 +255,8 @@ mail A 10.0.0.6
         path.write_text("$TTL 1h\na MX 10 192.0.2.25\nb MX 10 192.0.2.25.\nc CNAME 4.lab\n")
         told = node.ask("dns import", path, ZONE, "--dry-run").stdout
         assert "lead to an address, as MX and CNAME cannot: 1." in told, told
+        path.write_text("$TTL 1h\nmail SSHFP 1 1 00\n")
+        assert f"mail.{ZONE}: the SSHFP data is malformed" in node.ask("dns import", path, ZONE).stderr
         path.write_text("$TTL 1h\n@ DNAME other.example.\n")
         told = node.ask("dns import", path, f"dev.{ZONE}").stdout
         assert "becomes an alias" in told and "Not answered" not in told + node.ask("dns list", f"dev.{ZONE}").stdout, told
