@@ -111,8 +111,9 @@ static bool take_part(char part, const struct hm_dns_name *origin, bool typed, c
     *at += size;
     switch (part) {
     case 'n':
-        if ((typed ? hm_dns_name_parse_in : hm_dns_name_parse_below)(word, origin, &name) !=
-            HM_OK) {
+        /* A name has no quotes around it: they would become part of its labels. */
+        if (word[0] == '"' || (typed ? hm_dns_name_parse_in
+                                     : hm_dns_name_parse_below)(word, origin, &name) != HM_OK) {
             return false;
         }
         hm_buf_append(out, name.wire, name.size);

@@ -163,14 +163,20 @@ static bool put_numbers(const struct ldns *ldns, uint16_t type, const char **dat
 }
 
 /* Refuses what ldns reads otherwise than other servers in an SVCB or HTTPS record, which alone has
- * such words: it drops the upper bits of a port, and takes commas in a protocol's name for its end.
- */
+ * such words: it drops the upper bits of a port, takes commas in a protocol's name for its end, and
+ * reads the wire data behind key0= to key6= as the text of those parameters. */
 static bool check_service(const char *data)
 {
-    const char *port = strstr(data, " port=");
-    const char *alpn = strstr(data, " alpn=");
-    return (!port || strtoul(port + strcspn(port, "0123456789"), NULL, 10) <= UINT16_MAX) &&
-           (!alpn || !memchr(alpn + 1, '\\', strcspn(alpn + 1, " \t")));
+    for (const char *word = data; (word = strpbrk(word, " \t"));) {
+        word++;
+        if ((strncmp(word, "port=", 5) == 0 &&
+             strtoul(word + strcspn(word, "0123456789"), NULL, 10) > UINT16_MAX) ||
+            (strncmp(word, "alpn=", 5) == 0 && memchr(word, '\\', strcspn(word, " \t"))) ||
+            (strncmp(word, "key", 3) == 0 && word[3] >= '0' && word[3] <= '6' && word[4] == '=')) {
+            return false;
+        }
+    }
+    return true;
 }
 
 /* Converts wire data to an ldns record. NULL: ldns refuses it. */
