@@ -35,7 +35,6 @@ static void on_check(const struct hm_conf_node *section, const struct hm_conf_no
 struct hm_dns_gathered {
     hm_ms until;
     hm_ms latest;                      /* `until` is never later */
-    bool waits;                        /* some are told at `until` */
     bool signs;                        /* one of them is about signatures */
     char zone[HM_DNS_NAME_TEXT_BYTES]; /* the only one whose options change; "": any */
 };
@@ -53,13 +52,13 @@ static bool gather(struct hm_dns *dns, const struct hm_change_note *note)
     }
     /* The first after a pause is told at the end of this turn, with all others of its write. */
     bool is_first = now >= gathered->until;
-    gathered->latest = is_first && !gathered->waits ? now : gathered->latest;
+    gathered->latest = is_first && !dns->changes_wait ? now : gathered->latest;
     gathered->until = hm_min(now + pause, gathered->latest);
     struct hm_bytes zone = hm_dns_key_zone(note->key);
     bool is_one = !hm_name_is(&note->scope, HM_DNS_SCOPE_ZONES) &&
-                  (!gathered->waits || hm_bytes_equal(zone, hm_bytes_of_text(gathered->zone)));
+                  (!dns->changes_wait || hm_bytes_equal(zone, hm_bytes_of_text(gathered->zone)));
     snprintf(gathered->zone, sizeof gathered->zone, "%.*s", is_one ? (int)zone.size : 0, zone.data);
-    gathered->waits = true;
+    dns->changes_wait = true;
     struct hm_bytes option = hm_dns_key_tail(note->key);
     gathered->signs = gathered->signs ||
                       hm_bytes_equal(option, hm_bytes_of_text(HM_DNS_OPTION_DNSSEC)) ||
@@ -75,10 +74,11 @@ static void tell_gathered(struct hm_dns *dns, hm_ms now)
     hm_buf_printf(&key, "%s %s", gathered->zone, gathered->signs ? HM_DNS_OPTION_DNSSEC : "");
     const struct hm_change_note note = {HM_CHANGE_RECORD, .scope = hm_name_of(HM_DNS_SCOPE_OPTIONS),
                                         .key = hm_buf_view(&key)};
-    if (gathered->waits && now >= gathered->until) {
+    if (dns->changes_wait && now >= gathered->until) {
         /* Until there is a pause, none is told at once. */
         hm_ms pause = dns->zones.count / ZONES_A_MS;
         *gathered = (struct hm_dns_gathered){.until = now + pause, .latest = now + PAUSES * pause};
+        dns->changes_wait = false;
         HM_DNS_CALL_PARTS(changed, dns, &note)
     }
 }
@@ -89,7 +89,7 @@ static void tell_gathered(struct hm_dns *dns, hm_ms now)
 static void look_after_parts(struct hm_dns *dns, hm_ms now)
 {
     tell_gathered(dns, now);
-    hm_ms next = dns->gathered->waits ? dns->gathered->until : HM_NEVER;
+    hm_ms next = dns->changes_wait ? dns->gathered->until : HM_NEVER;
     for (size_t i = 0; hm_dns_parts[i]; i++) {
         const struct hm_dns_part *part = hm_dns_parts[i];
         if (part->tick && part->deadline(dns) <= now) {

@@ -67,7 +67,7 @@ static void write_what_is_due(struct hm_dns *dns, hm_ms now)
     /* The last write has arrived here, too: before that, another one would be refused, and its
      * zones would seem to differ. With many zones the next write is about others. */
     bool whole = hm_module_index(dns->ctx) >= dns->commit_zone_settings->written_index;
-    for (size_t i = 0; i < dns->zones.count && whole; i++) {
+    for (size_t i = 0; i < dns->zones.count && whole && !dns->changes_wait; i++) {
         tell_zone(dns, &dns->zones.items[i]);
     }
     if (whole || dns->zones.count > HM_DNS_CLUSTER_ZONES_MAX) {
