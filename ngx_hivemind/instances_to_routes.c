@@ -95,6 +95,30 @@ static bool is_inner(const struct hm_follow *follow, const struct hm_catalog_ins
                         !hm_addr_same_network(&link->addr, link->prefix_bits, host)));
 }
 
+struct refusal {
+    const struct hm_follow *follow;
+    struct hm_name host;
+};
+
+static void note_refused(void *context, const struct hm_catalog_instance *instance)
+{
+    struct refusal *refusal = context;
+    if (is_inner(refusal->follow, instance)) {
+        refusal->host = instance->host->name;
+    }
+}
+
+struct hm_name hm_follow_refused(const struct hm_follow *follow, const struct hm_catalog *catalog)
+{
+    struct refusal refusal = {.follow = follow};
+    const struct hm_name *name;
+    size_t cursor = 0;
+    while (!refusal.host.size && (name = hm_catalog_next_service(catalog, &cursor))) {
+        hm_catalog_instances(catalog, name, note_refused, &refusal);
+    }
+    return refusal.host;
+}
+
 struct service {
     struct hm_follow *follow;
     struct hm_draft draft;
@@ -106,7 +130,6 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
 {
     struct service *service = context;
     if (is_inner(service->follow, instance)) {
-        service->follow->refused = instance->host->name;
         return;
     }
     struct hm_table_endpoint endpoint = {
@@ -172,7 +195,6 @@ void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
 {
     HM_LOCAL(hm_buf, route);
     if (follow->all) {
-        follow->refused = (struct hm_name){0};
         add_all(follow, writer->table, catalog, view);
     }
     struct hm_follow full = {
@@ -188,7 +210,6 @@ void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
             add_key(&full, key); /* no memory: tried again with the next change */
         }
     }
-    full.refused = follow->refused;
     hm_follow_fini(follow);
     *follow = full;
 }

@@ -17,10 +17,12 @@ struct hm_follow {
     struct hm_addr own;
     const struct hm_link_addr *links; /* of this machine */
     size_t link_count;
-    struct hm_name refused; /* the last host that announced such an address; empty: none */
 };
 
 void hm_follow_note(struct hm_follow *follow, const struct hm_change_note *note);
+
+/* A host that announces an address which only this machine reaches; empty: none does. */
+struct hm_name hm_follow_refused(const struct hm_follow *follow, const struct hm_catalog *catalog);
 
 /* Updates the outdated routes: one for every service that is offered, and one for every committed
  * virtual host. A virtual host keeps its service while nobody offers that, so the error for its

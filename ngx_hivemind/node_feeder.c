@@ -128,9 +128,16 @@ static void on_status(struct hm_module_ctx *ctx)
     } else {
         hm_module_fact(ctx, "nginx.table", "follows");
     }
-    if (only->follow.refused.size) {
-        hm_module_fact(ctx, "nginx.refused", "addresses of %s that are for this machine alone",
-                       only->follow.refused.text);
+    const struct hm_node *node =
+        only->ready && only->roaming ? hm_roaming_node(only->roaming) : NULL;
+    const struct hm_catalog *catalog = node ? hm_node_catalog(node) : NULL;
+    struct hm_name host = catalog ? hm_follow_refused(&only->follow, catalog) : (struct hm_name){0};
+    if (host.size) {
+        hm_module_fact(ctx, "nginx.refused",
+                       "addresses of %s that are for this machine alone, as those of its "
+                       "containers or of a VPN: write one of that network under `advertise` there, "
+                       "or announce the service here, with --address",
+                       host.text);
     }
 }
 

@@ -536,6 +536,11 @@ def fault_site_closed(world):
     third.nft("tcp dport 8081 ip saddr 10.9.0.4 drop")
     assert world.web.finds_only("services", "nginx gets no answer from control-3 at port 8081")["on"] == "control-3"
     third.ask("withdraw", "wiki")
+    assert third.ask("announce", "inner", "8082", "--address", "10.9.0.4").returncode == 0  # that of nginx's machine
+    refused = "note: nginx-running: nginx sends no requests to addresses of control-3"
+    until("the address is noted", lambda: refused in world.web.ask("doctor").stdout)
+    third.ask("withdraw", "inner")
+    until("it is noted no more", lambda: refused not in world.web.ask("doctor").stdout)
     third.ask("announce", "nginx-sites", "8081")  # as nginx there, to which DNS leads visitors
     assert world.web.finds_only("services", "from control-3 at port 8081, where nginx-sites is")["on"] == "control-3"
     third.ask("withdraw", "nginx-sites")

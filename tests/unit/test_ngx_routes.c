@@ -162,7 +162,7 @@ TEST(only_its_own_host_leads_to_a_network_of_this_machine, set_up, tear_down)
     web.tags = nginx; /* behind its firewall */
     add_host(fixture, 3, "neighbour", &web);
     assert_int_equal(follow(fixture, "shop.example").endpoint_count, 0);
-    assert_true(fixture->follow.refused.size);
+    assert_true(hm_follow_refused(&fixture->follow, fixture->catalog).size);
     web.tags = container;
     add_host(fixture, 9, "own", &web);
     assert_int_equal(follow(fixture, "shop.example").endpoint_count, 1);

@@ -143,6 +143,9 @@ static void check_nginx_node(struct hm_doctor *doctor)
                               : "grep -rA9 'hivemind {' /etc/nginx  # are key_file and join "
                                 "right? After a change restart nginx");
         }
+    } else if (hm_doctor_fact(&node, "nginx.refused")) { /* the host may have other addresses */
+        hm_doctor_note(doctor, "nginx sends no requests to %s",
+                       hm_doctor_fact(&node, "nginx.refused"));
     }
 }
 
