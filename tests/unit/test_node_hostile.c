@@ -361,6 +361,31 @@ TEST(test_a_member_speaks_for_itself)
     hm_node_free(victim.node);
 }
 
+/* The id of a lite host is in the events, which every member reads. */
+TEST(test_nobody_joins_with_the_id_of_a_lite_host)
+{
+    struct victim victim;
+    HM_LOCAL(hm_buf, config);
+    start(&victim, &control_module, 4, 1);
+    struct hm_member forged = friend_of(7);
+    struct hm_message keep = HM_MSG(request_keep, .state = host_of_3(&config).request_host.state);
+    keep.request_keep.state.host = forged.id;
+    keep.request_keep.lite = (struct hm_lite){.id = forged.id,
+                                              .name = hm_name_of("cam"),
+                                              .addr = friend_of(8).addr,
+                                              .keeper = friend_of(1).id,
+                                              .lease_ms = 15000};
+    assert_true(events_of(&victim, 1, 1, &keep) > 0);
+    assert_int_equal(events_of(&victim, 7, 7, &HM_MSG(request_join, .member = forged)), 0);
+    for (uint8_t hops = 0; hops < 2; hops++) {
+        say(&victim, hops ? 1 : 7, &HM_MSG(join, .call = 1, .member = forged, .hops = hops));
+        answer_probes(&victim, 7);
+        pass(&victim, 300);
+        assert_null(hm_members_find(&hm_node_view(victim.node)->members, &forged.id));
+    }
+    hm_node_free(victim.node);
+}
+
 TEST(test_roles_limit_what_is_submitted)
 {
     struct victim victim;

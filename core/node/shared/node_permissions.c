@@ -255,13 +255,23 @@ enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *f
     return status;
 }
 
+/* Every member can read the id of a lite host in the events. A lite host itself sends only
+ * keepalives, which its keeper checks. */
+static bool is_lite(const struct hm_node *node, const struct hm_id *id)
+{
+    struct hm_host_place place;
+    struct hm_lite lite;
+    return hm_view_place(node->view, id, &place) && hm_view_lite(node->view, &place.name, &lite) &&
+           hm_id_equal(&lite.id, id);
+}
+
 /* Any member may forward the join of another node, for it may have been asked. */
 enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *from,
                                    const struct hm_join *join)
 {
     bool allowed = join->hops ? hm_members_find(&node->view->members, from) != NULL
                               : hm_id_equal(from, &join->member.id);
-    return allowed ? HM_OK : deny(node, from, HM_MSG_join);
+    return allowed && !is_lite(node, &join->member.id) ? HM_OK : deny(node, from, HM_MSG_join);
 }
 
 /* ---- who speaks ---- */
@@ -284,8 +294,12 @@ bool hm_permissions_is_itself(struct hm_node *node, const struct hm_id *id)
 {
     struct speaker *speaker = &node->speakers->items[hm_hash_id(0, id) % 256];
     struct hm_peer known;
-    bool is_home = hm_addr_is_none(&node->source) || hm_id_equal(id, &node->id) ||
-                   !hm_peers_find(node, id, &known) || hm_addr_same_ip(&node->source, &known.addr);
+    bool is_known = hm_peers_find(node, id, &known);
+    if (!is_known && is_lite(node, id)) {
+        return false;
+    }
+    bool is_home = hm_addr_is_none(&node->source) || hm_id_equal(id, &node->id) || !is_known ||
+                   hm_addr_same_ip(&node->source, &known.addr);
     if (hm_id_equal(&speaker->id, id) ? is_home : !is_home) {
         *speaker = (struct speaker){.id = *id};
     }

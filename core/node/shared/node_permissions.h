@@ -37,7 +37,8 @@ HM_MUST_USE bool hm_permissions_sends(const struct hm_node *node, const struct h
                                       const struct hm_message *message, enum hm_sender who);
 /* Is the sender of the frame that is being handled the member whose id it gives? Whoever has the
  * cluster key can give any. A frame that comes from another address than the member's counts only
- * if the member does not answer at its own, as after a move or behind NAT. */
+ * if the member does not answer at its own, as after a move or behind NAT. One with the id of a
+ * lite host never does. */
 HM_MUST_USE bool hm_permissions_is_itself(struct hm_node *node, const struct hm_id *id);
 /* Does the member carry feed `state`, as all do that may change what others have? */
 HM_MUST_USE bool hm_permissions_has_rights(const struct hm_node *node, const struct hm_id *id);
