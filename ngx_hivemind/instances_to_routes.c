@@ -71,7 +71,8 @@ static bool is_here(const struct hm_follow *follow, const struct hm_addr *addr)
 
 /* Is an instance at an address that its host may not reach, but this machine does: one of its own,
  * behind its firewall, one in a network of containers here, or one where a cloud tells machines
- * their secrets? */
+ * their secrets? The last ones are refused of every host, because a host that was broken into can
+ * have any address recorded as its own. */
 static bool is_inner(const struct hm_follow *follow, const struct hm_catalog_instance *instance)
 {
     static const struct hm_addr clouds[] = {
@@ -87,9 +88,11 @@ static bool is_inner(const struct hm_follow *follow, const struct hm_catalog_ins
         {.family = 6, .ip = {0xfd, 0, 0xa9, 0xfe, 0xa9, 0xfe, [15] = 1}}};      /* Akamai */
     struct hm_addr led_to = hm_addr_led_to(&instance->addr);
     const struct hm_addr *addr = &led_to, *host = &instance->host->addr;
+    if (HM_FIND(clouds, HM_COUNT(clouds), cloud, hm_addr_same_ip(cloud, addr))) {
+        return true;
+    }
     return !hm_addr_same_ip(&instance->addr, host) && !is_here(follow, host) &&
            (is_here(follow, addr) ||
-            HM_FIND(clouds, HM_COUNT(clouds), cloud, hm_addr_same_ip(cloud, addr)) ||
             HM_FIND(follow->links, follow->link_count, link,
                     link->inner && hm_addr_same_network(&link->addr, link->prefix_bits, addr) &&
                         !hm_addr_same_network(&link->addr, link->prefix_bits, host)));

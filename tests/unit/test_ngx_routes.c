@@ -166,6 +166,12 @@ TEST(only_its_own_host_leads_to_a_network_of_this_machine, set_up, tear_down)
     web.tags = container;
     add_host(fixture, 9, "own", &web);
     assert_int_equal(follow(fixture, "shop.example").endpoint_count, 1);
+    web.tags = cloud; /* from a host that only claims the address of this machine */
+    fixture->follow.own.ip[3] = 10;
+    web.name = hm_name_of("metadata");
+    add_vhost(fixture, "evil.example", "metadata");
+    add_host(fixture, 10, "liar", &web);
+    assert_int_equal(follow(fixture, "evil.example").endpoint_count, 0);
 }
 
 /* Who gets the requests for a virtual host, a bit for each host's number. */
