@@ -548,20 +548,23 @@ static void look_at_ports(struct hm_checks *checks, hm_ms now)
     if (count == 0) {
         return;
     }
-    HM_AUTO_FREE struct hm_addr *addrs = hm_alloc(count, sizeof *addrs);
-    HM_AUTO_FREE bool *listening = hm_alloc(count, sizeof *listening);
+    HM_AUTO_FREE struct hm_addr *addrs = hm_alloc(2 * count, sizeof *addrs);
+    HM_AUTO_FREE bool *listening = hm_alloc(2 * count, sizeof *listening);
     size_t at = 0;
     for (const struct hm_check *check = checks->first; check; check = check->next) {
         if (is_to_look(check, now)) {
+            bool has_other = hm_addr_same_ip(&check->addr, &checks->address);
             addrs[at++] = check->addr;
+            addrs[at] = has_other ? checks->other_address : check->addr;
+            addrs[at++].port = check->addr.port;
         }
     }
-    bool is_told = io->listening && io->listening(addrs, count, listening);
+    bool is_told = io->listening && io->listening(addrs, 2 * count, listening);
     at = 0;
     for (struct hm_check *check = checks->first; check; check = check->next) {
         if (is_to_look(check, now)) {
-            check->listening = is_told ? listening[at] : check->listening;
-            at++;
+            check->listening = is_told ? listening[at] || listening[at + 1] : check->listening;
+            at += 2;
         }
     }
 }

@@ -37,6 +37,9 @@ struct hm_check;
 struct hm_checks {
     struct hm_module_ctx *ctx;
     struct hm_check *first;
+    /* The host's first address, and its first one of the other family; none without one. A port
+     * is open when a program listens at either. */
+    struct hm_addr address, other_address;
     uint32_t made; /* number of checks made so far */
     bool changed;  /* the health of a check has changed since hm_checks_tick last reported it */
 };

@@ -86,11 +86,16 @@ static void check_host(const struct hm_conf_node *, const struct hm_conf_node *r
 }
 
 /* Reads a configuration that hm_host_settings_read has found valid. */
-static void read_settings(const struct hm_conf_node *root, struct hm_host_settings *out)
+static void read_settings(const struct hm_conf_node *root, struct hm_host *host)
 {
+    struct hm_host_settings *out = &host->settings;
     struct hm_conf_errors errors = {0};
     hm_host_settings_read(root, out, &errors);
     HM_ASSERT(errors.count == 0);
+    const struct hm_address *other = HM_FIND(out->addresses, out->addresses_count, one,
+                                             one->addr.family != out->addresses->addr.family);
+    host->checks.address = other ? out->addresses->addr : (struct hm_addr){0};
+    host->checks.other_address = other ? other->addr : (struct hm_addr){0};
 }
 
 static enum hm_status init_host(struct hm_module_ctx *ctx, const struct hm_conf_node *,
@@ -99,7 +104,7 @@ static enum hm_status init_host(struct hm_module_ctx *ctx, const struct hm_conf_
     struct hm_host *host = hm_module_state(ctx);
     host->ctx = ctx;
     hm_checks_init(&host->checks, ctx);
-    read_settings(root, &host->settings);
+    read_settings(root, host);
     return HM_OK;
 }
 
@@ -195,7 +200,7 @@ static void reload(struct hm_module_ctx *ctx, const struct hm_conf_node *,
 {
     struct hm_host *host = hm_module_state(ctx);
     struct hm_host_settings before = host->settings;
-    read_settings(root, &host->settings);
+    read_settings(root, host);
     struct hm_host_services *services = &host->settings.services;
     for (size_t i = 0; i < services->count; i++) {
         struct hm_host_service *own = services->items[i];

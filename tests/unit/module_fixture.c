@@ -216,7 +216,7 @@ uint16_t fixture_open_port;
 static bool listening(const struct hm_addr *addrs, size_t count, bool *out)
 {
     for (size_t i = 0; i < count; i++) {
-        out[i] = addrs[i].port == fixture_open_port;
+        out[i] = addrs[i].port == fixture_open_port && addrs[i].family == 4;
     }
     return true;
 }

@@ -48,7 +48,7 @@ struct hm_module_ctx {
     struct hm_conf *conf;
 };
 
-/* Something listens on this port, for `listening` of the sockets; 0: nowhere. */
+/* Something listens on this port by IPv4, for `listening` of the sockets; 0: nowhere. */
 extern uint16_t fixture_open_port;
 
 /* Makes the place; the module's init and start follow. */

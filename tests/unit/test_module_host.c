@@ -620,6 +620,26 @@ TEST(a_list_of_containers_replaces_the_last_one)
     fixture_fini(&ctx);
 }
 
+/* Release 0.5 has served it, and it would count as closed after the upgrade. */
+TEST(a_port_that_is_open_in_one_of_two_families_is_open)
+{
+    struct hm_module_ctx ctx, after;
+    const char *file =
+        NEEDED "addresses: ['fd00::8', 10.9.0.8]\nservices: [{name: shop, port: 81}]\n";
+    fixture_open_port = 81;
+    fixture_init(&ctx, &hm_host_module, true);
+    ctx.joined = 7;
+    assert_int_equal(fixture_start(&ctx, file, &(struct hm_buf){0}), HM_OK);
+    fixture_advance(&ctx, ctx.now + 1000);
+    fixture_open_port = 0;
+    fixture_init(&after, &hm_host_module, true);
+    hm_buf_append(&after.passed, ctx.passed.data, ctx.passed.size);
+    assert_int_equal(fixture_start(&after, file, &(struct hm_buf){0}), HM_OK);
+    expect_services(&after, "shop:81 x"); /* only a port that was seen open closes */
+    fixture_fini(&after);
+    fixture_fini(&ctx);
+}
+
 /* The reader sends its list again and again. Only what was refused is tried again then. */
 TEST(a_container_has_its_service_when_the_configuration_leaves_it)
 {
