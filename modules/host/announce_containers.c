@@ -131,7 +131,11 @@ bool hm_host_take_containers(struct hm_host *host, const struct hm_message *mess
                           strstr(hm_buf_text(&why), "; ") ? "" : "; change its label");
         }
     }
-    hm_host_forget_container_drains(host);
+    HM_EACH(all->services, all->services_count, item) {
+        if (item->is_dealt) {
+            hm_host_forget_unused_drains(host, &item->service.name);
+        }
+    }
     hm_host_keep(host);
     return changed;
 }

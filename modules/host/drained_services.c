@@ -73,19 +73,13 @@ void hm_host_set_drained(struct hm_host *host, const struct hm_host_service *own
     keep_drains(host);
 }
 
-void hm_host_forget_container_drains(struct hm_host *host)
+void hm_host_forget_unused_drains(struct hm_host *host, const struct hm_name *name)
 {
     const struct hm_host_services *services = &host->settings.services;
     for (size_t i = host->exceptions_count; i-- > 0;) {
-        bool has_container = false, is_in_use = false;
-        for (size_t k = 0; k < services->count; k++) {
-            const struct hm_host_service *own = services->items[k];
-            if (hm_name_equal_nocase(&own->service.name, &host->exceptions[i].name)) {
-                has_container = has_container || hm_host_container(own);
-                is_in_use = is_in_use || own->service.port == host->exceptions[i].port;
-            }
-        }
-        if (has_container && !is_in_use) {
+        const struct hm_service like = {.name = *name, .port = host->exceptions[i].port};
+        if (hm_name_equal_nocase(name, &host->exceptions[i].name) &&
+            !hm_host_services_find(services, &like)) {
             HM_TAKE_OUT(host->exceptions, host->exceptions_count, i, 1);
             keep_drains(host);
         }

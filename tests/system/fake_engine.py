@@ -22,8 +22,9 @@ class Engine(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
         self.stopped = False
         threading.Thread(target=self.serve_forever, args=(0.05,), daemon=True).start()
 
-    def run(self, name, port, labels, ip="0.0.0.0", listens=True, network="bridge", protocol="tcp", address="", **state):
-        """Starts a container that listens on this port of the test's network, and has published it."""
+    def run(self, name, port, labels, ip="0.0.0.0", listens=True, network="bridge", protocol="tcp", address="", wish="", **state):
+        """Starts a container that listens on this port of the test's network, and has published it. `wish` is the port of the
+        machine that was asked for."""
         process = subprocess.Popen(["sleep", "120"], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
         self.processes.append(process)
         if listens:
@@ -32,7 +33,8 @@ class Engine(socketserver.ThreadingMixIn, socketserver.UnixStreamServer):
         self.containers[name.ljust(64, "_")] = {
             "Name": f"/{name}", "State": {"Status": "running", "Pid": process.pid, "ExitCode": 0, **state},
             "Config": {"Labels": labels, "ExposedPorts": {f"{port}/{protocol}": {}}, "StopTimeout": 2},
-            "HostConfig": {"NetworkMode": network}, "NetworkSettings": {
+            "HostConfig": {"NetworkMode": network, "PortBindings": {f"{port}/{protocol}": [{"HostIp": "", "HostPort": str(wish)}]}},
+            "NetworkSettings": {
                 "Ports": {f"{port}/{protocol}": bindings}, "Networks": {network: {"IPAddress": address}}}}
         self.tell("start", name)
         return process

@@ -223,6 +223,17 @@ def test_health_and_end():
             until("none is left", lambda: not services(node))
             engine.run(f"shop-{new}", ports[port], {"hivemind": "shop"}, listens=False, Health={"Status": "healthy"})
             until(f"shop-{new} is {state}", lambda port=port, state=state: services(node) == {ports[port]: state})
+        # With fixed ports a drain lasts, also while another container of the service runs.
+        def run_fixed(name, port):
+            engine.run(name, port, {"hivemind": "app"}, listens=False, wish=port, Health={"Status": "healthy"})
+        run_fixed("blue", ports[1])
+        run_fixed("green", ports[2])
+        until("both are served", lambda: services(node, "app") == {ports[1]: "served", ports[2]: "served"})
+        assert node.ask("drain", "app", str(ports[2])).returncode == 0
+        engine.remove("green")
+        until("one is left", lambda: services(node, "app") == {ports[1]: "served"})
+        run_fixed("green-2", ports[2])
+        until("the new one is drained", lambda: services(node, "app") == {ports[1]: "served", ports[2]: "draining"})
 
 
 def test_accidents():

@@ -227,12 +227,13 @@ static uint16_t find_port(const struct hm_container *container,
     const char *mode = "";
     json_t *exposed = NULL;
     json_t *ports = NULL;
+    json_t *asked = NULL; /* as `ports`, with no HostPort or a range where the engine chooses */
     bool is_given = port;
     bool has_other = false;      /* than that in the label */
     const char *protocol = NULL; /* the first one, which is TCP if there are several */
-    (void)json_unpack(container->network, "{s:{s:s}, s:{s?o}, s:{s:o}}", "HostConfig",
-                      "NetworkMode", &mode, "Config", "ExposedPorts", &exposed, "NetworkSettings",
-                      "Ports", &ports);
+    (void)json_unpack(container->network, "{s:{s:s, s?o}, s:{s?o}, s:{s:o}}", "HostConfig",
+                      "NetworkMode", &mode, "PortBindings", &asked, "Config", "ExposedPorts",
+                      &exposed, "NetworkSettings", "Ports", &ports);
     bool is_open = label->address || strcmp(mode, "host") == 0;
     json_object_foreach(is_open ? exposed : ports, key, value) {
         uint16_t other = (uint16_t)atoi(key);
@@ -246,6 +247,9 @@ static uint16_t find_port(const struct hm_container *container,
         }
         port = other;
         protocol = protocol ? protocol : strchr(key, '/');
+        const char *wish =
+            hm_json_text_at(json_array_get(json_object_get(asked, key), 0), "HostPort");
+        item->is_dealt = !is_open && (atoi(wish) == 0 || strchr(wish, '-'));
         json_array_foreach(value, i, binding) {
             add_published(item, hm_json_text_at(binding, "HostIp"),
                           atoi(hm_json_text_at(binding, "HostPort")));
