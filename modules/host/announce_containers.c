@@ -55,7 +55,8 @@ static bool is_gone(const struct hm_host *host, const struct hm_host_service *ow
                          (item->service.name.size == 0 && item->service.draining)));
 }
 
-/* False: it cannot be announced, and `why` says so, and behind a semicolon what helps. */
+/* False: it cannot be announced. `why` says so, or names a site that it is announced without, and
+ * behind a semicolon what helps. */
 static bool take_service(struct hm_host *host, const struct hm_container_service *item,
                          bool is_owners, struct hm_buf *why)
 {
@@ -71,8 +72,24 @@ static bool take_service(struct hm_host *host, const struct hm_container_service
                                       "write ports: [\"80\"]");
         return false;
     }
+    /* The container that ran before is gone, so a site that is not allowed must not end its other
+     * ones. With none left it is refused, as it would get the visitors of all sites. */
+    struct hm_domain allowed[HM_VHOSTS_MAX];
+    HM_LOCAL(hm_buf, outside);
+    uint32_t count = 0;
+    HM_EACH(service.vhosts, service.vhosts_count, vhost) {
+        HM_LOCAL(hm_buf, later);
+        if (!hm_module_vhost_is_outside(host->ctx, vhost->name, outside.size ? &later : &outside)) {
+            allowed[count++] = *vhost;
+        }
+    }
+    if (count) {
+        service.vhosts = allowed;
+        service.vhosts_count = count;
+    }
     struct hm_host_service *own = hm_host_announce(host, &service, is_owners, &status, why);
     if (own) {
+        hm_buf_append(why, outside.data, outside.size);
         own->service.draining = own->service.draining || item->service.draining;
         hm_check_tell(own->check, own->plan.id, item->service.health, text);
     }
@@ -124,9 +141,9 @@ bool hm_host_take_containers(struct hm_host *host, const struct hm_message *mess
         if (!is_new && !strstr(hm_buf_text(&before), text)) {
             continue; /* it was announced, and may have been withdrawn or changed since */
         }
-        if (take_service(host, item, is_owners, &why)) {
-            changed = true;
-        } else {
+        bool is_taken = take_service(host, item, is_owners, &why);
+        changed = changed || is_taken;
+        if (!is_taken || why.size) {
             hm_buf_printf(&host->container_problems, "%s%s%s\n", text, hm_buf_text(&why),
                           strstr(hm_buf_text(&why), "; ") ? "" : "; change its label");
         }

@@ -640,6 +640,33 @@ TEST(a_port_that_is_open_in_one_of_two_families_is_open)
     fixture_fini(&ctx);
 }
 
+/* The container that ran before is gone, so a refusal of all would end the sites that it had. */
+TEST(a_site_that_is_not_allowed_costs_a_container_no_other_one)
+{
+    struct hm_module_ctx ctx;
+    struct hm_label checks[2];
+    struct hm_address at[2];
+    struct hm_domain sites[] = {{hm_bytes_of_text("shop.outside")},
+                                {hm_bytes_of_text("ours.example")}};
+    struct hm_container_service items[] = {
+        container("both", &checks[0], &at[0], "0.0.0.0", 81),
+        container("outside", &checks[1], &at[1], "0.0.0.0", 82),
+    };
+    items[0].service.vhosts = items[1].service.vhosts = sites;
+    items[0].service.vhosts_count = 2;
+    items[1].service.vhosts_count = 1; /* without it, it would get the visitors of the other */
+    start(&ctx, NEEDED);
+    for (int i = 0; i < 2; i++) {
+        fixture_request(&ctx, NULL, &HM_MSG(containers, .services = items, .services_count = 2));
+        expect_services(&ctx, "shop:81 ours.example +");
+        hm_buf_clear(&ctx.facts);
+        ctx.module->status(&ctx);
+        assert_non_null(strstr(fixture_text(&ctx.facts), "both=shop.outside is outside;"));
+        assert_non_null(strstr(fixture_text(&ctx.facts), "outside=shop.outside is outside;"));
+    }
+    fixture_fini(&ctx);
+}
+
 /* The reader sends its list again and again. Only what was refused is tried again then. */
 TEST(a_container_has_its_service_when_the_configuration_leaves_it)
 {
