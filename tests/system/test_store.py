@@ -447,6 +447,15 @@ def test_following():
         # More than an answer has room for, or what a replica has lost: the client is told before the stream ends.
         ask(one, "POST", "/blog", [{"put": f"large:{i}", "row": {"x": "x" * 480000}} for i in range(2)])
         assert b"\nevent: reset\n" in again.answer.read()
+        # The same where the last row that was looked at makes the answer larger than a message may be.
+        for i in range(3):
+            version = ask(one, "PUT", f"/blog/photo:{i}?copies=2", {"x": "x" * 400000})[1]["version"]
+        photos = Stream(one, "/blog/a")
+        assert [photos.next(), photos.next()] == [("a", {"x": "x"}), "live"]
+        ask(one, "POST", "/blog", [{"patch": f"photo:{i}", "row": {"seen": True}} for i in range(3)])
+        until("changes are refused as too many", lambda: ask(one, "GET", f"/blog?since={version}")[0] == 410)
+        assert photos.next() == "reset"
+        photos.answer.close()
         # While the rows of a first stream are sought, others are written, and another stream begins.
         fields = {f"f{i}": i for i in range(30)}
         for start in range(0, 10000, 1000):
