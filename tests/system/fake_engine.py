@@ -111,8 +111,9 @@ class Calls(http.server.BaseHTTPRequestHandler):
         self.server.streams.append(events)
         for event in list(self.server.told):  # as `since` wants it
             events.put(event)
-        while event := events.get():
-            self.wfile.write(json.dumps(event).encode() + b"\n")
+        with contextlib.suppress(ConnectionError):  # a reader hangs up at an event that is too large
+            while event := events.get():
+                self.wfile.write(json.dumps(event).encode() + b"\n")
 
     def log_message(self, *_):
         pass

@@ -285,6 +285,7 @@ def test_bad_answers():
     """Each costs one container alone, and is told."""
     ports = free_ports(4)
     with machine() as (_, node, engine):
+        engine.run("foreign", ports[1], {"about": "x" * (9 << 20)}, listens=False)  # it is in each list
         engine.run("good", ports[0], {"hivemind": ""}, Health={"Status": ""})
         path = "/containers/{}/json"
         for name, answer in ("cut", (200, '{"Name": "/cut", "State": {')), ("broken", (500, '{"message": "no"}')), (

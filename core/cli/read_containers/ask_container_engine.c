@@ -13,7 +13,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define ANSWER_BYTES_MAX (8u << 20) /* the list of 1,000 containers has 2 MiB */
+/* The list has all labels of all containers, and an image may bring megabytes of them. */
+#define ENGINE_LIST_BYTES_MAX (256u << 20)
+
+#define ANSWER_BYTES_MAX (8u << 20) /* of an event, or an answer about one container */
 #define ANSWER_MS        10000u     /* the engine has not answered after this time */
 #define LIST_MS          10000u     /* from one list to the next; events tell most changes before */
 #define LOOK_MS          1000u      /* from one look into the containers to the next */
@@ -150,8 +153,8 @@ static int ask_engine(const char *engine, const char *path)
     return client.fd;
 }
 
-/* Takes what has come. False: that was the end. */
-static bool receive(int fd, struct hm_buf *out)
+/* Takes what has come. False: that was the end, or `out` has `limit` bytes. */
+static bool receive(int fd, size_t limit, struct hm_buf *out)
 {
     uint8_t piece[16384];
     ssize_t size = recv(fd, piece, sizeof piece, MSG_DONTWAIT);
@@ -162,7 +165,7 @@ static bool receive(int fd, struct hm_buf *out)
     while ((zero = strstr(zero, "\\u0000"))) {
         zero[4] = '2';
     }
-    return size > 0 && out->size < ANSWER_BYTES_MAX;
+    return size > 0 && out->size < limit;
 }
 
 static struct hm_container *find_container(const struct reader *reader, const char *id)
@@ -205,7 +208,7 @@ static void take_event(struct reader *reader, json_t *event)
 
 static void take_events(struct reader *reader)
 {
-    bool is_open = receive(reader->events, &reader->told);
+    bool is_open = receive(reader->events, ANSWER_BYTES_MAX, &reader->told);
     const char *text = hm_buf_text(&reader->told);
     const char *end = strrchr(text, '\n');
     size_t size = end ? (size_t)(end + 1 - text) : 0;
@@ -255,11 +258,12 @@ static json_t *ask_json(struct reader *reader, const char *id, const char *what,
     char path[128];
     HM_LOCAL(hm_buf, answer);
     hm_ms until = hm_now_ms() + ANSWER_MS;
+    size_t limit = *id ? ANSWER_BYTES_MAX : ENGINE_LIST_BYTES_MAX;
     snprintf(path, sizeof path, "/containers/%.80s%s", id, what);
     int fd = ask_engine(reader->engine, path);
     bool is_open = fd >= 0;
     while (is_open && hm_now_ms() < until) {
-        is_open = !await(reader, fd) || receive(fd, &answer);
+        is_open = !await(reader, fd) || receive(fd, limit, &answer);
     }
     hm_close(fd);
     const char *text = hm_buf_text(&answer);
@@ -269,7 +273,7 @@ static json_t *ask_json(struct reader *reader, const char *id, const char *what,
     if (!is_open && body && sscanf(text, "HTTP/1.%*u %u", code) == 1) {
         reader->list_ms = memmem(text, (size_t)(body - text), "Libpod", 6) ? LOOK_MS : LIST_MS;
     }
-    json_t *json = *code && answer.size < ANSWER_BYTES_MAX ? json_loads(body, 0, NULL) : NULL;
+    json_t *json = *code && answer.size < limit ? json_loads(body, 0, NULL) : NULL;
     reader->answered_at = json && *code == 200 ? hm_now_ms() : reader->answered_at;
     return json;
 }
