@@ -799,6 +799,23 @@ static void expect_committed(struct running *running, size_t count)
     hm_dns_image_release(image);
 }
 
+/* A VIP of IPv6 alone does not lock out the visitors that have IPv4 alone. */
+TEST(test_an_ipv6_vip_for_sites)
+{
+    struct running running = {0};
+    start_with_nginx(&running);
+    put_consumer(&running, 4, "h1", "vip", false);
+    put_record(&running, HM_SITE_VIP_SCOPE, " fd00::100", (struct hm_bytes){0});
+    put_record(&running, HM_VIP_SCOPE, "fd00::100", hm_bytes_of_text(HM_SITES_SERVICE " h1"));
+    expect_addresses(&running, "", 2);
+    expect(&running, SITE, LDNS_RR_TYPE_AAAA, 0, SITE ". 5 IN AAAA fd00::100");
+    expect_committed(&running, 2);
+    put_record(&running, HM_SITE_VIP_SCOPE, " 10.0.0.100", (struct hm_bytes){0});
+    put_record(&running, HM_VIP_SCOPE, "10.0.0.100", hm_bytes_of_text(HM_SITES_SERVICE " h1"));
+    expect_addresses(&running, "10.0.0.100", 1);
+    stop(&running);
+}
+
 /* Sites lead to a VIP while a living machine has it. */
 TEST(test_a_vip_for_sites)
 {

@@ -212,10 +212,12 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
     /* Without a quorum no other machine takes the VIP of one that is gone. */
     size_t vips = out->address_count;
     bool is_reached = HM_FIND(out->addresses, vips, one, !one->suspect) != NULL;
-    for (int all = 0; all < 2 && !is_reached && out->address_count == vips; all++) {
+    /* Many visitors have IPv4 alone: VIPs of IPv6 do not replace nginx's IPv4 addresses. */
+    bool is_enough = is_reached && HM_FIND(out->addresses, vips, one, one->addr.family == 4);
+    for (int all = 0; all < 2 && !is_enough && out->address_count == vips; all++) {
         for (size_t i = 0; i < proxies->address_count; i++) { /* all, if each one is out */
             const struct hm_addr *addr = &proxies->addresses[i].addr;
-            if (all || !is_out(&nginx, addr, false)) {
+            if ((!is_reached || addr->family == 4) && (all || !is_out(&nginx, addr, false))) {
                 hm_dns_targets_add_address(out, addr, is_out(&nginx, addr, true));
             }
         }
