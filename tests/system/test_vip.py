@@ -540,5 +540,17 @@ def test_nobody_is_left():
         assert f"vip {VIP}: nobody has it" in found and "hivemind role add vip" in found, found
 
 
+def test_name_server_is_not_at_a_vip():
+    """The next holder may have no DNS server."""
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        _, control, (host,) = begin(cluster, stack, 1, more="dns: {zones: [{name: corp.internal}]}\n", roles="dns, host, vip")
+        assert control.ask("vip add", VIP, "--service", "web").returncode == 0
+        subprocess.run([*host.inside, "ip", "address", "add", "10.9.0.77/24", "dev", "eth0"], check=True)
+        answer = lambda: host.ask("dns query", "w1.ns.host.corp.internal").stdout
+        until("a later address is named", lambda: "10.9.0.77" in answer())
+        assert VIP not in answer(), answer()
+
+
 if __name__ == "__main__":
     main()
