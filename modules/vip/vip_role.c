@@ -61,8 +61,10 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
     struct hm_vips *vips = hm_module_state(ctx);
     if (vips->lead_write == write) {
         hm_vip_tell(ctx, &vips->lead_token, result->status, "", "%s",
-                    result->status == HM_DENIED ? "ask a node that has role dns or control, too"
-                                                : hm_status_text(result->status));
+                    result->status == HM_DENIED
+                        ? "run this on a machine that has role vip and also dns or control: "
+                          "`sudo hivemind role add vip` on a DNS server makes one"
+                        : hm_status_text(result->status));
     }
     for (struct hm_vip *vip = vips->items; vip < vips->items + vips->count; vip++) {
         if (vip->write == write && !result->index) { /* otherwise the record changes now */

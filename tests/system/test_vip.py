@@ -400,7 +400,7 @@ def test_requests():
         refused(f"add {VIP} --sites", "`vip: {command: ..}` leads it to its host", 4)
         subprocess.run(["ip", "route", "delete", "unreachable", VIP], check=True)
         refused(f"add {VIP} --sites --zone nowhere", "no zone nowhere", 3)
-        refused(f"add {VIP} --sites", "ask a node that has role dns or control")
+        refused(f"add {VIP} --sites", "role vip and also dns or control: .*role add vip")
         assert one.json("vip list") == []
         assert one.ask("withdraw", "nginx-sites").returncode == 0
 
