@@ -80,6 +80,7 @@ static void change_record(struct running *running, struct hm_reader *in, bool pr
     struct hm_buf key = {0};
     struct hm_buf value = {0};
     take(in, &key);
+    key.size = strlen(hm_buf_text(&key)); /* no message has a key with NUL */
     struct hm_change_note note = {
         .kind = HM_CHANGE_RECORD, .scope = scope, .key = hm_buf_view(&key)};
     if (present) {
