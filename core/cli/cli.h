@@ -63,6 +63,9 @@ int hm_client_answer(struct hm_client *client, const struct hm_message *request,
                      enum hm_message_kind want, struct hm_message *reply);
 /* Has the node leave its cluster, with the replicas of datasets that others have, too. */
 int hm_client_leave(struct hm_client *client, struct hm_message *reply);
+/* Waits until a daemon that has left ends by itself, which it does when others have its votes. If
+ * the only voter of a log is stopped before that, the log has no quorum any more. */
+void hm_client_await_end(const struct hm_client *client);
 /* Prints why there is no answer: a status of hm_control_ask. Returns the exit code. */
 int hm_complain_unanswered(enum hm_status status, uint32_t waited_ms);
 

@@ -54,9 +54,9 @@ static void tell_of_nginx(void)
     }
 }
 
-/* A node that votes goes on until another one has its place, and systemd keeps its DNS sockets
- * until the unit has ended. `hivemind join` before that would find it running, or port 53 taken. */
-static void await_end(const struct hm_client *client)
+/* Systemd keeps the node's DNS sockets until the unit has ended. `hivemind join` before that would
+ * find it running, or port 53 taken. */
+void hm_client_await_end(const struct hm_client *client)
 {
     struct hm_unit unit;
     (void)poll(&(struct pollfd){.fd = client->control.fd, .events = POLLIN}, 1, 2 * COMMIT_MS);
@@ -132,7 +132,7 @@ static int run_leave(struct hm_given *given)
     if (code == EXIT_OK && is_nginx) {
         hm_complain("nginx joins again when it is reloaded with `hivemind { }`");
     } else if (code == EXIT_OK) {
-        await_end(&given->client);
+        hm_client_await_end(&given->client);
     }
     if (code == EXIT_OK && tells) {
         stop_forwarding(!given->options.json);

@@ -284,6 +284,19 @@ def test_renamed():
         assert fetch("web.home.arpa", second.address) == (200, "served web.home.arpa\n")
 
 
+def test_only_voter_renamed():
+    """Of two machines the first alone votes, also for the unique names: the second gets both votes before the first stops."""
+    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
+        for host in (first, second):
+            install(host)
+        first.run("hivemind init --roles control,dns,host,names; hivemind names register printer --owner alice")
+        second.run("hivemind join " + first.run("hivemind token create --like m1").stdout)
+        until("the second has a copy", lambda: "learner" in first.run("hivemind log members role.names").stdout)
+        first.run("hivemind join --move --name new " + second.run("hivemind token create --like m1").stdout)
+        assert controls(second) == ["m2", "new"]
+        assert first.run("hivemind names check printer").stdout == "alice\n"
+
+
 def voters(host):
     told = json.loads(host.run("hivemind control status --format json", check=False).stdout or "{}")
     return sorted(node["addr"].split(":")[0] for node in told.get("nodes", []) if node["votes"])

@@ -49,7 +49,7 @@ static bool is_replaced(struct hm_client *client)
                    hm_setup_says_taken(fact));
 }
 
-static int leave_one(struct hm_client *client)
+static int leave_one(struct hm_client *client, bool is_nginx)
 {
     struct hm_message reply;
     bool alone;
@@ -57,7 +57,14 @@ static int leave_one(struct hm_client *client)
         return EXIT_OK;
     }
     int code = look_alone(client, &alone);
-    return code != EXIT_OK || alone ? code : hm_client_leave(client, &reply);
+    if (code != EXIT_OK || alone) {
+        return code;
+    }
+    code = hm_client_leave(client, &reply);
+    if (code == EXIT_OK && !is_nginx) {
+        hm_client_await_end(client);
+    }
+    return code;
 }
 
 /* All nodes of this machine leave. nginx's node is first, because its removal may need the daemon's
@@ -75,7 +82,7 @@ static int leave_all(void)
         }
         bool nginx_turn = i < found.gl_pathc;
         if (hm_control_is_of_nginx(&client.control) == nginx_turn) {
-            code = leave_one(&client);
+            code = leave_one(&client, nginx_turn);
             nginx_left |= nginx_turn && code == EXIT_OK;
         }
         hm_client_close(&client);
