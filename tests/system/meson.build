@@ -38,7 +38,8 @@ if nginx_module
       'test_purge', 'test_port_80_taken', 'test_beside_resolved', 'test_beside_dnsmasq', 'test_without_systemd',
       'test_a_lost_cluster_comes_back', 'test_beside_a_resolver_on_loopback', 'test_dnsmasq_comes_later']],
     ['join', 'plain', ['test_four_machines', 'test_a_lost_control_node_is_replaced']],
-    ['join', 'plain_full', ['test_founder_without_data', 'test_moved', 'test_renamed', 'test_only_voter_renamed', 'test_nginx_alone']],
+    ['join', 'plain_full', ['test_founder_without_data', 'test_moved', 'test_renamed', 'test_only_voter_renamed', 'test_nginx_alone',
+                            'test_nginx_comes_later']],
     ['packages', 'plain', ['test_life_of_a_package', 'test_tarball']], # those that `./build.sh deb` has made
     ['packages', 'plain_full', ['test_new_release']],
     ['recipes', 'plain_full', []],

@@ -297,6 +297,19 @@ def test_only_voter_renamed():
         assert first.run("hivemind names check printer").stdout == "alice\n"
 
 
+def test_nginx_comes_later():
+    """On a machine whose roles were chosen, nginx becomes a member by the command that `join` prints."""
+    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
+        install(first)
+        install(second, "nginx")
+        first.run("hivemind init")
+        second.run("hivemind join --role host " + first.run("hivemind token create").stdout)
+        said = second.run("hivemind join").stdout
+        assert "install nginx" not in said, said
+        second.run(re.search("no web sites: .*`(.*)`", said)[1])
+        assert "m2-nginx" in [m["name"] for m in read(first, "members --all")["members"]]
+
+
 def voters(host):
     told = json.loads(host.run("hivemind control status --format json", check=False).stdout or "{}")
     return sorted(node["addr"].split(":")[0] for node in told.get("nodes", []) if node["votes"])

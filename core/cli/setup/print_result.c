@@ -148,7 +148,14 @@ void hm_setup_print_result(const struct hm_setup_steps *steps)
         hm_warn_closed(&plan->asked->services[i].name, &addr);
     }
     printf("%.*s", HM_TEXT(steps->advice));
-    if (!(plan->roles & HM_SETUP_NGINX) && plan->asked->roles == 0) {
+    if (plan->roles & HM_SETUP_NGINX || plan->asked->roles != 0) {
+        return;
+    }
+    if (plan->nginx.module[0] || plan->nginx.enabled[0]) {
+        printf(
+            "  no web sites:    nginx is no member of the cluster; `hivemind init --roles nginx` "
+            "makes it one\n");
+    } else {
         printf("  no web sites:    nginx with hivemind's module is not here; install nginx and "
                "libnginx-mod-http-hivemind from the same source as hivemind, then `%s` again\n",
                plan->asked->again);
