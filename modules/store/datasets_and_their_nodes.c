@@ -67,8 +67,7 @@ static enum hm_status open_replica(struct hm_store_job *job, bool is_damaged)
     HM_LOCAL(hm_buf, aside);
     uint64_t now_ms = hm_wall_ms();
     hm_buf_printf(&aside, "%s.damaged", files->path);
-    bool is_lost = dataset->replicas_count == 1 && access(files->path, F_OK) != 0 &&
-                   access(hm_buf_text(&aside), F_OK) == 0;
+    bool is_lost = access(files->path, F_OK) != 0 && access(hm_buf_text(&aside), F_OK) == 0;
     enum hm_status status = is_damaged || is_lost
                                 ? HM_DAMAGED
                                 : hm_store_replica_open(&files->replica, files->path, dataset->id,
@@ -567,7 +566,12 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
         return;
     }
     tell_replicas(&asked->dataset, &draft.dataset, &job->answer);
-    job->call = write_draft(ctx, &asked->dataset, dataset ? dataset->index : 0, &draft);
+    /* A dataset whose file cannot be opened has no index, and may be dropped all the same. */
+    const struct hm_module_record *record =
+        hm_role_record(ctx, HM_STORE_SCOPE, hm_name_bytes(&asked->dataset));
+    uint64_t index = dataset ? dataset->index : 0;
+    index = !index && record && asked->what == HM_STORE_DROP ? record->index : index;
+    job->call = write_draft(ctx, &asked->dataset, index, &draft);
     job->answered = end_manage;
     job->next = store->called;
     store->called = job;
