@@ -187,6 +187,10 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     uint64_t id_before = dataset->record.dataset.id;
     HM_LOCAL(hm_buf, path);
     hm_arena_clear(&dataset->arena);
+    if (dataset
+            ->is_ready) { /* It has been a replica until now, so the wait of its start is over. */
+        dataset->returns_ms = 0;
+    }
     /* After a restore the backup's dead machines are members for a while. A node that has just
      * started cannot tell whether there was one. */
     if (record->index < dataset->index || !dataset->index) {
@@ -665,6 +669,15 @@ static void return_to_dataset(struct hm_module_ctx *ctx, const struct hm_store_d
         (before || (may_add && add_replica(ctx, &draft, own, (uint32_t)(now / 1000))))) {
         write_draft(ctx, &dataset->name, dataset->index, &draft);
     }
+}
+
+bool hm_store_waits_to_return(struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset,
+                              const char *file)
+{
+    HM_LOCAL(hm_buf, path);
+    print_path(hm_module_state(ctx), &dataset->name, dataset->record.dataset.id, &path);
+    return (uint64_t)hm_wall_ms() < dataset->returns_ms + DELAY_MS &&
+           is_any_there(ctx, &dataset->record.dataset) && strcmp(hm_buf_text(&path), file) == 0;
 }
 
 void hm_store_mend(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)

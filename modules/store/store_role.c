@@ -314,7 +314,8 @@ static void tell_left_files(struct hm_module_ctx *ctx)
         int name_size = (int)(strrchr(file, '-') ? strrchr(file, '-') - file : 0);
         char key[HM_NAME_MAX + 20];
         const struct hm_store_dataset *dataset = store->datasets;
-        while (dataset && !(dataset->files && strcmp(dataset->files->path, path) == 0)) {
+        while (dataset && !(dataset->files ? strcmp(dataset->files->path, path) == 0
+                                           : hm_store_waits_to_return(ctx, dataset, path))) {
             dataset = dataset->next;
         }
         snprintf(key, sizeof key, "failing dataset %.*s", name_size, file);

@@ -604,6 +604,41 @@ def test_a_replica_that_starts_just_after_a_restore():
         until("nobody has the dataset", lambda: "are away" in node.ask("store create", "blog").stderr, 60)
 
 
+def test_a_replica_that_is_added_to_a_damaged_one():
+    with Cluster() as cluster:
+        ports = free_ports(2)
+        a = cluster.add("s1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
+        until("it has a dataset", lambda: a.ask("store create", "blog").returncode == 0)
+        until("it has a row", lambda: a.ask("store set", "blog", "k", "x:=1").returncode == 0)
+        a.kill()
+        file, = (a.data / "store").glob("blog-*.db")
+        file.with_name(f"{file.name}-wal").unlink(missing_ok=True)
+        file.write_bytes(b"no database" * 1000)
+        a.start()
+        until("it is closed", lambda: "its file is damaged" in a.facts().get("failing dataset blog", ""))
+        b = cluster.add("s2", ports[1], "store", f"join: [127.0.0.1:{ports[0]}]\n").start()
+        until("there is another replica", lambda: b.ask("store add", "blog", "s2").returncode == 0)
+        until("it has a new file", file.exists)
+        assert "no replica" in a.ask("store get", "blog", "k").stderr, "both files are empty, and must not answer"
+        assert "import the backup" in a.facts()["failing dataset blog"]
+
+
+def test_a_replica_that_was_removed_while_it_was_away():
+    """For a minute after its start it waits to return. Its rows are older than the others', and not to be imported."""
+    with Cluster() as cluster:
+        ports = free_ports(2)
+        a = cluster.add("s1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
+        b = cluster.add("s2", ports[1], "store", f"join: [127.0.0.1:{ports[0]}]\n").start()
+        until("both are there", lambda: a.ask("members").stdout.count("alive") == 2)
+        until("they have a dataset", lambda: a.ask("store create", "blog").returncode == 0)
+        until("both have the row", lambda: "2 of 2" in a.ask("store set", "blog", "k", "x:=1").stdout)
+        b.kill()
+        until("it is removed", lambda: a.ask("store remove", "blog", "s2").returncode == 0)
+        b.start()
+        until("it knows the dataset", lambda: b.ask("store get", "blog", "k").returncode == 0)
+        assert "failing dataset blog" not in b.facts()
+
+
 def test_a_dataset_without_its_disk():
     """The only replica begins anew, and doctor knows that there were rows."""
     needs("mounts")

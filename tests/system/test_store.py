@@ -763,25 +763,6 @@ def test_damage_that_only_reads_meet():
         assert dropped.returncode == 0, dropped.stderr
 
 
-def test_a_replica_that_is_added_to_a_damaged_one():
-    with Cluster() as cluster:
-        ports = free_ports(2)
-        a = cluster.add("s1", ports[0], "control, store", "control: {bootstrap: true}\n").start()
-        until("it has a dataset", lambda: a.ask("store create", "blog").returncode == 0)
-        until("it has a row", lambda: a.ask("store set", "blog", "k", "x:=1").returncode == 0)
-        a.kill()
-        file, = (a.data / "store").glob("blog-*.db")
-        file.with_name(f"{file.name}-wal").unlink(missing_ok=True)
-        file.write_bytes(b"no database" * 1000)
-        a.start()
-        until("it is closed", lambda: "its file is damaged" in a.facts().get("failing dataset blog", ""))
-        b = cluster.add("s2", ports[1], "store", f"join: [127.0.0.1:{ports[0]}]\n").start()
-        until("there is another replica", lambda: b.ask("store add", "blog", "s2").returncode == 0)
-        until("it has a new file", file.exists)
-        assert "no replica" in a.ask("store get", "blog", "k").stderr, "both files are empty, and must not answer"
-        assert "import the backup" in a.facts()["failing dataset blog"]
-
-
 def test_damage_while_the_other_replica_is_away():
     with Cluster() as cluster:
         ports = free_ports(2)
