@@ -187,8 +187,8 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     uint64_t id_before = dataset->record.dataset.id;
     HM_LOCAL(hm_buf, path);
     hm_arena_clear(&dataset->arena);
-    if (dataset
-            ->is_ready) { /* It has been a replica until now, so the wait of its start is over. */
+    /* It has been a replica until now, so the wait of its start is over. */
+    if (dataset->is_ready) {
         dataset->returns_ms = 0;
     }
     /* After a restore the backup's dead machines are members for a while. A node that has just
