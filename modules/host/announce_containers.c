@@ -79,7 +79,8 @@ static bool take_service(struct hm_host *host, const struct hm_container_service
     uint32_t count = 0;
     HM_EACH(service.vhosts, service.vhosts_count, vhost) {
         HM_LOCAL(hm_buf, later);
-        if (!hm_module_vhost_is_outside(host->ctx, vhost->name, outside.size ? &later : &outside)) {
+        if (!hm_name_is_vhost(vhost->name) || /* which is refused below, and named in quotes */
+            !hm_module_vhost_is_outside(host->ctx, vhost->name, outside.size ? &later : &outside)) {
             allowed[count++] = *vhost;
         }
     }

@@ -181,8 +181,10 @@ bool hm_module_vhost_is_outside(const struct hm_module_ctx *ctx, struct hm_bytes
                                 struct hm_buf *why)
 {
     (void)ctx;
-    bool is_outside = hm_bytes_equal(vhost, hm_bytes_of_text("shop.outside"));
-    hm_buf_append_text(why, is_outside ? "shop.outside is outside" : "");
+    bool is_outside = hm_bytes_begin(vhost, hm_bytes_of_text("shop.outside"));
+    if (is_outside) {
+        hm_buf_printf(why, "%.*s is outside", HM_TEXT(vhost));
+    }
     return is_outside;
 }
 

@@ -664,6 +664,12 @@ TEST(a_site_that_is_not_allowed_costs_a_container_no_other_one)
         assert_non_null(strstr(fixture_text(&ctx.facts), "both=shop.outside is outside;"));
         assert_non_null(strstr(fixture_text(&ctx.facts), "outside=shop.outside is outside;"));
     }
+    sites[0].name = hm_bytes_of_text("shop.outside\nx forged a line; of its own");
+    fixture_request(&ctx, NULL, &HM_MSG(containers, .services = items, .services_count = 1));
+    fixture_request(&ctx, NULL, &HM_MSG(containers));
+    hm_buf_clear(&ctx.facts);
+    ctx.module->status(&ctx);
+    assert_null(strstr(fixture_text(&ctx.facts), "forged"));
     fixture_fini(&ctx);
 }
 
