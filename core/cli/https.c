@@ -90,18 +90,21 @@ static int run_export(struct hm_cli *cli)
 
 /* Ends the account at the authorities first: who has its key could go on ordering certificates for
  * names that it has proved. ACCOUNT has their URLs, and from the second line on the key; it is
- * empty if there is no account. */
+ * empty if there is no account. The key is given up only when each authority has ended the account,
+ * or says that it has none or an ended one (RFC 8555, 7.3.1 and 7.3.6): nothing ends it later. */
 static int run_account(struct hm_cli *cli)
 {
     static const char script[] =
         "[ \"$ACCOUNT\" ] || exit 0\n"
+        "urls=$(echo \"$ACCOUNT\" | sed -n 1p)\n"
+        "[ \"$urls\" ] || { echo 'an authority: first name it by `hivemind https on`'; exit 1; }\n"
         "umask 077; cd \"$(mktemp -d /dev/shm/hivemind-acme-XXXXXX)\" || exit 1\n"
         "trap 'rm -rf \"$PWD\"' EXIT PIPE; mkdir private; echo \"$ACCOUNT\" | sed 1d "
         ">private/key.pem\n"
-        "for url in $(echo \"$ACCOUNT\" | sed -n 1p); do url=${url%%#*}; echo 'no answer' >said\n"
+        "for url in $urls; do url=${url%%#*}; echo 'no answer' >said\n"
         "  timeout 30 uacme -n -c . -a \"$url\" deactivate >>said 2>&1 ||\n"
-        "    grep -qE 'acme:error|no account' said ||\n"
-        "    { echo \"$url: $(tail -n 1 said)\"; exit 1; }\n"
+        "    grep -qE 'acme:error:(accountDoesNotExist|unauthorized)|no account' said ||\n"
+        "    { echo \"$url: $(grep -o 'acme:error:[A-Za-z]*' said || tail -n 1 said)\"; exit 1; }\n"
         "done";
     const char *const command[] = {"sh", "-c", script, NULL};
     struct hm_cli_answer old;

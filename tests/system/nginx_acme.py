@@ -223,9 +223,9 @@ def test_orders(nginx, cluster, ports):
         one.write("env HIVEMIND_CLOCK;\n" + CONFIG.replace("test-nginx", name).rstrip()[:-1] + SERVERS + PROOF + "}\n")
         one.inside = ["env", f"LD_PRELOAD={CLOCK_LIBRARY}", f"HIVEMIND_CLOCK={clock}"]
 
-    def https(*words, to=nginx):
+    def https(*words, to=nginx, programs="real"):
         done = subprocess.run([HIVEMIND, "https", *words, "--socket", to.dir / "node.sock"], capture_output=True, text=True,
-                              check=False, env={**os.environ, "PATH": f"{nginx.dir}/real:{os.environ['PATH']}"})
+                              check=False, env={**os.environ, "PATH": f"{nginx.dir}/{programs}:{os.environ['PATH']}"})
         return done.stdout + done.stderr
 
     def pages(site, *options):
@@ -307,6 +307,18 @@ def test_orders(nginx, cluster, ports):
             command.kill()
         (waits / "go").touch()
         until("the key is gone", lambda: not pathlib.Path((waits / "place").read_text().strip()).exists())
+
+        # The account stays while it cannot be ended: its authority is busy, or none is switched on.
+        (waits / "busy").mkdir()
+        (waits / "busy/uacme").write_text("#!/bin/sh\necho '\"type\": \"urn:ietf:params:acme:error:rateLimited\",\n}'; exit 2\n")
+        (waits / "busy/uacme").chmod(0o755)
+        said = https("account", "--new", programs="waits/busy")
+        assert "the account stays" in said and "rateLimited" in said, said
+        assert "no longer" in https("off")
+        said = https("account", "--new")
+        assert "the account stays" in said and "`hivemind https on`" in said, said
+        for zone in (), ("--zone", "example"):
+            until("it is on again", lambda zone=zone: "certificates are ordered" in https(*on, *zone))
 
         # Another account takes over, and the authority knows the old one no more. The second time there is none.
         (nginx.dir / "uacme").chmod(0o644)
