@@ -6,7 +6,6 @@
 #include "core/io/enroll.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/key_file.h"
-#include "core/io/process.h"
 #include "core/io/text_file.h"
 #include "core/machine/generated_file.h"
 
@@ -325,7 +324,6 @@ static int run_join(struct hm_given *given)
     struct join *own = given->own;
     struct hm_token token;
     struct hm_bytes addresses;
-    hm_process_hide_memory();
     HM_LOCAL(hm_buf, again);
     hm_given_again(given, given->words[0], &again);
     own->setup.command = "hivemind join";

@@ -2,7 +2,6 @@
 #include "core/cli/join_token.h"
 
 #include "core/base/memory.h"
-#include "core/io/process.h"
 #include "core/state/join_token_rules.h"
 
 #include <sodium.h>
@@ -95,7 +94,6 @@ int hm_token_make(struct hm_client *client, const struct hm_token_wish *wish,
                     ROLES_SENT);
         return EXIT_USAGE;
     }
-    hm_process_hide_memory();
     if (sodium_init() < 0) {
         hm_complain("the system gives no random bytes");
         return EXIT_FAILED;

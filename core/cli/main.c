@@ -1,6 +1,7 @@
 /* The program `hivemind`: the table of its commands, and main(). */
 #include "core/base/release.h"
 #include "core/cli/cli.h"
+#include "core/io/process.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -65,6 +66,7 @@ int main(int argc, char **argv)
 {
     char name[] = "hivemind";
     signal(SIGPIPE, SIG_IGN); /* what changes the machine ends its work also if nobody reads on */
+    hm_process_hide_memory(); /* many commands read the cluster key, a token or a private key */
     fill_closed_streams();
     /* What root sets up is read by the user of the node. Secrets get a mode of their own. */
     umask(022);

@@ -6,7 +6,6 @@
 #include "core/cli/cli.h"
 #include "core/cli/read_settings.h"
 #include "core/io/interface_addresses.h"
-#include "core/io/process.h"
 #include "core/wire/check_run.h"
 
 #include <fcntl.h>
@@ -121,7 +120,6 @@ static int run_checks(struct hm_given *given)
                     error.size ? "; " : "", hm_buf_text(&error));
         return EXIT_FAILED;
     }
-    hm_process_hide_memory();
     signal(SIGCHLD, SIG_IGN); /* nobody waits for those who serve */
     (void)fcntl(LISTENER, F_SETFD, FD_CLOEXEC);
     sigemptyset(&reload);

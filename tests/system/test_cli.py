@@ -9,6 +9,7 @@ import json
 import os
 import pathlib
 import re
+import resource
 import shutil
 import signal
 import socket
@@ -304,6 +305,19 @@ def test_the_daemon_is_meant_while_it_is_down():
             code, said = ask(files, daemons)
             assert code == 2 and "several nodes run here" in said, said
             assert f"{directory}/{files[0]} (down)\n" in said, said
+
+
+def test_no_core_dump():
+    """Commands read the cluster key and keys of certificates."""
+    with tempfile.TemporaryDirectory() as directory, socket.socket(socket.AF_UNIX) as silent:
+        most = resource.getrlimit(resource.RLIMIT_CORE)[1]
+        silent.bind(f"{directory}/node.sock")
+        silent.listen()
+        silent.settimeout(30)
+        with subprocess.Popen([HIVEMIND, "status", "--socket", f"{directory}/node.sock"], cwd=directory) as command, silent.accept()[0]:
+            resource.prlimit(command.pid, resource.RLIMIT_CORE, (most, most))
+            command.send_signal(signal.SIGABRT)
+            assert os.waitid(os.P_PID, command.pid, os.WEXITED | os.WNOWAIT).si_code == os.CLD_KILLED
 
 
 def test_keygen():
