@@ -141,7 +141,8 @@ bool hm_module_vhost_is_outside(const struct hm_module_ctx *ctx, struct hm_bytes
     }
     hm_state_tell_outside(&allowed, vhost, reason);
     hm_buf_append_text(why, reason);
-    const char *list = strchr(reason, '(');                   /* "(corp.internal, lab.internal)" */
+    /* "(corp.internal, lab.internal)"; what is no domain name may have a bracket of its own. */
+    const char *list = memchr(vhost.data, '(', vhost.size) ? NULL : strchr(reason, '(');
     bool is_zone = strstr(reason, "zone's own name") != NULL; /* allowed beside another */
     if (is_zone || (list && memchr(vhost.data, '.', vhost.size))) {
         hm_buf_printf(why,
