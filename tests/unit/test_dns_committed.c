@@ -813,6 +813,14 @@ TEST(test_an_ipv6_vip_for_sites)
     put_record(&running, HM_SITE_VIP_SCOPE, " 10.0.0.100", (struct hm_bytes){0});
     put_record(&running, HM_VIP_SCOPE, "10.0.0.100", hm_bytes_of_text(HM_SITES_SERVICE " h1"));
     expect_addresses(&running, "10.0.0.100", 1);
+    /* The VIP of IPv4 stays with a machine that is gone, and that of IPv6 is on a living one. */
+    put_consumer(&running, 5, "h2", "vip", false);
+    put_record(&running, HM_VIP_SCOPE, "fd00::100", hm_bytes_of_text(HM_SITES_SERVICE " h2"));
+    catalog.drained_nginx = 2;
+    catalog.suspects_nginx = true;
+    change(&running, HM_CHANGE_SERVICE, HM_SITES_SERVICE);
+    expect_addresses(&running, "", 3);
+    expect(&running, SITE, LDNS_RR_TYPE_AAAA, 0, SITE ". 5 IN AAAA fd00::100");
     stop(&running);
 }
 
