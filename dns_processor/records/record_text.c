@@ -167,7 +167,9 @@ static bool put_numbers(const struct ldns *ldns, uint16_t type, const char **dat
  * reads the wire data behind key0= to key6= as the text of those parameters. */
 static bool check_service(const char *data)
 {
-    const char *word = data + strspn(data, " \t0123456789"); /* in the target, which is any name */
+    const char *word = data + strspn(data, " \t");
+    word += strcspn(word, " \t"); /* behind the priority */
+    word += strspn(word, " \t");  /* at the target, which is any name */
     while ((word = strpbrk(word, " \t"))) {
         word++;
         if ((strncmp(word, "port=", 5) == 0 &&

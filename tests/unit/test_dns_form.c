@@ -227,6 +227,7 @@ TEST(test_text_is_read_as_by_bind)
         {"LOC", "1 N 1 E", NULL},
         {"SVCB", "1 . port=65536", NULL},
         {"SVCB", "1 .\tport=65536", NULL},
+        {"SVCB", "1 53 port=65536", NULL},
         {"SVCB", "1 . key3=\\000\\053", NULL},
         {"SVCB", "1 . key1=\\002h2", NULL},
         {"SVCB", "1 key1. key30=a", "0001046b65793100001e000161"},
