@@ -453,6 +453,7 @@ def test_cluster_key():
         until("three vote", lambda: votes(one) == 3)
         one.run("hivemind announce shop 8080 --vhost shop.home.arpa")
         old = one.read("/etc/hivemind/cluster.key")
+        three.run("hivemind token create --expires 168h")
         recipe.run(one)
         for host in two, three:
             host.write("/root/new.key", one.read("/root/new.key"))
@@ -476,6 +477,9 @@ def test_cluster_key():
         done.set()
         thread.join()
         assert not failed, failed
+        recipe.run(one)
+        tokens = one.run("hivemind token list").stdout
+        assert {line.split()[1] for line in tokens.splitlines()[1:]} == {"revoked"}, tokens
         events = one.run("hivemind events").stdout
         assert "member_failed" not in events, events
         for host in hosts:
