@@ -110,7 +110,7 @@ there() {
 # A copy takes the place of the last one when it is whole. File `id` gets a line for each copy. A copy whose last line is not
 # here stays under another name: another machine made it, in whose place this one is, or this one before it was set back to an
 # image. File `copied` names the place, and its time is that of the last copy there. A place on a disk of this system may be a
-# mount point without its disk: that copy does not count.
+# mount point without its disk: that copy does not count. The place may refuse hard links (exFAT) and owners (NFS).
 copy() {
     case $COPY_TO in *[!A-Za-z0-9@:._/-]*) fail "COPY_TO=$COPY_TO: a path of letters, digits and ._- only" ;; esac
     name=hivemind-$(about "$here/control.backup" | tac | xargs | tr ' ' -)
@@ -120,8 +120,8 @@ copy() {
     fi
     [ -e "$here/copied" ] || touch -d @0 "$here/copied"
     cat /proc/sys/kernel/random/uuid >>"$here/id"
-    if ! why=$({ { tar -c -C "$here" . || touch "$here/failed.new"; } |
-        there "$seen; umask 077; rm -rf $name.new; mkdir $name.new && tar -x -C $name.new || { rm -rf $name.new; exit 1; }"; } 2>&1) ||
+    if ! why=$({ { tar -c --hard-dereference -C "$here" . || touch "$here/failed.new"; } |
+        there "$seen; umask 077; rm -rf $name.new; mkdir $name.new && tar -x -o -C $name.new || { rm -rf $name.new; exit 1; }"; } 2>&1) ||
         [ -e "$here/failed.new" ] ||
         ! why=$(there "[ ! -e $name ] || tail -n 1 $name/id | grep -qxFf - $name.new/id || mv $name before-$(date +%s)-$name
             rm -rf $name.old; if [ -e $name ]; then mv $name $name.old; fi; mv $name.new $name && rm -rf $name.old" 2>&1); then

@@ -481,6 +481,10 @@ def test_what_is_around_the_daily_backup():
         assert "not saved: lost: no replica answers" in save(far, "a1")
         assert files("var/backups/hivemind/store") == ["blog.gz"] and not (here / "var/blog.gz").exists()
         assert files("nas/hivemind-n1-a1/store") == ["blog.gz"]
+        os.chown(here / "var/backups/hivemind/id", 1, 1)
+        save(far, "a1")
+        assert (here / "nas/hivemind-n1-a1/id").stat().st_uid == 0, "NFS does not let root give files an owner"
+        assert (here / "nas/hivemind-n1-a1/control.backup").stat().st_nlink == 1, "exFAT and many shares have no hard links"
         assert "`hivemind role add store`, then run this again" in save(far, "a1", "rows /var/backups/hivemind", GONE=f"{here}/gone"), \
             "the only machine with the role is a member of the restored cluster for some seconds"
         save(far, "a1", ROWS="row " + os.urandom(100).hex())
