@@ -306,6 +306,18 @@ static int ask_cluster(struct hm_given *given, const struct hm_token *token,
     return hm_status_exit_code(status);
 }
 
+/* A machine that gets another name needs a control node elsewhere, which lets it in again. */
+static int check_other_control(const struct hm_enrolled *told)
+{
+    if (told->control_count == 0 ||
+        HM_FIND(told->controls, told->control_count, addr, !hm_route_is_own(addr))) {
+        return EXIT_OK;
+    }
+    hm_complain("nothing was changed: this machine is the only control node, and the cluster would "
+                "end with its old name. Let another machine join as a control node first");
+    return EXIT_FAILED;
+}
+
 /* ---- the command ---- */
 
 /* Continues without a token, if key and configuration are there. */
@@ -357,6 +369,9 @@ static int run_join(struct hm_given *given)
                 standing == JOINED ||
                 (standing == HALF && own->setup.roles == HM_SETUP_NGINX && read_nginx_files(own));
             code = done ? EXIT_OK : ask_cluster(given, &token, addresses);
+        }
+        if (code == EXIT_OK && standing == RENAMED) {
+            code = check_other_control(&own->enrolled);
         }
         if (code == EXIT_OK && moves) { /* only after the new cluster has accepted the machine */
             code = hm_setup_move_out();

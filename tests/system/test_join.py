@@ -290,6 +290,9 @@ def test_only_voter_renamed():
         for host in (first, second):
             install(host)
         first.run("hivemind init --roles control,dns,host,names; hivemind names register printer --owner alice")
+        # As long as it is alone, nobody could let it in again.
+        done = first.run("hivemind join --move --name new " + first.run("hivemind token create --like m1").stdout, check=False)
+        assert done.returncode == 1 and "is the only control node" in done.stderr, done
         second.run("hivemind join " + first.run("hivemind token create --like m1").stdout)
         until("the second has a copy", lambda: "learner" in first.run("hivemind log members role.names").stdout)
         first.run("hivemind join --move --name new " + second.run("hivemind token create --like m1").stdout)
