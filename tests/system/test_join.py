@@ -263,6 +263,12 @@ def test_renamed():
         second.run("hivemind store drop notes --yes")
         token = first.run("hivemind token create --uses 2 --roles dns,host,nginx").stdout.strip()  # nginx's return counts as its use
 
+        # As after Ctrl-C: both nodes have left, and nginx runs on.
+        second.run("hivemind leave --socket /run/hivemind/m2-nginx.sock; hivemind leave")
+        for name in "between", "m2":
+            second.run(f"hivemind join --move --name {name} " + first.run("hivemind token create --roles dns,host,nginx").stdout)
+        assert names() == ["m1", "m2", "m2-nginx"]
+
         # It dies, and returns when its successor has its name.
         second.cut_power()
         until("it is removed", lambda: names() == ["m1"])

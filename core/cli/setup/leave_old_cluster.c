@@ -1,4 +1,5 @@
 /* Removes a machine from its cluster, before it joins another one. */
+#include "core/base/words.h"
 #include "core/cli/cli.h"
 #include "core/cli/setup.h"
 #include "core/cli/setup/services_ready.h"
@@ -39,21 +40,23 @@ static int look_alone(struct hm_client *client, bool *alone)
 }
 
 /* True if the cluster does not let the node in, since another machine has its name or its identity.
- * Such a node is no member, and cannot leave. */
-static bool is_replaced(struct hm_client *client)
+ * Such a node is no member, and cannot leave. Neither can nginx's node when it has left already, as
+ * in an interrupted run: it goes on answering. */
+static bool is_no_member(struct hm_client *client, bool is_nginx)
 {
     struct hm_message reply;
     return hm_client_ask(client, &HM_MSG(status_query), 0, HM_MSG_status_reply, &reply) ==
                EXIT_OK &&
            HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, fact,
-                   hm_setup_says_taken(fact));
+                   hm_setup_says_taken(fact) || (is_nginx && hm_text_is(fact->key, "phase") &&
+                                                 hm_text_is(fact->value, "stopping")));
 }
 
 static int leave_one(struct hm_client *client, bool is_nginx)
 {
     struct hm_message reply;
     bool alone;
-    if (is_replaced(client)) {
+    if (is_no_member(client, is_nginx)) {
         return EXIT_OK;
     }
     int code = look_alone(client, &alone);
