@@ -226,6 +226,32 @@ def test_a_control_node_moves_back():
         until("it hears the leader", last.is_healthy)
 
 
+def test_the_voters_of_a_named_log_move():
+    """The control plane has a quorum with one of the two, so that nobody notes the new address of the other one."""
+    places.enter()
+    with machines(3) as (cluster, stack, net, add):
+        first = add("c1", net.places[0], "control, names", "control: {bootstrap: true}\n").start()
+        until("it is ready", first.is_healthy)
+        second, third = [add(f"c{number}", place, "control, names", f"join: [{net.places[0].address}]\n").start()
+                         for number, place in enumerate(net.places[1:], 2)]
+
+        def voters():
+            return first.ask("log members", "role.names").stdout.count("voter")
+        until("all three vote", lambda: voters() == 3 and first.facts().get("control.voters") == "3", 30)
+        assert first.ask("names register", "printer", "--owner", "alice").returncode == 0
+        third.kill()
+        third.file.write_text(third.file.read_text().replace("control, names", "control"))
+        third.start()
+        until("two keep the names", lambda: voters() == 2, 30)
+        first.kill()
+        second.kill()
+        for node, place in zip((first, second), net.places):
+            place.move(place.address.replace("10.9.0.", "10.9.0.10"))
+            node.start()
+            until(f"{node.name} is known there", lambda node=node, place=place: address_of(third, node.name) == place.address, 30)
+        until("the names answer", lambda: third.ask("names check", "printer").stdout == "alice\n", 20)
+
+
 def test_a_member_that_knows_nobody():
     """A host starts again while the only control node has another address than under join: there."""
     places.enter()

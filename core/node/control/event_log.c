@@ -277,6 +277,10 @@ static void pump_logs(struct hm_node *node)
         }
         switch (effect.kind) {
         case HM_LOG_SEND: {
+            /* A named log learns new addresses from its leader, and may need them to elect one. */
+            const struct hm_member *member =
+                effect.log != 0 ? hm_members_find(&node->view->members, &effect.peer.id) : NULL;
+            effect.peer.addr = member ? member->addr : effect.peer.addr;
             struct hm_peer to = hm_moved_voters_whereabouts(node, &effect.peer);
             hm_act_send_bytes(node, &to, effect.message);
             break;
