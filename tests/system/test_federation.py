@@ -270,6 +270,12 @@ def test_answers():
         says(ber.dc("gip", "add", "plain.example.", "--service", "web"), "plain.example is a GIP\n")
         until("a name without an address in the zone gets the service's hosts",
               lambda: "10.9.0.1" in ber.node().ask("dns query", "plain.example", "A").stdout)
+        subprocess.run([*ber.node().inside, "ip", "address", "add", "2001:db8::1/64", "dev", "eth0", "nodad"], check=True)
+        says(ber.node().ask("vip add", "2001:db8::100", "--service", "web"), "is on c0")
+        until("it gets the VIP", lambda: "2001:db8::100" in ber.node().ask("dns query", "plain.example", "AAAA").stdout)
+        assert "10.9.0.1" in ber.node().ask("dns query", "plain.example", "A").stdout, "visitors with IPv4 alone need an address"
+        says(ber.node().ask("vip remove", "2001:db8::100"), "is removed")
+        until("it has lost the VIP", lambda: "2001:db8::100" not in ber.node().ask("dns query", "plain.example", "AAAA").stdout)
         assert {gip["name"] for gip in ber.node().json("dc gip list")} == {"shop.example", "plain.example"}
         says(ber.node().ask("dns add", "example", "plain", "60", "MX", "0 mail"), "committed")
         says(ber.node().ask("dns add", "example", "plain", "60", "AAAA", "2001:db8::1"), "committed")
