@@ -350,7 +350,13 @@ static int run_join(struct hm_given *given)
         return EXIT_FAILED;
     }
     int code = EXIT_FAILED;
-    if (own->setup.dry_run && hm_given_option(given, KEY_MOVE)) {
+    struct hm_addr addr;
+    if (own->setup.advertise && /* before --move has taken the machine out of its cluster */
+        (!hm_addr_parse(own->setup.advertise, 0, &addr) || addr.port || !hm_route_is_own(&addr))) {
+        hm_complain("%s is no address of this machine; `ip address` lists them",
+                    own->setup.advertise);
+        code = EXIT_USAGE;
+    } else if (own->setup.dry_run && hm_given_option(given, KEY_MOVE)) {
         hm_complain(
             "--dry-run shows nothing of --move: the files of the old cluster are still here");
         code = EXIT_USAGE;

@@ -203,6 +203,8 @@ def test_moved():
         told = done.stderr
         done = second.run(f"hivemind join --move --dry-run {token}", check=False)
         assert done.returncode == 2 and "--dry-run shows nothing of --move" in done.stderr, done
+        done = second.run(f"hivemind join --move --address 10.9.0.22 {token}", check=False)
+        assert "is no address of this machine" in done.stderr and (second.root / "etc/hivemind/cluster.key").exists(), done
         way = re.search("to move it: `(.*)`", told)[1].replace("TOKEN", token)
         # Cut off when the old files are away, it goes on with the same use of the token.
         second.write("/root/cut/mv", "#!/bin/sh\nmv() { command -p mv \"$@\"; }; mv \"$@\"\n"
