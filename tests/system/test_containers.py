@@ -8,6 +8,7 @@ import signal
 import subprocess
 
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, main, until
+from rights import needs
 from fake_engine import Engine
 
 
@@ -350,6 +351,7 @@ def test_many_at_once():
 
 def test_many_open_ports():
     """An event has not all ports looked at, and one that closes is noticed all the same."""
+    needs("ptrace")  # every command hides its memory, and with it how often it reads
     with Cluster() as cluster:
         node = cluster.add("web-1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n").start()
         path, ports = cluster.dir / "engine.sock", free_ports(30)
