@@ -19,7 +19,7 @@ int hm_dns_read_character(const char **at)
         return (uint8_t)text[0];
     }
     if (text[1] < '0' || text[1] > '9') {
-        *at = text + 2;
+        *at = text + (text[1] ? 2 : 1); /* never behind the end of the text */
         return text[1] != '\0' ? (uint8_t)text[1] : -1;
     }
     int value = 0;
