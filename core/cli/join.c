@@ -351,10 +351,10 @@ static int run_join(struct hm_given *given)
     }
     int code = EXIT_FAILED;
     struct hm_addr addr;
-    if (own->setup.advertise && /* before --move has taken the machine out of its cluster */
-        (!hm_addr_parse(own->setup.advertise, 0, &addr) || addr.port || !hm_route_is_own(&addr))) {
-        hm_complain("%s is no address of this machine; `ip address` lists them",
-                    own->setup.advertise);
+    struct hm_buf error = {0};
+    /* The address is checked now, before --move takes the machine out of its cluster. */
+    if (own->setup.advertise &&
+        !hm_went_well(hm_setup_parse_address(own->setup.advertise, &addr, &error), &error)) {
         code = EXIT_USAGE;
     } else if (own->setup.dry_run && hm_given_option(given, KEY_MOVE)) {
         hm_complain(

@@ -82,6 +82,10 @@ struct hm_name hm_setup_default_name(void);
 /* Parses roles such as "control,host", and adds them to `roles`. False, with a sentence in `error`:
  * unknown role. */
 bool hm_setup_parse_roles(const char *text, unsigned *roles, struct hm_buf *error);
+/* Parses the value of --address. HM_BAD_ARGUMENT, with a sentence in `error` and nothing of use in
+ * `out`: this machine does not have that address. */
+HM_MUST_USE enum hm_status hm_setup_parse_address(const char *text, struct hm_addr *out,
+                                                  struct hm_buf *error);
 /* Parses "web:8080". False, with a sentence in `error`. */
 bool hm_setup_parse_service(const char *text, struct hm_setup_service *out, struct hm_buf *error);
 

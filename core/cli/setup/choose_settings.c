@@ -214,23 +214,28 @@ static enum hm_status choose_name(struct hm_setup_plan *plan, struct hm_buf *err
     return HM_OK;
 }
 
+enum hm_status hm_setup_parse_address(const char *text, struct hm_addr *out, struct hm_buf *error)
+{
+    if (!hm_addr_parse(text, 0, out) || out->port || !hm_route_is_own(out)) {
+        hm_buf_printf(error, "%s is no address of this machine; `ip address` lists them", text);
+        return HM_BAD_ARGUMENT;
+    }
+    return HM_OK;
+}
+
 static enum hm_status choose_address(struct hm_setup_plan *plan, struct hm_buf *error)
 {
     const struct hm_setup *asked = plan->asked;
-    if (!asked->advertise) {
-        plan->own = hm_place_address(asked->join, asked->join_count, NULL, 0);
-        if (hm_addr_is_none(&plan->own)) {
-            hm_buf_printf(
-                error,
-                "this machine has no address with a route to %s; see `ip address` and `ip route`",
-                asked->join[0]);
-            return HM_UNREACHABLE;
-        }
-    } else if (!hm_addr_parse(asked->advertise, 0, &plan->own) || plan->own.port ||
-               !hm_route_is_own(&plan->own)) {
-        hm_buf_printf(error, "%s is no address of this machine; `ip address` lists them",
-                      asked->advertise);
-        return HM_BAD_ARGUMENT;
+    if (asked->advertise) {
+        return hm_setup_parse_address(asked->advertise, &plan->own, error);
+    }
+    plan->own = hm_place_address(asked->join, asked->join_count, NULL, 0);
+    if (hm_addr_is_none(&plan->own)) {
+        hm_buf_printf(
+            error,
+            "this machine has no address with a route to %s; see `ip address` and `ip route`",
+            asked->join[0]);
+        return HM_UNREACHABLE;
     }
     return HM_OK;
 }
