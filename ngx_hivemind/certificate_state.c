@@ -72,7 +72,7 @@ void hm_https_tell_states(const struct hm_https *https, uint64_t token)
     }
     for (size_t place = 0; (record = hm_https_next(https, HM_HTTPS_ORDER, &place, &site));) {
         HM_LOCAL(hm_buf, state);
-        /* An authority that is not reached or not trusted leaves no time, and is not counted. */
+        /* An order whose authority is unreachable or untrusted has time 0 and counts no failure. */
         bool is_silent = hm_orders_read(record->value, &count, &state) == 0;
         if (state.size && is_announced(https, site)) {
             list_site(list, site, "", 0, &state, count <= 1 && !is_silent ? "" : again);

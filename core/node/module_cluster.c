@@ -141,7 +141,7 @@ bool hm_module_vhost_is_outside(const struct hm_module_ctx *ctx, struct hm_bytes
     }
     hm_state_tell_outside(&allowed, vhost, reason);
     hm_buf_append_text(why, reason);
-    /* "(corp.internal, lab.internal)"; what is no domain name may have a bracket of its own. */
+    /* The list is "(corp.internal, lab.internal)". An invalid name may contain a bracket, too. */
     const char *list = memchr(vhost.data, '(', vhost.size) ? NULL : strchr(reason, '(');
     bool is_zone = strstr(reason, "zone's own name") != NULL; /* allowed beside another */
     if (is_zone || (list && memchr(vhost.data, '.', vhost.size))) {

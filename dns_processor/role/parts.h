@@ -42,9 +42,12 @@ struct hm_dns {
     struct hm_dns_updater *updater;
     struct hm_dns_notified *notified;
 
+    /* Changes of settings are batched (dns_role.c), so `zones` lags behind the committed records.
+     */
+    bool changes_wait;
+
     /* ---- what each part keeps: a field with the name of the part, and of its file ---- */
     struct hm_dns_gathered *gathered; /* dns_role.c */
-    bool changes_wait; /* some are gathered: the zones are not as their records yet */
 #define PART(name) struct hm_dns_##name *name;
 #include "dns_processor/role/parts.def"
 #undef PART

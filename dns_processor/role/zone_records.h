@@ -46,7 +46,8 @@ struct hm_dns_walk hm_dns_walk(const struct hm_records *records, const char *sco
                                const char *zone);
 /* NULL: there are no more. `tail` is that of the key, or the whole key; it may be NULL. */
 const struct hm_module_record *hm_dns_walk_next(struct hm_dns_walk *walk, struct hm_bytes *tail);
-/* The number of records that a zone has in a scope; NULL: that all zones have. */
+/* The number of records that a zone has in a scope. With `zone` NULL it counts those of all zones.
+ */
 size_t hm_dns_record_count(const struct hm_records *records, const char *scope, const char *zone);
 
 /* ---- writes ---- */

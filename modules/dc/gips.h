@@ -24,7 +24,8 @@ struct hm_gip_addrs {
     size_t count;
     bool is_given;                       /* by --address, or VIPs */
     const struct hm_module_ctx *vips_of; /* not NULL: they are VIPs of this node's cluster */
-    bool needs_4; /* these VIPs are of IPv6 alone: the IPv4 addresses of hosts stay beside them */
+    bool
+        needs_ipv4; /* these VIPs are of IPv6 alone: the IPv4 addresses of hosts stay beside them */
     bool is_healthy;
     bool has_all; /* also the addresses of instances that are not healthy */
 };

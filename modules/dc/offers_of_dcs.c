@@ -82,7 +82,7 @@ static void see_instance(void *context, const struct hm_module_instance *instanc
     /* A host without role vip cannot stand in for the holder of a VIP that fails its check. */
     addrs->is_healthy |=
         is_healthy && (!addrs->vips_of || hm_role_has_member(addrs->vips_of, "vip", &host));
-    bool is_wanted = !addrs->is_given || (addrs->needs_4 && instance->addr->family == 4);
+    bool is_wanted = !addrs->is_given || (addrs->needs_ipv4 && instance->addr->family == 4);
     if (is_wanted && (is_healthy || (addrs->has_all && instance->served))) {
         add_addr(addrs, *instance->addr);
     }
@@ -140,8 +140,8 @@ static bool find_nginx(const struct hm_module_ctx *ctx, const char *site,
     hm_module_instances(ctx, &service, see_nginx, addrs);
     addrs->is_healthy = addrs->count > 0;
     add_vips(ctx, &service, site, &vips);
-    bool needs_4 = vips.count && vips.items[0].family == 6;
-    for (size_t i = 0; needs_4 && i < addrs->count && addrs->items[i].family == 4; i++) {
+    bool needs_ipv4 = vips.count && vips.items[0].family == 6;
+    for (size_t i = 0; needs_ipv4 && i < addrs->count && addrs->items[i].family == 4; i++) {
         add_addr(&vips, addrs->items[i]);
     }
     vips.is_healthy = addrs->is_healthy;
@@ -162,7 +162,7 @@ struct hm_gip_addrs hm_gip_own_addrs(const struct hm_module_ctx *ctx, const char
     if (gip->count == 0) {
         add_vips(ctx, &gip->service, NULL, &addrs);
         addrs.vips_of = addrs.count ? ctx : NULL;
-        addrs.needs_4 = !is_site && addrs.count && addrs.items[0].family == 6;
+        addrs.needs_ipv4 = !is_site && addrs.count && addrs.items[0].family == 6;
     }
     addrs.is_given = addrs.count > 0;
     hm_module_instances(ctx, &gip->service, see_instance, &addrs);

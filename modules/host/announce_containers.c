@@ -150,7 +150,7 @@ bool hm_host_take_containers(struct hm_host *host, const struct hm_message *mess
         }
     }
     HM_EACH(all->services, all->services_count, item) {
-        if (item->is_dealt) {
+        if (item->is_dynamic_port) {
             hm_host_forget_unused_drains(host, &item->service.name);
         }
     }

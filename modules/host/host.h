@@ -88,7 +88,7 @@ void hm_host_restore_temporary(struct hm_host *host, uint64_t joined);
 /* Drained services, also ones that are not announced yet. They are stored and survive a restart. */
 void hm_host_recall_drains(struct hm_host *host);
 /* Forgets the drains of ports that this service does not have now. For containers whose ports the
- * engine chooses: it deals such a port again one day, to a container that was never drained. */
+ * engine chooses: it assigns such a port again one day, to a container that was never drained. */
 void hm_host_forget_unused_drains(struct hm_host *host, const struct hm_name *name);
 bool hm_host_is_drained(const struct hm_host *host, const struct hm_host_service *own);
 void hm_host_set_drained(struct hm_host *host, const struct hm_host_service *own, bool draining);

@@ -83,7 +83,9 @@ static enum hm_status open_replica(struct hm_store_job *job, bool is_damaged)
         status = hm_store_replica_open(&files->replica, files->path, dataset->id, own->number,
                                        own->added, now_ms);
         files->replica.must_copy = true;
-        if (status == HM_OK) { /* No replica was added at -1, so it copies after a restart, too. */
+        /* The file's user_version is the time at which its replica was added. -1 matches no
+         * replica, so the file waits for a copy after a restart, too. */
+        if (status == HM_OK) {
             hm_store_run(&files->replica.file, "PRAGMA user_version = -1");
         }
     }
@@ -187,7 +189,7 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     uint64_t id_before = dataset->record.dataset.id;
     HM_LOCAL(hm_buf, path);
     hm_arena_clear(&dataset->arena);
-    /* It has been a replica until now, so the wait of its start is over. */
+    /* A node whose replica is ready no longer needs the wait that began with its start (below). */
     if (dataset->is_ready) {
         dataset->returns_ms = 0;
     }

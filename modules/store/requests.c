@@ -327,7 +327,8 @@ static void end_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
         return;
     }
     if (job->status != HM_OK) {
-        hm_buf_clear(&job->answer); /* too large for a message, it would replace the status */
+        /* A partial answer may exceed a message, and that error would replace the status. */
+        hm_buf_clear(&job->answer);
     }
     if (job->status == HM_NOT_FOUND) {
         hm_buf_printf(&job->why, "there is no row %.*s in dataset %s%s", HM_TEXT(key),

@@ -207,8 +207,7 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job);
 void hm_store_manage_again(struct hm_module_ctx *ctx);
 /* Replaces replicas that are gone for long. */
 void hm_store_mend(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
-
-/* Is that the file with which this node is about to be a replica of the dataset again? */
+/* True if this node waits to become a replica of the dataset again, and `file` is its old file. */
 bool hm_store_waits_to_return(struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset,
                               const char *file);
 /* For how long this replica may have lacked a change that another one has, in milliseconds. */

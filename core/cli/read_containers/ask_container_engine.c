@@ -20,8 +20,8 @@
 #define ANSWER_MS        10000u     /* the engine has not answered after this time */
 #define LIST_MS          10000u     /* from one list to the next; events tell most changes before */
 #define LOOK_MS          1000u      /* from one look into the containers to the next */
-#define LOOKED_AT        10u        /* so many open ports are looked at in that time */
 #define START_MS         20u        /* the same while a program starts */
+#define PORTS_PER_LOOK   10u        /* open ports that are checked again in each LOOK_MS */
 
 #define LISTED_MAX             1024u /* services and problems in a message `containers` */
 #define CONTAINER_SERVICES_MAX 880u  /* see size_of; a host has room for more, and others use it */
@@ -119,7 +119,7 @@ static void tell_node(struct reader *reader)
     }
     /* For each look at a port the kernel walks its table of all connections: some milliseconds. */
     hm_ms open_ms =
-        HM_SUM(reader->items, reader->count, one, (*one)->process >= 0) / LOOKED_AT * LOOK_MS;
+        HM_SUM(reader->items, reader->count, one, (*one)->process >= 0) / PORTS_PER_LOOK * LOOK_MS;
     for (size_t i = 0; i < reader->count; i++) {
         waits = hm_container_list(reader->items[i], now, open_ms, &arena, list) || waits;
     }

@@ -249,7 +249,7 @@ static uint16_t find_port(const struct hm_container *container,
         protocol = protocol ? protocol : strchr(key, '/');
         const char *wish =
             hm_json_text_at(json_array_get(json_object_get(asked, key), 0), "HostPort");
-        item->is_dealt = !is_open && (atoi(wish) == 0 || strchr(wish, '-'));
+        item->is_dynamic_port = !is_open && (atoi(wish) == 0 || strchr(wish, '-'));
         json_array_foreach(value, i, binding) {
             add_published(item, hm_json_text_at(binding, "HostIp"),
                           atoi(hm_json_text_at(binding, "HostPort")));

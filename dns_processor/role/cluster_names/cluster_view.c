@@ -213,13 +213,14 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
      * family does not stand in for it. A VIP of IPv4 alone replaces nginx's IPv6 addresses, too:
      * browsers would prefer these. */
     size_t vips = out->address_count;
-    bool needs_4 = !HM_FIND(out->addresses, vips, one, !one->suspect && one->addr.family == 4);
-    bool needs_6 = !HM_FIND(out->addresses, vips, one, !one->suspect && one->addr.family == 6) &&
-                   (needs_4 || HM_FIND(out->addresses, vips, one, one->addr.family == 6));
-    for (int all = 0; all < 2 && (needs_4 || needs_6) && out->address_count == vips; all++) {
+    bool needs_ipv4 = !HM_FIND(out->addresses, vips, one, !one->suspect && one->addr.family == 4);
+    bool needs_ipv6 = !HM_FIND(out->addresses, vips, one, !one->suspect && one->addr.family == 6) &&
+                      (needs_ipv4 || HM_FIND(out->addresses, vips, one, one->addr.family == 6));
+    for (int all = 0; all < 2 && (needs_ipv4 || needs_ipv6) && out->address_count == vips; all++) {
         for (size_t i = 0; i < proxies->address_count; i++) { /* all, if each one is out */
             const struct hm_addr *addr = &proxies->addresses[i].addr;
-            if ((addr->family == 4 ? needs_4 : needs_6) && (all || !is_out(&nginx, addr, false))) {
+            if ((addr->family == 4 ? needs_ipv4 : needs_ipv6) &&
+                (all || !is_out(&nginx, addr, false))) {
                 hm_dns_targets_add_address(out, addr, is_out(&nginx, addr, true));
             }
         }

@@ -4,9 +4,9 @@
 #include "dns_processor/role/parts.h"
 #include "dns_processor/role/zones/zone_servers.h"
 
-#define CHECK_MS    1000
-#define ARRIVAL_MS  10000 /* until what was written is known here, with very many zones */
-#define LOOKED_A_MS 100u  /* zones and records of their servers for each ms of rest */
+#define CHECK_MS          1000
+#define ARRIVAL_MS        10000 /* until what was written is known here, with very many zones */
+#define ITEMS_PER_REST_MS 100u  /* a scan of so many zones and records earns 1 ms of rest */
 
 struct hm_dns_commit_zone_settings {
     uint64_t write;         /* number of the present write; 0: none */
@@ -79,7 +79,7 @@ static void write_what_is_due(struct hm_dns *dns, hm_ms now)
     size_t looked = dns->zones.count +
                     hm_dns_record_count(hm_module_records(dns->ctx), HM_DNS_SCOPE_NAMED, NULL);
     if (!dns->commit_zone_settings->write) {
-        dns->commit_zone_settings->rests_until = now + looked / LOOKED_A_MS;
+        dns->commit_zone_settings->rests_until = now + looked / ITEMS_PER_REST_MS;
     }
 }
 
