@@ -42,7 +42,9 @@ struct restore {
     int lock;                    /* of the directory; -1: not locked yet */
     struct hm_disk_file *files;  /* in the directory, when it was locked */
     size_t file_count;
-    int opened; /* the directory, if root restores; else -1 */
+    int opened;       /* the directory, if root restores; else -1 */
+    const char *path; /* for all work in the directory; of `opened`, where there is one */
+    char opened_path[sizeof "/proc/self/fd/-2147483648"];
 };
 
 static void describe_self(struct restore *restore, const struct hm_backup_check *check)
@@ -112,8 +114,20 @@ static enum hm_status check_backup(const struct restore *restore,
     return status;
 }
 
+/* Has an error name the directory as the user knows it, not by its descriptor. */
+static void name_directory(const struct restore *restore, struct hm_buf *error)
+{
+    HM_AUTO_FREE char *text = hm_copy_text(hm_buf_text(error));
+    const char *at = strstr(text, restore->path);
+    if (at) {
+        error->size = (size_t)(at - text);
+        hm_buf_printf(error, "%s%s", restore->target->directory, at + strlen(restore->path));
+    }
+}
+
 /* Locks the directory, so that no node can start in it, then checks that it is empty enough for a
- * restore. Root follows no link that the node's user may have put in its place. */
+ * restore. Root follows no link that the node's user may have put in its place, also while this
+ * runs. */
 static enum hm_status look_inside(struct restore *restore, const struct hm_backup_head *head,
                                   struct hm_buf *error)
 {
@@ -124,10 +138,14 @@ static enum hm_status look_inside(struct restore *restore, const struct hm_backu
                       directory, strerror(errno));
         return HM_IO;
     }
-    enum hm_status status = hm_disk_lock(directory, &restore->lock, error);
+    snprintf(restore->opened_path, sizeof restore->opened_path, "/proc/self/fd/%d",
+             restore->opened);
+    restore->path = restore->opened >= 0 ? restore->opened_path : directory;
+    enum hm_status status = hm_disk_lock(restore->path, &restore->lock, error);
     if (status == HM_OK) {
-        status = hm_disk_load(directory, &restore->files, &restore->file_count, error);
+        status = hm_disk_load(restore->path, &restore->files, &restore->file_count, error);
     }
+    name_directory(restore, error);
     if (status == HM_OK) {
         hm_buf_printf(error, "%s: ", directory);
         status = hm_restore_is_free(head, restore->files, restore->file_count, error);
@@ -153,9 +171,7 @@ static enum hm_status hand_over(const char *directory, bool made, struct hm_buf 
 static enum hm_status write_ops(void *context, const struct hm_disk_op *ops, size_t count)
 {
     const struct restore *restore = context;
-    char opened[sizeof "/proc/self/fd/-2147483648"];
-    snprintf(opened, sizeof opened, "/proc/self/fd/%d", restore->opened);
-    return hm_disk_do(restore->opened >= 0 ? opened : restore->target->directory, ops, count);
+    return hm_disk_do(restore->path, ops, count);
 }
 
 /* Lists the services that the configuration declares. Only role host has this key. */

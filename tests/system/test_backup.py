@@ -107,7 +107,7 @@ def test_a_lost_control_plane_comes_back():
 
         survivor = nodes[1].start()
         until("it has a quorum of one", lambda: voters(survivor) == 1)
-        bad(restore(survivor, file, "--yes"), 1, "another hivemind")
+        bad(restore(survivor, file, "--yes"), 1, f") uses {survivor.data}; stop it")
         for node in (dns, host):
             until(f"{node.name} follows", lambda node=node:
                   node.facts().get("epoch") == str(1 + EPOCH) and node.is_healthy())
