@@ -21,7 +21,7 @@ static const struct {
 };
 /* The last ones, since both may have blanks. */
 #define ID   " id="
-#define NAME " name="
+#define NAME HM_CHECK_NAME
 
 /* Reads a number behind `key`, if that comes next. */
 static bool read_number(const char **text, const char *key, uint32_t *out)

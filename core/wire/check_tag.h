@@ -6,6 +6,8 @@
 #include "core/wire/tags.h"
 
 #define HM_CHECK_TAG "check="
+/* Ends the id in the tag, so no id may contain it. */
+#define HM_CHECK_NAME " name="
 
 enum hm_check_what { HM_CHECK_HTTP, HM_CHECK_HTTPS, HM_CHECK_TCP, HM_CHECK_TOLD, HM_CHECK_NONE };
 

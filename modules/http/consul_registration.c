@@ -239,6 +239,8 @@ bool hm_http_check_read(const json_t *body, const struct hm_addr *service,
         refuse(refusal, 501, "a check sends GET, not %.20s", method);
     } else if (strlen(id) > CHECK_ID_MAX) {
         refuse(refusal, 400, "the ID of a check has at most %u bytes", CHECK_ID_MAX);
+    } else if (strstr(id, HM_CHECK_NAME)) {
+        refuse(refusal, 400, "the ID of a check cannot have \"" HM_CHECK_NAME "\" in it");
     }
     tag->gone_ms = hm_http_consul_time(body, "DeregisterCriticalServiceAfter", refusal);
     snprintf(tag->id, sizeof tag->id, "%s", id);

@@ -292,6 +292,7 @@ def test_checks():
         put(api, "service/register", {"Name": "web", "Port": 8080, "Checks": checks})
         until("both pass", is_served)
         assert sorted(states()) == ["service:web:1", "up"]
+        put(api, "service/register", {"Name": "web", "Port": 8080, "Check": {"CheckID": "a name=b", "TTL": "1s"}}, status=400)
         checks[0]["HTTP"] = f"{target}/none"
         put(api, "service/register", {"Name": "web", "Port": 8080, "Checks": checks})
         until("one fails", lambda: states()["service:web:1"][0] == "critical" and states()["up"][0] == "passing")
