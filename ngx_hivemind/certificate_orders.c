@@ -319,8 +319,8 @@ void hm_orders_switch(struct hm_https *https, const struct hm_question *question
         const struct hm_module_record *old = hm_https_find(https, ON, zone);
         bool is_other =
             old && !is_off && !hm_bytes_equal(directory_of(old->value), directory_of(url));
-        hm_buf_printf(&https->told, "certificates are %sordered by this cluster%s",
-                      is_off ? "no longer " : "",
+        hm_buf_printf(&https->told, "certificates are %sordered by this cluster%s%.*s%s",
+                      is_off ? "no longer " : "", zone.size ? " for " : "", HM_TEXT(zone),
                       is_other
                           ? " (those of the last authority stay until their renewal; `hivemind "
                             "https renew SITE` replaces them at once)"

@@ -263,7 +263,7 @@ def test_orders(nginx, cluster, ports):
         said = https("on", "--yes", "--zone", "none.example")
         assert "those of the last authority stay" in said and "the sites are: none" in said, said
         assert "not switched on for this zone alone" in https("off", "--zone", "nome.example")
-        assert "no longer" in https("off", "--zone", "none.example")
+        assert "no longer ordered by this cluster for none.example" in https("off", "--zone", "none.example")
         assert "a zone is a domain name" in https("on", "--yes", "--zone", "nonsense..x")
         assert "`--directory URL` names another authority" in https("on", "--yes", "--zone", "home.arpa")
         nginx.stop()
