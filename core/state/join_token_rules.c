@@ -16,6 +16,9 @@
  * become one, but has not joined yet, counts for ten minutes. */
 #define CONTROLS_WANTED   3u
 #define CONTROL_COMING_MS (10u * 60u * 1000u)
+/* From this feature level on, a control node that has asked for another name does not count as a
+ * further one that is on its way. */
+#define HM_FEATURE_RENAMED_CONTROLS 5u
 
 #define PUBLIC_KEY_BYTES 32u
 #define ID_DIGITS        8u
@@ -368,6 +371,14 @@ bool hm_state_refuses_enroll(const struct hm_state *state, const struct hm_reque
     return is_refused(state, request, time_ms, true, &arena, &found, out);
 }
 
+static bool is_other_control(const struct hm_state *state, const struct hm_member *member,
+                             const struct hm_request_enroll *request)
+{
+    return hm_member_has_role(member, "control") &&
+           !(state->feature >= HM_FEATURE_ENDED_HOSTS && member->feeds & HM_MEMBER_GIVES_UP) &&
+           !hm_name_equal_nocase(&member->name, &request->name);
+}
+
 /* Control nodes besides the asker: those that are there, and those that were told to become one and
  * are on their way. So of ten machines that join at once only as many do as are wanted. */
 static size_t count_controls(const struct hm_state *state, const struct hm_request_enroll *request)
@@ -375,11 +386,8 @@ static size_t count_controls(const struct hm_state *state, const struct hm_reque
     HM_LOCAL(hm_arena, arena);
     const struct hm_view *view = &state->view;
     struct hm_range range = hm_records_range(&view->records, HM_SCOPE_TOKENS);
-    size_t count = HM_SUM(
-        view->members.items, view->members.count, member,
-        hm_member_has_role(*member, "control") &&
-            !(state->feature >= HM_FEATURE_ENDED_HOSTS && (*member)->feeds & HM_MEMBER_GIVES_UP) &&
-            !hm_name_equal_nocase(&(*member)->name, &request->name));
+    size_t count = HM_SUM(view->members.items, view->members.count, member,
+                          is_other_control(state, *member, request));
     for (size_t i = range.first; i < range.end && count < CONTROLS_WANTED; i++) {
         struct hm_request_enroll use;
         const struct hm_record *record = view->records.items[i];
@@ -387,7 +395,11 @@ static size_t count_controls(const struct hm_state *state, const struct hm_reque
             use.time_ms + CONTROL_COMING_MS > state->time_ms &&
             !hm_id_equal(&use.machine, &request->machine) &&
             !hm_name_equal_nocase(&use.name, &request->name)) {
-            count++;
+            /* A control node that has asked for another name is counted already. */
+            count += state->feature < HM_FEATURE_RENAMED_CONTROLS ||
+                     !HM_FIND(view->members.items, view->members.count, member,
+                              is_other_control(state, *member, request) &&
+                                  hm_addr_same_ip(&(*member)->addr, &use.addr));
         }
         hm_arena_clear(&arena);
     }

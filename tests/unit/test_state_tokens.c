@@ -289,6 +289,26 @@ TEST(test_a_lost_control_node_is_replaced)
     free_state(state);
 }
 
+/* A control node has asked for other names, and has stayed as it was. */
+TEST(test_a_control_node_that_asks_is_counted_once)
+{
+    struct hm_state *state = founded();
+    join_control(state, 1, "c1");
+    for (uint8_t token = 1; token <= 2; token++) {
+        struct hm_message rename = request_of(token, 1, "other");
+        rename.request_enroll.addr = member_of(1, "c1").addr;
+        create(state, 2000u + 2u * token, token, 20, HOUR_MS);
+        assert_int_equal(apply_at(state, 2001u + 2u * token, &rename).status, HM_OK);
+    }
+    for (uint8_t i = 2; i <= 4; i++) {
+        char name[8];
+        snprintf(name, sizeof name, "c%u", i);
+        struct hm_outcome told = enroll(state, 2010u + i, 1, i, name);
+        assert_int_equal(becomes_control(&told), i <= 3);
+    }
+    free_state(state);
+}
+
 TEST(test_a_name_is_one_machines)
 {
     struct hm_state *state = founded();
