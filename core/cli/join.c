@@ -318,6 +318,27 @@ static int check_other_control(const struct hm_enrolled *told)
     return EXIT_FAILED;
 }
 
+/* Refuses chosen roles with which the setup would fail, or which leave nginx stopped after --move.
+ */
+static int check_roles(const struct hm_setup *setup, bool moves)
+{
+    unsigned lacking = setup->roles ? ~setup->roles : 0;
+    const char *why = NULL;
+    if (setup->roles & HM_SETUP_NAMES && lacking & HM_SETUP_CONTROL) {
+        why = "role names needs role control: name all roles by --role";
+    } else if (setup->service_count && lacking & HM_SETUP_HOST) {
+        why = "--service needs role host: name all roles by --role";
+    } else if (moves && lacking & HM_SETUP_NGINX && access(HM_SETUP_NGINX_NODE, F_OK) == 0) {
+        why = "nginx is a member here, and the new roles lack it: name all of them by --role, or "
+              "take nginx out first: `rm " HM_SETUP_NGINX_NODE " " HM_SETUP_NGINX_SITES
+              "; systemctl reload nginx`";
+    }
+    if (why) {
+        hm_complain("nothing was changed: %s", why);
+    }
+    return why ? EXIT_USAGE : EXIT_OK;
+}
+
 /* ---- the command ---- */
 
 /* Continues without a token, if key and configuration are there. */
@@ -378,6 +399,9 @@ static int run_join(struct hm_given *given)
         }
         if (code == EXIT_OK && standing == RENAMED) {
             code = check_other_control(&own->enrolled);
+        }
+        if (code == EXIT_OK && (moves || access(HM_SETUP_FILE, F_OK) != 0)) {
+            code = check_roles(&own->setup, moves);
         }
         if (code == EXIT_OK && moves) { /* only after the new cluster has accepted the machine */
             code = hm_setup_move_out();

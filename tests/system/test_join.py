@@ -205,6 +205,11 @@ def test_moved():
         assert done.returncode == 2 and "--dry-run shows nothing of --move" in done.stderr, done
         done = second.run(f"hivemind join --move --address 10.9.0.22 {token}", check=False)
         assert "is no address of this machine" in done.stderr and (second.root / "etc/hivemind/cluster.key").exists(), done
+        for options, why in (("--role dns,host", "nginx is a member here"), ("--role names,nginx", "role names needs role control"),
+                             ("--role dns,nginx --service web:8080", "--service needs role host")):
+            done = second.run(f"hivemind join --move {options} {token}", check=False)
+            assert done.returncode == 2 and why in done.stderr, done
+            assert fetch("own.home.arpa", second.address)[0] == 200
         way = re.search("to move it: `(.*)`", told)[1].replace("TOKEN", token)
         # Cut off when the old files are away, it goes on with the same use of the token.
         second.write("/root/cut/mv", "#!/bin/sh\nmv() { command -p mv \"$@\"; }; mv \"$@\"\n"
@@ -239,6 +244,13 @@ def test_moved():
             print(second.run(re.search("as a new one: `(.*)`", done.stderr)[1].replace("TOKEN", token)).stdout)
             second.run("cd /var/lib; mountpoint hivemind/m2; ls hivemind.old*/m2 | grep -xf /root/kept")
             assert sorted(m["name"] for m in read(third, "members --all")["members"]) == ["m3", "m4", "m4-nginx"]
+
+            # Without role nginx, by the way that the refusal names: nginx goes on with the machine's own sites.
+            move = "hivemind join --move --name m5 " + third.run("hivemind token create --roles dns,host").stdout
+            second.run(re.search("take nginx out first: `(.*)`", second.run(move, check=False).stderr)[1])
+            second.run(move)
+            second.run("systemctl is-active nginx")
+            until("nginx has left", lambda: sorted(m["name"] for m in read(third, "members --all")["members"]) == ["m3", "m5"])
         assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["m1", "m1-nginx"]
 
 

@@ -164,7 +164,9 @@ int hm_setup_move_out(void)
     int code = leave_all();
     if (code == EXIT_OK && hm_systemd_runs()) {
         code = hm_setup_stop_unit(HM_SETUP_UNIT);
-        if (code == EXIT_OK && access(HM_SETUP_NGINX_DATA, F_OK) == 0) {
+        /* An nginx that was taken out has only left its data here. Nothing would start it again. */
+        if (code == EXIT_OK && access(HM_SETUP_NGINX_DATA, F_OK) == 0 &&
+            access(HM_SETUP_NGINX_NODE, F_OK) == 0) {
             code = hm_setup_stop_unit("nginx.service");
         }
     }
