@@ -437,6 +437,18 @@ def test_address_of_another_server():
         until("sites answer there", lambda: fetch(SITE)[0] == 404)
 
 
+def test_tls_of_ones_own():
+    """As it was set up with release 0.5: by a server of its own, or in the file of `init`."""
+    with machine.Machine("one", ADDRESS) as one:
+        install(one, "nginx")
+        sites = "/etc/nginx/conf.d/hivemind.conf"
+        one.write("/etc/nginx/conf.d/own.conf", "server { listen 443 ssl default_server; ssl_reject_handshake on; }\n")
+        one.run("systemctl restart nginx; hivemind init")
+        assert "443" not in one.read(sites)
+        one.run("systemctl stop nginx; hivemind init")  # as `join --move` stops it
+        assert "443" not in one.read(sites), "the port was free only because nginx did not run"
+
+
 def test_port_80_taken():
     """By a server that keeps it: the way out that is printed works as it stands. The same server has the
     port of the page, for which DNS does not wait."""

@@ -355,14 +355,16 @@ static uint16_t find_http_port(void)
 }
 
 /* Port 443 is nginx's as well, unless it had other sites there before: theirs would no longer be
- * the default server. */
+ * the default server. While nginx is stopped, as by `join --move`, a free port does not tell that,
+ * and what an earlier run chose stays. */
 static bool may_have_https(const struct hm_setup_plan *plan)
 {
     struct hm_port_owner owner;
     HM_LOCAL(hm_buf, text);
     (void)hm_text_read(HM_SETUP_NGINX_SITES, &text);
-    return plan->http_port == HTTP_PORT &&
-           (strstr(hm_buf_text(&text), "listen 443") || hm_port_owners(443, &owner, 1) == 0);
+    bool may_choose = text.size == 0 || hm_port_owners(find_http_port(), &owner, 1) > 0;
+    return plan->http_port == HTTP_PORT && (strstr(hm_buf_text(&text), "listen 443") ||
+                                            (may_choose && hm_port_owners(443, &owner, 1) == 0));
 }
 
 /* True if a node on this machine uses the port, including nginx's node. */
