@@ -448,6 +448,11 @@ def test_tls_of_ones_own():
         one.run("systemctl stop nginx; hivemind init")  # as `join --move` stops it
         assert "443" not in one.read(sites), "the port was free only because nginx did not run"
 
+        one.run("rm /etc/nginx/conf.d/own.conf")
+        one.write(sites, one.read(sites).replace("listen 80;", "listen 443 ssl;\n    ssl_reject_handshake on;\n    listen 80;", 1))
+        one.run("hivemind init")
+        assert "port: 80\n" in one.read("/etc/hivemind/conf.d/nginx.yaml"), "DNS leaves an nginx at another port out"
+
 
 def test_port_80_taken():
     """By a server that keeps it: the way out that is printed works as it stands. The same server has the

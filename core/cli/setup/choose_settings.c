@@ -335,7 +335,7 @@ static enum hm_status decide(struct hm_setup_plan *plan, struct hm_buf *error)
 
 /* ---- nginx ---- */
 
-/* The port that an earlier run chose. */
+/* The port that an earlier run chose. A person, or certbot, may have put port 443 before it. */
 static uint16_t find_http_port(void)
 {
     HM_LOCAL(hm_buf, text);
@@ -343,12 +343,15 @@ static uint16_t find_http_port(void)
     struct hm_bytes rest = hm_buf_view(&text);
     struct hm_bytes line;
     unsigned long port = 0;
-    while (port == 0 && hm_text_line(&rest, &line)) {
+    bool is_plain = false;
+    while (!is_plain && hm_text_line(&rest, &line)) {
         char word[64];
         if (hm_text_is(hm_text_word(&line), "listen") &&
             hm_text_copy(hm_text_word(&line), word, sizeof word)) {
             const char *colon = strrchr(word, ':'); /* behind an address */
-            port = strtoul(colon ? colon + 1 : word, NULL, 10);
+            unsigned long found = strtoul(colon ? colon + 1 : word, NULL, 10);
+            is_plain = found != 0 && found != 443;
+            port = is_plain || port == 0 ? found : port;
         }
     }
     return port > 0 && port <= UINT16_MAX ? (uint16_t)port : HTTP_PORT;
