@@ -458,7 +458,8 @@ def test_nginx_alone():
         refused = "`hivemind join TOKEN` goes on with that"
         assert refused in proxy.run("hivemind init", check=False).stderr
         assert "nginx runs;" in proxy.run(join).stdout
-        assert refused in proxy.run("hivemind init", check=False).stderr
+        said = proxy.run("hivemind init", check=False).stderr
+        assert refused in said and "`--role nginx`" in said, said
         assert not (proxy.root / "etc/hivemind/hivemind.yaml").exists()
         print(first.run("hivemind announce web 8080 --vhost web.home.arpa").stdout)
         got = fetch("web.home.arpa", proxy.address)

@@ -491,7 +491,8 @@ static enum hm_status check_key(const struct hm_setup_plan *plan, struct hm_buf 
     }
     hm_buf_append_text(error, HM_SETUP_KEY
                        " is the key of a cluster that this machine was to join: "
-                       "`hivemind join TOKEN` goes on with that; to found another cluster, "
+                       "`hivemind join TOKEN` goes on with that, with `--role nginx` where nginx "
+                       "alone is to be a member; to found another cluster, "
                        "remove that file, then run this again");
     return HM_EXISTS;
 }
