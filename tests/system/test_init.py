@@ -443,10 +443,9 @@ def test_tls_of_ones_own():
         install(one, "nginx")
         sites = "/etc/nginx/conf.d/hivemind.conf"
         one.write("/etc/nginx/conf.d/own.conf", "server { listen 443 ssl default_server; ssl_reject_handshake on; }\n")
-        one.run("systemctl restart nginx; hivemind init")
-        assert "443" not in one.read(sites)
-        one.run("systemctl stop nginx; hivemind init")  # as `join --move` stops it
-        assert "443" not in one.read(sites), "the port was free only because nginx did not run"
+        for before in "stop", "restart", "stop":  # `join --move` stops it
+            one.run(f"systemctl {before} nginx; hivemind init")
+            assert "443" not in one.read(sites), "the port was free only because nginx did not run"
 
         one.run("rm /etc/nginx/conf.d/own.conf")
         one.write(sites, one.read(sites).replace("listen 80;", "listen 443 ssl;\n    ssl_reject_handshake on;\n    listen 80;", 1))

@@ -5,6 +5,7 @@
 #include "core/io/daemon.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/text_file.h"
+#include "core/machine/program.h"
 #include "core/machine/systemd.h"
 #include "core/node/control/restore.h"
 
@@ -335,6 +336,8 @@ static enum hm_status decide(struct hm_setup_plan *plan, struct hm_buf *error)
 
 /* ---- nginx ---- */
 
+#define SEARCH_MS 10000
+
 /* The port that an earlier run chose. A person, or certbot, may have put port 443 before it. */
 static uint16_t find_http_port(void)
 {
@@ -359,13 +362,17 @@ static uint16_t find_http_port(void)
 
 /* Port 443 is nginx's as well, unless it had other sites there before: theirs would no longer be
  * the default server. While nginx is stopped, as by `join --move`, a free port does not tell that,
- * and what an earlier run chose stays. */
+ * so its files are searched. */
 static bool may_have_https(const struct hm_setup_plan *plan)
 {
+    static const char *const search[] = {
+        "grep",       "-REqs", "--exclude-dir=sites-available", "^[^#]*\\<listen\\s+(\\S*:)?443\\>",
+        "/etc/nginx", NULL};
     struct hm_port_owner owner;
     HM_LOCAL(hm_buf, text);
     (void)hm_text_read(HM_SETUP_NGINX_SITES, &text);
-    bool may_choose = text.size == 0 || hm_port_owners(find_http_port(), &owner, 1) > 0;
+    bool may_choose =
+        hm_port_owners(find_http_port(), &owner, 1) > 0 || !hm_program_succeeds(search, SEARCH_MS);
     return plan->http_port == HTTP_PORT && (strstr(hm_buf_text(&text), "listen 443") ||
                                             (may_choose && hm_port_owners(443, &owner, 1) == 0));
 }
