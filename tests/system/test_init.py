@@ -446,6 +446,9 @@ def test_tls_of_ones_own():
         for before in "stop", "restart", "stop":  # `join --move` stops it
             one.run(f"systemctl {before} nginx; hivemind init")
             assert "443" not in one.read(sites), "the port was free only because nginx did not run"
+        one.run("mv /etc/nginx/conf.d/own.conf /srv; echo 'include /srv/*.conf;' >/etc/nginx/conf.d/own.conf")
+        one.run("systemctl stop nginx; hivemind init")
+        assert "443" not in one.read(sites), "nginx also reads files outside of its directory"
 
         one.run("rm /etc/nginx/conf.d/own.conf")
         one.write(sites, one.read(sites).replace("listen 80;", "listen 443 ssl;\n    ssl_reject_handshake on;\n    listen 80;", 1))

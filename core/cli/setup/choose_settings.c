@@ -362,12 +362,14 @@ static uint16_t find_http_port(void)
 
 /* Port 443 is nginx's as well, unless it had other sites there before: theirs would no longer be
  * the default server. While nginx is stopped, as by `join --move`, a free port does not tell that,
- * so its files are searched. */
+ * so its files are searched, and those that they include from other directories. */
 static bool may_have_https(const struct hm_setup_plan *plan)
 {
-    static const char *const search[] = {
-        "grep",       "-REqs", "--exclude-dir=sites-available", "^[^#]*\\<listen\\s+(\\S*:)?443\\>",
-        "/etc/nginx", NULL};
+    static const char script[] =
+        "search() { grep -Rs --exclude-dir=sites-available \"$@\" /etc/nginx; }; "
+        "search -Eq '^[^#]*\\<listen\\s+(\\S*:)?443\\>' "
+        "$(search -hoP '^[^#]*\\binclude\\s+\"?\\K/[^\\s\";]+')";
+    static const char *const search[] = {"sh", "-c", script, NULL};
     struct hm_port_owner owner;
     HM_LOCAL(hm_buf, text);
     (void)hm_text_read(HM_SETUP_NGINX_SITES, &text);
