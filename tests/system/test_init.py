@@ -451,7 +451,7 @@ def test_tls_of_ones_own():
         assert "443" not in one.read(sites), "nginx also reads files outside of its directory"
 
         one.run("rm /etc/nginx/conf.d/own.conf")
-        one.write(sites, one.read(sites).replace("listen 80;", "listen 443 ssl;\n    ssl_reject_handshake on;\n    listen 80;", 1))
+        one.write(sites, one.read(sites).replace("listen 80;", "listen 443 ssl;\n    listen 8443 ssl;\n    ssl_reject_handshake on;\n    listen 80;", 1))
         one.run("hivemind init")
         assert "port: 80\n" in one.read("/etc/hivemind/conf.d/nginx.yaml"), "DNS leaves an nginx at another port out"
 

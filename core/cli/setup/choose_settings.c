@@ -338,7 +338,7 @@ static enum hm_status decide(struct hm_setup_plan *plan, struct hm_buf *error)
 
 #define SEARCH_MS 10000
 
-/* The port that an earlier run chose. A person, or certbot, may have put port 443 before it. */
+/* The port that an earlier run chose. A person, or certbot, may have put one for TLS before it. */
 static uint16_t find_http_port(void)
 {
     HM_LOCAL(hm_buf, text);
@@ -353,7 +353,7 @@ static uint16_t find_http_port(void)
             hm_text_copy(hm_text_word(&line), word, sizeof word)) {
             const char *colon = strrchr(word, ':'); /* behind an address */
             unsigned long found = strtoul(colon ? colon + 1 : word, NULL, 10);
-            is_plain = found != 0 && found != 443;
+            is_plain = found != 0 && found != 443 && !memmem(line.data, line.size, "ssl", 3);
             port = is_plain || port == 0 ? found : port;
         }
     }
