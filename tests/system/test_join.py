@@ -247,7 +247,15 @@ def test_moved():
 
             # Without role nginx, by the way that the refusal names: nginx goes on with the machine's own sites.
             move = "hivemind join --move --name m5 " + third.run("hivemind token create --roles dns,host").stdout
-            second.run(re.search("take nginx out first: `(.*)`", second.run(move, check=False).stderr)[1])
+            take_out = re.search("take nginx out first: `(.*)`", second.run(move, check=False).stderr)[1]
+            # While a server needs the removed files, the reload fails, and nginx stays a member.
+            second.write("/etc/nginx/conf.d/front.conf", "server { location / { proxy_pass http://hivemind_sites; } }\n")
+            assert second.run(take_out, check=False).returncode != 0
+            done = second.run(move, check=False)
+            assert done.returncode == 1 and "nothing was changed" in done.stderr, done
+            second.run("systemctl is-active hivemind && rm /etc/nginx/conf.d/front.conf && systemctl reload nginx")
+            until("nginx has no node", lambda: second.run("hivemind status --socket /run/hivemind/m4-nginx.sock",
+                                                          check=False).returncode == 4)
             second.run(move)
             second.run("systemctl is-active nginx")
             until("nginx has left", lambda: sorted(m["name"] for m in read(third, "members --all")["members"]) == ["m3", "m5"])

@@ -70,6 +70,27 @@ static int leave_one(struct hm_client *client, bool is_nginx)
     return code;
 }
 
+/* Refuses an nginx that is a member without the file of `init` and `join`. It would not be stopped,
+ * and that would show only when the daemon has left. */
+static int check_nginx(void)
+{
+    HM_AUTO(globfree) glob_t found = hm_control_list();
+    bool runs = false;
+    for (size_t i = 0; i < found.gl_pathc; i++) {
+        struct hm_client client;
+        if (open_live(found.gl_pathv[i], &client)) {
+            runs |= hm_control_is_of_nginx(&client.control);
+            hm_client_close(&client);
+        }
+    }
+    if (runs && access(HM_SETUP_NGINX_NODE, F_OK) != 0) {
+        hm_complain("nothing was changed: nginx is still a member. Take `hivemind { }` and what "
+                    "needs it out of its files until `nginx -t` passes, then reload nginx");
+        return EXIT_FAILED;
+    }
+    return EXIT_OK;
+}
+
 /* All nodes of this machine leave. nginx's node is first, because its removal may need the daemon's
  * vote. If the daemon is refused then, a reload has nginx join again. */
 static int leave_all(void)
@@ -161,7 +182,8 @@ int hm_setup_move_out(void)
      * left. */
     static const char *const directories[] = {HM_SETUP_NGINX_DATA, "/var/lib/hivemind",
                                               HM_SETUP_DIRECTORY};
-    int code = leave_all();
+    int code = check_nginx();
+    code = code == EXIT_OK ? leave_all() : code;
     if (code == EXIT_OK && hm_systemd_runs()) {
         code = hm_setup_stop_unit(HM_SETUP_UNIT);
         /* An nginx that was taken out has only left its data here. Nothing would start it again. */
