@@ -450,7 +450,10 @@ def test_tls_of_ones_own():
         one.run("systemctl stop nginx; hivemind init")
         assert "443" not in one.read(sites), "nginx also reads files outside of its directory"
 
-        one.run("rm /etc/nginx/conf.d/own.conf")
+        one.run("mv /etc/nginx/conf.d/own.conf /etc/nginx/conf.d/own.off; cp /srv/own.conf /etc/nginx/own.bak")
+        one.run("systemctl stop nginx; hivemind init")
+        assert "listen 443" in one.read(sites), "files that nginx does not read have no say"
+        one.write(sites, re.sub(r".*443.*\n", "", one.read(sites)))
         one.write(sites, one.read(sites).replace("listen 80;", "listen 443 ssl;\n    listen 8443 ssl;\n    ssl_reject_handshake on;\n    listen 80;", 1))
         one.run("hivemind init")
         assert "port: 80\n" in one.read("/etc/hivemind/conf.d/nginx.yaml"), "DNS leaves an nginx at another port out"

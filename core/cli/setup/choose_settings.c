@@ -362,19 +362,19 @@ static uint16_t find_http_port(void)
 
 /* Port 443 is nginx's as well, unless it had other sites there before: theirs would no longer be
  * the default server. While nginx is stopped, as by `join --move`, a free port does not tell that,
- * so its files are searched, and those that they include from other directories. */
+ * so nginx is asked for its configuration. If it cannot read that, the earlier choice stays. */
 static bool may_have_https(const struct hm_setup_plan *plan)
 {
     static const char script[] =
-        "search() { grep -Rs --exclude-dir=sites-available \"$@\" /etc/nginx; }; "
-        "search -Eq '^[^#]*\\<listen\\s+(\\S*:)?443\\>' "
-        "$(search -hoP '^[^#]*\\binclude\\s+\"?\\K/[^\\s\";]+')";
-    static const char *const search[] = {"sh", "-c", script, NULL};
+        "\"$0\" -T | sed 's/#.*//' | grep -zEq '\\<listen\\s+\\S*\\<443\\>'";
+    const char *const has_server[] = {"sh", "-c", script, plan->nginx.binary, NULL};
+    const char *const is_valid[] = {plan->nginx.binary, "-t", NULL};
     struct hm_port_owner owner;
     HM_LOCAL(hm_buf, text);
     (void)hm_text_read(HM_SETUP_NGINX_SITES, &text);
-    bool may_choose =
-        hm_port_owners(find_http_port(), &owner, 1) > 0 || !hm_program_succeeds(search, SEARCH_MS);
+    bool may_choose = hm_port_owners(find_http_port(), &owner, 1) > 0 ||
+                      ((text.size == 0 || hm_program_succeeds(is_valid, SEARCH_MS)) &&
+                       !hm_program_succeeds(has_server, SEARCH_MS));
     return plan->http_port == HTTP_PORT && (strstr(hm_buf_text(&text), "listen 443") ||
                                             (may_choose && hm_port_owners(443, &owner, 1) == 0));
 }
@@ -395,7 +395,7 @@ static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *er
     bool found = hm_nginx_find(&plan->nginx);
     bool able = found && (plan->nginx.module[0] || plan->nginx.enabled[0]);
     plan->http_port = plan->asked->http_port ? plan->asked->http_port : find_http_port();
-    plan->https = may_have_https(plan);
+    plan->https = found && may_have_https(plan);
     if (plan->asked->http_port && is_port_of_node(plan, plan->http_port)) {
         hm_buf_printf(
             error,
