@@ -95,7 +95,7 @@ static int run_export(struct hm_cli *cli)
 static int run_account(struct hm_cli *cli)
 {
     static const char script[] =
-        "[ \"$ACCOUNT\" ] || exit 0\n"
+        "[ \"$ACCOUNT\" ] || exit 0; ended=\n"
         "urls=$(echo \"$ACCOUNT\" | sed -n 1p)\n"
         "[ \"$urls\" ] || { echo 'an authority: first name it by `hivemind https on`'; exit 1; }\n"
         "umask 077; cd \"$(mktemp -d /dev/shm/hivemind-acme-XXXXXX)\" || exit 1\n"
@@ -104,7 +104,11 @@ static int run_account(struct hm_cli *cli)
         "for url in $urls; do url=${url%%#*}; echo 'no answer' >said\n"
         "  timeout 30 uacme -n -c . -a \"$url\" deactivate >>said 2>&1 ||\n"
         "    grep -qE 'acme:error:(accountDoesNotExist|unauthorized)|no account' said ||\n"
-        "    { echo \"$url: $(grep -o 'acme:error:[A-Za-z]*' said || tail -n 1 said)\"; exit 1; }\n"
+        "    { echo \"$url: $(grep -o 'acme:error:[A-Za-z]*' said || tail -n 1 said)\"\n"
+        "      [ -z \"$ended\" ] || echo \"It is ended at$ended, where orders fail meanwhile.\"\n"
+        "      echo 'To leave out an authority that is gone or not yours: `hivemind https off`,' "
+        "'switch yours on again, and repeat this.'; exit 1; }\n"
+        "  ended=\"$ended $url\"\n"
         "done";
     const char *const command[] = {"sh", "-c", script, NULL};
     struct hm_cli_answer old;

@@ -319,6 +319,10 @@ def test_orders(nginx, cluster, ports):
         assert "the account stays" in said and "`hivemind https on`" in said, said
         for zone in (), ("--zone", "example"):
             until("it is on again", lambda zone=zone: "certificates are ordered" in https(*on, *zone))
+        # One authority ends it, and the next one does not: the command says where orders fail now.
+        (waits / "busy/uacme").write_text("#!/bin/sh\nmkdir once\n")
+        said = https("account", "--new", programs="waits/busy")
+        assert re.search("It is ended at https://.* orders fail", said) and "`hivemind https off`" in said, said
 
         # Another account takes over, and the authority knows the old one no more. The second time there is none.
         (nginx.dir / "uacme").chmod(0o644)
