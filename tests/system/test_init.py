@@ -567,6 +567,12 @@ def test_dnsmasq_comes_later():
         assert is_answered("one.host.home.arpa") and ask_loopback(one, "one.host.home.arpa") == f"{ADDRESS}\n"
         check_second_run(one)
 
+        # The commands of `doctor` lead there, too.
+        one.run("systemctl stop hivemind; rm /etc/hivemind/conf.d/dns-port.yaml /etc/dnsmasq.d/hivemind.conf; systemctl restart dnsmasq")
+        said = one.run("hivemind doctor", check=False).stdout
+        one.run(said.split("dns-port: ")[1].split("\n\n")[0].split("\n", 1)[1])
+        assert is_answered("one.host.home.arpa"), said
+
 
 def test_without_systemd():
     with machine.Machine("one", ADDRESS) as one:

@@ -155,6 +155,9 @@ static void fix_dns_port(struct hm_doctor *doctor, const struct hm_conf_node *li
                       directory, new, directory);
     }
     hm_doctor_fix_restart(doctor);
+    if (strcmp(doctor->file, HM_DOCTOR_FILE) == 0) {
+        hm_doctor_fix(doctor, "hivemind init  # has the resolver forward the zones to the node");
+    }
 }
 
 void hm_check_dns_port(struct hm_doctor *doctor)
