@@ -444,7 +444,8 @@ def test_tls_of_ones_own():
         sites = "/etc/nginx/conf.d/hivemind.conf"
         one.write("/etc/nginx/conf.d/own.conf", "server { listen 443 ssl default_server; ssl_reject_handshake on; }\n")
         for before in "stop", "restart", "stop":  # `join --move` stops it
-            one.run(f"systemctl {before} nginx; hivemind init")
+            said = one.run(f"systemctl {before} nginx; hivemind init").stdout
+            assert "port 443 is left to your own server" in said, said
             assert "443" not in one.read(sites), "the port was free only because nginx did not run"
         one.run("mv /etc/nginx/conf.d/own.conf /srv; echo 'include /srv/*.conf;' >/etc/nginx/conf.d/own.conf")
         one.run("systemctl stop nginx; hivemind init")

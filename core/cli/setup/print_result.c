@@ -2,6 +2,7 @@
 #include "core/cli/print_serving_report.h"
 #include "core/cli/setup.h"
 #include "core/cli/setup/steps.h"
+#include "core/wire/role_ask.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -35,6 +36,11 @@ static void print_ports(const struct hm_setup_plan *plan)
             printf("%sTCP %u%s", dns ? ", " : "", plan->http_port, plan->https ? ", 443" : "");
         }
         putchar('\n');
+    }
+    if (nginx && !plan->https && plan->http_port == HM_SITES_PORT) {
+        puts("  for HTTPS:       port 443 is left to your own server, which gets the visitors of "
+             "the cluster's sites, too, unless these have a `server` there: see Certificates in "
+             "`hivemind help nginx`");
     }
 }
 
