@@ -31,6 +31,7 @@ struct hm_http_event_stream {
     unsigned beats;
     unsigned round;
     bool is_told;       /* that rows were lost, before it ends */
+    bool is_idle;       /* it has sent all, and waits to be woken */
     char *prefix;       /* as in struct hm_http_stream_filter */
     struct hm_buf note; /* text that is sent before further events, in pieces of any size */
     size_t note_sent;
@@ -201,8 +202,21 @@ static void pump(struct hm_http_feed *feed)
     struct hm_http_event_stream *at;
     LIST_FOREACH(at, &feed->streams, others) {
         if (at->request != feed->front && (replied || news)) {
+            at->is_idle = false;
             hm_http_resume(at->request);
         }
+    }
+}
+
+/* Lets this stream take the replies from now on. It has to be an idle one, if there is any: a
+ * stream whose client does not read cannot be woken, and all others would wait for that client. */
+static void set_front(struct hm_http_feed *feed, struct hm_http_request *request)
+{
+    HM_HOLD(&feed->lock);
+    feed->front = request;
+    /* What the stream before has not got to yet: a reply, news, or the first question. */
+    if (request && (feed->replied || feed->news || (!feed->asked && !feed->failed))) {
+        hm_http_resume(request);
     }
 }
 
@@ -290,6 +304,7 @@ static ssize_t fill_stream(struct hm_http_request *request, char *out, size_t mo
     struct hm_http_call *call = request->user;
     struct hm_http_event_stream *stream = call->own;
     struct hm_http_feed *feed = stream->feed;
+    stream->is_idle = false;
     if (feed->front == request) {
         pump(feed);
     }
@@ -324,6 +339,10 @@ static ssize_t fill_stream(struct hm_http_request *request, char *out, size_t mo
         size = write_note(stream, out, most);
     }
     stream->beats = feed->beats;
+    stream->is_idle = size == 0;
+    if (stream->is_idle) {
+        set_front(feed, request);
+    }
     return (ssize_t)size;
 }
 
@@ -333,14 +352,13 @@ static void end_stream(void *own)
     struct hm_http_feed *feed = stream->feed;
     atomic_fetch_sub(&feed->api->feed.stream_count, 1);
     LIST_REMOVE(stream, others);
-    pthread_mutex_lock(&feed->lock);
     if (feed->front == stream->request) {
-        feed->front = LIST_EMPTY(&feed->streams) ? NULL : LIST_FIRST(&feed->streams)->request;
-        if (feed->front) { /* the ended stream may have been woken without handling the reply */
-            hm_http_resume(feed->front);
+        struct hm_http_event_stream *next = LIST_FIRST(&feed->streams);
+        while (next && !next->is_idle && LIST_NEXT(next, others)) {
+            next = LIST_NEXT(next, others);
         }
+        set_front(feed, next ? next->request : NULL);
     }
-    pthread_mutex_unlock(&feed->lock);
     hm_buf_fini(&stream->note);
     hm_free(stream->prefix);
     hm_free(stream);

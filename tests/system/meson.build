@@ -128,6 +128,7 @@ foreach name : [
     'recovery',
     'secondary',
     'store',
+    'store_streams',
     'stranger',
     'token',
     'transfer',
