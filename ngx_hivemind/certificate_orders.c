@@ -330,6 +330,9 @@ void hm_orders_switch(struct hm_https *https, const struct hm_question *question
                                hm_https_next(https, ON, &place, &other);) {
             changes[count++] = hm_https_change(ON, other, url, &arena);
         }
+        if (count == ZONES_MAX) {
+            hm_buf_append_text(&https->told, " (but for further zones, perhaps: run this again)");
+        }
         hm_https_write(https, question->token, changes, count);
     }
 }
