@@ -185,7 +185,7 @@ step "build gcc with sanitizers" ./build.sh build san
 beside shipped_build
 shipped_build=$!
 beside rest "$shipped_build"
-programs "tests with sanitizers" build-san --num-processes 3 "${left_out[@]/#/--no-suite=}"
+programs "tests with sanitizers" build-san --num-processes 4 "${left_out[@]/#/--no-suite=}"
 wait "$shipped_build"
 if [ "${1:-}" = --full ]; then step "tarball" ./build.sh tarball; fi
 step "packages" ./build.sh deb
@@ -193,7 +193,7 @@ if [ "${1:-}" = --full ]; then
     step "packages under lintian" lintian --fail-on error,warning --allow-root build/deb/*.deb
 fi
 beside programs "simulations" build --num-processes 2 --suite=plain_simulations
-programs "tests of what is shipped" build --num-processes 2 "${shipped[@]/#/--suite=}"
+programs "tests of what is shipped" build --num-processes 3 "${shipped[@]/#/--suite=}"
 wait
 again
 # Most tests have no CAP_SYS_ADMIN, unless they name a need for it (tests/system/rights.py). These two begin with all rights.

@@ -1,6 +1,8 @@
 # Sets clocks wrong, and tells a load. It is preloaded, and must not bring the sanitizers' libraries in before the program's.
 clock = shared_library('clock', 'clock.c', name_prefix: '', override_options: ['b_sanitize=none'])
 plain_tests += clock
+# Tests with a higher `priority` begin first: the longest ones, so that none is left to run alone at the end. Those that need the
+# machine to themselves are last, since each of them waits for all that run.
 # Real processes on loopback. A row a test; what runs inside Debian's nginx is in the suite `plain`.
 examples = files('examples.sh')
 test('examples', fewer_rights, args: [examples, hivemind, meson.project_source_root() / 'conf.examples'],
@@ -24,7 +26,7 @@ if nginx_module
   plain_tests += [nginx_line_module, nginx_sticky, one_node]
   foreach name, more : {'nginx_cluster': [], 'nginx_orders': ['orders']}
     test(name, find_program('nginx_cluster.py'), args: [ngx_hivemind, one_node, hivemind] + more,
-      suite: 'plain', timeout: 180, depends: clock, env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
+      suite: 'plain', timeout: 180, priority: 1, depends: clock, env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
   endforeach
   # On several machines: network namespaces, or bare Debians with systemd. Exit 77, skipped, where the
   # kernel permits none. What takes minutes is in `plain_full`; the rest shows that each of them works.
@@ -48,17 +50,18 @@ if nginx_module
   ]
     test(row[0] + (row[1] == 'plain' ? '' : '_full'), find_program('test_' + row[0] + '.py'), suite: row[1],
       args: row[2], timeout: row[1] == 'plain' ? 400 : 2400, is_parallel: row[1] == 'plain' and row[0] != 'packages',
+      priority: {'join': 1, 'doctor_units': 1, 'packages': -1}.get(row[0], 0),
       depends: modules_so + [dns_so, hivemind, ngx_hivemind, clock],
       env: ['HIVEMIND_BUILD=' + meson.project_build_root(), 'HIVEMIND_CLOCK_LIBRARY=' + clock.full_path()])
   endforeach
 endif
 # The demo with its accidents: what the README promises, on the binaries that ship.
 test('demo', fewer_rights, args: [files('demo.sh'), meson.project_build_root(), '--once'], suite: 'plain',
-  timeout: 240, is_parallel: false)
+  timeout: 240, is_parallel: false, priority: -1)
 
 # Whole nodes of this build, with its sanitizers. `cli` has sockets in /run/hivemind, where others look for nodes.
 test('cli', find_program('test_cli.py'), suite: 'system', timeout: 240,
-  env: ['HIVEMIND_BUILD=' + meson.project_build_root()], is_parallel: false)
+  env: ['HIVEMIND_BUILD=' + meson.project_build_root()], is_parallel: false, priority: -1)
 # What a power cut would lose, by a library that is preloaded; it is none of the product's parts, and
 # must not bring the sanitizers' libraries in before those of the program.
 power = shared_library('power', 'power.c', name_prefix: '', dependencies: dependency('threads'),
@@ -69,7 +72,7 @@ executable('enroll', 'enroll.c', dependencies: io)
 test('history', find_program('test_history.py'), suite: 'unit')
 test('faults', find_program('test_faults.py'), suite: 'system', timeout: 300, depends: power, env: faults_env)
 test('faults_long', find_program('test_faults.py'), args: ['test_rounds'], suite: 'full',
-  timeout: 3600, is_parallel: false, depends: power,
+  timeout: 3600, is_parallel: false, priority: -1, depends: power,
   env: faults_env + ['HIVEMIND_FAULTS_SECONDS=1200'])
 # The last release is built from the history of this tree; exit 77, skipped, where that is not here.
 test('upgrade', find_program('test_upgrade.py'), suite: 'plain', timeout: 600,
@@ -77,7 +80,7 @@ test('upgrade', find_program('test_upgrade.py'), suite: 'plain', timeout: 600,
 test('federation_https', find_program('test_federation_https.py'), suite: 'plain', timeout: 240,
   env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
 # How long the node's thread computes, in the build that is shipped.
-test('dns_large', find_program('test_dns_large.py'), suite: 'plain', timeout: 400, is_parallel: false,
+test('dns_large', find_program('test_dns_large.py'), suite: 'plain', timeout: 400, is_parallel: false, priority: -1,
   env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
 # With the private nginx, which a build with sanitizers has not.
 test('dev', find_program('test_cli.py'), args: ['test_dev'], suite: 'plain', timeout: 120,
@@ -135,6 +138,7 @@ foreach name : [
     'vip',
   ]
   test(name, find_program('test_' + name + '.py'), suite: 'system', timeout: 240, depends: clock,
+    priority: name in ['backup', 'federation', 'partition', 'store', 'vip'] ? 1 : 0,
     env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
 endforeach
 test('blog', find_program('test_blog.py'), args: ['test_each_side_posts'], suite: 'system', timeout: 240,
@@ -152,7 +156,7 @@ test('consul_npm', find_program('test_consul.py'), args: ['npm'], suite: 'plain_
   env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
 test('http_types', find_program('test_http.py'), args: ['types'], suite: 'plain_full', timeout: 120,
   env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
-test('http_crowd', find_program('test_http_hostile.py'), args: ['test_crowd'], suite: 'full', timeout: 240, is_parallel: false,
+test('http_crowd', find_program('test_http_hostile.py'), args: ['test_crowd'], suite: 'full', timeout: 240, is_parallel: false, priority: -1,
   env: ['HIVEMIND_BUILD=' + meson.project_build_root(), 'HIVEMIND_HTTP_STREAMS=10000'])
 if is_variable('static_hivemind')
   test('static', find_program('test_static.py'), suite: 'plain', depends: static_hivemind,
