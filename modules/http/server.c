@@ -401,13 +401,14 @@ static void serve(struct hm_http_server *server, struct hm_http_request *request
 }
 
 static enum MHD_Result take_request(void *context, struct MHD_Connection *, const char *,
-                                    const char *method, const char *, const char *data,
+                                    const char *method, const char *version, const char *data,
                                     size_t *size, void **own)
 {
     struct hm_http_request *request = *own;
     if (!request->begun) { /* the headers are complete, and a body may follow */
         request->begun = true;
         request->method = method;
+        request->is_http_1_0 = strcmp(version, MHD_HTTP_VERSION_1_0) == 0;
         begin_stage(request, STAGE_NEXT);
         check_head(request);
         return MHD_YES;
@@ -530,6 +531,11 @@ static ssize_t fill_stream(void *context, uint64_t, char *out, size_t most)
         if (begin_to_wait(request)) {
             return 0;
         }
+    }
+    /* In HTTP/1.0 only the end of the connection ends a stream. The library would close it after
+     * all connections that have been idle for longer. */
+    if (request->is_http_1_0) {
+        (void)shutdown(request->fd, SHUT_WR);
     }
     return MHD_CONTENT_READER_END_OF_STREAM;
 }

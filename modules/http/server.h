@@ -35,6 +35,7 @@ struct hm_http_request {
     LIST_ENTRY(hm_http_request) waiting;
     uint64_t discarded; /* dropped bytes of the body, beyond the limit */
     bool crowded;       /* .. beyond the limit of all bodies */
+    bool is_http_1_0;
     bool begun;
     bool replied;
     const struct hm_http_stream *stream; /* the answer; NULL: it is none */

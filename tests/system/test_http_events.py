@@ -6,6 +6,7 @@ import http.client
 import json
 import os
 import signal
+import socket
 import time
 from concurrent.futures import ThreadPoolExecutor
 
@@ -203,9 +204,20 @@ def test_other_tokens():
         with Stream(port, Authorization=f"Bearer {name}") as stream:
             emit(node, "one")
             stream.until("one")
+            # By default nginx asks in HTTP/1.0. An older connection that is idle must not delay the end.
+            idle = http.client.HTTPConnection("127.0.0.1", port, timeout=WAIT_S)
+            idle.request("GET", "/livez")
+            idle.getresponse().read()
+            old = socket.create_connection(("127.0.0.1", port), WAIT_S)
+            old.sendall(f"GET /events HTTP/1.0\r\nAccept: text/event-stream\r\nAuthorization: Bearer {name}\r\n\r\n".encode())
+            assert b" 200 " in old.recv(4096)
             tokens.write_text(tokens.read_text().replace(name, "other-0123456789abcdef"))
             os.kill(node.process.pid, signal.SIGHUP)
             assert stream.read() is None
+            while old.recv(4096):
+                pass
+            old.close()
+            idle.close()
         assert Api(port, name).refusal("GET", "/events")[0] == 401
 
 
