@@ -573,6 +573,8 @@ def test_dnsmasq_comes_later():
         said = one.run("hivemind doctor", check=False).stdout
         one.run(said.split("dns-port: ")[1].split("\n\n")[0].split("\n", 1)[1])
         assert is_answered("one.host.home.arpa"), said
+        said = one.run("hivemind doctor", check=False).stdout
+        assert "dns-zones" not in said, f"only the server that dnsmasq asks for other names is silent: {said}"
 
 
 def test_without_systemd():

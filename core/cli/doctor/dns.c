@@ -180,7 +180,8 @@ static void try_servers(struct hm_doctor *doctor)
             is_blamed(doctor, &member->name) || tried++ >= ASKED_MAX) {
             continue;
         }
-        bool is_deaf = hm_dns_ask(&addr, ".", HM_DNS_TYPE_SOA, ASK_MS, &told) == HM_TIMEOUT;
+        /* A resolver that has the port knows this name, also while its own servers are silent. */
+        bool is_deaf = hm_dns_ask(&addr, "localhost", HM_DNS_TYPE_A, ASK_MS, &told) == HM_TIMEOUT;
         if (is_deaf || hm_test_connection(&addr, NULL) == HM_CONNECTION_SILENT) {
             hm_doctor_find(doctor, "the DNS server of %s does not answer at %s port %u",
                            member->name.text, is_deaf ? "UDP" : "TCP", HM_DNS_PORT);
