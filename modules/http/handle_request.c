@@ -578,6 +578,21 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
     }
 }
 
+/* Refuses a request that only reads if its token was removed while it waited: the answer may have
+ * what was written since. A change has been made by then, and its client is told so. */
+static bool may_still_read(struct hm_http_call *call)
+{
+    static const struct hm_http_grant nothing = {.right = HM_HTTP_NOTHING};
+    struct hm_http_grant grant;
+    bool by_cookie;
+    hm_http_identify(call->api, call->request, &grant, &by_cookie);
+    if (call->route->right != HM_HTTP_READ || grant.right >= HM_HTTP_READ) {
+        return true;
+    }
+    call->grant = &nothing;
+    return hm_http_is_allowed(call, HM_HTTP_READ);
+}
+
 /* Calls the handler with the node's answer: a message, or a status and perhaps the data of a
  * role. */
 static void go_on(struct hm_http_call *call)
@@ -597,7 +612,9 @@ static void go_on(struct hm_http_call *call)
                                                   "of the same release?"));
     }
     hm_message_make_plain(&reply, &call->arena); /* escapes control characters */
-    run_handler(call, &reply);
+    if (may_still_read(call)) {
+        run_handler(call, &reply);
+    }
     drop_body(api, &said);
 }
 

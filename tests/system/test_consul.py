@@ -4,6 +4,7 @@
 import base64
 import concurrent.futures
 import contextlib
+import http.client
 import json
 import re
 import signal
@@ -438,6 +439,29 @@ def test_tokens():
         for headers in {"Sec-Fetch-Site": "cross-site"}, {"Host": "hive.example.org"}, {"X-Consul-Token": "x"}:
             assert stranger.refusal("GET", "/v1/agent/services", **headers)[0] == 403, headers
         assert stranger.refusal("PUT", "/v1/kv/a", b"")[0] == 403
+        check_removed_token_that_waits(cluster, node, api)
+
+
+def check_removed_token_that_waits(cluster, node, api):
+    """It learns nothing that was written after its removal; a token that stays gets its answer."""
+    reader = "reader-0123456789abcdef"
+    assert api.send("PUT", "/v1/kv/secret", b"old")[0] == 200
+    key = f"/v1/kv/secret?raw&index={index_of(api, '/v1/kv/secret')[0]}"
+    events = f"/events?wait=20s&from={api.get('/control')['index'] + 1}"
+    waiting = []
+    for token, path, status in (reader, key, 403), (reader, events, 401), (ADMIN, key, 200), (ADMIN, events, 200):
+        connection = http.client.HTTPConnection("127.0.0.1", api.port, timeout=20)
+        connection.request("GET", path, headers={"Authorization": f"Bearer {token}"})
+        waiting.append((connection, path, status))
+    api.get("/status")  # the node has read those requests by now
+    (cluster.dir / "tokens").write_text(TOKENS.replace(f"{reader} read\n", ""))
+    node.signal(signal.SIGHUP)
+    until("it is removed", lambda: Api(api.port, reader).send("GET", "/status")[0] == 401)
+    assert api.send("PUT", "/v1/kv/secret", b"new")[0] == 200
+    for connection, path, status in waiting:
+        with contextlib.closing(connection):
+            answer = connection.getresponse()
+            assert answer.status == status, (path, answer.status, answer.read())
 
 
 PYTHON = """
