@@ -422,6 +422,12 @@ static void export_certificate(const struct hm_https *https, const struct hm_que
             "only root gets a private key, on a machine whose nginx is a member: run this there");
     } else if (question->body.size == 0) {
         hm_orders_export_account(https, &text);
+        if (text.size == 0 && hm_https_find(https, HM_HTTPS_ACCOUNT, question->body)) {
+            hm_https_refuse(https, question->token, HM_DENIED,
+                            "this nginx cannot read the account: run this at one that shows the "
+                            "certificates. If none can, only the authority can end the account");
+            return;
+        }
         hm_module_reply(https->ctx, question->token,
                         &(struct hm_reply){.body = hm_buf_view(&text)});
     } else if (hm_certificate_choose(https->writer->table, question->body, &text)) {
@@ -440,7 +446,8 @@ void hm_https_asked(struct hm_https *https, const struct hm_question *question)
         (changes && !hm_module_may_command(https->ctx, question))) {
         return;
     }
-    if (question->number != HM_NGINX_ASK_EXPORT &&
+    /* The table has certificates from before the start, but not the account. */
+    if ((question->number != HM_NGINX_ASK_EXPORT || question->body.size == 0) &&
         hm_shared_secret_is_sought(&https->secret, https->ctx)) {
         hm_https_refuse(https, question->token, HM_BUSY, "nginx has just started: try again");
         return;
