@@ -36,6 +36,19 @@ with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as server:
         server.sendto(query[:2] + b"\\x81\\x83" + query[4:6] + bytes(6) + query[12:query.index(b"\\0", 12) + 5], client)
 """
 
+# A resolver that forwards all questions to the second address, and drops the answers of type A.
+NO_ADDRESS = """import socket, sys
+with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as server, socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as onward:
+    server.bind((sys.argv[1], 53))
+    print(flush=True)
+    while True:
+        query, client = server.recvfrom(4096)
+        question = query[12:query.index(b"\\0", 12) + 5]
+        onward.sendto(query, (sys.argv[2], 53))
+        reply = onward.recv(4096)
+        server.sendto(reply[:6] + bytes(6) + question if question[-4:-2] == b"\\0\\1" else reply, client)
+"""
+
 # Stand-ins, by name. $MACHINE is the directory of the machine on which they are run.
 STAND_INS = {
     "hivemind": f'exec {BUILD}/bin/hivemind "$@"',
@@ -687,7 +700,8 @@ def test_notes():
             "ip address add 10.66.0.2/32 dev wg0; ip route add default dev wg0"
         subprocess.run([*here.inside, "sh", "-ec", tunnel], check=True)
         places.cover(stack, cluster.dir, "/etc/resolv.conf", f"nameserver {there.address}\n")
-        stack.callback(subprocess.Popen([*there.inside, sys.executable, "-c", NO_NAME, there.address]).kill)
+        resolver = subprocess.Popen([*there.inside, sys.executable, "-c", NO_NAME, there.address])
+        stack.callback(resolver.kill)
         check = f"[ $(wc -l <{cluster.dir}/checks) -gt 4 ] || {{ echo >>{cluster.dir}/checks; exit 1; }}"
         (cluster.dir / "checks").touch(0o666)
         (cluster.dir / "checks").chmod(0o666)
@@ -712,6 +726,14 @@ def test_notes():
         assert f"write `advertise: {here.address}`" in said["address"], said
         assert said["resolver"].startswith(f"{there.address}, whom this machine asks"), said
         assert f"server=/{ZONE}/10.66.0.2 and rebind-domain-ok=/{ZONE}/" in said["resolver"], said
+
+        resolver.kill()
+        resolver.wait()
+        resolver = subprocess.Popen([*there.inside, sys.executable, "-c", NO_ADDRESS, there.address, here.address],
+                                    stdout=subprocess.PIPE)
+        stack.callback(resolver.kill)
+        resolver.stdout.readline()
+        assert "rebind-domain-ok" in notes().get("resolver", ""), "a router that drops private addresses"
 
 
 def test_two():

@@ -49,6 +49,21 @@ static bool reaches_zone(const struct hm_addr *resolver, const char *zone)
            reply.code != HM_DNS_SERVER_FAILED && reply.code != HM_DNS_REFUSED;
 }
 
+/* Does a resolver drop the address that the node's DNS server has for this machine? Routers do so
+ * with private addresses, against DNS rebinding, and let the SOA record pass. */
+static bool drops_addresses(struct hm_doctor *doctor, const struct hm_addr *resolver,
+                            const char *zone, const struct hm_addr *server)
+{
+    HM_LOCAL(hm_buf, name);
+    struct hm_dns_response reply;
+    uint16_t type = hm_doctor_address(doctor).family == 4 ? HM_DNS_TYPE_A : HM_DNS_TYPE_AAAA;
+    hm_buf_printf(&name, "%s.host.%s", hm_doctor_fact(doctor, "name"), zone);
+    return hm_dns_ask(server, hm_buf_text(&name), type, ASK_MS, &reply) == HM_OK &&
+           reply.answers > 0 &&
+           hm_dns_ask(resolver, hm_buf_text(&name), type, ASK_MS, &reply) == HM_OK &&
+           reply.answers == 0;
+}
+
 /* Notes that a resolver of the network, which is not configured from here, does not know a zone. */
 static void tell_remote(struct hm_doctor *doctor, const struct hm_addr *resolver, const char *zone,
                         const struct hm_addr *server)
@@ -120,7 +135,8 @@ void hm_check_resolver(struct hm_doctor *doctor)
     }
     for (size_t i = 0; i < count && !unknown; i++) {
         bool knows = answers_for_zone(&resolver.server, zones[i]) &&
-                     reaches_zone(&resolver.server, zones[i]);
+                     reaches_zone(&resolver.server, zones[i]) &&
+                     (way->file || !drops_addresses(doctor, &resolver.server, zones[i], &server));
         unknown = knows ? NULL : zones[i];
     }
     if (unknown && !way->file) {
