@@ -107,12 +107,13 @@ static void tell_node(struct reader *reader)
     hm_ms now = hm_now_ms();
     bool waits = false;
     unsigned silent_s = (unsigned)((now - reader->answered_at) / 10000 * 10);
-    char silence[128];
+    char silence[160];
     list->services =
         hm_arena_alloc(&arena, reader->count * HM_LABELS_MAX + 1, sizeof *list->services);
     if (silent_s >= 20) {
         snprintf(silence, sizeof silence,
-                 "no list for %u s: what ran then is served as long as it lives; see its log",
+                 "no list for %u s: what ran then is served as long as it lives; see its log, or, "
+                 "if it was removed, `hivemind help containers`",
                  silent_s);
         list->services[list->services_count++] = (struct hm_container_service){
             .container = hm_bytes_of_text("engine"), .why = hm_bytes_of_text(silence)};
