@@ -662,6 +662,12 @@ static void take_order(struct hm_https *https)
 
 void hm_orders_tick(struct hm_https *https)
 {
+    /* A pause would last for as long as the clock has been set back. */
+    for (size_t i = 0; i < HM_COUNT(https->order.silent_until); i++) {
+        if (https->order.silent_until[i] > hm_wall_ms() + ORDER_MS) {
+            https->order.silent_until[i] = https->order.next = 0;
+        }
+    }
     if (https->write || https->order.ask) {
         return;
     }

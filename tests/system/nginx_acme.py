@@ -33,9 +33,10 @@ PROOF = """
 """
 
 # A newer uacme, which asks whether the authority wants a certificate renewed early: it does if /dev/shm/early is there. All orders fail if
-# /dev/shm/fails is.
+# /dev/shm/fails is, and the authority is not reached if /dev/shm/silent is.
 NEWER = """#!/bin/sh
 # It has the option --no-ari.
+[ ! -e /dev/shm/silent ] || { echo silent >&2; exit 2; }
 case "$*" in *" issue "*) [ ! -e /dev/shm/fails ] || exit 2 ;; esac
 if [ -e */cert.pem ] && [ ! -e /dev/shm/early ]; then
     case "$*" in *" issue "*) : >/dev/shm/asked; exit 1 ;; esac
@@ -439,9 +440,15 @@ def test_orders(nginx, cluster, ports):
         pass_time(3600)  # until somebody corrects the clocks
         cluster.publish(f"web {ports[0]} shop.example ahead {ports[1]} ahead.example")
         until("it has HTTPS", lambda: pages("ahead.example") == [str(ports[1])] * 2)
-        pass_time(-3600)
+        silent = pathlib.Path("/dev/shm/silent")
+        silent.touch()
         cluster.publish(f"web {ports[0]} shop.example ahead {ports[1]} ahead.example more {ports[1]} more.example")
-        until("the other, too", lambda: pages("more.example") == [str(ports[1])] * 2)
+        until("both pause", lambda: len(set(re.findall(r"order more\.example is .* (\S+): silent", events(nginx)))) == 2)
+        silent.unlink()
+        pass_time(-3600)
+        until("the pause ends with the wrong time", lambda: pages("more.example") == [str(ports[1])] * 2)
+        cluster.publish(f"web {ports[0]} shop.example ahead {ports[1]} ahead.example more {ports[1]} later.example")
+        until("the other, too", lambda: pages("later.example") == [str(ports[1])] * 2)
         pass_time(60)
         until("both redirect there", lambda: plain("ahead.example") == ["307 https://ahead.example/?a"] * 2)
         check_greedy(nginx, cluster, ports, https, pages)
