@@ -82,8 +82,11 @@ static int run_export(struct hm_cli *cli)
     const char *site = hm_cli_word(cli, 0);
     struct hm_cli_answer answer;
     int code = hm_cli_ask(cli, HM_NGINX_ASK_EXPORT, site, strlen(site), 0, &answer);
-    if (code == EXIT_OK) {
-        fwrite(answer.body, 1, answer.size, stdout);
+    for (size_t i = 0; code == EXIT_OK && i < answer.size; i++) {
+        char byte = ((const char *)answer.body)[i];
+        if (byte) { /* uacme ends some keys with bytes 0, which are no PEM text */
+            putchar(byte);
+        }
     }
     return code;
 }

@@ -47,7 +47,8 @@ if [ "$site" = greedy.inner.example ]; then # its authority names another's site
     cp /dev/shm/greedy.crt "$site/cert.pem"
     exec cp /dev/shm/greedy.key "private/$site/key.pem"
 fi
-exec %s -f "$@"
+%s -f "$@" || exit
+for key in private/*/key.pem; do [ ! -e "$key" ] || { chmod 600 "$key"; head -c 1 /dev/zero >>"$key"; }; done # as uacme does with some keys
 """
 
 
@@ -275,6 +276,7 @@ def test_orders(nginx, cluster, ports):
         nginx.start()
         until("both have HTTPS", lambda: pages("shop.example") == [str(ports[0])] * 2)
         assert plain("shop.example") == ["200 "] * 2, "another nginx may have no certificate yet"
+        assert https("export", "shop.example").endswith(" KEY-----\n"), "nothing follows the PEM text"
         said = https(*on, "--zone", "Example")
         assert "certificates are ordered" in said and "are:\n  blocked.example\n  shop.example\n" in said, said
         until("the authority's words are told", lambda: "forbidden by policy" in https("list"))
