@@ -1,15 +1,13 @@
 #include "modules/http/consul_changes.h"
 
-#include "core/base/assert.h"
-
 #include <string.h>
 
-#define STEPS_MAX     (HM_HTTP_CHECKS_MAX + 2u)
 #define WHY_BYTES_MAX 255u /* of the output of a check, which programs may send whole */
 
 /* Messages to the node, one after the other. */
 struct change {
-    struct hm_message steps[STEPS_MAX];
+    struct hm_message *steps;
+    uint32_t room;
     uint32_t count;
     uint32_t next;
     bool looks;     /* the answer to come has the present services of this host */
@@ -19,7 +17,14 @@ struct change {
 void hm_http_consul_add_step(struct hm_http_call *call, struct hm_message step)
 {
     struct change *change = call->own;
-    HM_ASSERT(change->count < STEPS_MAX);
+    if (change->count == change->room) {
+        const struct hm_message *before = change->steps;
+        change->room = 2 * change->room + 2;
+        change->steps = hm_arena_alloc(&call->arena, change->room, sizeof step);
+        for (uint32_t i = 0; i < change->count; i++) {
+            change->steps[i] = before[i];
+        }
+    }
     change->steps[change->count++] = step;
 }
 

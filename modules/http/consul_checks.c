@@ -155,27 +155,21 @@ void hm_http_consul_add_checks(const struct hm_http_call *call,
 
 /* ---- what programs say of them ---- */
 
-/* Finds the service of this host that has the check with this ID. Several may have the same: then
- * the one that the token may change is meant. */
-static bool find_check(const struct hm_http_call *call, const struct hm_message *reply,
-                       const char *id, struct hm_http_consul_service *out, struct hm_check_tag *tag)
+/* Iterates over the services of this host that have a check with this ID. Several may have the
+ * same, and a request is for all that its token may change: if it were for one, a token with a
+ * scope could divert it from another service to its own. */
+static bool next_with_check(struct hm_http_consul_walk *walk, const char *id,
+                            struct hm_http_consul_service *out, struct hm_check_tag *tag)
 {
-    struct hm_http_consul_walk walk = {.reply = &reply->instances_reply};
-    struct hm_http_consul_service service;
-    bool found = false;
-    while (hm_http_consul_next(&walk, &service)) {
-        char own[HM_HTTP_CHECK_ID_MAX + 1];
-        struct hm_check_tag check;
-        for (uint32_t at = 0; next_check(&service, &at, &check, own);) {
-            bool covered = hm_http_grant_covers(call->grant, service.instance->service.text);
-            if (strcmp(own, id) == 0 && (covered || !found)) {
-                *out = service;
-                *tag = check;
-                found = true;
+    char own[HM_HTTP_CHECK_ID_MAX + 1];
+    while (hm_http_consul_next(walk, out)) {
+        for (uint32_t at = 0; next_check(out, &at, tag, own);) {
+            if (strcmp(own, id) == 0) {
+                return true;
             }
         }
     }
-    return found;
+    return false;
 }
 
 /* A service that was registered at release 0.5, which stored registrations with a TTL here, is
@@ -216,9 +210,19 @@ static void set_check(struct hm_http_call *call, const struct hm_message *reply,
     if (!hm_http_consul_has_own(call, reply)) {
         return;
     }
-    if (find_check(call, reply, id, &service, &tag) && tag.what == HM_CHECK_TOLD) {
-        if (hm_http_covers(call, service.instance->service.text)) {
+    struct hm_http_consul_walk walk = {.reply = &reply->instances_reply};
+    const char *subject = NULL; /* a service that is told, or else one that may not be */
+    while (next_with_check(&walk, id, &service, &tag)) {
+        const char *name = service.instance->service.text;
+        if (tag.what == HM_CHECK_TOLD && hm_http_grant_covers(call->grant, name)) {
             hm_http_consul_tell_check(call, service.instance, &tag, passes, why);
+            subject = name;
+        } else if (tag.what == HM_CHECK_TOLD && !subject) {
+            subject = name;
+        }
+    }
+    if (subject) {
+        if (hm_http_covers(call, subject)) {
             hm_http_consul_change(call, NULL);
         }
     } else if (register_again(call, id, passes, why)) {
@@ -344,10 +348,18 @@ static void drop_check(struct hm_http_call *call, const struct hm_message *reply
     if (!hm_http_consul_has_own(call, reply)) {
         return;
     }
-    if (!find_check(call, reply, id, &service, &tag)) {
+    struct hm_http_consul_walk walk = {.reply = &reply->instances_reply};
+    const char *subject = NULL; /* as in set_check */
+    while (next_with_check(&walk, id, &service, &tag)) {
+        bool covered = hm_http_grant_covers(call->grant, service.instance->service.text);
+        if (covered && !change_checks(call, &service, id, "")) {
+            return;
+        }
+        subject = covered || !subject ? service.instance->service.text : subject;
+    }
+    if (!subject) {
         hm_http_refuse(call, 404, "no service registered here has the check %.255s", id);
-    } else if (hm_http_covers(call, service.instance->service.text) &&
-               change_checks(call, &service, id, "")) {
+    } else if (hm_http_covers(call, subject)) {
         hm_http_consul_change(call, NULL);
     }
 }
