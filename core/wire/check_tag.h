@@ -8,6 +8,8 @@
 #define HM_CHECK_TAG "check="
 /* Ends the id in the tag, so no id may contain it. */
 #define HM_CHECK_NAME " name="
+/* Begins the id of a told check that marks a service as that of a container. */
+#define HM_CHECK_CONTAINER "container "
 
 enum hm_check_what { HM_CHECK_HTTP, HM_CHECK_HTTPS, HM_CHECK_TCP, HM_CHECK_TOLD, HM_CHECK_NONE };
 

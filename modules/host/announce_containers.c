@@ -5,17 +5,16 @@
  * machine's. */
 #include "core/base/hash.h"
 #include "core/base/words.h"
+#include "core/wire/check_tag.h"
 #include "modules/host/host.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define CONTAINER "container "
-
 const char *hm_host_container(const struct hm_host_service *own)
 {
     const char *id = own->plan.told ? own->plan.id : NULL;
-    return id && strncmp(id, CONTAINER, strlen(CONTAINER)) == 0 ? id : NULL;
+    return id && strncmp(id, HM_CHECK_CONTAINER, strlen(HM_CHECK_CONTAINER)) == 0 ? id : NULL;
 }
 
 /* Where other machines reach the service; port 0: nowhere. */
@@ -45,7 +44,7 @@ static bool is_gone(const struct hm_host *host, const struct hm_host_service *ow
                     const struct hm_containers *all)
 {
     const char *id = hm_host_container(own);
-    struct hm_bytes engine = hm_bytes_of_text(id ? id + strlen(CONTAINER) : "");
+    struct hm_bytes engine = hm_bytes_of_text(id ? id + strlen(HM_CHECK_CONTAINER) : "");
     struct hm_bytes name = hm_text_word(&engine);
     engine = hm_text_word(&engine);
     return id && hm_bytes_equal(all->engine, engine) &&
@@ -168,7 +167,7 @@ void hm_host_tell_containers(struct hm_host *host)
         struct hm_bytes name = hm_text_word(&line);
         const char *why = (const char *)line.data + 1;
         const char *fix = memmem(line.data, line.size, "; ", 2);
-        snprintf(key, sizeof key, "failing " CONTAINER "%.*s", HM_TEXT(name));
+        snprintf(key, sizeof key, "failing " HM_CHECK_CONTAINER "%.*s", HM_TEXT(name));
         if (fix) { /* a comment, as doctor shows it as a command, and an image may have written it
                     */
             hm_module_fact(host->ctx, key, "%.*s; # %.*s", (int)(fix - why), why,

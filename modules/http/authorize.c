@@ -168,10 +168,32 @@ static const char *find_foreign_tag(const struct hm_announce *announce)
     return why;
 }
 
+/* Would the node take the service for that of a container, which nobody can withdraw? */
+static bool has_container_check(const struct hm_announce *announce)
+{
+    size_t prefix = strlen(HM_CHECK_TAG);
+    char tag[HM_TAG_BYTES_MAX + 1];
+    struct hm_check_tag check;
+    for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag);) {
+        if (strncmp(tag, HM_CHECK_TAG, prefix) == 0 && hm_check_tag_read(tag + prefix, &check) &&
+            check.what == HM_CHECK_TOLD &&
+            strncmp(check.id, HM_CHECK_CONTAINER, strlen(HM_CHECK_CONTAINER)) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce *announce)
 {
     const char *name = announce->service.text;
     const char *scope = call->grant->scope;
+    if (has_container_check(announce)) {
+        hm_http_refuse(call, 400,
+                       "IDs that begin with '" HM_CHECK_CONTAINER
+                       "' are for the checks of containers: give the check another ID");
+        return false;
+    }
     if (!hm_http_covers(call, name) || !*scope) {
         return !call->request->replied;
     }
