@@ -311,6 +311,14 @@ static void add_check(struct hm_http_call *call, const struct hm_http_consul_ser
         hm_http_refuse(call, 400, "the ID of a check is text without control characters");
         return;
     }
+    struct hm_addr at = hm_tags_address(instance->tags, instance->tags_count);
+    if (*call->grant->scope && check.tag.port && !hm_addr_is_none(&at) &&
+        !hm_http_is_here(HM_IP_TEXT(&at))) {
+        hm_http_refuse(call, 403,
+                       "this token has a scope, and the service is at another machine: let the "
+                       "check ask the port of the service");
+        return;
+    }
     if (!hm_http_covers_announce(call, &only) ||
         !change_checks(call, service, check.tag.id, hm_buf_text(&text))) {
         return;
