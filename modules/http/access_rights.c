@@ -128,8 +128,9 @@ struct hm_http_rights *hm_http_rights_read(struct hm_bytes text, struct hm_buf *
         }
     }
     if (rights->count == 0) {
-        hm_buf_append_text(error, "it has no token: write a line `TOKEN admin`, where `openssl "
-                                  "rand -hex 32` makes the TOKEN");
+        hm_buf_append_text(error,
+                           "it has no token, so a node that runs keeps its former tokens: write a "
+                           "line `TOKEN admin`, where `openssl rand -hex 32` makes a new TOKEN");
         hm_http_rights_free(rights);
         return NULL;
     }
