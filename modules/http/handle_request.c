@@ -618,10 +618,20 @@ static void go_on(struct hm_http_call *call)
     drop_body(api, &said);
 }
 
+/* Has the token of a request lost the right to the shared answer that it waited for? */
+static bool has_lost_right(struct hm_http_call *call)
+{
+    struct hm_http_grant grant;
+    bool by_cookie;
+    hm_http_identify(call->api, call->request, &grant, &by_cookie);
+    return grant.right < call->follows->right;
+}
+
 void hm_http_api_serve(void *context, struct hm_http_request *request)
 {
     struct hm_http_call *call = request->user;
-    if (call && call->begins_again) { /* with the present rights; it may share an answer */
+    if (call && (call->begins_again || (call->follows && has_lost_right(call)))) {
+        /* It begins again with the present rights, and may share an answer. */
         hm_http_api_end(context, request);
         request->user = NULL;
         call = NULL;
