@@ -439,7 +439,55 @@ def test_tokens():
         for headers in {"Sec-Fetch-Site": "cross-site"}, {"Host": "hive.example.org"}, {"X-Consul-Token": "x"}:
             assert stranger.refusal("GET", "/v1/agent/services", **headers)[0] == 403, headers
         assert stranger.refusal("PUT", "/v1/kv/a", b"")[0] == 403
+        check_shared_check_id(api, web)
+        check_id_of_container(api)
+        check_port_of_other_machine(api, web)
         check_removed_token_that_waits(cluster, node, api)
+        check_file_without_tokens(cluster, node)
+
+
+def check_shared_check_id(api, web):
+    """A token for web takes no sign of life from db by giving its own checks the ID of db's."""
+    scoped = Api(api.port, web["X-Consul-Token"])
+    for check, own in ("service:db", {}), ("well", {"CheckID": "well"}):
+        put(api, "service/register", {"Name": "db", "Port": 1, "Check": {"TTL": "30s", "Status": "critical", **own}})
+        for port in range(100, 120):  # more than one registration has steps
+            kind = {"TTL": "30s"} if port < 119 else {"TCP": f"localhost:{port}", "Interval": "30s"}
+            put(scoped, "service/register", {"Name": "web", "ID": f"web-{port}", "Port": port, "Check": {"CheckID": check, **kind}})
+        put(scoped, f"check/pass/{check}")
+        assert api.get("/v1/health/service/db?passing") == []
+        put(api, f"check/pass/{check}")
+        until("db passes", lambda: api.get("/v1/health/service/db?passing"))
+    put(api, "check/deregister/well")
+    assert "well" not in api.get("/v1/agent/checks")
+
+
+def check_id_of_container(api):
+    """The node would take such a service for a container's, which nobody can withdraw."""
+    check = {"CheckID": "container x", "TTL": "30s"}
+    for method, path, body in (
+        ("PUT", "/v1/agent/service/register", {"Name": "box", "Port": 7, "Check": check}),
+        ("PUT", "/v1/agent/check/register", {"ServiceID": "db", "Name": "x", **check}),
+        ("POST", "/services", {"name": "box", "port": 7, "tags": ["check=told id=container x"]}),
+    ):
+        status, said = api.refusal(method, path, body)
+        assert status == 400 and "another ID" in said, said
+
+
+def check_port_of_other_machine(api, web):
+    """A token with a scope has the node ask no other port there."""
+    put(api, "service/register", {"Name": "web", "ID": "web-far", "Port": 8, "Address": "198.51.100.1", "Check": {"TTL": "30s"}})
+    scoped = Api(api.port, web["X-Consul-Token"])
+    check = {"ServiceID": "web-far", "Name": "x", "TCP": "198.51.100.1:22", "Interval": "30s"}
+    status, said = scoped.refusal("PUT", "/v1/agent/check/register", check)
+    assert status == 403 and "port of the service" in said, said
+    put(scoped, "check/register", {"ServiceID": "web-far", "Name": "x", "TTL": "30s"})
+
+
+def check_file_without_tokens(cluster, node):
+    (cluster.dir / "tokens").write_text("")
+    node.signal(signal.SIGHUP)
+    until("the log says that the tokens stay", lambda: node.logged("keeps its former tokens"))
 
 
 def check_removed_token_that_waits(cluster, node, api):
