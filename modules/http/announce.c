@@ -3,6 +3,7 @@
 
 #include "core/show/show.h"
 #include "core/wire/tags.h"
+#include "modules/http/consul_changes.h"
 
 static uint32_t read_tags(struct hm_http_call *call, struct hm_label **out)
 {
@@ -28,7 +29,7 @@ static uint32_t read_vhosts(struct hm_http_call *call, struct hm_domain **out)
 
 static void post_service(struct hm_http_call *call, const struct hm_message *reply)
 {
-    if (reply) {
+    if (reply && reply->kind != HM_MSG_instances_reply) {
         hm_http_tell_report(call, reply);
         return;
     }
@@ -45,6 +46,13 @@ static void post_service(struct hm_http_call *call, const struct hm_message *rep
     if (announce->tags_count > HM_TAGS_MAX || announce->vhosts_count > HM_VHOSTS_MAX) {
         hm_http_refuse(call, 400, "a service has at most %u tags and %u vhosts", HM_TAGS_MAX,
                        HM_VHOSTS_MAX);
+        return;
+    }
+    char id[HM_HTTP_CONSUL_ID_MAX + 1];
+    if (*call->grant->scope && hm_http_consul_tagged_id(announce->tags, announce->tags_count, id) &&
+        !(hm_http_gets(call, reply, &HM_MSG(instances_query, .own = true),
+                       HM_MSG_instances_reply) &&
+          hm_http_consul_covers_id(call, reply, announce))) {
         return;
     }
     if (hm_http_covers_announce(call, announce)) {

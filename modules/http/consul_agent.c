@@ -39,7 +39,8 @@ static void put_service(struct hm_http_call *call, const struct hm_message *repl
     json_auto_t *body = hm_http_consul_has_own(call, reply) ? hm_http_consul_body(call) : NULL;
     if (body && !hm_http_registration_read(body, call->api, &call->arena, &read, &refusal)) {
         hm_http_refuse(call, refusal.http_status, "%s", refusal.text);
-    } else if (body && hm_http_covers_announce(call, &read.announce)) {
+    } else if (body && hm_http_covers_announce(call, &read.announce) &&
+               hm_http_consul_covers_id(call, reply, &read.announce)) {
         replace_service(call, reply, &read);
     }
 }

@@ -19,11 +19,11 @@ static bool begins(const char *text, const char *with)
     return strncmp(text, with, strlen(with)) == 0;
 }
 
-static void read_id(const struct hm_instance_view *instance, bool further, char *out)
+bool hm_http_consul_tagged_id(const struct hm_label *tags, uint32_t count, char *out)
 {
     size_t size = 0;
     char tag[HM_TAG_BYTES_MAX + 1];
-    for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, tag);) {
+    for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
         if (begins(tag, HM_HTTP_CONSUL_ID)) { /* release 0.5 splits a long one */
             int more = snprintf(out + size, HM_HTTP_CONSUL_ID_MAX + 1 - size, "%s",
                                 tag + strlen(HM_HTTP_CONSUL_ID));
@@ -31,12 +31,18 @@ static void read_id(const struct hm_instance_view *instance, bool further, char 
             size = size < HM_HTTP_CONSUL_ID_MAX ? size : HM_HTTP_CONSUL_ID_MAX;
         }
     }
-    if (size == 0 && further) {
+    return size > 0;
+}
+
+static void read_id(const struct hm_instance_view *instance, bool further, char *out)
+{
+    bool tagged = hm_http_consul_tagged_id(instance->tags, instance->tags_count, out);
+    if (!tagged && further) {
         struct hm_addr own = hm_tags_address(instance->tags, instance->tags_count);
         const char *text = HM_ADDR_TEXT(&instance->addr);
         snprintf(out, HM_HTTP_CONSUL_ID_MAX + 1, "%s:%s", instance->service.text,
                  hm_addr_is_none(&own) ? strrchr(text, ':') + 1 : text);
-    } else if (size == 0) {
+    } else if (!tagged) {
         snprintf(out, HM_HTTP_CONSUL_ID_MAX + 1, "%s", instance->service.text);
     }
 }

@@ -46,6 +46,8 @@ struct hm_http_consul_walk {
     bool further; /* an earlier service of the host has the same name and another port */
 };
 bool hm_http_consul_next(struct hm_http_consul_walk *walk, struct hm_http_consul_service *out);
+/* The ID that tags give, into HM_HTTP_CONSUL_ID_MAX + 1 bytes. False: they give none. */
+bool hm_http_consul_tagged_id(const struct hm_label *tags, uint32_t count, char *out);
 
 /* {"ID": .., "Service": .., "Tags": ..} */
 json_t *hm_http_consul_service_json(const struct hm_http_consul_service *service);

@@ -105,6 +105,16 @@ bool hm_http_consul_find(const struct hm_message *reply, const char *id,
     return found;
 }
 
+bool hm_http_consul_covers_id(struct hm_http_call *call, const struct hm_message *reply,
+                              const struct hm_announce *announce)
+{
+    char id[HM_HTTP_CONSUL_ID_MAX + 1];
+    struct hm_http_consul_service holder;
+    return !hm_http_consul_tagged_id(announce->tags, announce->tags_count, id) ||
+           hm_name_is(&announce->service, id) || !hm_http_consul_find(reply, id, &holder) ||
+           hm_http_covers(call, holder.instance->service.text);
+}
+
 struct hm_message hm_http_consul_step(const struct hm_instance_view *instance,
                                       enum hm_instance_change what)
 {

@@ -11,6 +11,10 @@ bool hm_http_consul_has_own(struct hm_http_call *call, const struct hm_message *
  * service, even if another one has taken it as a tag. */
 bool hm_http_consul_find(const struct hm_message *reply, const char *id,
                          struct hm_http_consul_service *out);
+/* May the token announce this with the ID that its tags give? If another service has the ID, the
+ * requests for that one could go to the new one. False: the request was refused. */
+bool hm_http_consul_covers_id(struct hm_http_call *call, const struct hm_message *reply,
+                              const struct hm_announce *announce);
 
 void hm_http_consul_add_step(struct hm_http_call *call, struct hm_message step);
 /* A step that changes an instance of this host; one without a service means all. */

@@ -440,6 +440,7 @@ def test_tokens():
             assert stranger.refusal("GET", "/v1/agent/services", **headers)[0] == 403, headers
         assert stranger.refusal("PUT", "/v1/kv/a", b"")[0] == 403
         check_shared_check_id(api, web)
+        check_id_of_other_service(api, web)
         check_id_of_container(api)
         check_port_of_other_machine(api, web)
         check_removed_token_that_waits(cluster, node, api)
@@ -460,6 +461,19 @@ def check_shared_check_id(api, web):
         until("db passes", lambda: api.get("/v1/health/service/db?passing"))
     put(api, "check/deregister/well")
     assert "well" not in api.get("/v1/agent/checks")
+
+
+def check_id_of_other_service(api, web):
+    """A token for web gets no ID by tags that webshop has: requests for that would go to web."""
+    scoped = Api(api.port, web["X-Consul-Token"])
+    put(api, "service/register", {"Name": "webshop", "ID": "webshop-1", "Port": 10})
+    for tags in ["id=webshop-1"], ["id=web", "id=shop-1"]:
+        status, _, said = scoped.send("POST", "/services", {"name": "web", "port": 11, "tags": tags})
+        assert status == 403, said
+    joined = {"Name": "web", "ID": "webs", "Port": 11, "Tags": ["id=hop-1"]}
+    assert scoped.send("PUT", "/v1/agent/service/register", joined)[0] in (400, 403)
+    for _ in "free", "its own":
+        assert scoped.send("POST", "/services", {"name": "web", "port": 11, "tags": ["id=webshop-2"]})[0] == 200
 
 
 def check_id_of_container(api):
