@@ -7,8 +7,12 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Decodes a part of the target. NULL: the text contains control characters, or is no UTF-8. */
-static const char *decode(const char *text, size_t size, bool query, struct hm_arena *arena,
+/* What a part of the target is. A remark is for people, such as the output of a command. */
+enum part { PATH, QUERY, REMARK };
+
+/* Decodes a part of the target. NULL: the text contains control characters, or is no UTF-8; in a
+ * remark such bytes become question marks. */
+static const char *decode(const char *text, size_t size, enum part part, struct hm_arena *arena,
                           struct hm_buf *why)
 {
     char *out = hm_arena_alloc(arena, size + 1, 1);
@@ -26,8 +30,11 @@ static const char *decode(const char *text, size_t size, bool query, struct hm_a
             out[count++] = (char)strtoul((char[]){text[i + 1], text[i + 2], '\0'}, NULL, 16);
             i += 2;
         } else {
-            out[count++] = query && text[i] == '+' ? ' ' : text[i];
+            out[count++] = part != PATH && text[i] == '+' ? ' ' : text[i];
         }
+    }
+    if (part == REMARK) {
+        hm_utf8_make_plain(out, count);
     }
     if (memchr(out, '\0', count) || !hm_utf8_is_plain((struct hm_bytes){(uint8_t *)out, count})) {
         hm_buf_append_text(why, "the URL has text that is no UTF-8, or control characters");
@@ -46,9 +53,12 @@ static bool read_argument(const char *text, size_t size, struct hm_arena *arena,
         return false;
     }
     struct hm_http_argument *argument = &out->arguments[out->argument_count++];
-    argument->name = decode(text, name_size, true, arena, why);
+    argument->name = decode(text, name_size, QUERY, arena, why);
+    bool is_remark = argument->name && out->segment_count && strcmp(out->segments[0], "v1") == 0 &&
+                     (strcmp(argument->name, "note") == 0 || strcmp(argument->name, "reason") == 0);
+    enum part part = is_remark ? REMARK : QUERY;
     argument->value = !argument->name ? NULL
-                      : equals        ? decode(equals + 1, size - name_size - 1, true, arena, why)
+                      : equals        ? decode(equals + 1, size - name_size - 1, part, arena, why)
                                       : "";
     return argument->value != NULL;
 }
@@ -73,7 +83,7 @@ bool hm_http_target_read(const char *target, struct hm_arena *arena, struct hm_h
             hm_buf_printf(why, "the path has more than %u parts", HM_HTTP_SEGMENTS_MAX);
             return false;
         }
-        if (!(out->segments[out->segment_count++] = decode(at, size, false, arena, why))) {
+        if (!(out->segments[out->segment_count++] = decode(at, size, PATH, arena, why))) {
             return false;
         }
         at += size;
@@ -102,7 +112,8 @@ char *hm_http_target_cut(char *target, const char *name)
         if (strncmp(at + 1, name, name_size) == 0 && at[1 + name_size] == '=') {
             HM_LOCAL(hm_arena, arena);
             HM_LOCAL(hm_buf, why);
-            const char *text = decode(at + 2 + name_size, size - name_size - 2, true, &arena, &why);
+            const char *text =
+                decode(at + 2 + name_size, size - name_size - 2, QUERY, &arena, &why);
             hm_free(value);
             value = text ? hm_copy_text(text) : NULL;
         } else {

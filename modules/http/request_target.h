@@ -21,7 +21,8 @@ struct hm_http_target {
 };
 
 /* Parses a target; the texts are in `arena`. False, with a sentence in `why`: it has too many
- * parts, or text that is no UTF-8 or has control characters. */
+ * parts, or text that is no UTF-8 or has control characters. In `note` and `reason` of
+ * Consul's API such bytes become question marks. */
 bool hm_http_target_read(const char *target, struct hm_arena *arena, struct hm_http_target *out,
                          struct hm_buf *why);
 
