@@ -214,13 +214,14 @@ def test_registration():
         put(api, "service/deregister/w1")
         assert web() == []
         put(api, "service/deregister/w1", status=404)
-        put(api, "service/register", {"Name": "web", "ID": "web-a", "Port": 8080, "Check": {"TTL": "1m"}})
-        put(api, "check/pass/service:web-a?note=fine%0A")  # a note may be what a command has printed
-        assert api.get("/v1/agent/service/web-a")["Port"] == 8080
-        put(api, "check/fail/service:web-a?note=two%0Alines")
-        until("it fails", lambda: api.get("/v1/agent/checks")["service:web-a"]["Output"] == "two?lines")
-        put(api, "service/maintenance/web-a?enable=false")
-        put(api, "service/deregister/web-a")
+        # Clients leave the slashes of an ID as they are; those of Patroni have one.
+        put(api, "service/register", {"Name": "web", "ID": "web/a", "Port": 8080, "Check": {"TTL": "1m"}})
+        put(api, "check/pass/service:web/a?note=fine%0A")  # a note may be what a command has printed
+        assert api.get("/v1/agent/service/web/a")["Port"] == 8080
+        put(api, "check/fail/service:web/a?note=two%0Alines")
+        until("it fails", lambda: api.get("/v1/agent/checks")["service:web/a"]["Output"] == "two?lines")
+        put(api, "service/maintenance/web/a?enable=false")
+        put(api, "service/deregister/web/a")
         assert web() == []
 
 
