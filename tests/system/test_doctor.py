@@ -362,6 +362,15 @@ def fault_resolver(world):
     return "resolver"
 
 
+def fault_resolver_drops(world):
+    """That resolver forwards the zone, and drops private addresses."""
+    file = pathlib.Path("/etc/dnsmasq.d/hivemind.conf")
+    file.write_text(re.sub(r"rebind-domain-ok=.*\n", "", file.read_text()))
+    file.with_name("rebind.conf").write_text("stop-dns-rebind\n")
+    world.web.run("service dnsmasq.service restart")
+    return "resolver"
+
+
 def fault_service_gone(world):
     done = world.web.ask("announce", "wiki", "8081")
     assert "nothing listens on port 8081" in done.stderr, done

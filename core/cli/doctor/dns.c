@@ -136,13 +136,15 @@ void hm_check_resolver(struct hm_doctor *doctor)
     for (size_t i = 0; i < count && !unknown; i++) {
         bool knows = answers_for_zone(&resolver.server, zones[i]) &&
                      reaches_zone(&resolver.server, zones[i]) &&
-                     (way->file || !drops_addresses(doctor, &resolver.server, zones[i], &server));
+                     !drops_addresses(doctor, &resolver.server, zones[i], &server);
         unknown = knows ? NULL : zones[i];
     }
     if (unknown && !way->file) {
         tell_remote(doctor, &resolver.server, unknown, &server);
     } else if (unknown && way->file) {
-        hm_doctor_find(doctor, "%s, whom this machine asks for names, does not forward the zone %s",
+        hm_doctor_find(doctor,
+                       "%s, whom this machine asks for names, does not forward the zone %s, or "
+                       "drops its addresses",
                        way->name, unknown);
         fix_resolver(doctor, resolver.kind, zones, count, &server);
     }
