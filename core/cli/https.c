@@ -126,10 +126,15 @@ static int run_account(struct hm_cli *cli)
     }
     hm_buf_append(&text, old.body, old.size);
     setenv("ACCOUNT", hm_buf_text(&text), 1);
-    return hm_program_run(command, ACCOUNT_MS, &told) == HM_OK && told.exit_code == 0
-               ? change_sites(cli, HM_NGINX_ASK_REMOVE, "", 0)
-               : hm_cli_failed(cli, HM_UNREACHABLE, "the account stays, as it is not ended at %s",
-                               hm_buf_text(&told.output));
+    if (hm_program_run(command, ACCOUNT_MS, &told) != HM_OK || told.exit_code != 0) {
+        return hm_cli_failed(cli, HM_UNREACHABLE, "the account stays, as it is not ended at %s",
+                             hm_buf_text(&told.output));
+    }
+    code = change_sites(cli, HM_NGINX_ASK_REMOVE, "", 0);
+    if (code != EXIT_OK && text.size) {
+        hm_complain("the account is ended, and orders may fail until you repeat this command");
+    }
+    return code;
 }
 
 /* The zone that is meant; *.ZONE is its wildcard. */

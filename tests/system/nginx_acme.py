@@ -327,6 +327,17 @@ def test_orders(nginx, cluster, ports):
         said = https("account", "--new", programs="waits/busy")
         assert re.search("It is ended at https://.* orders fail", said) and "`hivemind https off`" in said, said
 
+        # The node goes away when the authorities have ended the account: the command says what is left to do.
+        (waits / "busy/uacme").write_text(f"#!/bin/sh\n: >{waits}/asked; until [ -e {waits}/stopped ]; do sleep 0.1; done\n")
+        with subprocess.Popen([HIVEMIND, "https", "account", "--new", "--socket", nginx.dir / "node.sock"], text=True,
+                              stderr=subprocess.PIPE, env={**os.environ, "PATH": f"{waits}/busy:{os.environ['PATH']}"}) as command:
+            until("uacme runs", (waits / "asked").exists)
+            nginx.stop()
+            (waits / "stopped").touch()
+            said = command.stderr.read()
+        nginx.start()
+        assert "repeat this command" in said, said
+
         # Another account takes over, and the authority knows the old one no more. The second time there is none.
         (nginx.dir / "uacme").chmod(0o644)
         for _ in range(2):
