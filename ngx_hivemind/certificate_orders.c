@@ -618,6 +618,8 @@ static void take_order(struct hm_https *https)
     HM_LOCAL_KEY(key);
     forget_site(https);
     if (!read_account(https, &key)) {
+        /* An authority that has refused the former account counted as one that is not reached. */
+        memset(order->silent_until, 0, sizeof order->silent_until);
         make_account(https);
         return;
     }

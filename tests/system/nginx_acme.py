@@ -462,6 +462,13 @@ def test_orders(nginx, cluster, ports):
         until("the pause ends with the wrong time", lambda: pages("more.example") == [str(ports[1])] * 2)
         cluster.publish(f"web {ports[0]} shop.example ahead {ports[1]} ahead.example more {ports[1]} later.example")
         until("the other, too", lambda: pages("later.example") == [str(ports[1])] * 2)
+        silent.touch()
+        cluster.publish(f"web {ports[0]} shop.example ahead {ports[1]} ahead.example more {ports[1]} anew.example")
+        until("both pause", lambda: len(set(re.findall(r"order anew\.example is .* (\S+): silent", events(nginx)))) == 2)
+        silent.unlink()
+        said = https("account", "--new")
+        assert "ordered by a new account" in said, said
+        until("the pause ends with the account", lambda: pages("anew.example") == [str(ports[1])] * 2)
         pass_time(60)
         until("both redirect there", lambda: plain("ahead.example") == ["307 https://ahead.example/?a"] * 2)
         check_greedy(nginx, cluster, ports, https, pages)
