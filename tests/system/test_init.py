@@ -338,6 +338,12 @@ def test_a_lost_cluster_comes_back():
             (one.root / "root" / name).chmod(0o600)
         one.run("cd /root; tar xf copy; cp hivemind-one/control.backup .; ls hivemind-one/packages/hivemind.deb")
 
+        # Role nginx of the backup is left out where the module is missing.
+        one.run("mv /usr/lib/nginx/modules/ngx_hivemind.so /root")
+        said = one.run("hivemind init --dry-run --restore /root/control.backup --key /root/cluster.key").stdout
+        assert "hivemind.yaml" in said and "load_module" not in said, said
+        one.run("mv /root/ngx_hivemind.so /usr/lib/nginx/modules")
+
         # By mistake this machine founded another cluster.
         one.run("hivemind init")
         said = one.run("hivemind init --restore /root/control.backup --key /root/cluster.key", check=False).stderr

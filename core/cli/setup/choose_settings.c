@@ -282,6 +282,7 @@ static void choose_roles(struct hm_setup_plan *plan)
     if (asked->roles == 0) {
         bool control = asked->control || asked->join_count == 0;
         plan->roles = asked->former ? asked->former : HM_SETUP_DNS | HM_SETUP_HOST;
+        plan->roles &= ~(unsigned)HM_SETUP_NGINX; /* choose_nginx() adds it where nginx can run */
         plan->roles |= control ? HM_SETUP_CONTROL | HM_SETUP_HTTP : 0u;
     }
 }
