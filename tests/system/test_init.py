@@ -488,6 +488,7 @@ def test_port_80_taken():
         one.run(re.search("default site wants port 80: `(.*?)`", said)[1])
         said = one.run("hivemind init").stdout
         assert "  no page:         other has port 8610; name another one" in said, said
+        assert "`join` and `init --restore` need --http-port 8080, too" in said, said
         assert is_answered("one.host.home.arpa")
         one.run("kill $(cat /run/other.pid)")
         until("the page is there", lambda: has_page(one))

@@ -37,6 +37,12 @@ static void print_ports(const struct hm_setup_plan *plan)
         }
         putchar('\n');
     }
+    if (nginx && plan->http_port != HM_SITES_PORT) {
+        printf(
+            "  other machines:  `join` and `init --restore` need --http-port %u, too, if visitors "
+            "are to use that port: while any nginx has port 80, DNS leads them there\n",
+            plan->http_port);
+    }
     if (nginx && !plan->https && plan->http_port == HM_SITES_PORT) {
         puts("  for HTTPS:       port 443 is left to your own server, which gets the visitors of "
              "the cluster's sites, too, unless these have a `server` there: see Certificates in "
