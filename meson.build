@@ -1,4 +1,4 @@
-project('hivemind', 'c', version: '0.6.0', license: 'Apache-2.0',
+project('hivemind', 'c', version: '0.7.0', license: 'Apache-2.0',
   default_options: ['c_std=gnu11', 'warning_level=2', 'werror=true', 'buildtype=debugoptimized'])
 
 add_project_arguments('-Wshadow', '-Wconversion', '-Wformat-security',

@@ -6,8 +6,9 @@
  *   differently. */
 #pragma once
 
-/* The highest level that this release supports: 4 is release 0.5, and 5 is release 0.6. */
-#define HM_FEATURE_LEVEL 5u
+/* The highest level that this release supports: 4 is release 0.5, 5 is 0.6, and 6 is 0.7. Level 6
+ * is open: rules may be added to it until 0.7.0 is released. */
+#define HM_FEATURE_LEVEL 6u
 /* That of the release before this one. A node or a data directory below it is refused. */
 #define HM_FEATURE_OLDEST 4u
 

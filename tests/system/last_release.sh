@@ -5,7 +5,7 @@
 set -euo pipefail
 build=$(realpath "$1")
 cd "$(dirname "$0")/../.."
-commit=5e9db897dacc76085c9f3762cac760d15da13b74 # 0.5.0
+commit=0e47713fe4696d9a41e8282a71aec4b0b9ab5e96 # 0.6.0
 if ! git rev-parse --verify --quiet "$commit^{commit}" >/dev/null 2>&1; then
     echo "the last release cannot be built: its commit, $commit, is not here" >&2
     exit 77
@@ -16,8 +16,8 @@ if [ ! -e "$dir/.built" ]; then
     mkdir -p "$dir/source"
     git archive "$commit" | tar -x -C "$dir/source"
     (
-        CC=${CC:-gcc} meson setup -Dwerror=false -Doptimization=0 -Ddebug=false "$dir/build" "$dir/source"
-        ninja -C "$dir/build" core/cli/hivemind lite/hivemind-lite dns_processor/dns.so \
+        CC=${CC:-gcc} meson setup -Dwerror=false -Doptimization=0 -Ddebug=false -Dtests=false "$dir/build" "$dir/source"
+        ninja -C "$dir/build" core/cli/hivemind core/lite/hivemind-lite dns_processor/dns.so \
             modules/{auth,control,host,log,names}.so
     ) >"$dir/log" 2>&1 </dev/null || {
         tail -n 20 "$dir/log" >&2

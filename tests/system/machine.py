@@ -3,7 +3,7 @@ small Debian with systemd as process 1, in namespaces of its own. A bridge conne
 
     machine.enter()                       # the test goes on in namespaces of its own, or is skipped
     with machine.Machine("one", "10.9.0.1") as one, machine.Machine("two", "10.9.0.2") as two:
-        one.put("build/deb/hivemind_0.6.0_amd64.deb", "/root/hivemind.deb")
+        one.put("build/deb/hivemind_0.7.0_amd64.deb", "/root/hivemind.deb")
         one.run("apt-get install -y /root/hivemind.deb")      # works offline: see AT_HAND in debian.py
         print(two.run("hivemind status", check=False).stdout)
         one.reboot()                      # also stop() and start(), and cut_power()

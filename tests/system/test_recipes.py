@@ -361,7 +361,7 @@ def pack_programs(path):
     with tarfile.open(path, "w:gz") as archive:
         for program in ("modules/static/hivemind-static", "core/lite/hivemind-lite"):
             name = pathlib.Path(program).name.removesuffix("-static")
-            archive.add(machine.BUILD / program, f"hivemind-0.6.0-linux-x86_64/bin/{name}")
+            archive.add(machine.BUILD / program, f"hivemind-0.7.0-linux-x86_64/bin/{name}")
 
 
 def test_container():
@@ -378,7 +378,7 @@ def test_container():
             for name, text in PODMAN.items():
                 host.write(f"/etc/containers/{name}", text)
             host.write("/root/image/Containerfile", containerfile)
-            pack_programs(host.root / "root/image/hivemind-0.6.0-linux-x86_64.tar.gz")
+            pack_programs(host.root / "root/image/hivemind-0.7.0-linux-x86_64.tar.gz")
             host.run(f"set -e; cd /root/image\n{build}")
             host.write("/etc/systemd/system/hivemind.service", unit)
         one.run("set -e\n" + join.replace('join "$token"', "init --zone home.arpa"))

@@ -119,15 +119,14 @@ def test_node_by_node():
             level = controls[0].facts()["control.feature"]
             assert level == LAST_LEVEL, f"level {level} is committed while h2 is of the last release"
         assert LEVEL == LAST_LEVEL or controls[0].facts()["control.older"] == "h2"
-        refused = first.ask("announce", "far", "80", "--address", "127.0.0.9").stderr
-        assert "needs release 0.6 on all members" in refused, "DNS servers of 0.5 would lead to the host"
+        # What the last release can do does not wait for the new level.
+        committed(first, "far", 80, "--address", "127.0.0.9")
+        assert first.ask("withdraw", "far").returncode == 0
         restart(second, HIVEMIND)
         for node in controls:
             until("the new level is committed", lambda node=node:
                   node.facts().get("control.feature") == LEVEL and "control.older" not in node.facts())
         works(len(steps))
-        until("the host knows", lambda: first.ask("announce", "far", "80", "--address", "127.0.0.9").returncode == 0)
-        assert first.ask("withdraw", "far").returncode == 0
         assert controls[0].json("token create")["token"].startswith("hm1-")
         # The records of before have what a voter of the last release did not write.
         events = controls[0].ask("events").stdout
@@ -169,8 +168,8 @@ def test_one_zone_of_two_releases():
                     ask(("127.0.0.1", server), f"{known}.corp.internal", A) or [None])[0] == NOERROR)
 
 
-def test_certificates_wait():
-    """nginx of the last release would show none, and its control nodes take none."""
+def test_certificates_beside_the_last_release():
+    """Today's nginx takes a certificate in a cluster whose control node is of the last release."""
     module = BUILD / "nginx" / "ngx_hivemind.so"
     if not NGINX or not module.exists():
         print("no nginx")
@@ -188,9 +187,13 @@ def test_certificates_wait():
         nginx = subprocess.Popen([NGINX, "-c", config])
         try:
             until("nginx is in", lambda: "px" in control.members())
-            https = lambda *words: hivemind("https", *words, "--socket", cluster.dir / "px.sock").stderr
-            until("it waits", lambda: "need release 0.6 on all members" in https("on", "--yes"))
-            assert "request denied" not in control.log.read_text(), "it asks in vain"
+            files = [cluster.dir / "site.pem", cluster.dir / "site.key"]
+            run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=www.corp.internal", "-addext",
+                "subjectAltName=DNS:www.corp.internal", "-out", files[0], "-keyout", files[1])
+            https = lambda *words: hivemind("https", *words, "--socket", cluster.dir / "px.sock")
+            until("it is taken", lambda: https("add", *files).returncode == 0)
+            until("it is listed", lambda: "www.corp.internal" in https("list").stdout)
+            assert "request denied" not in control.log.read_text()
         finally:
             nginx.terminate()
             nginx.wait()
