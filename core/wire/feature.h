@@ -9,8 +9,9 @@
 /* The highest level that this release supports: 4 is release 0.5, 5 is 0.6, and 6 is 0.7. Level 6
  * is open: rules may be added to it until 0.7.0 is released. */
 #define HM_FEATURE_LEVEL 6u
-/* That of the release before this one. A node or a data directory below it is refused. */
-#define HM_FEATURE_OLDEST 4u
+/* That of the release before this one. A data directory below it is refused, and no cluster is
+ * founded below it. */
+#define HM_FEATURE_OLDEST 5u
 
 /* ---- what all who lead clients to services have to understand ---- */
 /* Services at an address of their own: release 0.5 leads to that of the host. */
@@ -19,9 +20,10 @@
  * or shows none. */
 #define HM_FEATURE_SITES 5u
 
-/* ---- rules of the replicated state, once the level is committed ---- */
-/* A join token ends for a machine when its node has joined. Release 0.5 has this rule, too, but a
- * log of that release may still begin before the level was committed. */
+/* ---- rules of the replicated state, once the level is committed ----
+ * They stay also below HM_FEATURE_OLDEST. A log is applied again from its last snapshot, or from
+ * its first entry, each entry at the level of its time; and no upgrade makes a snapshot. */
+/* A join token ends for a machine when its node has joined. */
 #define HM_FEATURE_ARRIVALS 4u
 /* Records of VIPs and of orders to start hosts are messages; before they are texts. */
 #define HM_FEATURE_ROLE_RECORDS 5u

@@ -323,6 +323,9 @@ def open_release(archive):
         node.start()
         until("the backup is ready", node.is_healthy)
         assert "first" in node.ask("log read", "orders").stdout
+        restart(node, HIVEMIND)  # at the level of the backup, as long as its host is a member
+        until("it is ready again", lambda: not node.alive() or node.is_healthy())
+        assert node.alive(), node.log.read_text()
 
 
 def test_data_of_every_release():
@@ -397,7 +400,7 @@ def test_neither_too_old_nor_from_the_future():
         until("it is ready", node.is_healthy)
         assert node.stop() == 0
         for number, release, said in ((99, "7.1.0", "was written by a newer release, hivemind 7.1.0"),
-                                      (3, "0.4.0", "run hivemind 0.5 on it first")):
+                                      (4, "0.5.0", "run hivemind 0.6 on it first")):
             (node.data / "format").write_text(f"format {number}, written by hivemind {release}\n")
             node.start()
             assert node.wait() == 1

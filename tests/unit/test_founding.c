@@ -130,6 +130,23 @@ TEST(test_the_founder_is_not_under_join)
     }
 }
 
+/* A node of the last release that waits has the cluster begin at its level; an older one has not.
+ */
+TEST(test_older_nodes_wait)
+{
+    for (uint32_t level = HM_FEATURE_OLDEST - 1; level <= HM_FEATURE_OLDEST; level++) {
+        struct cluster cluster = {0};
+        start(&cluster, "c1", &control_module, false);
+        cluster.feature = level;
+        start(&cluster, "h1", &host_module, false);
+        run_for(&cluster, 3000);
+        tell(&cluster, 0, &found);
+        run_for(&cluster, 10000);
+        assert_int_equal(members(&cluster, 0), level < HM_FEATURE_OLDEST ? 1 : 2);
+        finish(&cluster);
+    }
+}
+
 /* As `hivemind init` leaves it: nothing in the file lets the node found a cluster, a mark in its
  * data directory does, once. */
 TEST(test_founds_by_a_mark)

@@ -504,7 +504,7 @@ TEST(test_records_are_bounded)
     struct hm_change change = {
         .scope = hm_name_of("a"), .key = hm_bytes_of_text("new"), .present = true};
     struct hm_message write = write_of(&change, NULL);
-    fill_records(state, HM_RECORDS_MAX / 2, HM_FEATURE_OLDEST);
+    fill_records(state, HM_RECORDS_MAX / 2, HM_FEATURE_FREED_RECORDS - 1);
     struct hm_outcome outcome = apply(state, 1, 1, &write);
     assert_int_equal(outcome.status, HM_FULL);
     assert_string_equal(outcome.reason, "there are 524288 records already, and room for 524288");
@@ -517,7 +517,8 @@ TEST(test_records_are_bounded)
     struct hm_change returns[] = {change, change, {change.scope, hm_bytes_of_text("new"), true}};
     returns[0].present = false;
     struct hm_change replaced[] = {returns[0], returns[2]};
-    for (uint32_t feature = HM_FEATURE_OLDEST; feature <= HM_FEATURE_LEVEL; feature++) {
+    for (uint32_t feature = HM_FEATURE_FREED_RECORDS - 1; feature <= HM_FEATURE_FREED_RECORDS;
+         feature++) {
         fill_records(state, HM_RECORDS_MAX / 2, feature);
         write.request_write.changes = returns;
         write.request_write.changes_count = 3;

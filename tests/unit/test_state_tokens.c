@@ -112,7 +112,8 @@ static void expect_zones(struct hm_state *state, uint64_t time_ms, const char *e
 /* It would write them into its file, and serve them again. */
 TEST(test_a_machine_is_not_told_of_zones_that_were_given_up)
 {
-    for (uint32_t feature = HM_FEATURE_OLDEST; feature <= HM_FEATURE_LEVEL; feature++) {
+    for (uint32_t feature = HM_FEATURE_SERVED_ZONES - 1; feature <= HM_FEATURE_SERVED_ZONES;
+         feature++) {
         struct hm_state *state = founded_at(feature);
         assert_int_equal(create(state, 2000, 1, 2, HOUR_MS).status, HM_OK);
         put_record(state, 2001, HM_SCOPE_ZONES, "a");

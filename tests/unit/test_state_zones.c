@@ -22,7 +22,8 @@ static enum hm_status write_large(struct hm_state *state, const char *scope, uin
 
 TEST(test_zones_leave_room_in_a_snapshot)
 {
-    for (uint32_t feature = HM_FEATURE_OLDEST; feature <= HM_FEATURE_LEVEL; feature++) {
+    for (uint32_t feature = HM_FEATURE_ZONE_BYTES - 1; feature <= HM_FEATURE_ZONE_BYTES;
+         feature++) {
         struct hm_state *state = founded_at(feature);
         enum hm_status beyond = feature < HM_FEATURE_ZONE_BYTES ? HM_OK : HM_FULL;
         for (uint32_t key = 0; key < 511; key++) {

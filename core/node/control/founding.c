@@ -319,7 +319,7 @@ void hm_founding_hear_joiner(struct hm_node *node, const struct hm_join *join)
 {
     struct hm_peer from = {join->member.id, join->member.addr};
     struct hm_foundation *foundation = node->foundation;
-    if (join->member.feature && join->member.feature < node->config.feature) {
+    if (join->member.feature >= HM_FEATURE_OLDEST && join->member.feature < node->config.feature) {
         foundation->feature = join->member.feature;
     }
     if (hm_founding_is_undone(node) && !hm_member_has_role(&join->member, "control")) {

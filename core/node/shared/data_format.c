@@ -44,7 +44,7 @@ static enum hm_status check_text(struct hm_node *node, struct hm_bytes content,
         hm_buf_printf(error,
                       "the data directory was written by hivemind %s, which is too old for this "
                       "release, " HM_VERSION
-                      ": run hivemind 0.5 on it first, until the whole cluster has that release",
+                      ": run hivemind 0.6 on it first, until the whole cluster has that release",
                       release);
         return HM_WRONG_FEATURE;
     }
@@ -63,11 +63,14 @@ enum hm_status hm_data_format_check(struct hm_node *node, const struct hm_disk_f
 void hm_data_format_keep(struct hm_node *node)
 {
     uint32_t level = node->control.state ? hm_state_feature(node->control.state) : 0;
-    if (level == 0 || level == node->data_format->number) {
+    /* A log that is applied again, or a restored one, may be at a level that this release refuses
+     * as a format. */
+    uint32_t format = hm_max(level, HM_FEATURE_OLDEST);
+    if (level == 0 || format == node->data_format->number) {
         return;
     }
     HM_LOCAL(hm_buf, text);
-    hm_buf_printf(&text, "format %u, written by hivemind " HM_VERSION "\n", level);
+    hm_buf_printf(&text, "format %u, written by hivemind " HM_VERSION "\n", format);
     hm_data_keep_file(node, HM_NODE_FORMAT_FILE, hm_buf_view(&text));
-    node->data_format->number = level;
+    node->data_format->number = format;
 }
