@@ -275,9 +275,7 @@ static void reload(struct run *run)
     hm_roaming_set_log_level(run->roaming, run->log.level);
     hm_roaming_reload(run->roaming, now->sections, now->root, (const char *const *)now->join,
                       now->join_count);
-    /* Before ABI number 11 a module could keep what its hook `reload` got. */
-    if (differs && (run->has_started ||
-                    HM_FIND(now->modules, now->module_count, module, (*module)->abi >> 16 < 11))) {
+    if (differs && run->has_started) {
         HM_APPEND(run->old, run->old_count) = gone;
         run->has_started = false;
     } else {

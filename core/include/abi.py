@@ -19,8 +19,8 @@ NAMES = ["command.h", "conf.h", "dns.h", "http.h", "machine.h", "module.h", "typ
 
 
 def said(path):
-    """A header without comments and blanks."""
-    text = re.sub(r"/\*.*?\*/", " ", path.read_text(encoding="utf-8"), flags=re.S)
+    """A header without comments and blanks, and without the oldest number that loads, which is no part of the interface."""
+    text = re.sub(r"/\*.*?\*/|#define HM_MODULE_ABI_OLDEST \d+u", " ", path.read_text(encoding="utf-8"), flags=re.S)
     return " ".join(text.split())
 
 
