@@ -14,8 +14,6 @@
 #define HM_FEATURE_OLDEST 5u
 
 /* ---- what all who lead clients to services have to understand ---- */
-/* Services at an address of their own: release 0.5 leads to that of the host. */
-#define HM_FEATURE_OWN_ADDRESSES 5u
 /* Sites with a wildcard, and certificates that the cluster has: nginx of release 0.5 answers 404,
  * or shows none. */
 #define HM_FEATURE_SITES 5u

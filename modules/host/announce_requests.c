@@ -71,8 +71,7 @@ static enum hm_status check_address(const struct hm_host *host, const struct hm_
         hm_buf_printf(
             why, "service '%s' at %s: %s", own->service.name.text, HM_IP_TEXT(&own->address),
             !is_owners ? "an address of its own takes root, or `address:` in the configuration"
-            : is_near  ? "other machines do not reach it there"
-                       : "an address of its own needs release 0.6 on all members");
+                       : "other machines do not reach it there");
     }
     return status;
 }
@@ -92,11 +91,6 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
     *status = check_address(host, own, is_owners, why);
     if (*status != HM_OK) {
         ; /* `why` has the reason */
-    } else if (!container && hm_host_holds_back(host, own)) {
-        hm_buf_printf(why, "service '%s': %s needs release 0.6 on all members", service->name.text,
-                      hm_addr_is_none(&own->address) ? "a site with a wildcard"
-                                                     : "an address of its own");
-        *status = HM_WRONG_FEATURE;
     } else if (before &&
                (before->place || (holder && !(container && strcmp(holder, container) == 0)))) {
         explain_holder(before, "change it there and reload", why);

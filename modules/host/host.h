@@ -29,7 +29,6 @@ struct hm_host {
     /* Some services passed, or were temporary, before the restart; nothing is published until it is
      * known whether this node is still the same member. */
     bool undecided;
-    bool holds_back; /* some services are not served while a member has release 0.5 */
 };
 
 /* A decoded request. */
@@ -100,8 +99,6 @@ void hm_host_tick_undrains(struct hm_host *host);
 hm_ms hm_host_undrains_deadline(const struct hm_host *host);
 /* The address of a service: its own, or the first of the host, with its port. */
 struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service *service);
-/* Does it wait until no member has release 0.5? */
-bool hm_host_holds_back(const struct hm_host *host, const struct hm_host_service *own);
 
 /* Handles the requests announce, withdraw and drain; HM_NOT_FOUND for others. */
 enum hm_status hm_host_request(struct hm_module_ctx *ctx, const struct hm_request *request);

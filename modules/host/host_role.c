@@ -8,8 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define UNDECIDED_MS 50u   /* from one look whether this is still the same member to the next */
-#define HELD_BACK_MS 1000u /* from one look whether all members have release 0.6 to the next */
+#define UNDECIDED_MS 50u /* from one look whether this is still the same member to the next */
 
 struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service *service)
 {
@@ -22,15 +21,6 @@ struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service 
     return addr;
 }
 
-bool hm_host_holds_back(const struct hm_host *host, const struct hm_host_service *own)
-{
-    const struct hm_service *service = &own->service;
-    uint32_t level = hm_module_feature(host->ctx); /* 0: not known yet */
-    return (level && level < HM_FEATURE_OWN_ADDRESSES && !hm_addr_is_none(&own->address)) ||
-           (level && level < HM_FEATURE_SITES &&
-            HM_FIND(service->vhosts, service->vhosts_count, vhost, vhost->name.data[0] == '*'));
-}
-
 uint64_t hm_host_publish(struct hm_host *host)
 {
     if (host->undecided) {
@@ -38,10 +28,8 @@ uint64_t hm_host_publish(struct hm_host *host)
     }
     const struct hm_host_services *services = &host->settings.services;
     HM_AUTO_FREE struct hm_service *list = hm_alloc(services->count + 1, sizeof *list);
-    host->holds_back = false;
     for (size_t i = 0; i < services->count; i++) {
         const struct hm_host_service *own = services->items[i];
-        bool is_held_back = hm_host_holds_back(host, own);
         list[i] = own->service;
         list[i].health = own->check ? (uint8_t)hm_check_health(own->check) : HM_HEALTH_UNKNOWN;
         /* Without a check of its own a service is served at once, until its port was closed. */
@@ -49,8 +37,7 @@ uint64_t hm_host_publish(struct hm_host *host)
             list[i].checked = true;
             list[i].health = HM_HEALTH_CLOSED;
         }
-        list[i].draining = own->service.draining || is_held_back || hm_check_waits(own->check);
-        host->holds_back = host->holds_back || is_held_back;
+        list[i].draining = own->service.draining || hm_check_waits(own->check);
     }
     struct hm_message config =
         HM_MSG(host_config, .addresses = host->settings.addresses,
@@ -68,8 +55,7 @@ void hm_host_wake(struct hm_host *host)
     hm_ms soonest = hm_checks_deadline(&host->checks);
     hm_ms undrained = hm_host_undrains_deadline(host);
     soonest = hm_min(undrained, soonest);
-    hm_ms again = hm_module_now(host->ctx) + (host->undecided ? UNDECIDED_MS : HELD_BACK_MS);
-    soonest = host->undecided || host->holds_back ? hm_min(again, soonest) : soonest;
+    soonest = host->undecided ? hm_min(hm_module_now(host->ctx) + UNDECIDED_MS, soonest) : soonest;
     for (size_t i = 0; i < host->settings.services.count; i++) {
         const struct hm_host_service *own = host->settings.services.items[i];
         soonest = hm_min(own->expires, soonest);
@@ -218,7 +204,7 @@ static void reload(struct hm_module_ctx *ctx, const struct hm_conf_node *,
 static void tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct hm_host *host = hm_module_state(ctx);
-    bool changed = host->undecided || host->holds_back;
+    bool changed = host->undecided;
     changed = hm_checks_tick(&host->checks, now) || changed;
     changed = hm_host_expire(host, now) || changed;
     if (hm_host_decide_passed(host) && changed) {
@@ -359,10 +345,6 @@ static void status(struct hm_module_ctx *ctx)
         if (names.size) {
             hm_module_fact(ctx, lists[i].fact, "%s", hm_buf_text(&names));
         }
-    }
-    if (host->holds_back) {
-        hm_module_fact(ctx, "services with a wildcard or an address of their own",
-                       "wait until all members have release 0.6");
     }
     hm_host_tell_containers(host);
     tell_refusals(host);

@@ -28,7 +28,6 @@ struct hm_http_api {
     struct hm_http_shared shared[2]; /* of the HTTP thread; the second for HM_HTTP_MEDIA_TYPE */
     bool consul;                     /* Consul's API is offered, too */
     struct hm_addr address;          /* of this node */
-    _Atomic bool leads_to_nodes;     /* members of release 0.5 know no other addresses */
     struct hm_http_indexes indexes;
     /* hm_keys_version of this node's records, and, for its thread, the index at which a record was
      * deleted last. */

@@ -289,7 +289,7 @@ static void read_numbers(const json_t *body, struct hm_http_registration *out,
 }
 
 /* Reads where others reach the service. It becomes a tag unless that is the node's address, which
- * may change, or members of release 0.5 would lead to that. */
+ * may change. */
 static void read_address(const json_t *body, const struct hm_http_api *api,
                          struct hm_http_registration *out, struct hm_http_refusal *refusal)
 {
@@ -300,8 +300,7 @@ static void read_address(const json_t *body, const struct hm_http_api *api,
         refuse(refusal, 501, "Address %.60s is no IP address, and no name of this machine", text);
     }
     if (!hm_addr_is_wildcard(&addr) && !hm_addr_is_loopback(&addr) &&
-        !hm_addr_same_ip(&addr, &api->address) &&
-        !(atomic_load(&api->leads_to_nodes) && hm_http_is_here(text))) {
+        !hm_addr_same_ip(&addr, &api->address)) {
         hm_addr_format_ip(&addr, tag + strlen(tag));
         add_tag(out, tag, refusal);
     } else {

@@ -412,8 +412,6 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     http->wake_at = HM_NEVER;
     if (now >= http->beat_at) {
         http->beat_at = hm_http_feed_beat(&http->api.feed, now);
-        uint32_t feature = hm_module_feature(ctx);
-        atomic_store(&http->api.leads_to_nodes, feature && feature < HM_FEATURE_OWN_ADDRESSES);
         if (http->port_is_taken) {
             HM_LOCAL(hm_buf, error);
             (void)start_server(ctx, &error);

@@ -353,27 +353,6 @@ TEST(only_root_gives_addresses)
     fixture_fini(&ctx);
 }
 
-/* Release 0.5 would lead clients to the address of the host. */
-TEST(own_addresses_wait_for_the_last_older_member)
-{
-    struct hm_module_ctx ctx;
-    start(&ctx, NEEDED "services: [{name: web, port: 80, address: 10.0.0.7}]\n");
-    ctx.feature = HM_FEATURE_OWN_ADDRESSES - 1;
-    ctx.asked_by_owner = true;
-    announce(&ctx, "api", 90);
-    expect_services(&ctx, "web:80 at 10.0.0.7 *, api:90");
-    announce_at(&ctx, "api", 90, "10.0.0.7");
-    assert_non_null(strstr(fixture_text(&ctx.answer), "needs release 0.6 on all members"));
-    announce_for(&ctx, "api", 90, 0, "*.example");
-    assert_non_null(strstr(fixture_text(&ctx.answer), "a site with a wildcard needs release 0.6"));
-    ctx.module->status(&ctx);
-    assert_non_null(strstr(fixture_text(&ctx.facts), "wait until all members have release 0.6"));
-    ctx.feature = HM_FEATURE_OWN_ADDRESSES;
-    fixture_advance(&ctx, ctx.wake_at);
-    expect_services(&ctx, "web:80 at 10.0.0.7, api:90");
-    fixture_fini(&ctx);
-}
-
 /* Only an autoscaler may drain the host from elsewhere. */
 TEST(autoscalers_drain_the_host)
 {
