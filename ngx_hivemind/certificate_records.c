@@ -3,7 +3,6 @@
 #include "core/base/words.h"
 #include "core/io/clock.h"
 #include "core/roles/records.h"
-#include "core/wire/feature.h"
 #include "core/wire/role_ask.h"
 #include "core/wire/role_records.h"
 #include "ngx_hivemind/balance_load.h"
@@ -199,13 +198,6 @@ static void show_sites(struct hm_https *https, const struct hm_table_reading *re
     https->shown = latest;
 }
 
-/* Does a member of an older release keep the cluster from having certificates? 0: not known yet. */
-static bool waits_for_release(const struct hm_https *https)
-{
-    uint32_t level = hm_module_feature(https->ctx);
-    return level && level < HM_FEATURE_SITES;
-}
-
 void hm_https_tick(struct hm_https *https)
 {
     const struct hm_records *records = hm_module_records(https->ctx);
@@ -215,8 +207,7 @@ void hm_https_tick(struct hm_https *https)
     bool complete = hm_module_has_state(https->ctx);
     hm_ms now = hm_module_now(https->ctx);
     if (https->secret.look_at <= now &&
-        hm_shared_secret_look(&https->secret, https->ctx, complete && !waits_for_release(https),
-                              now)) {
+        hm_shared_secret_look(&https->secret, https->ctx, complete, now)) {
         https->version = 0;
     }
     /* Without the secret or the state, the certificates of the last nginx stay. */
@@ -253,10 +244,7 @@ void hm_https_refuse(const struct hm_https *https, uint64_t token, enum hm_statu
 bool hm_https_is_ready(struct hm_https *https, uint64_t token)
 {
     bool is_ready = hm_shared_secret_want(&https->secret, https->ctx);
-    if (!is_ready && waits_for_release(https)) {
-        hm_https_refuse(https, token, HM_WRONG_FEATURE,
-                        "certificates for all nginx need release 0.6 on all members");
-    } else if (!is_ready) {
+    if (!is_ready) {
         hm_https_refuse(
             https, token, HM_BUSY, /* the command asks again */
             "nginx's nodes have no key for certificates yet: try again; if all that had it are "
