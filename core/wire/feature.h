@@ -13,11 +13,6 @@
  * founded below it. */
 #define HM_FEATURE_OLDEST 5u
 
-/* ---- what all who lead clients to services have to understand ---- */
-/* Sites with a wildcard, and certificates that the cluster has: nginx of release 0.5 answers 404,
- * or shows none. */
-#define HM_FEATURE_SITES 5u
-
 /* ---- rules of the replicated state, once the level is committed ----
  * They stay also below HM_FEATURE_OLDEST. A log is applied again from its last snapshot, or from
  * its first entry, each entry at the level of its time; and no upgrade makes a snapshot. */

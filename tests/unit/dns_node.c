@@ -2,7 +2,6 @@
 
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
-#include "core/wire/feature.h"
 #include "core/wire/role_ask.h"
 #include "dns_processor/role/cluster_names/follow_catalog.h"
 #include "dns_processor/role/zones/zone_servers.h"
@@ -30,11 +29,6 @@ void *hm_module_state(struct hm_module_ctx *ctx)
 hm_ms hm_module_now(const struct hm_module_ctx *ctx)
 {
     return ctx->now;
-}
-
-uint32_t hm_module_feature(const struct hm_module_ctx *ctx)
-{
-    return ctx->feature ? ctx->feature : HM_FEATURE_LEVEL;
 }
 
 void hm_module_wake(struct hm_module_ctx *ctx, hm_ms at)

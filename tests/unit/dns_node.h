@@ -41,7 +41,6 @@ struct hm_module_ctx {
     uint64_t asks;
     uint64_t writes;
     uint64_t index;       /* of the last event */
-    uint32_t feature;     /* that the cluster has committed; 0: this release's */
     const char *asker;    /* role of the node that asks; NULL: a command */
     bool is_simulated;    /* there are no threads */
     pthread_mutex_t lock; /* protects the posts; all zero is a valid one */

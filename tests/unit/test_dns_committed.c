@@ -578,35 +578,6 @@ static uint32_t serial_of(struct running *running, const struct hm_dns_name *ape
     return serial;
 }
 
-/* DNS servers of release 0.5 had other records under the same serials. */
-TEST(test_serials_after_an_upgrade)
-{
-    struct running running = {.ctx.feature = HM_FEATURE_SITES - 1};
-    struct hm_dns_name apex = dns_name(ZONE);
-    catalog = (struct hm_catalog){.has_records = true};
-    start_node(&running, 1, "zones: [{name: " ZONE "}]\n");
-    put_zone(&running, ZONE, 5, NULL);
-    put_vhost(&running, "shop." ZONE, 1); /* a scope before that of serials */
-    complete(&running);
-    compare_clocks(&running, 0);
-    commit(&running);
-    pass_time(&running);
-    uint32_t before = serial_of(&running, &apex);
-    uint64_t writes = running.ctx.writes;
-    pass_time(&running);
-    assert_int_equal(running.ctx.writes, writes);
-    running.ctx.feature = HM_FEATURE_SITES;
-    running.ctx.now += 5000;
-    pass_time(&running);
-    assert_int_equal(running.ctx.writes, writes + 1);
-    commit(&running);
-    pass_time(&running);
-    assert_int_equal(serial_of(&running, &apex), before + 2);
-    pass_time(&running);
-    assert_int_equal(running.ctx.writes, writes + 1);
-    stop(&running);
-}
-
 /* Adds names without telling the node of each. */
 static void put_names(struct running *running, unsigned count, uint64_t index)
 {

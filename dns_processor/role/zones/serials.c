@@ -2,8 +2,6 @@
  * of the zone. The base is committed when images of the zone are first needed, so that the serial
  * starts at Unix time. `hivemind dns serial` raises it above serials that secondaries know from a
  * previous server. */
-#include "core/base/minmax.h"
-#include "core/wire/feature.h"
 #include "dns_processor/role/parts.h"
 #include "dns_processor/role/zone_images/committed_zones.h"
 #include "dns_processor/settings/zone_options.h"
@@ -11,13 +9,9 @@
 
 #include <time.h>
 
-#define LOOK_LEVEL_MS 5000u /* from one look whether all members have release 0.6 to the next */
-
 struct hm_dns_serials {
-    uint64_t write;       /* number of the present write of a zone's base; 0: none */
-    hm_ms look_at;        /* next time to check whether a zone needs a base */
-    bool is_mixed;        /* a member had release 0.5 at the last look */
-    uint64_t mixed_until; /* bases that were committed up to this event are raised */
+    uint64_t write; /* number of the present write of a zone's base; 0: none */
+    hm_ms look_at;  /* next time to check whether a zone needs a base */
 };
 
 /* Commits a base for which the zone has `serial` after this write, which itself increases the
@@ -47,29 +41,6 @@ static void write_serial(struct hm_dns *dns, const char *zone, uint32_t serial,
 
 /* --- Bases of zones --------------------------------------------------------------------------- */
 
-/* DNS servers of release 0.5 have other records under the same serials: addresses of sites, of name
- * servers below the zone, and weights. A secondary that took changes from both would keep what
- * neither has. So when the last member has this release, all zones get another base, and their
- * secondaries the whole zone. */
-static void look_at_level(struct hm_dns *dns, hm_ms now)
-{
-    struct hm_dns_serials *serials = dns->serials;
-    const struct hm_records *records = hm_module_records(dns->ctx);
-    const struct hm_name options = hm_name_of(HM_DNS_SCOPE_OPTIONS);
-    const struct hm_module_record *record;
-    uint32_t level = hm_module_feature(dns->ctx); /* 0: not known yet */
-    if (level < HM_FEATURE_SITES) {
-        serials->is_mixed = serials->is_mixed || level;
-        serials->look_at = now + LOOK_LEVEL_MS;
-    } else if (serials->is_mixed) {
-        serials->is_mixed = false;
-        size_t place = hm_module_records_after(records, &options, (struct hm_bytes){0});
-        while ((record = hm_module_record_at(records, &options, place++))) {
-            serials->mixed_until = hm_max(serials->mixed_until, record->index);
-        }
-    }
-}
-
 /* Commits a base for zones that need images for the first time, so that their serials start at Unix
  * time: by a clock that does not differ from most others, as a serial cannot be lowered again. */
 static void look_at_zones(struct hm_dns *dns, hm_ms now)
@@ -77,22 +48,17 @@ static void look_at_zones(struct hm_dns *dns, hm_ms now)
     struct hm_dns_serials *serials = dns->serials;
     const struct hm_records *records = hm_module_records(dns->ctx);
     serials->look_at = HM_NEVER;
-    look_at_level(dns, now);
     for (size_t i = 0; i < dns->zones.count && !serials->write; i++) {
         HM_LOCAL(hm_arena, arena);
         const struct hm_dns_named *zone = &dns->zones.items[i];
         const struct hm_module_record *base = hm_dns_record_find(
             records, HM_DNS_SCOPE_OPTIONS,
             hm_dns_zone_key(&arena, zone->name, hm_bytes_of_text(HM_DNS_OPTION_SERIAL)));
-        if ((base && base->index > serials->mixed_until) ||
-            !hm_dns_committed_is_needed(dns, zone)) {
+        if (base || !hm_dns_committed_is_needed(dns, zone)) {
             continue;
         }
         serials->look_at = now + HM_DNS_WRITE_AGAIN_MS;
-        if (base) {
-            uint32_t present = dns->serial + hm_dns_serial_base(records, zone->name);
-            write_serial(dns, zone->name, present + 2, NULL, HM_NEVER);
-        } else if (hm_clock_compare(&dns->clock, dns->ctx) >= HM_CLOCK_UNDECIDED) {
+        if (hm_clock_compare(&dns->clock, dns->ctx) >= HM_CLOCK_UNDECIDED) {
             write_serial(dns, zone->name, (uint32_t)time(NULL), NULL, HM_NEVER);
         }
     }
