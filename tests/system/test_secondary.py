@@ -306,12 +306,8 @@ def test_primary_dies():
             until("it is on disk again", file.exists)
             primary.stop()
             node.kill()
-            old = node.data / f"dns-{file.name}"  # as release 0.5 has it
-            old.write_bytes(file.read_bytes()[:-4])
-            file.unlink()
             node.start()
-            until("the file of an older release is read", lambda: serial(server, ZONE) == 3)
-            until("it is written anew", lambda: file.exists() and not old.read_bytes())
+            until("the new file is read", lambda: serial(server, ZONE) == 3)
             primary.write(RECORDS)
             primary.start()
             until("a change is there", lambda: serial(server, ZONE) == 4)

@@ -211,9 +211,7 @@ static void load_zone(struct hm_dns *dns, const char *name)
     struct hm_dns_primaries primaries;
     struct hm_dns_name apex;
     HM_LOCAL(hm_buf, content);
-    bool is_old;
-    if (!hm_dns_secondary_files_read(&dns->refresh_secondary_zones->files, name, &content,
-                                     &is_old)) {
+    if (!hm_dns_secondary_files_read(&dns->refresh_secondary_zones->files, name, &content)) {
         return;
     }
     struct hm_reader in = hm_reader_of(hm_buf_view(&content));
@@ -240,7 +238,7 @@ static void load_zone(struct hm_dns *dns, const char *name)
     zone->checked_s = checked_s;
     zone->checked_at = hm_module_now(dns->ctx);
     zone->kept_at = zone->checked_at;
-    zone->keep_at = is_old ? zone->checked_at : HM_NEVER;
+    zone->keep_at = HM_NEVER;
     zone->expire_at = zone->expired ? HM_NEVER : zone->checked_at + (expire_s - age_s) * 1000;
     serve(dns, zone);
 }

@@ -99,20 +99,12 @@ void hm_dns_secondary_files_start(struct hm_dns_secondary_files *files)
 }
 
 bool hm_dns_secondary_files_read(const struct hm_dns_secondary_files *files, const char *zone,
-                                 struct hm_buf *out, bool *is_old)
+                                 struct hm_buf *out)
 {
     char file[HM_DISK_FILE_BYTES_MAX];
     struct stat about;
     HM_LOCAL(hm_buf, path);
     name_file(zone, file);
-    /* Release 0.5 has zones of up to 4 MiB there, without a checksum. */
-    struct hm_bytes old = hm_module_kept(files->ctx, file);
-    *is_old = old.size > 0;
-    if (*is_old) {
-        hm_buf_append(out, old.data, old.size);
-        hm_module_keep(files->ctx, file, (struct hm_bytes){0});
-        return true;
-    }
     hm_buf_printf(&path, "%s/%s", files->directory, file);
     const char *why =
         files->writer ? hm_plain_file_read(hm_buf_text(&path), SIZE_MAX - 1, out, &about) : "";

@@ -22,9 +22,9 @@ struct hm_dns_secondary_files {
 void hm_dns_secondary_files_start(struct hm_dns_secondary_files *files);
 
 /* Reads the file of a zone, in the hook `start`. False: there is none, or it is damaged, which is
- * logged. `is_old`: it was a file of release 0.5, which is removed, so it has to be written. */
+ * logged. */
 bool hm_dns_secondary_files_read(const struct hm_dns_secondary_files *files, const char *zone,
-                                 struct hm_buf *out, bool *is_old);
+                                 struct hm_buf *out);
 
 /* Removes files of other zones than these, which are indexed by the hash of their name. */
 void hm_dns_secondary_files_sift(const struct hm_dns_secondary_files *files,
