@@ -45,7 +45,6 @@ struct pool {
     struct hm_name service;
     struct hm_pool_order order; /* its hosts are in `arena`, and only valid during on_tick */
     uint64_t index;             /* of the last change of its record; 0: there is none */
-    bool is_old;                /* its record, which is to be written anew */
     struct hm_arena arena;
     hm_ms since; /* when this node has seen the last change of the order */
     hm_ms took;  /* by the last start, until its host served; 0: this node has seen none */
@@ -97,8 +96,8 @@ struct autoscaler {
 
 #define HOSTS_MAX 1024u /* of an order: a host is started while there are fewer than 1,000 */
 
-/* The text of release 0.5, "NUMBER OPEN STOP FAILURES OWNER HOST ..". It goes with the next
- * release. */
+/* The text of release 0.5, "NUMBER OPEN STOP FAILURES OWNER HOST ..". Release 0.6 has left it
+ * where no autoscaler looked after the pool, and backups have it. */
 static struct hm_pool_order read_old_order(struct hm_bytes value, struct hm_arena *arena)
 {
     char owner[HM_ID_TEXT_BYTES] = "";
@@ -131,7 +130,6 @@ static void read_order(const struct hm_module_ctx *ctx, struct pool *pool)
         pool->has_run = false;
     }
     pool->index = record->index;
-    pool->is_old = hm_role_record_is_old(hm_module_feature(ctx), record->value);
     hm_arena_clear(&pool->arena);
     pool->order =
         hm_message_decode_only(record->value, HM_MSG_pool_order, &pool->arena, &message) == HM_OK
@@ -145,16 +143,8 @@ static void write_order(struct hm_module_ctx *ctx, struct pool *pool, struct hm_
 {
     HM_LOCAL(hm_buf, value);
     order->owner = hm_module_node_id(ctx);
-    if (hm_module_feature(ctx) >= HM_FEATURE_ROLE_RECORDS) {
-        hm_message_encode(&value,
-                          &(struct hm_message){.kind = HM_MSG_pool_order, .pool_order = *order});
-    } else { /* for release 0.5 */
-        hm_buf_printf(&value, "%u %u %u %u %s ", order->number, order->open, order->stop,
-                      order->failures, HM_ID_TEXT(&order->owner));
-        for (uint32_t i = 0; i < order->hosts_count; i++) {
-            hm_buf_printf(&value, "%s ", order->hosts[i].name.text);
-        }
-    }
+    hm_message_encode(&value,
+                      &(struct hm_message){.kind = HM_MSG_pool_order, .pool_order = *order});
     (void)hm_role_write(ctx, SCOPE, hm_name_bytes(&pool->service), pool->index, hm_buf_view(&value),
                         WRITE_MS);
 }
@@ -245,10 +235,6 @@ static void look_after(struct hm_module_ctx *ctx, struct pool *pool, hm_ms now)
     const struct hm_module_member *member = hm_module_find_member(ctx, &next.owner);
     if (next.stop && lacks_hosts(pool)) {
         next.open = false; /* a slow stop holds up no start */
-    }
-    if (pool->is_old && !next.open) {
-        write_order(ctx, pool, &next);
-        return;
     }
     bool is_done = next.stop ? hm_id_is_none(&pool->seen.target) : pool->seen.is_new;
     if (is_done && (next.open || next.failures)) { /* late, if it is not open any more */

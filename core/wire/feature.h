@@ -18,8 +18,6 @@
  * its first entry, each entry at the level of its time; and no upgrade makes a snapshot. */
 /* A join token ends for a machine when its node has joined. */
 #define HM_FEATURE_ARRIVALS 4u
-/* Records of VIPs and of orders to start hosts are messages; before they are texts. */
-#define HM_FEATURE_ROLE_RECORDS 5u
 /* Records that a request deletes make room for those that it adds. */
 #define HM_FEATURE_FREED_RECORDS 5u
 /* The host that served a virtual host last may give it to another of its services. */

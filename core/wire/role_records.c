@@ -8,7 +8,7 @@ bool hm_vip_record_read(struct hm_bytes value, struct hm_vip_record *out)
     bool is_read = hm_message_decode_only(value, HM_MSG_vip_record, NULL, &message) == HM_OK;
     if (is_read) {
         *out = message.vip_record;
-    } else { /* the text of release 0.5, "SERVICE HOLDER", which goes with the next release */
+    } else { /* "SERVICE HOLDER" of release 0.5, which 0.6 leaves while nobody has the VIP */
         is_read = hm_text_name(&value, &out->service) && hm_text_name(&value, &out->holder);
     }
     return is_read && hm_name_is_service(&out->service) && hm_text_is_word(out->holder.text);

@@ -46,11 +46,3 @@ static inline struct hm_bytes hm_order_proof(struct hm_bytes value)
     const uint8_t *end = memchr(asks, ' ', left);
     return (struct hm_bytes){asks, end ? (size_t)(end - asks) : left};
 }
-
-/* Is the value of a record a text of release 0.5, though all members read messages? Then its role
- * writes the record anew, as the next release reads no texts. `feature`: the committed level. The
- * messages begin with a byte from 0x80 on. */
-static inline bool hm_role_record_is_old(uint32_t feature, struct hm_bytes value)
-{
-    return feature >= HM_FEATURE_ROLE_RECORDS && value.size && value.data[0] < 0x80;
-}

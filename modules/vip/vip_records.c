@@ -38,12 +38,8 @@ void hm_vip_write_record(struct hm_module_ctx *ctx, struct hm_vip *vip, const ch
     char site_key[HM_ADDR_TEXT_BYTES + 1];
     struct hm_name scope = hm_name_of(HM_VIP_SCOPE);
     struct hm_bytes key = hm_bytes_of_text(vip->text);
-    if (hm_module_feature(ctx) >= HM_FEATURE_ROLE_RECORDS) {
-        hm_message_encode(&value, &HM_MSG(vip_record, .service = vip->service,
-                                          .holder = hm_name_of(holder ? holder : "")));
-    } else {
-        hm_buf_printf(&value, "%s %s", vip->service.text, holder ? holder : "");
-    }
+    hm_message_encode(&value, &HM_MSG(vip_record, .service = vip->service,
+                                      .holder = hm_name_of(holder ? holder : "")));
     snprintf(site_key, sizeof site_key, " %s", vip->text);
     struct hm_module_condition unchanged = {scope, key, vip->index};
     struct hm_name site_scope = hm_name_of(HM_SITE_VIP_SCOPE);
@@ -95,10 +91,6 @@ static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record
                             "%s was changed meanwhile: %s has it", vip->text, now.holder.text);
             }
         }
-    }
-    if (vip->link.index && !vip->write &&
-        hm_role_record_is_old(hm_module_feature(ctx), record->value)) {
-        hm_vip_write_record(ctx, vip, vips->own.text);
     }
 }
 

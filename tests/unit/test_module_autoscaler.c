@@ -405,8 +405,7 @@ TEST(test_failed_stops)
     fixture_fini(&ctx);
 }
 
-/* During an upgrade an autoscaler of release 0.5 has to read the record. It becomes a message as
- * soon as all members know those, and keeps its number, by which people name machines. */
+/* A record that release 0.5 wrote as a text keeps its number, by which people name machines. */
 TEST(test_upgrade)
 {
     struct hm_module_ctx ctx;
@@ -414,15 +413,9 @@ TEST(test_upgrade)
     const struct hm_module_record *record;
     struct hm_message message;
     set_up(&ctx, 1);
-    ctx.feature = HM_FEATURE_ROLE_RECORDS - 1;
     put_record(&ctx, hm_bytes_of_text("6 0 0 0 63000000000000000000000000000000 w0 "));
     run_for(&ctx, 10, "start 7,");
-    record = hm_module_find_record(&ctx.view.records, &scope, hm_bytes_of_text("web"));
-    assert_true(hm_bytes_equal(record->value,
-                               hm_bytes_of_text("7 1 0 0 62000000000000000000000000000000 w0 ")));
     world.hosts[1].is_there = true;
-    run_for(&ctx, 3, "");
-    ctx.feature = HM_FEATURE_ROLE_RECORDS;
     run_for(&ctx, 3, "");
     record = hm_module_find_record(&ctx.view.records, &scope, hm_bytes_of_text("web"));
     assert_int_equal(hm_message_decode_only(record->value, HM_MSG_pool_order, &ctx.arena, &message),

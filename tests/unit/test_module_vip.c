@@ -46,7 +46,7 @@ static struct {
         hm_ms at;
     } writes[WRITES];
     uint64_t written;
-    uint32_t level;      /* committed feature level */
+    bool has_texts;      /* other machines write records as release 0.5 did */
     bool has_no_quorum;  /* a node that starts knows old records alone */
     uint64_t index;      /* of the record, */
     struct hm_buf value; /* and its value */
@@ -291,7 +291,7 @@ static void commit(struct hm_bytes value)
 static void give_to(const char *holder)
 {
     HM_LOCAL(hm_buf, value);
-    if (world.level < HM_FEATURE_ROLE_RECORDS) {
+    if (world.has_texts) {
         hm_buf_printf(&value, "web %s", holder);
     } else {
         hm_message_encode(&value, &HM_MSG(vip_record, .service = hm_name_of("web"),
@@ -338,12 +338,12 @@ static void run_for(hm_ms time)
 }
 
 /* Starts all machines, and adds a VIP, which the first one has. */
-static void set_up_at(uint32_t level)
+static void set_up_with(bool has_texts)
 {
     struct hm_label role = {hm_name_of("vip")};
     memset(&world, 0, sizeof world);
     world.now = 1000;
-    world.level = level;
+    world.has_texts = has_texts;
     for (size_t i = 0; i < MACHINES; i++) {
         struct machine *machine = world.current = &world.machines[i];
         struct hm_message consumer =
@@ -356,7 +356,6 @@ static void set_up_at(uint32_t level)
         machine->serves = true;
         machine->port = 80;
         fixture_init(&machine->ctx, &hm_vip_module, true);
-        machine->ctx.feature = level;
         assert_int_equal(fixture_start(&machine->ctx, "key: /k\nroles: [vip]\n", &error), HM_OK);
         hm_message_encode(&value, &consumer);
         for (size_t k = 0; k < MACHINES; k++) {
@@ -371,7 +370,7 @@ static void set_up_at(uint32_t level)
 
 static void set_up(void)
 {
-    set_up_at(HM_FEATURE_LEVEL);
+    set_up_with(false);
 }
 
 static void tear_down(void)
@@ -620,28 +619,21 @@ TEST(test_a_plain_host_gives_it_to_nobody)
     tear_down();
 }
 
-/* Release 0.5 reads and writes the record as a text. It becomes a message as soon as all members
- * know those: the next release reads no texts. */
+/* A record that release 0.5 wrote as a text is read, and becomes a message with its next change. */
 TEST(test_upgrade)
 {
     struct hm_message message;
-    set_up_at(HM_FEATURE_ROLE_RECORDS - 1);
+    set_up_with(true);
     world.machines[0].serves = false;
     notice();
     run_for(3000);
-    assert_int_equal(holders(), 1);
-    assert_true(world.value.size == 6 && memcmp(world.value.data, "web w", 5) == 0);
-    for (size_t i = 0; i < MACHINES; i++) {
-        world.machines[i].ctx.feature = HM_FEATURE_ROLE_RECORDS;
-    }
-    run_for(3000);
-    assert_true(holders() == 1 && world.commits == 3);
+    assert_true(holders() == 1 && world.commits == 2);
     assert_int_equal(
         hm_message_decode_only(hm_buf_view(&world.value), HM_MSG_vip_record, NULL, &message),
         HM_OK);
     assert_string_equal(message.vip_record.service.text, "web");
     commit(hm_bytes_of_text("\xb6\x02\x07")); /* malformed: there is no such VIP */
     run_for(3000);
-    assert_true(holders() == 0 && world.commits == 4);
+    assert_true(holders() == 0 && world.commits == 3);
     tear_down();
 }
