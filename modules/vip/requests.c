@@ -142,8 +142,7 @@ static void tell_list(struct hm_module_ctx *ctx, uint64_t token)
     hm_module_reply(ctx, token, &(struct hm_reply){.body = hm_buf_view(&body)});
 }
 
-/* Another node with the role has this one take a VIP. A control node of 0.5 passes that on in its
- * own name. */
+/* Another node with the role has this one take a VIP. */
 static bool may_ask(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
     const struct hm_module_member *from = hm_module_find_member(ctx, &question->from);
@@ -151,7 +150,7 @@ static bool may_ask(struct hm_module_ctx *ctx, const struct hm_question *questio
         return question->number == HM_VIP_LIST || hm_module_may_command(ctx, question);
     }
     uint64_t token = question->token;
-    bool may = from && (hm_module_member_has(from, "vip") || hm_module_member_has(from, "control"));
+    bool may = from && hm_module_member_has(from, "vip");
     if (!may) {
         hm_vip_tell(ctx, &token, HM_DENIED, "", "only nodes with role vip ask for that");
     }
