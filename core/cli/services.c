@@ -8,7 +8,7 @@
 #define CHECKS_MS 1500u
 
 /* Appends the result of the check to the reason of each failing instance. A host that cannot be
- * asked, or has an older release, gives no results. */
+ * asked gives no results. */
 static void explain(struct hm_client *client, struct hm_instances_reply *services)
 {
     struct hm_message reply = {.kind = HM_MSG_answer};
@@ -34,52 +34,13 @@ static void explain(struct hm_client *client, struct hm_instances_reply *service
     }
 }
 
-/* The answer of a node of release 0.5: without tags and virtual hosts. */
-static int ask_older_node(struct hm_client *client, const struct hm_name *service,
-                          struct hm_instances_reply *out)
-{
-    struct hm_message reply;
-    const struct hm_services_reply *old = &reply.services_reply;
-    int code = hm_client_ask(client, &HM_MSG(services_query, .service = *service), 0,
-                             HM_MSG_services_reply, &reply);
-    if (code != EXIT_OK) {
-        return code;
-    }
-    *out = (struct hm_instances_reply){
-        .status = old->status,
-        .reason = old->reason,
-        .instances = hm_arena_alloc(&client->arena, old->instances_count, sizeof *out->instances),
-        .instances_count = old->instances_count};
-    for (uint32_t i = 0; i < old->instances_count; i++) {
-        const struct hm_instance *one = &old->instances[i];
-        out->instances[i] = (struct hm_instance_view){.service = one->service,
-                                                      .host = one->host,
-                                                      .addr = one->addr,
-                                                      .weight = one->weight,
-                                                      .health = one->health,
-                                                      .served = one->served,
-                                                      .reason = one->reason};
-    }
-    return EXIT_OK;
-}
-
 int hm_run_services(struct hm_given *given)
 {
     struct hm_client *client = &given->client;
     const struct hm_message *question = given->own;
     struct hm_message reply;
     struct hm_instances_reply *services = &reply.instances_reply;
-    int code = EXIT_OK;
-    enum hm_status status = hm_control_ask(&client->control, question, client->timeout_ms,
-                                           HM_MSG_instances_reply, &client->arena, &reply);
-    if (reply.kind == HM_MSG_answer && reply.answer.status == HM_TOO_LARGE) {
-        code = hm_complain_status(reply.answer.status, reply.answer.reason);
-    } else if (status == HM_BAD_BYTES) {
-        reply = HM_MSG(instances_reply);
-        code = ask_older_node(client, &question->instances_query.service, services);
-    } else if (status != HM_OK) {
-        code = hm_complain_unanswered(status, client->timeout_ms);
-    }
+    int code = hm_client_ask(client, question, 0, HM_MSG_instances_reply, &reply);
     if (code != EXIT_OK) {
         return code;
     }

@@ -645,8 +645,8 @@ static struct hm_bytes name_lost(struct listing *listing)
                : (struct hm_bytes){0};
 }
 
-/* Another node answers if this one does not know the services, or not all. It may be of release
- * 0.5, which does not answer instances_query: the asker then has time for the older question. */
+/* Another node answers if this one does not know the services, or not all. The wait is short, so
+ * that the asker hears the reason when none does. */
 static bool is_passed_on(struct hm_node *node, const struct hm_request *request)
 {
     struct hm_whom whom = {.wait_ms = FORWARD_WAIT_MS};

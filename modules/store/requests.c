@@ -60,7 +60,7 @@ static void see_version(struct hm_store_job *job, struct hm_bytes answer)
 static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
                       const struct hm_reply *reply)
 {
-    bool is_again = job->asks_clock && (reply->index || reply->status == HM_WRONG_FEATURE);
+    bool is_again = job->asks_clock && reply->index;
     job->tries += !is_again;
     job->may_be_made |=
         !is_again && reply->status != HM_NO_SPACE && job->message.kind == HM_MSG_store_write;
@@ -93,8 +93,7 @@ static uint32_t number_to_pass(struct hm_module_ctx *ctx, struct hm_store_job *j
     uint32_t number = job->number | HM_STORE_ASK_PASSED;
     hm_ms now = hm_module_now(ctx);
     hm_ms until = now + peer->clock_ahead + wait_ms - DRIFT_MS;
-    /* Release 0.5 has refused the number, and is asked without a time. */
-    bool ends = job->message.kind == HM_MSG_store_write && job->status != HM_WRONG_FEATURE;
+    bool ends = job->message.kind == HM_MSG_store_write;
     job->asks_clock = ends && (!peer->clock_at || now > peer->clock_at + CLOCK_MS);
     job->ends_at = ends && !job->asks_clock ? now + wait_ms - DRIFT_MS : 0;
     number |= ends ? HM_STORE_ASK_UNTIL : 0;

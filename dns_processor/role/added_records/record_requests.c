@@ -206,8 +206,7 @@ static void take_proof(struct hm_dns *dns, const struct hm_question *question)
 
 static bool add_late(json_t *late, const struct hm_name *node, const struct hm_reply *reply)
 {
-    /* Release 0.5.0 does not know the question. */
-    if (reply->status != HM_OK && reply->status != HM_BAD_BYTES) {
+    if (reply->status != HM_OK) {
         json_array_append_new(late, json_string(node->text));
     }
     return false;
