@@ -108,11 +108,9 @@ static int run_drain(struct hm_given *given)
     struct hm_change_instance *asked = &question->change_instance;
     bool drains = asked->what == HM_DRAIN;
     asked->timeout_ms = given->options.timeout_ms;
-    struct hm_message all = HM_MSG(drain, .service = asked->service, .draining = drains,
-                                   .timeout_ms = asked->timeout_ms); /* release 0.5 has it, too */
-    int code = hm_change_ask(given, asked->port || asked->address.family ? question : &all,
-                             asked->service.size ? asked->service.text : "all services",
-                             drains ? " drained," : " undrained,", NULL);
+    int code =
+        hm_change_ask(given, question, asked->service.size ? asked->service.text : "all services",
+                      drains ? " drained," : " undrained,", NULL);
     if (code == EXIT_OK && drains) {
         warn_of_last(given, &asked->service);
     }
@@ -125,14 +123,11 @@ static int run_withdraw(struct hm_given *given)
     struct hm_change_instance *asked = &question->change_instance;
     int code;
     asked->timeout_ms = given->options.timeout_ms;
-    struct hm_message any = HM_MSG(withdraw, .service = asked->service, .port = asked->port,
-                                   .timeout_ms = asked->timeout_ms); /* release 0.5 has it, too */
     if (asked->address.family || !hm_undeclare(given, &asked->service, asked->port, &code)) {
-        return hm_change_ask(given, asked->address.family ? question : &any, asked->service.text,
-                             " withdrawn,", NULL);
+        return hm_change_ask(given, question, asked->service.text, " withdrawn,", NULL);
     }
     given->client.unsaid = HM_NOT_FOUND; /* it has no other port, without a check command */
-    code = code ? code : hm_change_ask(given, &any, asked->service.text, " withdrawn,", NULL);
+    code = code ? code : hm_change_ask(given, question, asked->service.text, " withdrawn,", NULL);
     if (code == EXIT_NOT_FOUND && given->options.json) {
         hm_print_reply(given, &HM_MSG(change_report));
     } else if (code == EXIT_NOT_FOUND) {

@@ -103,6 +103,11 @@ def test_node_by_node():
                 until(f"{node.name} has all at step {step}",
                       lambda node=node: set(instances(node)) == expected)
 
+            # The commands of both releases change a service of a host of either.
+            for program in (HIVEMIND, LAST):
+                for command in ("drain", "undrain"):
+                    run(program, command, f"s{step}", "--socket", first.socket)
+
             # The messages of role dns are those of both releases, whoever passes them on.
             for node in (cluster.nodes["dns"], first):
                 for program in (HIVEMIND, LAST):
