@@ -345,7 +345,6 @@ static bool tell_of_names(struct hm_given *given, const struct hm_announce *anno
     HM_LOCAL(hm_buf, names);
     struct hm_message query;
     struct hm_message reply;
-    struct hm_answer answer;
     struct hm_bytes line;
     bool is_told = false;
     hm_buf_printf(&names, "%s\n", announce->service.text);
@@ -353,14 +352,10 @@ static bool tell_of_names(struct hm_given *given, const struct hm_announce *anno
         hm_buf_append(&names, announce->vhosts[i].name.data, announce->vhosts[i].name.size);
         hm_put_u8(&names, '\n');
     }
-    hm_role_ask_wrap(&(struct hm_role_ask){.role = hm_name_of("dns"),
-                                           .number = number,
-                                           .timeout_ms = given->client.timeout_ms / 2,
-                                           .body = hm_buf_view(&names)},
-                     &query);
-    if (ask_quietly(given, &query, HM_MSG_answer, &reply) &&
-        hm_role_answer_unwrap(&reply, &answer) && answer.status == HM_OK) {
-        while (hm_text_line(&answer.data, &line)) {
+    query = HM_MSG(role_ask, .role = hm_name_of("dns"), .number = number,
+                   .timeout_ms = given->client.timeout_ms / 2, .body = hm_buf_view(&names));
+    if (ask_quietly(given, &query, HM_MSG_answer, &reply) && reply.answer.status == HM_OK) {
+        while (hm_text_line(&reply.answer.data, &line)) {
             hm_complain("%.*s", HM_TEXT(line));
             is_told = true;
         }

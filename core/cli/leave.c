@@ -69,19 +69,15 @@ void hm_client_await_end(const struct hm_client *client)
 /* Takes one of the node's replicas out of its dataset. HM_OK: there may be another one. */
 static enum hm_status leave_dataset(struct hm_client *client, struct hm_id node, int *code)
 {
-    struct hm_message request, reply;
-    struct hm_answer answer = {.status = HM_UNREACHABLE};
-    hm_role_ask_wrap(&(struct hm_role_ask){.role = hm_name_of(HM_STORE_ROLE),
-                                           .node = node,
-                                           .timeout_ms = COMMIT_MS,
-                                           .number = HM_STORE_ASK_MANAGE},
-                     &request);
+    struct hm_message reply;
+    struct hm_message request = HM_MSG(role_ask, .role = hm_name_of(HM_STORE_ROLE), .node = node,
+                                       .timeout_ms = COMMIT_MS, .number = HM_STORE_ASK_MANAGE);
     *code = hm_client_ask(client, &request, COMMIT_MS, HM_MSG_answer, &reply);
-    if (*code == EXIT_OK && hm_role_answer_unwrap(&reply, &answer) &&
-        answer.status == HM_NOT_READY) {
-        *code = hm_complain_status(answer.status, answer.reason);
+    enum hm_status status = *code == EXIT_OK ? (enum hm_status)reply.answer.status : HM_UNREACHABLE;
+    if (status == HM_NOT_READY) {
+        *code = hm_complain_status(reply.answer.status, reply.answer.reason);
     }
-    return (enum hm_status)answer.status;
+    return status;
 }
 
 /* This node among the members with a role, which `reply` has. NULL: it has not the role. */

@@ -111,10 +111,10 @@ int hm_cli_failed(const struct hm_cli *, enum hm_status status, const char *form
 static void take_answer(struct hm_cli *cli, const struct hm_message *reply,
                         struct hm_cli_answer *out)
 {
-    struct hm_answer answer;
-    if (!hm_role_answer_unwrap(reply, &answer)) {
+    if (reply->kind != HM_MSG_answer) {
         return;
     }
+    struct hm_answer answer = reply->answer;
     hm_buf_set(&cli->reason, answer.reason);
     hm_put_u8(&cli->reason, 0);
     *out = (struct hm_cli_answer){.status = (enum hm_status)answer.status,
@@ -131,11 +131,9 @@ int hm_cli_ask(struct hm_cli *cli, uint32_t number, const void *body, size_t siz
     uint32_t waits_ms = given->options.timeout_ms + wait_ms;
     /* A node that forwards the question gives up earlier than this command, so that the reason
      * arrives in time. */
-    struct hm_role_ask ask = {.role = hm_name_of(cli->role),
-                              .timeout_ms = waits_ms - waits_ms / 8,
-                              .number = number,
-                              .body = {body, size}};
-    struct hm_message message;
+    struct hm_message message =
+        HM_MSG(role_ask, .role = hm_name_of(cli->role), .timeout_ms = waits_ms - waits_ms / 8,
+               .number = number, .body = {body, size});
     struct hm_message reply = {.kind = HM_MSG_NONE};
     *answer = (struct hm_cli_answer){.status = HM_UNREACHABLE, .reason = ""};
     if (!cli->is_open) {
@@ -147,14 +145,11 @@ int hm_cli_ask(struct hm_cli *cli, uint32_t number, const void *body, size_t siz
         }
         cli->is_open = true;
     }
-    hm_role_ask_wrap(&ask, &message);
-    bool is_list = message.kind == HM_MSG_zones_query;
     int code;
     hm_ms end = hm_now_ms() + BUSY_MS;
     do { /* programs such as certbot run a command once, so it waits for the changes of others */
         given->client.unsaid = HM_BUSY; /* it is told at the end */
-        code = hm_client_ask(&given->client, &message, wait_ms,
-                             is_list ? HM_MSG_zones_reply : HM_MSG_answer, &reply);
+        code = hm_client_ask(&given->client, &message, wait_ms, HM_MSG_answer, &reply);
         given->client.unsaid = HM_OK;
         if (reply.kind == HM_MSG_NONE) {
             return code;

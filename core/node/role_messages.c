@@ -111,8 +111,7 @@ static enum hm_status ask_anybody(struct hm_module_ctx *ctx, const struct hm_add
         return HM_FULL;
     }
     wanted.timeout_ms = hm_min(wait_ms, HM_MODULE_ASK_WAIT_MS);
-    struct hm_message message;
-    hm_role_ask_wrap(&wanted, &message);
+    struct hm_message message = {.kind = HM_MSG_role_ask, .role_ask = wanted};
     struct hm_whom whom = {.role = wanted.role,
                            .node = wanted.node,
                            .wait_ms = wanted.timeout_ms,
@@ -165,16 +164,16 @@ static void tell_role(struct hm_node *node, uint64_t module, uint64_t call,
 void hm_role_messages_answered(struct hm_node *node, struct hm_call *call,
                                const struct hm_message *message)
 {
-    struct hm_answer answer;
-    if (!hm_role_answer_unwrap(message, &answer)) {
+    const struct hm_answer *answer = &message->answer;
+    if (message->kind != HM_MSG_answer) {
         return; /* not a valid answer: the call goes on until its deadline */
     }
     hm_calls_take(&node->calls, call);
     tell_role(node, call->user, call->id,
-              &(struct hm_reply){.status = (enum hm_status)answer.status,
-                                 .reason = answer.reason,
-                                 .index = answer.index,
-                                 .body = answer.data});
+              &(struct hm_reply){.status = (enum hm_status)answer->status,
+                                 .reason = answer->reason,
+                                 .index = answer->index,
+                                 .body = answer->data});
     hm_call_free(call);
 }
 

@@ -2,18 +2,6 @@
 
 #define DNS "dns"
 
-void hm_role_ask_wrap(const struct hm_role_ask *ask, struct hm_message *out)
-{
-    bool is_old = hm_name_is(&ask->role, DNS) && hm_id_is_none(&ask->node);
-    if (is_old && ask->number == HM_MSG_zones_query) {
-        *out = HM_MSG(zones_query, .call = ask->call, .body = ask->body);
-    } else if (is_old && ask->number == HM_MSG_zone_forget) {
-        *out = HM_MSG(zone_forget, .call = ask->call, .body = ask->body);
-    } else {
-        *out = (struct hm_message){.kind = HM_MSG_role_ask, .role_ask = *ask};
-    }
-}
-
 bool hm_role_ask_unwrap(const struct hm_message *message, struct hm_role_ask *out)
 {
     switch ((int)message->kind) {
@@ -45,20 +33,6 @@ void hm_role_answer_wrap(enum hm_message_kind asked, const struct hm_answer *ans
     } else {
         *out = (struct hm_message){.kind = HM_MSG_answer, .answer = *answer};
     }
-}
-
-bool hm_role_answer_unwrap(const struct hm_message *message, struct hm_answer *out)
-{
-    if (message->kind == HM_MSG_zones_reply) {
-        *out = (struct hm_answer){.call = message->zones_reply.call,
-                                  .data = message->zones_reply.body};
-        return true;
-    }
-    if (message->kind == HM_MSG_answer) {
-        *out = message->answer;
-        return true;
-    }
-    return false;
 }
 
 void hm_names_ask_wrap(const struct hm_message *body, struct hm_buf *bytes, struct hm_message *out)

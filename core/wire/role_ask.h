@@ -1,6 +1,5 @@
-/* Requests to a role: a role, a number and bytes, sent as message role_ask. Three
- * requests of role dns have message kinds of their own, which release 0.5.0 sends; the functions
- * here hide that. */
+/* Requests to a role: a role, a number and bytes, sent as message role_ask. Release 0.6 sends two
+ * requests of role dns as message kinds of their own; the functions here hide that. */
 #pragma once
 
 #include "core/wire/message.h"
@@ -88,17 +87,12 @@ enum hm_store_ask {
     HM_STORE_ASK_UNTIL = 128,
 };
 
-/* Makes the message that carries `ask` to any node with the role. A request to a certain node is
- * always a role_ask. */
-void hm_role_ask_wrap(const struct hm_role_ask *ask, struct hm_message *out);
-/* The other way; false when `message` is no message of a role. */
+/* Reads a request to a role; false when `message` is none. */
 bool hm_role_ask_unwrap(const struct hm_message *message, struct hm_role_ask *out);
 
 /* Makes the answer to a request that came as a message of kind `asked`. */
 void hm_role_answer_wrap(enum hm_message_kind asked, const struct hm_answer *answer,
                          struct hm_message *out);
-/* The other way; false when `message` is no answer to a role's question. */
-bool hm_role_answer_unwrap(const struct hm_message *message, struct hm_answer *out);
 
 /* Makes the message that brings a request to the registry of names: as an entry of its log, or as a
  * query. `bytes` (empty) takes `body`, encoded, and must live as long as `out`. */

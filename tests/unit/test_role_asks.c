@@ -74,11 +74,8 @@ static const struct hm_module relay_module = {.abi = HM_MODULE_ABI,
 
 static void ask_relay(struct cluster *cluster, size_t number, uint32_t what, struct hm_bytes body)
 {
-    struct hm_message message;
-    hm_role_ask_wrap(
-        &(struct hm_role_ask){
-            .role = hm_name_of("relay"), .timeout_ms = 4000, .number = what, .body = body},
-        &message);
+    struct hm_message message = HM_MSG(role_ask, .role = hm_name_of("relay"), .timeout_ms = 4000,
+                                       .number = what, .body = body);
     tell(cluster, number, &message);
 }
 
@@ -137,10 +134,8 @@ TEST(test_a_role_that_takes_no_messages)
     start(&cluster, "m2", &mute_module, false);
     run_for(&cluster, 3000);
     for (size_t i = 0; i < cluster.count; i++) {
-        struct hm_message message;
-        hm_role_ask_wrap(
-            &(struct hm_role_ask){.role = hm_name_of("mute"), .timeout_ms = 4000, .number = 1},
-            &message);
+        struct hm_message message =
+            HM_MSG(role_ask, .role = hm_name_of("mute"), .timeout_ms = 4000, .number = 1);
         tell(&cluster, i, &message);
         expect_answer(&cluster, HM_NOT_FOUND, "takes no messages");
     }
@@ -270,10 +265,8 @@ TEST(test_questions_of_another_dc)
         struct hm_message message;
         struct hm_buf question = {0};
         uint8_t *bytes = hm_alloc(size, 1);
-        hm_role_ask_wrap(&(struct hm_role_ask){.role = hm_name_of("dc"),
-                                               .number = i == 1 ? HM_DC_REMOVE : HM_DC_QUESTION,
-                                               .body = {bytes, size}},
-                         &message);
+        message = HM_MSG(role_ask, .role = hm_name_of("dc"),
+                         .number = i == 1 ? HM_DC_REMOVE : HM_DC_QUESTION, .body = {bytes, size});
         hm_message_encode(&question, &message);
         hm_buf_clear(&cluster.reply);
         hm_node_cluster_asked(cluster.nodes[dc], cluster.now, 1, hm_buf_view(&question));
@@ -314,11 +307,8 @@ TEST(test_nodes_with_different_addresses_agree_on_those_of_their_dc)
     size_t dc = start(&cluster, "x1", &module, false);
     start(&cluster, "x2", &module, false);
     run_for(&cluster, 3000);
-    hm_role_ask_wrap(&(struct hm_role_ask){.role = hm_name_of("dc"),
-                                           .number = HM_DC_ADD,
-                                           .timeout_ms = 20000,
-                                           .body = hm_bytes_of_text("- dc-1,10.9.9.9,9610")},
-                     &message);
+    message = HM_MSG(role_ask, .role = hm_name_of("dc"), .number = HM_DC_ADD, .timeout_ms = 20000,
+                     .body = hm_bytes_of_text("- dc-1,10.9.9.9,9610"));
     tell(&cluster, dc, &message);
     dc_changes = 0;
     run_for(&cluster, 5000);

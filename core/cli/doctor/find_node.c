@@ -366,18 +366,15 @@ static bool has_names(const json_t *item)
 
 json_t *hm_doctor_ask_role(struct hm_doctor *doctor, const char *role, uint32_t number)
 {
-    struct hm_message query;
     struct hm_message reply;
-    struct hm_answer answer;
     /* Without a control plane a host finds nobody with most roles, and each question would wait. */
     uint32_t wait_ms = doctor->has_control ? doctor->options->timeout_ms : ALONE_WAIT_MS;
-    hm_role_ask_wrap(
-        &(struct hm_role_ask){.role = hm_name_of(role), .number = number, .timeout_ms = wait_ms},
-        &query);
-    json_t *list = doctor->answers && hm_doctor_ask(doctor, &query, HM_MSG_answer, &reply) &&
-                           hm_role_answer_unwrap(&reply, &answer)
-                       ? json_loadb((const char *)answer.data.data, answer.data.size, 0, NULL)
-                       : NULL;
+    struct hm_message query =
+        HM_MSG(role_ask, .role = hm_name_of(role), .number = number, .timeout_ms = wait_ms);
+    json_t *list =
+        doctor->answers && hm_doctor_ask(doctor, &query, HM_MSG_answer, &reply)
+            ? json_loadb((const char *)reply.answer.data.data, reply.answer.data.size, 0, NULL)
+            : NULL;
     for (size_t i = json_array_size(list); i-- > 0;) {
         if (!has_names(json_array_get(list, i))) {
             json_array_remove(list, i);
