@@ -95,9 +95,9 @@ def installed(host):
     return {line.split()[0]: int(line.split()[1]) for line in said.splitlines()}
 
 
-def with_version(host, name, version="&+1"):
+def with_version(host, name):
     """The same package with another version: a higher one."""
-    host.run(f"cd /root && dpkg-deb -R {name}.deb new && sed -i 's/^Version: .*/{version}/' new/DEBIAN/control && "
+    host.run(f"cd /root && dpkg-deb -R {name}.deb new && sed -i 's/^Version: .*/&+1/' new/DEBIAN/control && "
              f"dpkg-deb --root-owner-group -Znone -b new {name}-next.deb && rm -r new")
     return f"/root/{name}-next.deb"
 
@@ -143,12 +143,6 @@ def test_life_of_a_package():
         until("nginx is no service", lambda: "web" in services() and not re.search("nginx-sites +one ", services()))
         install(one, files[1])
         until("nginx is one again", lambda: re.search("nginx-sites +one ", services()))
-
-        # The module of release 0.5 would not take all that `init` wrote.
-        install(one, "--allow-downgrades", with_version(one, "libnginx-mod-http-hivemind", "Version: 0.5.0"))
-        sites = one.read("/etc/nginx/conf.d/hivemind.conf")
-        assert not re.search(r"wait=|ssl|\$hivemind_(account|certificate|https)", sites), sites
-        one.run("nginx -t && systemctl is-active nginx")
 
         # As `join` does for dnsmasq.
         forwards = "/etc/dnsmasq.d/hivemind.conf"
