@@ -471,7 +471,7 @@ static const struct hm_conf_key keys[] = {
      .help = "services whose hosts are started and stopped; the same on all autoscalers"},
 };
 static const struct hm_conf_schema schema = {keys, 1, "Starts and stops hosts."};
-static const struct hm_conf_schema old_schema = {keys, 1, "What release 0.5 calls autoscaler."};
+static const struct hm_conf_schema old_schema = {keys, 1, "The former name of autoscaler."};
 
 static void check_programs(const struct hm_conf_node *section, const struct hm_conf_node *,
                            struct hm_conf_errors *errors)
@@ -525,8 +525,8 @@ static void on_fini(struct hm_module_ctx *ctx)
     hm_free(all->pools);
 }
 
-/* Members of release 0.5 know no other name, so the cluster goes on using it (hm_role_word). Files
- * of that release have it, too. */
+/* Release 0.6 knows members only by this name, so the cluster goes on using it (hm_role_word). It
+ * takes configuration files with it, too. */
 static const char *const performs[] = {"supervisor", NULL};
 
 #define MODULE(word, section)                                                              \

@@ -217,7 +217,7 @@ static char *set_sites(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t
     return ngx_conf_set_flag_slot(cf, &flag, &conf->sites);
 }
 
-/* Release 0.5.0 takes this line, with the same warning, so an upgrade must not refuse it. */
+/* Release 0.6 takes this line, with the same warning, so an upgrade must not refuse it. */
 static char *set_table_size(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t *arguments)
 {
     ngx_conf_log_error(

@@ -178,7 +178,7 @@ static bool read_nginx_files(struct join *own)
                 own->join[own->setup.join_count++] = out;
             } else if (zones && own->setup.zone_count < HM_SETUP_ZONES_MAX) {
                 char *out = own->enrolled.zones[own->setup.zone_count];
-                /* "~(^|\.)\Kcorp\.internal$"; release 0.5 wrote ".corp.internal" */
+                /* "~(^|\.)\Kcorp\.internal$"; a file of release 0.5 has ".corp.internal" */
                 const uint8_t *before =
                     *word.data == '~' ? memchr(word.data, 'K', word.size) : NULL;
                 size_t size = 0;

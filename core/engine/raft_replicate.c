@@ -415,8 +415,8 @@ enum hm_status raft_on_append(struct hm_raft *raft, const struct hm_peer *from,
 
 /* A follower whose disk has failed goes on applying what is committed, from memory, so that its
  * node does not serve an old state. It promises nothing: it answers each heartbeat with round 0 and
- * its commit index, which asks for the committed entries after that. A leader of release 0.5
- * ignores such an answer. The term and the entries are written when the disk works again. */
+ * its commit index, which asks for the committed entries after that. The term and the entries are
+ * written when the disk works again. */
 void raft_on_append_without_disk(struct hm_raft *raft, const struct hm_peer *from,
                                  const struct hm_append *append)
 {

@@ -15,7 +15,7 @@
 #define HM_DISK_SPARE_SUFFIX    ".new"
 #define HM_DISK_SPARE_BYTES_MAX 4096u
 /* Room for the log on a disk that others have filled: a file that only the disk's thread makes
- * shorter. Release 0.5 takes it for a leftover. */
+ * shorter. */
 #define HM_DISK_RESERVE_FILE "reserve" HM_DISK_SPARE_SUFFIX
 
 /* ---- at the start ---- */

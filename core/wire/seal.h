@@ -64,8 +64,9 @@ void hm_key_wipe(struct hm_key *key);
  * sender, or none since one of these values changed.
  *
  * Version 1 is for an address whose node is not known yet: it has no `start`, the tag covers no
- * receiver, and there is no brief form. Release 0.5 trusts it from processes that know no other;
- * the highest bit of the counters says that this one does. */
+ * receiver, and there is no brief form. Devices with hivemind-lite of release 0.5, which may stay,
+ * trust it from processes that know no other; the highest bit of the counters says that this one
+ * does. */
 
 #define HM_SEAL_VERSION       1
 #define HM_SEAL_VERSION_BOUND 2

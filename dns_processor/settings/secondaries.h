@@ -19,8 +19,7 @@ struct hm_dns_secondaries {
 /* For hm_dns_options.read. */
 void hm_dns_secondaries_option(const struct hm_conf_node *zone, struct hm_buf *value,
                                struct hm_conf_errors *errors);
-/* The second and further keys, which are an option of their own: a node of release 0.4 takes the
- * first key alone. */
+/* The second and further keys, which are committed as an option of their own. */
 void hm_dns_secondaries_more_option(const struct hm_conf_node *zone, struct hm_buf *value,
                                     struct hm_conf_errors *errors);
 /* Parses the values of both options; `more` may be empty. False, with `out` unchanged: this release

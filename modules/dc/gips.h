@@ -12,7 +12,7 @@
 #define HM_GIP_OFFERS   "offers " /* and the name of a DC */
 #define HM_GIP_WRITE_MS 4000u
 /* Instead of "=": addresses without a healthy instance, for a DC that has none, when there is no
- * other answer anywhere (`none_healthy`). Release 0.5 passes over them. */
+ * other answer anywhere (`none_healthy`). */
 #define HM_GIP_UNHEALTHY  "*="
 #define HM_GIP_OFFERS_MAX (60u << 10)
 #define HM_GIP_OFFER_MAX  (4u << 10) /* one of them, with the servers of its zone */

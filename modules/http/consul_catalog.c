@@ -24,7 +24,7 @@ bool hm_http_consul_tagged_id(const struct hm_label *tags, uint32_t count, char 
     size_t size = 0;
     char tag[HM_TAG_BYTES_MAX + 1];
     for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
-        if (begins(tag, HM_HTTP_CONSUL_ID)) { /* release 0.5 splits a long one */
+        if (begins(tag, HM_HTTP_CONSUL_ID)) { /* kept services of 0.5 have it split */
             int more = snprintf(out + size, HM_HTTP_CONSUL_ID_MAX + 1 - size, "%s",
                                 tag + strlen(HM_HTTP_CONSUL_ID));
             size += (size_t)more;

@@ -173,7 +173,7 @@ static bool next_with_check(struct hm_http_consul_walk *walk, const char *id,
 }
 
 /* A service that was registered at release 0.5, which stored registrations with a TTL here, is
- * registered anew when its check is heard of. */
+ * registered anew when its check is heard of. Release 0.6 has left those that were silent. */
 static bool register_again(struct hm_http_call *call, const char *id, bool passes, const char *why)
 {
     const char *key;

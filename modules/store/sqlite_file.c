@@ -43,7 +43,8 @@ static const char schema[] =
     "INDEX IF NOT EXISTS "
     "by_end ON kept (ends, time) WHERE ends < 9223372036854775807;CREATE TABLE IF NOT EXISTS "
     "replica (id INTEGER PRIMARY KEY, vector BLOB NOT NULL);";
-/* Release 0.5 has a view that only nodes can read. On a full disk that stays. */
+/* A file that release 0.5 made may still have a view that only nodes can read: on a full disk the
+ * view stays as it is. */
 static const char renew_view[] = "BEGIN; DROP VIEW IF EXISTS rows; CREATE " VIEW "; COMMIT";
 
 /* SQL function fields(cells): the fields of a row as JSON. fields(cells, name): the value of one,

@@ -20,7 +20,7 @@ enum hm_vip_ask {
     HM_VIP_LEAD
 };
 /* HM_VIP_LEAD has DNS lead sites to the VIP. Before the address it has this word, which release
- * 0.5.0 takes for a wrong address, and names in its refusal; after it a zone, or nothing. */
+ * 0.6 sends and expects; after it a zone, or nothing. */
 #define HM_VIP_LEADS "--sites-needs-0.6-on-nodes-with-role-vip "
 
 /* An interface of this machine, and its Ethernet address. `index` 0: none. */
