@@ -357,7 +357,7 @@ def test_check_config():
         pool = "{service: web, least: 1, start: /start, stop: /stop}"
         file.write_text(f"key: /k\nroles: [control, host, names, dns, http, store, vip, dc, supervisor]\ndc: {{key: /f}}\n"
                         f"dns: {{zones: [{{name: corp.internal}}]}}\nsupervisor: {{pools: [{pool}]}}\n")
-        expect(0, "check-config", file)  # of all roles, and release 0.5 calls the autoscaler so
+        expect(0, "check-config", file)  # of all roles, and files of earlier releases call the autoscaler so
         file.write_text("key: [/k\n")
         expect(2, "check-config", file, said=f"{file}:")
         for address, ip in (("0.0.0.0", "0.0.0.0"), ('"[::]:9610"', "::"), ("224.0.0.1", "224.0.0.1"),

@@ -336,7 +336,7 @@ def test_checks():
         until("it ends", lambda: api.get("/v1/health/service/web") == [])
 
 
-def test_registered_at_the_last_release():
+def test_registered_at_an_earlier_release():
     """Release 0.5 stored what was registered with a TTL; the next sign of life registers it anew."""
     with Cluster() as cluster:
         node, api = start(cluster, tokens=True)

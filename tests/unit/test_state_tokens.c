@@ -167,8 +167,8 @@ TEST(test_a_use_ends_when_its_node_joins)
     free_state(state);
 }
 
-/* Voters of the last release decide by its rule; the leader refuses before that, while the node is
- * a member. */
+/* Voters of an earlier release decide by its rule; the leader refuses before that, while the node
+ * is a member. */
 TEST(test_a_use_ends_at_the_leader_at_level_3)
 {
     struct hm_state *state = founded_at(3);
