@@ -369,15 +369,20 @@ static bool may_have_https(const struct hm_setup_plan *plan)
     static const char script[] =
         "\"$0\" -T | sed 's/#.*//' | grep -zEq '\\<listen\\s+\\S*\\<443\\>'";
     const char *const has_server[] = {"sh", "-c", script, plan->nginx.binary, NULL};
-    const char *const is_valid[] = {plan->nginx.binary, "-t", NULL};
     struct hm_port_owner owner;
     HM_LOCAL(hm_buf, text);
+    HM_LOCAL(hm_buf, why);
     (void)hm_text_read(HM_SETUP_NGINX_SITES, &text);
-    bool may_choose = hm_port_owners(find_http_port(), &owner, 1) > 0 ||
-                      ((text.size == 0 || hm_program_succeeds(is_valid, SEARCH_MS)) &&
-                       !hm_program_succeeds(has_server, SEARCH_MS));
-    return plan->http_port == HTTP_PORT && (strstr(hm_buf_text(&text), "listen 443") ||
-                                            (may_choose && hm_port_owners(443, &owner, 1) == 0));
+    if (plan->http_port != HTTP_PORT) {
+        return false;
+    }
+    if (strstr(hm_buf_text(&text), "listen 443")) {
+        return true;
+    }
+    bool is_running = hm_port_owners(find_http_port(), &owner, 1) > 0;
+    return hm_port_owners(443, &owner, 1) == 0 &&
+           (is_running || ((text.size == 0 || hm_nginx_accepts(&plan->nginx, &why)) &&
+                           !hm_program_succeeds(has_server, SEARCH_MS)));
 }
 
 /* True if a node on this machine uses the port, including nginx's node. */
