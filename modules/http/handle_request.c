@@ -578,15 +578,21 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
     }
 }
 
-/* Refuses a request that only reads if its token was removed while it waited: the answer may have
- * what was written since. A change has been made by then, and its client is told so. */
-static bool may_still_read(struct hm_http_call *call)
+/* Has the request's token this right by the present tokens? A reload may have removed it. */
+static bool still_has_right(struct hm_http_call *call, enum hm_http_right right)
 {
-    static const struct hm_http_grant nothing = {.right = HM_HTTP_NOTHING};
     struct hm_http_grant grant;
     bool by_cookie;
     hm_http_identify(call->api, call->request, &grant, &by_cookie);
-    if (call->route->right != HM_HTTP_READ || grant.right >= HM_HTTP_READ) {
+    return grant.right >= right;
+}
+
+/* Refuses a request that only reads if its token was removed while it waited: the answer may have
+ * what was written since. A change that is under way is finished. */
+static bool may_still_read(struct hm_http_call *call)
+{
+    static const struct hm_http_grant nothing = {.right = HM_HTTP_NOTHING};
+    if (call->route->right != HM_HTTP_READ || still_has_right(call, HM_HTTP_READ)) {
         return true;
     }
     call->grant = &nothing;
@@ -618,19 +624,11 @@ static void go_on(struct hm_http_call *call)
     drop_body(api, &said);
 }
 
-/* Has the token of a request lost the right to the shared answer that it waited for? */
-static bool has_lost_right(struct hm_http_call *call)
-{
-    struct hm_http_grant grant;
-    bool by_cookie;
-    hm_http_identify(call->api, call->request, &grant, &by_cookie);
-    return grant.right < call->follows->right;
-}
-
 void hm_http_api_serve(void *context, struct hm_http_request *request)
 {
     struct hm_http_call *call = request->user;
-    if (call && (call->begins_again || (call->follows && has_lost_right(call)))) {
+    if (call &&
+        (call->begins_again || (call->follows && !still_has_right(call, call->follows->right)))) {
         /* It begins again with the present rights, and may share an answer. */
         hm_http_api_end(context, request);
         request->user = NULL;
