@@ -19,9 +19,8 @@ static const struct {
     {" gone=", offsetof(struct hm_check_tag, gone_ms)},
     {" here=", offsetof(struct hm_check_tag, here)},
 };
-/* The last ones, since both may have blanks. */
-#define ID   " id="
-#define NAME HM_CHECK_NAME
+/* The id and the name are last, since both may have blanks. */
+#define ID " id="
 
 /* Reads a number behind `key`, if that comes next. */
 static bool read_number(const char **text, const char *key, uint32_t *out)
@@ -58,10 +57,10 @@ bool hm_check_tag_read(const char *text, struct hm_check_tag *out)
     for (size_t i = 0; i < HM_COUNT(numbers); i++) {
         (void)read_number(&text, numbers[i].key, (uint32_t *)((char *)out + numbers[i].at));
     }
-    const char *name = strstr(text, NAME);
+    const char *name = strstr(text, HM_CHECK_NAME);
     size = name ? (size_t)(name - text) : strlen(text);
     if (name) {
-        snprintf(out->name, sizeof out->name, "%s", name + strlen(NAME));
+        snprintf(out->name, sizeof out->name, "%s", name + strlen(HM_CHECK_NAME));
     }
     if (strncmp(text, ID, strlen(ID)) == 0 && size - strlen(ID) < sizeof out->id) {
         memcpy(out->id, text + strlen(ID), size - strlen(ID));
@@ -86,7 +85,8 @@ void hm_check_tag_write(const struct hm_check_tag *check, struct hm_buf *out)
     if (*check->id) {
         hm_buf_printf(out, ID "%s", check->id);
     }
-    if (*check->name && out->size + strlen(NAME) + strlen(check->name) <= HM_TAG_BYTES_MAX) {
-        hm_buf_printf(out, NAME "%s", check->name);
+    if (*check->name &&
+        out->size + strlen(HM_CHECK_NAME) + strlen(check->name) <= HM_TAG_BYTES_MAX) {
+        hm_buf_printf(out, HM_CHECK_NAME "%s", check->name);
     }
 }
