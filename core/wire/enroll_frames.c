@@ -119,12 +119,15 @@ void hm_enroll_ask(const struct hm_token *token, const uint8_t secret[HM_ENROLL_
 /* The first bytes of ids that are made from a key. */
 static const uint8_t id_mark[] = {'k', 'e', 'y', '1'};
 
+struct hm_id hm_enroll_machine_of(struct hm_id key_id)
+{
+    memcpy(key_id.bytes, id_mark, sizeof id_mark);
+    return key_id;
+}
+
 static struct hm_id id_of(const uint8_t *public_key)
 {
-    struct hm_id id;
-    crypto_generichash(id.bytes, sizeof id.bytes, public_key, crypto_sign_PUBLICKEYBYTES, NULL, 0);
-    memcpy(id.bytes, id_mark, sizeof id_mark);
-    return id;
+    return hm_enroll_machine_of(hm_key_id_of_public(public_key));
 }
 
 struct hm_id hm_enroll_machine(const uint8_t secret[HM_ENROLL_SECRET_BYTES])

@@ -25,6 +25,7 @@
  * Releases that know neither take the first byte for a version of sealed frames that they lack. */
 #pragma once
 
+#include "core/wire/node_key.h"
 #include "core/wire/token_text.h"
 
 #define HM_ENROLL_FRAME_BYTES  1200u
@@ -49,6 +50,8 @@ void hm_enroll_ask(const struct hm_token *token, const uint8_t secret[HM_ENROLL_
                    struct hm_bytes body, uint8_t frame[HM_ENROLL_FRAME_BYTES]);
 /* The id of the machine that has this secret, the seed of its signing key. */
 struct hm_id hm_enroll_machine(const uint8_t secret[HM_ENROLL_SECRET_BYTES]);
+/* The same by the id of that key, which becomes the key of its node. */
+struct hm_id hm_enroll_machine_of(struct hm_id key_id);
 /* Signs a frame of hm_enroll_ask as that machine. */
 void hm_enroll_prove(const uint8_t secret[HM_ENROLL_SECRET_BYTES],
                      uint8_t frame[HM_ENROLL_FRAME_BYTES]);

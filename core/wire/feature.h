@@ -32,3 +32,5 @@
 #define HM_FEATURE_SERVED_ZONES 5u
 /* The records of DNS zones have a limit in bytes. */
 #define HM_FEATURE_ZONE_BYTES 5u
+/* A cluster can be secure: keys of nodes need permits. */
+#define HM_FEATURE_PERMITS 6u

@@ -21,3 +21,8 @@
 #define HM_USER_EVENT_DATA_BYTES_MAX 512u
 /* The user event of `hivemind forget`, with the name of a machine. */
 #define HM_FORGET_EVENT "hivemind.forget"
+/* And the one by which the log says that other keys are trusted now. Its data is for people. */
+#define HM_KEYS_EVENT "hivemind.keys"
+
+/* The values of `what` in a message key_command. */
+enum { HM_KEYS_LIST, HM_KEYS_ALLOW, HM_KEYS_REVOKE, HM_KEYS_SURVEY, HM_KEYS_SECURE };

@@ -68,16 +68,17 @@ void hm_key_wipe(struct hm_key *key);
  * trust it from processes that know no other; the highest bit of the counters says that this one
  * does. */
 
-#define HM_SEAL_VERSION       1
-#define HM_SEAL_VERSION_BOUND 2
-#define HM_SEAL_HEADER_BYTES  27
-#define HM_SEAL_START_BYTES   8 /* what version 2 adds to the header */
-#define HM_SEAL_TAG_BYTES     16
-#define HM_SEAL_FRAME_EXTRA   (HM_SEAL_HEADER_BYTES + HM_SEAL_TAG_BYTES)
-#define HM_SEAL_BOUND_EXTRA   (HM_SEAL_FRAME_EXTRA + HM_SEAL_START_BYTES)
-#define HM_SEAL_WHO_BYTES     17
-#define HM_SEAL_BRIEF_BYTES   9
-#define HM_SEAL_WINDOW_FRAMES 1024
+#define HM_SEAL_VERSION        1
+#define HM_SEAL_VERSION_BOUND  2
+#define HM_SEAL_VERSION_SIGNED 3 /* of greetings alone: signed_stream.h */
+#define HM_SEAL_HEADER_BYTES   27
+#define HM_SEAL_START_BYTES    8 /* what version 2 adds to the header */
+#define HM_SEAL_TAG_BYTES      16
+#define HM_SEAL_FRAME_EXTRA    (HM_SEAL_HEADER_BYTES + HM_SEAL_TAG_BYTES)
+#define HM_SEAL_BOUND_EXTRA    (HM_SEAL_FRAME_EXTRA + HM_SEAL_START_BYTES)
+#define HM_SEAL_WHO_BYTES      17
+#define HM_SEAL_BRIEF_BYTES    9
+#define HM_SEAL_WINDOW_FRAMES  1024
 
 /* The receiver of a frame: one start of a node. */
 struct hm_seal_start {

@@ -87,16 +87,20 @@ enum hm_status hm_greeting_read(const struct hm_key *key,
     struct hm_bytes proof = {in + HM_PREAMBLE_BYTES + sizeof id.bytes, HM_STREAM_FRAME_EXTRA};
     size_t size = 0;
     memcpy(id.bytes, in + HM_PREAMBLE_BYTES, sizeof id.bytes);
-    derive(&back, key, connector, in, &id, HM_STREAM_FROM_ACCEPTOR);
+    /* A greeting gets version 3 when it is signed, after its frame was sealed. */
+    uint8_t answer[HM_PREAMBLE_BYTES] = {HM_SEAL_VERSION_BOUND};
+    memcpy(answer + 1, in + 1, sizeof answer - 1);
+    derive(&back, key, connector, answer, &id, HM_STREAM_FROM_ACCEPTOR);
     enum hm_status status = hm_stream_frame_bytes(proof, &size);
-    if (status != HM_OK || size != proof.size || in[0] != HM_SEAL_VERSION_BOUND) {
+    if (status != HM_OK || size != proof.size ||
+        (in[0] != HM_SEAL_VERSION_BOUND && in[0] != HM_SEAL_VERSION_SIGNED)) {
         status = HM_UNSEALED;
     } else {
         status = hm_stream_open(&back, proof, &plain);
     }
     if (status == HM_OK) {
         *peer = id;
-        derive(out, key, connector, in, &id, HM_STREAM_FROM_CONNECTOR);
+        derive(out, key, connector, answer, &id, HM_STREAM_FROM_CONNECTOR);
     }
     hm_stream_seal_fini(&back);
     return status;

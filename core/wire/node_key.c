@@ -1,0 +1,85 @@
+#include "core/wire/node_key.h"
+
+#include "core/base/memory.h"
+
+#include <sodium.h>
+#include <string.h>
+
+#define NUMBER_BYTES 4
+
+void hm_node_key_init(struct hm_node_key *key, const uint8_t seed[HM_KEY_BYTES])
+{
+    crypto_sign_seed_keypair(key->public_key, key->secret, seed);
+    key->id = hm_key_id_of_public(key->public_key);
+}
+
+void hm_node_key_fini(struct hm_node_key *key)
+{
+    hm_wipe(key, sizeof *key);
+}
+
+struct hm_id hm_key_id_of_public(const uint8_t public_key[HM_PUBLIC_KEY_BYTES])
+{
+    struct hm_id id;
+    crypto_generichash(id.bytes, sizeof id.bytes, public_key, HM_PUBLIC_KEY_BYTES, NULL, 0);
+    return hm_key_id_in(&id);
+}
+
+struct hm_id hm_key_id_in(const struct hm_id *id)
+{
+    struct hm_id key_id = *id;
+    memset(key_id.bytes, 0, NUMBER_BYTES);
+    return key_id;
+}
+
+bool hm_id_fits(const struct hm_id *id, const struct hm_id *key_id)
+{
+    struct hm_id its = hm_key_id_in(id);
+    return !hm_id_is_none(key_id) && hm_id_equal(&its, key_id);
+}
+
+struct hm_id hm_node_key_name(const struct hm_node_key *key, struct hm_id random)
+{
+    struct hm_id id = hm_id_is_none(&key->id) ? random : key->id;
+    memcpy(id.bytes, random.bytes, NUMBER_BYTES);
+    return id;
+}
+
+/* ---- letters ---- */
+
+static void put_signed_text(const struct hm_letter *letter, struct hm_buf *out)
+{
+    hm_buf_append_text(out, "hivemind letter");
+    hm_put_u8(out, letter->kind);
+    hm_buf_append(out, letter->key.bytes, sizeof letter->key.bytes);
+    hm_put_u64(out, letter->date.epoch);
+    hm_put_u64(out, letter->date.position);
+}
+
+void hm_letter_sign(const struct hm_node_key *signer, struct hm_letter *letter,
+                    struct hm_arena *arena)
+{
+    HM_LOCAL(hm_buf, text);
+    uint8_t signature[HM_SIGNATURE_BYTES];
+    put_signed_text(letter, &text);
+    crypto_sign_detached(signature, NULL, text.data, text.size, signer->secret);
+    letter->signer =
+        hm_arena_keep(arena, (struct hm_bytes){signer->public_key, HM_PUBLIC_KEY_BYTES});
+    letter->signature = hm_arena_keep(arena, (struct hm_bytes){signature, sizeof signature});
+}
+
+struct hm_id hm_letter_signer(const struct hm_letter *letter)
+{
+    return letter->signer.size == HM_PUBLIC_KEY_BYTES ? hm_key_id_of_public(letter->signer.data)
+                                                      : (struct hm_id){{0}};
+}
+
+bool hm_letter_is_signed(const struct hm_letter *letter)
+{
+    HM_LOCAL(hm_buf, text);
+    put_signed_text(letter, &text);
+    return letter->signer.size == HM_PUBLIC_KEY_BYTES &&
+           letter->signature.size == HM_SIGNATURE_BYTES &&
+           crypto_sign_verify_detached(letter->signature.data, text.data, text.size,
+                                       letter->signer.data) == 0;
+}
