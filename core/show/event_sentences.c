@@ -2,7 +2,7 @@
 #include "core/base/utf8.h"
 #include "core/show/show.h"
 #include "core/state/members.h"
-#include "core/state/view.h"
+#include "core/state/permits.h"
 
 #define RECORDS_SHOWN 8u /* of an event that changes more */
 #define ID_DIGITS     8  /* enough to distinguish hosts; --format json has the complete id */
@@ -151,6 +151,26 @@ static void put_token(struct hm_buf *out, const struct hm_change *change)
     }
 }
 
+/* Appends a change of scope permits: see core/state/permits.h. */
+static void put_permit(struct hm_buf *out, const struct hm_change *change)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    hm_buf_printf(out, "permits %.*s", (int)hm_min(change->key.size, 24u),
+                  (const char *)change->key.data);
+    if (!hm_permits_read(&(struct hm_record){.value = change->value}, &arena, &permit, NULL)) {
+        hm_buf_append_text(out, change->present ? " changed" : " deleted");
+        return;
+    }
+    hm_buf_printf(out, "%s%s%s", permit.name.size ? " of " : "", permit.name.text,
+                  permit.revoked       ? " is revoked"
+                  : permit.roles_count ? " allows"
+                                       : "");
+    for (uint32_t i = 0; i < permit.roles_count && !permit.revoked; i++) {
+        hm_buf_printf(out, "%c%s", i ? '+' : ' ', permit.roles[i].name.text);
+    }
+}
+
 static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
                        const struct hm_change *change)
 {
@@ -158,6 +178,10 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
     bool is_of_consul = strncmp(change->scope.text, "key", 3) == 0;
     if (hm_name_is(&change->scope, "tokens")) {
         put_token(out, change);
+        return;
+    }
+    if (hm_name_is(&change->scope, HM_SCOPE_PERMITS)) {
+        put_permit(out, change);
         return;
     }
     hm_buf_printf(out, "%s ", change->scope.text);

@@ -18,6 +18,7 @@ static void emit_member(struct hm_state *state, const struct hm_message *body,
     hm_state_emit(state, body, out);
     uint64_t index = out->index;
     hm_state_place_consumer(state, member, out);
+    hm_state_note_permit(state, member, true, false, out);
     if (state->feature >= HM_FEATURE_ARRIVALS || hm_member_has_role(member, "control")) {
         hm_state_note_arrival(state, member, out);
     }
@@ -60,8 +61,10 @@ void hm_decide_recover(struct hm_state *state, const struct hm_request_recover *
     for (size_t i = members->count; i > 0; i--) {
         const struct hm_member *member = members->items[i - 1];
         struct hm_id id = member->id;
-        bool is_displaced = state->feature >= FEATURE_FREED_ADDRESSES &&
-                            hm_addr_equal(&member->addr, &request->survivor.addr);
+        bool is_displaced = (state->feature >= FEATURE_FREED_ADDRESSES &&
+                             hm_addr_equal(&member->addr, &request->survivor.addr)) ||
+                            (state->feature >= HM_FEATURE_PERMITS &&
+                             hm_name_equal_nocase(&member->name, &request->survivor.name));
         if ((is_displaced || hm_member_has_role(member, "control")) &&
             !hm_id_equal(&id, &request->survivor.id)) {
             hm_state_remove_member(state, &id, HM_GOING_FAILED, out);
@@ -72,6 +75,7 @@ void hm_decide_recover(struct hm_state *state, const struct hm_request_recover *
         joined.member_joined.member.joined = state->view.index + 1;
         emit_member(state, &joined, &request->survivor, out);
     }
+    hm_state_note_permit(state, &request->survivor, true, false, out);
     state->survivor_feature = 0;
     out->index = index;
 }
@@ -128,7 +132,9 @@ static void decide_return(struct hm_state *state, const struct hm_member *known,
 void hm_decide_join(struct hm_state *state, const struct hm_request_join *request,
                     struct hm_outcome *out)
 {
-    const struct hm_member *asker = &request->member;
+    struct hm_member allowed = request->member;
+    const struct hm_member *asker = &allowed;
+    struct hm_role_set roles;
     const struct hm_members *members = &state->view.members;
     const struct hm_member *holder = hm_members_find_name(members, &asker->name);
     const struct hm_member *neighbour = hm_members_find_addr(members, &asker->addr);
@@ -147,6 +153,9 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
                hm_id_is_none(&asker->id)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT,
                         "a member needs an id, an address, and a DNS label as name");
+    } else if (hm_state_is_secure(state) &&
+               !hm_permits_restrict(&state->view, &request->member, &roles, &allowed)) {
+        hm_state_refuse(out, HM_REMOVED, "the key of node %s has no permit", asker->name.text);
     } else if (holder && !hm_id_equal(&holder->id, &asker->id)) {
         hm_state_refuse(out, HM_NAME_TAKEN,
                         "name %s is held by the member at %s; it is free once that one"
@@ -206,7 +215,12 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum
     }
     struct hm_id gone = *id;
     struct hm_name name = member->name;
+    struct hm_role_set roles = {.count = 0};
+    struct hm_member was = *member;
     struct hm_message body;
+    hm_role_set_add(&roles, member->roles, member->roles_count);
+    was.roles = roles.items;
+    was.roles_count = roles.count;
     if (how == HM_GOING_LEFT) {
         body = HM_MSG(member_left, *member);
     } else {
@@ -221,6 +235,7 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum
         hm_state_change_claims(
             state, (struct hm_claims_change){.host = &gone, .failed = how == HM_GOING_FAILED}, out);
     }
+    hm_state_note_permit(state, &was, false, how == HM_GOING_LEFT, out);
     hm_sessions_remove(state->sessions, &gone);
 }
 

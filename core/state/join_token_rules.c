@@ -2,6 +2,7 @@
 #include "core/state/join_token_rules.h"
 
 #include "core/state/state_internal.h"
+#include "core/wire/enroll_frames.h"
 
 #include <stdio.h>
 
@@ -129,6 +130,7 @@ static void remove_token(struct hm_state *state, const struct hm_record *token,
         hm_bytes_free(key);
     }
     hm_state_emit_record(state, HM_SCOPE_TOKENS, id, NULL, out);
+    hm_state_note_token(state, id, false, out);
     hm_bytes_free(id);
 }
 
@@ -139,6 +141,9 @@ void hm_state_end_tokens(struct hm_state *state, struct hm_outcome *out)
     for (; range.first < range.end; range = hm_records_range(records, HM_SCOPE_TOKENS)) {
         struct hm_bytes key = hm_bytes_copy(records->items[range.first]->key);
         hm_state_emit_record(state, HM_SCOPE_TOKENS, key, NULL, out);
+        if (key.size == ID_DIGITS) {
+            hm_state_note_token(state, key, false, out);
+        }
         hm_bytes_free(key);
     }
 }
@@ -230,13 +235,16 @@ static void create_token(struct hm_state *state, const struct hm_request_token *
                                             .roles = request->roles,
                                             .roles_count = request->roles_count},
                   out);
+        struct token_key key;
+        hm_state_note_token(state, key_of(&key, request->token, NULL), true, out);
     }
 }
 
-static void revoke(struct hm_state *state, uint32_t id, const struct hm_record *known,
-                   struct hm_outcome *out)
+void hm_state_revoke_token(struct hm_state *state, uint32_t id, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
+    struct token_key key;
+    const struct hm_record *known = find_record(&state->view, key_of(&key, id, NULL));
     struct hm_token_record token;
     if (!read_token(known, &arena, &token)) {
         hm_state_refuse(out, HM_NOT_FOUND, "there is no token %08x; `hivemind token list` has all",
@@ -254,10 +262,12 @@ void hm_decide_token(struct hm_state *state, const struct hm_request_token *requ
 {
     struct token_key key;
     const struct hm_record *known = find_record(&state->view, key_of(&key, request->token, NULL));
+    struct hm_request_token limited = *request;
+    struct hm_role_set roles = {.count = 0};
     if (!hm_members_find(&state->view.members, &state->origin)) {
         hm_state_refuse(out, HM_REMOVED, "only a member makes and revokes join tokens");
     } else if (request->public_key.size == 0) {
-        revoke(state, request->token, known, out);
+        hm_state_revoke_token(state, request->token, out);
     } else if (request->public_key.size != PUBLIC_KEY_BYTES ||
                request->token != hm_state_token_id(request->public_key) ||
                roles_bytes(request) > ROLES_BYTES) {
@@ -267,8 +277,8 @@ void hm_decide_token(struct hm_state *state, const struct hm_request_token *requ
         hm_state_refuse(out, HM_BAD_ARGUMENT,
                         "a join token has 1 to %u uses, and lasts for 7 days at most",
                         HM_STATE_TOKEN_USES_MAX);
-    } else {
-        create_token(state, request, known, out);
+    } else if (hm_state_limit_token(state, &limited, &roles, out)) {
+        create_token(state, &limited, known, out);
     }
 }
 
@@ -510,6 +520,39 @@ void hm_decide_enroll(struct hm_state *state, const struct hm_request_enroll *re
             put_use(state, &use, out);
         }
         tell_of_use(state, &use, &found.token, out);
+    }
+}
+
+/* ---- a key with a letter of a token ---- */
+
+static struct hm_request_enroll use_of(const struct hm_request_admit *request)
+{
+    struct hm_request_enroll use = {.public_key = request->letter.signer,
+                                    .machine = hm_enroll_machine_of(request->letter.key),
+                                    .name = request->member.name,
+                                    .addr = request->member.addr};
+    use.addr.port = 0;
+    return use;
+}
+
+bool hm_state_refuses_token(const struct hm_state *state, const struct hm_request_admit *request,
+                            uint64_t time_ms, struct hm_role_set *roles, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_request_enroll use = use_of(request);
+    struct found found = {0};
+    bool refuses = is_refused(state, &use, time_ms, false, &arena, &found, out);
+    hm_role_set_add(roles, found.token.roles, found.token.roles_count);
+    return refuses;
+}
+
+void hm_state_use_token(struct hm_state *state, const struct hm_request_admit *request,
+                        struct hm_outcome *out)
+{
+    struct token_key key;
+    struct hm_request_enroll use = use_of(request);
+    if (!find_record(&state->view, key_of(&key, hm_state_token_id(use.public_key), &use.machine))) {
+        put_use(state, &use, out);
     }
 }
 

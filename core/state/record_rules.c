@@ -66,7 +66,8 @@ static bool conditions_hold(const struct hm_state *state, const struct hm_reques
 
 /* May a request_write change this scope? Scopes of the core are changed only by requests of their
  * own. */
-static bool may_write(const struct hm_change *change, struct hm_outcome *out)
+static bool may_write(const struct hm_state *state, const struct hm_change *change,
+                      struct hm_outcome *out)
 {
     if (hm_name_is(&change->scope, HM_SCOPE_PLACES) ||
         hm_name_is(&change->scope, HM_SCOPE_RESERVED) ||
@@ -74,6 +75,7 @@ static bool may_write(const struct hm_change *change, struct hm_outcome *out)
         hm_name_is(&change->scope, HM_SCOPE_VHOSTS) ||
         hm_name_is(&change->scope, HM_SCOPE_CONSUMERS) ||
         hm_name_is(&change->scope, HM_SCOPE_LITES) || hm_name_is(&change->scope, HM_SCOPE_BRAKED) ||
+        (hm_name_is(&change->scope, HM_SCOPE_PERMITS) && state->feature >= HM_FEATURE_PERMITS) ||
         change->scope.size == 0) {
         hm_state_refuse(out, HM_DENIED, "scope '%s' is not written directly", change->scope.text);
         return false;
@@ -182,7 +184,7 @@ void hm_decide_write(struct hm_state *state, const struct hm_request_write *requ
     }
     size_t scopes = state->view.records.scope_count;
     for (uint32_t i = 0; i < request->changes_count; i++) {
-        if (!may_write(&request->changes[i], out)) {
+        if (!may_write(state, &request->changes[i], out)) {
             return;
         }
         scopes += opens_scope(state, request, i);

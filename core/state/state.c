@@ -200,7 +200,12 @@ static void apply_entry(void *context, const struct hm_log_entry *entry, struct 
         out->status = HM_BAD_BYTES;
         snprintf(out->reason, sizeof out->reason, "the request is malformed");
     } else {
+        bool had_permits = state->feature >= HM_FEATURE_PERMITS;
         hm_state_decide(state, &message, out);
+        if (!had_permits && state->feature >= HM_FEATURE_PERMITS &&
+            message.kind != HM_MSG_request_secure) {
+            hm_state_clear_permits(state, out);
+        }
         hm_state_write_places(state, out);
     }
 }

@@ -4,7 +4,7 @@
 #include "core/log/sessions.h"
 #include "core/state/allowed_vhosts.h"
 #include "core/state/claim_table.h"
-#include "core/state/state.h"
+#include "core/state/permits.h"
 
 /* Beyond this number of records requests cannot write more. The rest of HM_RECORDS_MAX is for
  * virtual hosts, and for members and hosts, which must always find room. */
@@ -118,6 +118,31 @@ void hm_state_note_arrival(struct hm_state *state, const struct hm_member *membe
  * the recovered state are not known. */
 void hm_state_end_tokens(struct hm_state *state, struct hm_outcome *out);
 
+void hm_state_revoke_token(struct hm_state *state, uint32_t id, struct hm_outcome *out);
+/* Can the key of this request not join by the token that has signed its letter? Otherwise `roles`
+ * gets those of the token. */
+bool hm_state_refuses_token(const struct hm_state *state, const struct hm_request_admit *request,
+                            uint64_t time_ms, struct hm_role_set *roles, struct hm_outcome *out);
+/* Takes a use of that token, unless the key has got the cluster key by one. */
+void hm_state_use_token(struct hm_state *state, const struct hm_request_admit *request,
+                        struct hm_outcome *out);
+
+/* ---- permit_rules.c ---- */
+
+/* Removes the records of scope permits, which modules could write before feature level 6. */
+void hm_state_clear_permits(struct hm_state *state, struct hm_outcome *out);
+/* Updates the permit of a member that has come, changed or gone. Roles that it has given up are not
+ * allowed any more, nor is role control after a leave. The outcome's index stays. */
+void hm_state_note_permit(struct hm_state *state, const struct hm_member *member, bool is_in,
+                          bool has_left, struct hm_outcome *out);
+/* A new token of a node that may not be a control node allows no more than that node has. Without
+ * roles it gets those, in `roles`. False: it is refused. */
+bool hm_state_limit_token(struct hm_state *state, struct hm_request_token *request,
+                          struct hm_role_set *roles, struct hm_outcome *out);
+/* Records who has made the token with this id in hexadecimal, or forgets it. */
+void hm_state_note_token(struct hm_state *state, struct hm_bytes token, bool is_made,
+                         struct hm_outcome *out);
+
 /* ---- consumers.c ---- */
 
 /* Writes the record of a new or changed member if it is a consumer; else deletes the record with
@@ -192,13 +217,14 @@ bool hm_shares_read_fallen(const struct hm_fallen *fallen, struct hm_arena *aren
 /* Decides a request that the log has not had before, by the function hm_decide_NAME. */
 void hm_state_decide(struct hm_state *state, const struct hm_message *request,
                      struct hm_outcome *out);
-#define HM_REQUESTS(row)                                                               \
-    row(found) row(recover) row(join) row(joins) row(leave) /* join_rules.c */         \
-        row(host) row(write) row(emit)                      /* record_rules.c */       \
-        row(fail) row(release)                              /* removal_brake.c */      \
-        row(take)                                           /* vhost_reservations.c */ \
-        row(keep) row(lapse)                                /* lite_request_rules.c */ \
-        row(token) row(enroll)                              /* join_token_rules.c */
+#define HM_REQUESTS(row)                                                                     \
+    row(found) row(recover) row(join) row(joins) row(leave)       /* join_rules.c */         \
+        row(host) row(write) row(emit)                            /* record_rules.c */       \
+        row(fail) row(release)                                    /* removal_brake.c */      \
+        row(take)                                                 /* vhost_reservations.c */ \
+        row(keep) row(lapse)                                      /* lite_request_rules.c */ \
+        row(token) row(enroll)                                    /* join_token_rules.c */   \
+        row(secure) row(admit) row(allow) row(revoke) row(letter) /* permit_rules.c */
 #define HM_DECIDE(name)                                                                    \
     void hm_decide_##name(struct hm_state *state, const struct hm_request_##name *request, \
                           struct hm_outcome *out);

@@ -1,0 +1,58 @@
+/* Who may be a member of a secure cluster, and with which roles: the records of scope permits
+ * (docs/KEYS.md). A cluster that is open has none. Letters are messages signed_letter, and all
+ * other values messages `permit`:
+ *
+ *   secure             the cluster is secure; `roles` are allowed to all members
+ *   key/KEY            the permit of a key
+ *   id/ID              `by` is the key of a node whose id is random
+ *   token/TOKEN        `by` is the key that has made this join token
+ *   letter/KEY/SIGNER  one control node has introduced another one
+ *   exposed/ROLE       `name` was revoked, and could read the secrets of role dns or nginx */
+#pragma once
+
+#include "core/state/state.h"
+#include "core/wire/node_key.h"
+
+#define HM_PERMITS_MAX      16384u
+#define HM_PERMIT_ROLES_MAX 64u
+#define HM_LETTERS_MAX      256u
+/* The roles of a member, and the word "state" for one that carries that feed with role host alone.
+ */
+#define HM_WANTED_MAX 17u
+
+/* A set of roles. */
+struct hm_role_set {
+    struct hm_label items[HM_PERMIT_ROLES_MAX];
+    uint32_t count;
+};
+
+bool hm_roles_have(const struct hm_label *roles, uint32_t count, const char *role);
+/* Adds those that the set lacks, as many as fit. */
+void hm_role_set_add(struct hm_role_set *set, const struct hm_label *roles, uint32_t count);
+/* What has to be allowed for the member to be as it is described. */
+struct hm_role_set hm_permits_wanted(const struct hm_member *member);
+/* Appends what `wanted` needs and `has` lacks, each word behind a space. False: nothing. */
+bool hm_permits_put_lacking(const struct hm_member *wanted, const struct hm_member *has,
+                            struct hm_buf *out);
+
+bool hm_state_is_secure(const struct hm_state *state);
+/* The records whose keys begin with this word and a slash. */
+struct hm_range hm_permits_range(const struct hm_view *view, const char *word);
+/* Decodes a record into `arena`, and with `key` the id behind the slash. False: `record` is NULL,
+ * or of another form. */
+bool hm_permits_read(const struct hm_record *record, struct hm_arena *arena, struct hm_permit *out,
+                     struct hm_id *key);
+/* The record WORD/ID, or with an `id` of NULL the record WORD. False: there is none. */
+bool hm_permits_find(const struct hm_view *view, const char *word, const struct hm_id *id,
+                     struct hm_arena *arena, struct hm_permit *out);
+/* The id of the key that may speak for a node id. */
+struct hm_id hm_permits_key_of(const struct hm_view *view, const struct hm_id *id);
+
+/* Gives the member that a node may become: `asker` without the roles that wait for `hivemind
+ * allow`, which are in `roles`. False: its key has no permit, or was revoked. */
+bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *asker,
+                         struct hm_role_set *roles, struct hm_member *out);
+/* Would this admission be refused at that log time? Then `out` says why, and the request need not
+ * go into the log. */
+bool hm_state_refuses_admit(const struct hm_state *state, const struct hm_request_admit *request,
+                            uint64_t time_ms, struct hm_outcome *out);
