@@ -15,6 +15,7 @@
 /* clang-format off */
 static const struct hm_command *const commands[] = {
     &hm_command_init,          &hm_command_join,          &hm_command_token,
+    &hm_command_allow,         &hm_command_revoke,
     &hm_command_role,          &hm_command_run,           &hm_command_dev,
     &hm_command_check_config,  &hm_command_keygen,        &hm_command_status,
     &hm_command_members,       &hm_command_services,      &hm_command_events,

@@ -495,8 +495,8 @@ static int run_once(const struct hm_run_options *options, struct hm_kept_sockets
     if (status == HM_OK) {
         hm_log_init(&run.log, level_of(&run.settings));
         code = run_node(&run);
-        if (run.end == HM_STALE) {
-            code = put_aside(&run);
+        if (run.end == HM_STALE || (run.end == HM_NOT_READY && run.error.size == 0)) {
+            code = run.end == HM_STALE ? put_aside(&run) : EXIT_OK;
             *again = code == EXIT_OK && !run.stopping;
         }
         hm_log_fini(&run.log);

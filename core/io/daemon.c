@@ -28,7 +28,7 @@
 #define UNANSWERED_MS    10000u
 #define MEMORY_MS        1000u /* least time between two readings of the memory in use */
 #define BUSY_MS          100u  /* of computing between two polls: it is logged */
-#define COUNTERS_OWN     17u
+#define COUNTERS_OWN     18u
 #define COUNTERS_MAX     (COUNTERS_OWN + 2u) /* with those of the caller */
 
 struct hm_daemon {
@@ -261,13 +261,22 @@ static void on_received(void *context, const struct hm_addr *from, bool stream, 
 {
     struct hm_daemon *daemon = context;
     uint64_t began_ns = uv_hrtime();
-    if (form == HM_SEAL_BOUND) {
+    struct hm_id signer = hm_transport_signer(daemon->transport);
+    if (!hm_id_is_none(&signer)) {
+        hm_node_receive_signed(daemon->node, now_of(daemon), from, &signer, cluster, payload);
+    } else if (form == HM_SEAL_BOUND) {
         hm_node_receive(daemon->node, now_of(daemon), from, stream, cluster, payload);
     } else {
         hm_node_receive_unbound(daemon->node, now_of(daemon), from, cluster, payload);
     }
     hm_node_took(daemon->node, from, (uv_hrtime() - began_ns) / 1000);
     daemon->fed = true;
+}
+
+static bool believes(void *context, const struct hm_id *id, const struct hm_id *key_id)
+{
+    const struct hm_daemon *daemon = context;
+    return hm_node_believes(daemon->node, id, key_id);
 }
 
 static void on_stream_up(void *context, const struct hm_addr *addr)
@@ -558,15 +567,15 @@ static void name_counters(struct hm_daemon *daemon, const struct hm_node_config 
     const struct hm_transport_counters *net = hm_transport_counters(daemon->transport);
     const struct hm_disk_times *disk = &daemon->disk_times;
     const struct hm_node_counter counters[COUNTERS_OWN] = {
-        {HM_NODE_SYNC_P50, &disk->p50_us},       {HM_NODE_SYNC_P99, &disk->p99_us},
-        {"net.frames_in", &net->frames_in},      {"net.frames_out", &net->frames_out},
-        {"net.bytes_in", &net->bytes_in},        {"net.bytes_out", &net->bytes_out},
-        {"net.unsealed", &net->unsealed},        {"net.unknown", &net->unknown},
-        {"net.replayed", &net->replayed},        {"net.astray", &net->astray},
-        {"net.malformed", &net->malformed},      {"net.turned_away", &net->turned_away},
-        {"net.unfounded", &net->unfounded},      {"socket.malformed", &daemon->malformed_commands},
-        {HM_NODE_MEMORY, &daemon->memory_bytes}, {HM_NODE_RESERVE_USED, &disk->reserve_used},
-        {HM_NODE_BUSY, &daemon->longest_busy_us}};
+        {HM_NODE_SYNC_P50, &disk->p50_us},        {HM_NODE_SYNC_P99, &disk->p99_us},
+        {"net.frames_in", &net->frames_in},       {"net.frames_out", &net->frames_out},
+        {"net.bytes_in", &net->bytes_in},         {"net.bytes_out", &net->bytes_out},
+        {"net.unsealed", &net->unsealed},         {"net.unknown", &net->unknown},
+        {"net.replayed", &net->replayed},         {"net.astray", &net->astray},
+        {"net.malformed", &net->malformed},       {"net.turned_away", &net->turned_away},
+        {"net.unfounded", &net->unfounded},       {"socket.malformed", &daemon->malformed_commands},
+        {HM_NODE_MEMORY, &daemon->memory_bytes},  {HM_NODE_RESERVE_USED, &disk->reserve_used},
+        {HM_NODE_BUSY, &daemon->longest_busy_us}, {"net.forged", &net->forged}};
     HM_ASSERT(config->counter_count <= COUNTERS_MAX - COUNTERS_OWN);
     memcpy(daemon->counters, counters, sizeof counters);
     for (size_t i = 0; i < config->counter_count; i++) {
@@ -591,7 +600,8 @@ static enum hm_status start_node(struct hm_daemon *daemon, const struct hm_daemo
     node.boot_least = boot_least();
     node.join_count = known_addresses(config->join, config->join_count, node.join, node.join_entry);
     if (getrandom(&node.seed, sizeof node.seed, 0) != (ssize_t)sizeof node.seed ||
-        getrandom(&node.secret, sizeof node.secret, 0) != (ssize_t)sizeof node.secret) {
+        getrandom(&node.secret, sizeof node.secret, 0) != (ssize_t)sizeof node.secret ||
+        getrandom(node.key_seed, sizeof node.key_seed, 0) != (ssize_t)sizeof node.key_seed) {
         hm_buf_printf(error, "the system gives no random bytes");
         return HM_IO;
     }
@@ -612,7 +622,9 @@ static enum hm_status start_node(struct hm_daemon *daemon, const struct hm_daemo
     if (status == HM_OK) {
         struct hm_id id = hm_node_id(daemon->node);
         hm_transport_set_self(daemon->transport, &id);
+        hm_transport_sign(daemon->transport, hm_node_own_key(daemon->node));
     }
+    hm_wipe(node.key_seed, sizeof node.key_seed);
     hm_disk_files_free(files, file_count);
     return status;
 }
@@ -629,8 +641,8 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
 {
     struct hm_daemon *daemon = hm_alloc(1, sizeof *daemon);
     const struct hm_transport_events events = {
-        daemon,    on_received, on_stream_up,     on_stream_down,      on_refused,
-        on_enroll, expects,     on_cluster_asked, on_cluster_answered, on_stream_moves};
+        daemon,  on_received,      on_stream_up,        on_stream_down,  on_refused, on_enroll,
+        expects, on_cluster_asked, on_cluster_answered, on_stream_moves, believes};
     *daemon = (struct hm_daemon){
         .loop = loop,
         .events = config->events,

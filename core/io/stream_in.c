@@ -1,6 +1,6 @@
 /* Incoming streams of the transport. Both ends send a preamble, then the peer proves the key with
- * an empty frame; all further frames carry payloads. Before the proof a connection costs one small
- * struct, for some seconds. */
+ * a frame that is empty, or has its signature; all further frames carry payloads. Before the proof
+ * a connection costs one small struct, for some seconds. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/base/minmax.h"
@@ -12,14 +12,14 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PROOF_BYTES     (HM_STREAM_CLUSTER_BYTES + HM_STREAM_FRAME_EXTRA)
+#define PROOF_BYTES     (HM_STREAM_CLUSTER_BYTES + HM_HELLO_BYTES + HM_STREAM_FRAME_EXTRA)
 #define READ_BYTES      (64u << 10)
 #define FIRST_BYTES     (8u << 10) /* of a turn; each further read may have twice as many */
 #define TURN_MS         5u         /* after which other streams have their turn */
 #define ACCEPTS_A_TURN  64
 #define KEEP_BYTES      (256u << 10)
 #define ACCEPT_PAUSE_MS 100
-#define UNPROVED_BYTES  64
+#define UNPROVED_BYTES  PROOF_BYTES
 /* Between keepalives: longer than at the writing end, which has more to lose. */
 #define IDLE_S 120
 
@@ -39,11 +39,23 @@ struct hm_in_link {
     int fd;
     struct hm_watch *watch;
     struct hm_stream_seal seal;
-    struct hm_buf got; /* not yet processed; at most UNPROVED_BYTES before the proof */
+    struct hm_handshake *handshake; /* of a signed stream, until its first frame; else NULL */
+    struct hm_id peer;              /* who has signed that frame, */
+    struct hm_id peer_key;          /* and with which key; none: nobody */
+    struct hm_buf got;              /* not yet processed; at most UNPROVED_BYTES before the proof */
     hm_ms began;
     hm_ms used;        /* when bytes came last */
     hm_ms frame_began; /* when the last whole frame had come */
 };
+
+static void end_handshake(struct hm_in_link *link)
+{
+    if (link->handshake) {
+        hm_wipe(link->handshake, sizeof *link->handshake);
+        hm_free(link->handshake);
+        link->handshake = NULL;
+    }
+}
 
 static void close_link(struct hm_in_link *link)
 {
@@ -59,6 +71,7 @@ static void close_link(struct hm_in_link *link)
     hm_watch_close(link->watch);
     close(link->fd);
     hm_buf_fini(&link->got);
+    end_handshake(link);
     hm_stream_seal_fini(&link->seal);
     hm_stream_seal_fini(&link->back);
     hm_free(link);
@@ -70,7 +83,7 @@ static bool answer_preamble(struct hm_in_link *link, const struct hm_key *key)
 {
     struct hm_transport *transport = link->transport;
     uint8_t random[HM_PREAMBLE_RANDOM_BYTES];
-    uint8_t ours[HM_GREETING_BYTES];
+    uint8_t ours[HM_SIGNED_GREETING_BYTES];
     size_t size = HM_PREAMBLE_BYTES;
     uint64_t cluster;
     enum hm_status status = hm_preamble_read(key, link->got.data, &cluster);
@@ -84,6 +97,13 @@ static bool answer_preamble(struct hm_in_link *link, const struct hm_key *key)
         size = HM_GREETING_BYTES;
         hm_greeting_make(key, transport->cluster, random, &transport->opener.self.id,
                          link->got.data, ours, &link->seal);
+        if (transport->own && hm_preamble_is_marked(key, link->got.data)) {
+            size = HM_SIGNED_GREETING_BYTES;
+            link->handshake = hm_alloc(1, sizeof *link->handshake);
+            randombytes_buf(link->handshake->secret, sizeof link->handshake->secret);
+            hm_greeting_sign(link->handshake, transport->own, link->got.data, ours);
+            transport->signatures++;
+        }
     } else {
         hm_preamble_make(key, transport->cluster, random, ours);
         hm_stream_seal_init(&link->seal, key, link->got.data, ours, HM_STREAM_FROM_CONNECTOR);
@@ -173,6 +193,23 @@ static bool make_room_for_frame(struct hm_in_link *link)
     return true;
 }
 
+/* Has the node that signed the stream sent this? The first payload is its signature; each further
+ * one begins with the id of its sender. */
+static bool is_from_signer(struct hm_in_link *link, struct hm_bytes payload)
+{
+    if (link->handshake == NULL) {
+        return hm_id_is_none(&link->peer_key) ||
+               hm_bytes_begin(payload, (struct hm_bytes){link->peer.bytes, sizeof link->peer});
+    }
+    bool good = hm_hello_read(link->handshake, payload, &link->seal, &link->peer_key);
+    if (good) {
+        memcpy(link->peer.bytes, payload.data, sizeof link->peer);
+    }
+    link->transport->signatures++;
+    end_handshake(link);
+    return good;
+}
+
 /* Opens one frame and hands its payload on. False: close the link. */
 static bool take_frame(struct hm_in_link *link, struct hm_bytes frame)
 {
@@ -188,6 +225,11 @@ static bool take_frame(struct hm_in_link *link, struct hm_bytes frame)
         transport->counters.malformed++;
         return false;
     }
+    struct hm_bytes payload = hm_get_bytes(&in, hm_reader_left(&in));
+    if (!is_from_signer(link, payload)) {
+        transport->counters.forged++;
+        return false;
+    }
     transport->counters.frames_in++;
     if (link->stage == IN_PROOF) {
         HM_ASSERT(transport->unproved > 0);
@@ -197,11 +239,12 @@ static bool take_frame(struct hm_in_link *link, struct hm_bytes frame)
         make_room(transport, link);
         hm_out_heard_host(transport, &link->from);
     } else if (link->federated) {
-        transport->events.cluster_asked(transport->events.context, link->number,
-                                        hm_get_bytes(&in, hm_reader_left(&in)));
+        transport->events.cluster_asked(transport->events.context, link->number, payload);
     } else {
+        transport->signer = link->peer_key;
         transport->events.received(transport->events.context, &link->from, true, cluster,
-                                   HM_SEAL_BOUND, hm_get_bytes(&in, hm_reader_left(&in)));
+                                   HM_SEAL_BOUND, payload);
+        transport->signer = (struct hm_id){{0}};
     }
     if (transport->plain.capacity > KEEP_BYTES) {
         hm_buf_fini(&transport->plain);
@@ -272,6 +315,9 @@ static void on_readable(void *user, int)
     struct hm_in_link *link = user;
     bool gone = false;
     hm_ms end = hm_now_ms() + TURN_MS;
+    if (link->stage != IN_PROVED && !hm_transport_may_sign(link->transport)) {
+        return;
+    }
     for (size_t most = FIRST_BYTES; read_once(link, most, &gone) && hm_now_ms() < end;) {
         most = hm_min(2 * most, READ_BYTES);
     }

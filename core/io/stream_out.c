@@ -44,7 +44,7 @@ struct hm_out_link {
     struct hm_watch *watch;
     struct hm_stream_seal seal;
     uint8_t ours[HM_PREAMBLE_BYTES];
-    uint8_t theirs[HM_GREETING_BYTES];
+    uint8_t theirs[HM_SIGNED_GREETING_BYTES];
     size_t theirs_size;
     struct hm_id peer;   /* the node at the other end, which has proved its identity */
     struct hm_buf queue; /* not yet sealed: size u32, receiver's id, cluster u64, payload */
@@ -267,6 +267,9 @@ static void on_connected(struct hm_out_link *link)
     }
     randombytes_buf(random, sizeof random);
     hm_preamble_make(&link->transport->key, link->transport->cluster, random, link->ours);
+    if (link->transport->own) {
+        hm_preamble_mark(&link->transport->key, link->ours);
+    }
     if (send(link->fd, link->ours, sizeof link->ours, MSG_NOSIGNAL) != (ssize_t)sizeof link->ours) {
         close_stream(link, HM_IO);
         return;
@@ -276,17 +279,40 @@ static void on_connected(struct hm_out_link *link)
     hm_watch_set(link->watch, HM_WATCH_READ);
 }
 
-/* Appends the empty frame that proves that we have the key. */
-static void seal_proof(struct hm_out_link *link)
+/* Answers the greeting by the frame that proves the cluster key, and this node's own if the
+ * greeting is signed. False: it is forged, or of another node than it says. */
+static bool seal_proof(struct hm_out_link *link, bool is_signed)
 {
-    HM_LOCAL(hm_buf, empty);
-    hm_put_u64(&empty, link->transport->cluster);
-    hm_stream_seal(&link->seal, hm_buf_view(&empty), &link->wire);
+    struct hm_transport *transport = link->transport;
+    const struct hm_transport_events *events = &transport->events;
+    struct hm_stream_seal first = link->seal;
+    struct hm_handshake handshake;
+    struct hm_id peer_key = {{0}};
+    HM_LOCAL(hm_buf, proof);
+    bool good = true;
+    hm_put_u64(&proof, transport->cluster);
+    if (is_signed) {
+        randombytes_buf(handshake.secret, sizeof handshake.secret);
+        good = hm_hello_make(&handshake, transport->own, &transport->opener.self.id, link->ours,
+                             link->theirs, hm_buf_extend(&proof, HM_HELLO_BYTES), &link->seal,
+                             &peer_key);
+        hm_wipe(&handshake, sizeof handshake);
+        transport->signatures += 2;
+    }
+    good = good && (!events->believes || events->believes(events->context, &link->peer, &peer_key));
+    if (good) {
+        hm_stream_seal(is_signed ? &first : &link->seal, hm_buf_view(&proof), &link->wire);
+    }
+    hm_stream_seal_fini(&first);
+    return good;
 }
 
 static void on_greeting(struct hm_out_link *link)
 {
     struct hm_transport *transport = link->transport;
+    if (!hm_transport_may_sign(transport)) {
+        return;
+    }
     ssize_t got = recv(link->fd, link->theirs + link->theirs_size,
                        sizeof link->theirs - link->theirs_size, 0);
     if (got < 0 && (errno == EAGAIN || errno == EINTR)) {
@@ -298,7 +324,8 @@ static void on_greeting(struct hm_out_link *link)
         return;
     }
     link->theirs_size += (size_t)got;
-    if (link->theirs_size < sizeof link->theirs) {
+    bool is_signed = transport->own && link->theirs[0] == HM_SEAL_VERSION_SIGNED;
+    if (link->theirs_size < (is_signed ? HM_SIGNED_GREETING_BYTES : HM_GREETING_BYTES)) {
         return;
     }
     if (hm_greeting_read(&transport->key, link->ours, link->theirs, &link->peer, &link->seal) !=
@@ -307,9 +334,13 @@ static void on_greeting(struct hm_out_link *link)
         close_stream(link, HM_UNSEALED);
         return;
     }
+    if (!seal_proof(link, is_signed)) {
+        transport->counters.forged++;
+        close_stream(link, HM_UNSEALED);
+        return;
+    }
     set_stage(link, OUT_UP);
     link->used = hm_transport_now(transport);
-    seal_proof(link);
     mark_dirty(link);
     transport->events.stream_up(transport->events.context, &link->addr);
 }

@@ -11,6 +11,7 @@
 #include <sys/resource.h>
 
 #define PAYLOAD_BYTES_MAX (HM_WIRE_MESSAGE_BYTES_MAX + 16u)
+#define TURN_SIGNATURES   100u   /* with their X25519 keys some 10 ms of work */
 #define RESTORED_MS       10000u /* a clock that leaps so far may belong to a restored machine */
 
 _Static_assert(PAYLOAD_BYTES_MAX + HM_STREAM_CLUSTER_BYTES <= HM_STREAM_PAYLOAD_BYTES_MAX, "");
@@ -18,6 +19,11 @@ _Static_assert(PAYLOAD_BYTES_MAX + HM_STREAM_CLUSTER_BYTES <= HM_STREAM_PAYLOAD_
 hm_ms hm_transport_now(const struct hm_transport *transport)
 {
     return uv_now(transport->loop);
+}
+
+bool hm_transport_may_sign(const struct hm_transport *transport)
+{
+    return transport->signatures < TURN_SIGNATURES;
 }
 
 void hm_transport_moves(const struct hm_transport *transport, const struct hm_addr *addr)
@@ -88,8 +94,10 @@ static void look_at_clock(struct hm_transport *transport)
 
 static void on_prepare(uv_prepare_t *prepare)
 {
-    look_at_clock(prepare->data);
-    hm_transport_flush(prepare->data);
+    struct hm_transport *transport = prepare->data;
+    transport->signatures = 0;
+    look_at_clock(transport);
+    hm_transport_flush(transport);
 }
 
 static void on_due(void *user)
@@ -195,6 +203,16 @@ void hm_transport_federate(struct hm_transport *transport, const struct hm_key *
 void hm_transport_set_self(struct hm_transport *transport, const struct hm_id *id)
 {
     transport->opener.self = (struct hm_seal_start){*id, transport->sealer.salt};
+}
+
+void hm_transport_sign(struct hm_transport *transport, const struct hm_node_key *key)
+{
+    transport->own = key;
+}
+
+struct hm_id hm_transport_signer(const struct hm_transport *transport)
+{
+    return transport->signer;
 }
 
 void hm_transport_send_to(struct hm_transport *transport, const struct hm_receiver *to, bool stream,

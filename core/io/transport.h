@@ -10,7 +10,7 @@
 #include "core/base/ids.h"
 #include "core/io/socket.h"
 #include "core/wire/message.h"
-#include "core/wire/seal.h"
+#include "core/wire/signed_stream.h"
 
 #include <uv.h>
 
@@ -49,6 +49,9 @@ struct hm_transport_events {
     /* Part of a long frame has come from this host, or gone there: it is slow, and not silent.
      * May be NULL. */
     void (*stream_moves)(void *context, const struct hm_addr *addr);
+    /* May payloads go to the node that has accepted a stream under this id? `key_id` is that of the
+     * key that it has proved; none: it has signed nothing. May be NULL: they may. */
+    bool (*believes)(void *context, const struct hm_id *id, const struct hm_id *key_id);
 };
 
 /* The receiver of a payload. */
@@ -90,6 +93,7 @@ struct hm_transport_counters {
     uint64_t astray;      /* datagrams for an earlier start of this node, and payloads that were not
                              sent because another node had the address */
     uint64_t malformed;   /* bytes that are no frame, and streams that broke the protocol */
+    uint64_t forged;      /* streams with a wrong signature, or in another node's name */
     uint64_t refused;     /* addresses that refused a datagram and a connection */
     uint64_t unfounded;   /* ICMP refusals that quote no datagram of ours: forged, or too late */
     uint64_t dropped;     /* datagrams that the system refused to send */
@@ -111,6 +115,12 @@ void hm_transport_set_cluster(struct hm_transport *transport, uint64_t cluster);
 
 /* Sets the node's own id, once, before anything is sent or received. */
 void hm_transport_set_self(struct hm_transport *transport, const struct hm_id *id);
+/* From now on streams are signed with this key, if the other end has one, too. It must remain valid
+ * until hm_transport_free. */
+void hm_transport_sign(struct hm_transport *transport, const struct hm_node_key *key);
+/* During `received`: the id of the key that has signed the stream; none: no key has. The payload
+ * begins with the node id that this key has signed. */
+struct hm_id hm_transport_signer(const struct hm_transport *transport);
 
 /* Queues a copy of a payload for a node; without an id in `to`, for any node at that address. It
  * goes as a datagram if `stream` is false and it has at most HM_WIRE_DATAGRAM_BYTES_MAX bytes, else

@@ -80,7 +80,10 @@ struct hm_transport {
     struct hm_transport_limits limits; /* defaults filled in */
     struct hm_transport_counters counters;
     struct hm_key key;
-    struct hm_key federation; /* for role dc; zero: there is none */
+    struct hm_key federation;      /* for role dc; zero: there is none */
+    const struct hm_node_key *own; /* NULL: streams are not signed */
+    struct hm_id signer;           /* see hm_transport_signer */
+    unsigned signatures;           /* made or checked in this turn of the loop */
     struct hm_cluster_ask *asks;
     uint64_t cluster;
     struct hm_sockets sockets;
@@ -118,6 +121,9 @@ struct hm_transport {
 };
 
 hm_ms hm_transport_now(const struct hm_transport *transport);
+/* May a handshake go on in this turn of the loop? Otherwise its socket stays readable, and probes
+ * are answered meanwhile. */
+bool hm_transport_may_sign(const struct hm_transport *transport);
 /* Reports stream_moves. */
 void hm_transport_moves(const struct hm_transport *transport, const struct hm_addr *addr);
 

@@ -13,6 +13,7 @@
 #include "core/node/control/event_log.h"
 #include "core/node/control/founding.h"
 #include "core/node/control/join_requests.h"
+#include "core/node/control/key_commands.h"
 #include "core/node/control/proposals.h"
 #include "core/node/control/propose_removals.h"
 #include "core/node/control/recovery.h"
@@ -24,6 +25,7 @@
 #include "core/node/member/feature_level.h"
 #include "core/node/member/feeds.h"
 #include "core/node/member/follow_recovery.h"
+#include "core/node/member/follow_trust.h"
 #include "core/node/member/join_tokens.h"
 #include "core/node/member/joining.h"
 #include "core/node/member/known_members.h"
@@ -38,6 +40,8 @@
 #include "core/node/shared/incoming_requests.h"
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/outgoing_requests.h"
+#include "core/node/shared/peers.h"
+#include "core/node/shared/trusted_nodes.h"
 #include "core/node/status_and_lists.h"
 #include "core/wire/role_ask.h"
 
@@ -64,7 +68,8 @@ struct row {
 static void on_joined(struct hm_node *node, const struct hm_peer *from,
                       const struct hm_message *message)
 {
-    if (!hm_follow_recovery_on_let_in(node, &message->joined) &&
+    if (hm_follow_trust_takes_digest(node, from, &message->joined) &&
+        !hm_follow_recovery_on_let_in(node, &message->joined) &&
         !hm_slice_refresh_on_digest(node, &message->joined)) {
         hm_joining_on_joined(node, from, message);
     }
@@ -125,6 +130,12 @@ static const struct row rows[] = {
     [HM_MSG_moved_ask] = {.message = hm_joining_on_moved_ask, .strangers = true},
     [HM_MSG_moved_tell] = {.message = hm_join_requests_on_moved_tell, .strangers = true},
     [HM_MSG_joined] = {.message = on_joined, .strangers = true},
+    [HM_MSG_trusted_ask] = {.message = hm_follow_trust_on_ask, .strangers = true},
+    [HM_MSG_trusted_nodes] = {.message = hm_follow_trust_on_list, .strangers = true},
+    [HM_MSG_key_probe] = {.message = hm_key_commands_on_probe, .strangers = true},
+    [HM_MSG_key_command] = {.request = hm_key_commands_on_command,
+                            .from = HM_FROM_CONTROL,
+                            .peers = true},
     [HM_MSG_generation] = {.message = hm_follow_recovery_on_generation, .strangers = true},
     [HM_MSG_refusal] = {.message = on_refusal, .strangers = true, .fenced = true},
     [HM_MSG_rival] = {.message = hm_other_cluster_on_rival, .strangers = true},
@@ -428,7 +439,9 @@ void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
         hm_id_equal(&from->id, &node->id) && hm_message_class(message->kind) == HM_CLASS_CONTROL;
     /* One that does not follow its log now, since it is cut off or its disk is full, does not know
      * new members. */
-    bool passes = member || own || row->strangers || (!judges && node->is_control) ||
+    bool passes = member || own || row->strangers ||
+                  (!judges && node->is_control &&
+                   (!hm_trust_is_secure(node) || hm_permissions_is_control(node, &from->id))) ||
                   (row->passing && !hm_generation_knows_log(node));
     if (node->phase == HM_PHASE_FENCED && !row->fenced && !own) {
         hm_generation_refuse_peer(node, from, HM_STALE, hm_generation_fence_text());
@@ -556,18 +569,20 @@ static bool is_of_our_cluster(const struct hm_node *node, uint64_t cluster,
                               const struct hm_message *message)
 {
     enum hm_message_kind kind = message->kind;
-    bool probes_joiner =
-        kind == HM_MSG_reach_datagram || kind == HM_MSG_reach_stream || kind == HM_MSG_reached;
+    bool probes_joiner = kind == HM_MSG_reach_datagram || kind == HM_MSG_reach_stream ||
+                         kind == HM_MSG_reached || kind == HM_MSG_moved_ask;
     bool about_joining = kind == HM_MSG_join || kind == HM_MSG_joined || kind == HM_MSG_refusal ||
                          kind == HM_MSG_keepalive || kind == HM_MSG_founding ||
-                         kind == HM_MSG_rival || probes_joiner;
+                         kind == HM_MSG_rival || kind == HM_MSG_trusted_nodes || probes_joiner;
     /* Between two generations of one cluster, messages about joining and about who is alive are
      * accepted (see hear_other_generation). Lite hosts know no generations. */
-    bool crosses = probes_joiner ||
-                   (kind == HM_MSG_join && message->join.cluster == node->cluster) ||
-                   (kind == HM_MSG_joined && message->joined.cluster == node->cluster) ||
-                   (kind == HM_MSG_generation && message->generation.cluster == node->cluster) ||
-                   (kind == HM_MSG_keepalive && message->keepalive.cluster == node->cluster);
+    bool crosses =
+        probes_joiner || (kind == HM_MSG_join && message->join.cluster == node->cluster) ||
+        (kind == HM_MSG_joined && message->joined.cluster == node->cluster) ||
+        (kind == HM_MSG_generation && message->generation.cluster == node->cluster) ||
+        (kind == HM_MSG_trusted_ask && message->trusted_ask.cluster == node->cluster) ||
+        (kind == HM_MSG_trusted_nodes && message->trusted_nodes.cluster == node->cluster) ||
+        (kind == HM_MSG_keepalive && message->keepalive.cluster == node->cluster);
     if (node->cluster == 0 || cluster == 0) {
         return about_joining;
     }
@@ -628,19 +643,40 @@ static bool is_for_anybody(enum hm_message_kind kind)
     return kind <= HM_MSG_probe_result || (find_row(kind)->strangers && !is_of_log);
 }
 
-/* Reads who asks the role's question that `in` stands behind, if a control node says so. */
-static struct hm_id read_asker(struct hm_node *node, const struct hm_peer *from,
-                               const struct hm_message *question, struct hm_reader *in)
+/* In a secure cluster a stream counts only if it is signed, but a node of the earlier release is
+ * told why it cannot join. What counts by its sender does not come by datagram. */
+static bool lacks_signature(const struct hm_node *node, const struct hm_id *from, bool stream,
+                            enum hm_message_kind kind)
+{
+    return hm_trust_is_secure(node) && hm_id_is_none(&node->signer) &&
+           (stream ? kind != HM_MSG_join
+                   : kind == HM_MSG_level_tell ||
+                         (hm_act_is_feed_datagram(kind) && node->carries_state &&
+                          hm_permissions_has_rights(node, from)));
+}
+
+/* Reads what belongs to the message that `in` stands behind, into `extra`: who asks a role's
+ * question, if a control node says so, or the letter of a joiner. */
+static void read_extra(struct hm_node *node, const struct hm_peer *from,
+                       const struct hm_message *message, struct hm_reader *in,
+                       struct hm_message *extra)
 {
     struct hm_reader next = *in;
-    struct hm_message by;
     struct hm_role_ask ask;
-    if (hm_reader_left(in) == 0 || !hm_role_ask_unwrap(question, &ask) ||
-        hm_message_decode(&next, &node->arena, &by) != HM_OK || by.kind != HM_MSG_asked_by) {
-        return (struct hm_id){{0}};
+    bool joins = message->kind == HM_MSG_join;
+    node->asker = (struct hm_id){{0}};
+    node->letter = NULL;
+    if (hm_reader_left(in) == 0 || !(joins || hm_role_ask_unwrap(message, &ask)) ||
+        hm_message_decode(&next, &node->arena, extra) != HM_OK ||
+        extra->kind != (joins ? HM_MSG_signed_letter : HM_MSG_asked_by)) {
+        return;
     }
     *in = next;
-    return hm_permissions_is_control(node, &from->id) ? by.asked_by.asker : (struct hm_id){{0}};
+    if (joins) {
+        node->letter = &extra->signed_letter.letter;
+    } else if (hm_permissions_is_control(node, &from->id) || hm_peers_is_control(node, &from->id)) {
+        node->asker = extra->asked_by.asker;
+    }
 }
 
 static void receive(struct hm_node *node, const struct hm_addr *from, bool stream, bool bound,
@@ -660,17 +696,18 @@ static void receive(struct hm_node *node, const struct hm_addr *from, bool strea
     node->source.port = 0;
     /* The source of a datagram can be forged. */
     node->first_hand = stream && (!from || hm_addr_same_ip(from, &peer.addr));
-    node->is_itself = hm_permissions_is_itself(node, &peer.id);
+    hm_permissions_judge_sender(node, &peer.id, stream);
     if (bound && cluster && cluster == hm_generation_mark(node)) {
         hm_roll_call_answered(node, &peer.id);
     }
     while (hm_reader_left(&in)) {
         struct hm_message message;
+        struct hm_message extra;
         if (hm_message_decode(&in, &node->arena, &message) != HM_OK) {
             node->dropped++;
             break;
         }
-        node->asker = read_asker(node, &peer, &message, &in);
+        read_extra(node, &peer, &message, &in, &extra);
         bool asks_for_copies =
             message.kind == HM_MSG_moved_ask || message.kind == HM_MSG_moved_tell;
         if (is_own_id && !asks_for_copies) {
@@ -684,6 +721,7 @@ static void receive(struct hm_node *node, const struct hm_addr *from, bool strea
             continue;
         }
         if ((!stream && hm_message_class(message.kind) != HM_CLASS_DATAGRAM) ||
+            lacks_signature(node, &peer.id, stream, message.kind) ||
             (!node->is_itself && !is_for_anybody(message.kind))) {
             node->dropped++; /* it is only sent to pretend another address or name */
         } else if (is_of_our_cluster(node, cluster, &message)) {
@@ -701,7 +739,8 @@ static void receive(struct hm_node *node, const struct hm_addr *from, bool strea
             break;
         }
     }
-    node->first_hand = false;
+    node->first_hand = node->is_proved = node->is_revoked = false;
+    node->letter = NULL;
     node->source = (struct hm_addr){0};
     node->asker = (struct hm_id){{0}};
     hm_arena_clear(&node->arena);
@@ -713,6 +752,14 @@ void hm_node_receive(struct hm_node *node, hm_ms now, const struct hm_addr *from
     node->now = now;
     receive(node, from, stream, true, cluster, payload);
     node->fed = true;
+}
+
+void hm_node_receive_signed(struct hm_node *node, hm_ms now, const struct hm_addr *from,
+                            const struct hm_id *key_id, uint64_t cluster, struct hm_bytes payload)
+{
+    node->signer = *key_id;
+    hm_node_receive(node, now, from, true, cluster, payload);
+    node->signer = (struct hm_id){{0}};
 }
 
 void hm_node_receive_unbound(struct hm_node *node, hm_ms now, const struct hm_addr *from,

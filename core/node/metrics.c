@@ -95,10 +95,11 @@ static void tell_bytes(struct hm_node *node, const struct hm_metric *metric)
 static void tell_dropped(struct hm_node *node, const struct hm_metric *metric)
 {
     static const char *const reasons[][2] = {
-        {"unsealed", "net.unsealed"},   {"unknown", "net.unknown"},
-        {"replayed", "net.replayed"},   {"astray", "net.astray"},
-        {"malformed", "net.malformed"}, {"turned_away", "net.turned_away"},
-        {"unfounded", "net.unfounded"}, {"command", "socket.malformed"},
+        {"unsealed", "net.unsealed"},    {"unknown", "net.unknown"},
+        {"replayed", "net.replayed"},    {"astray", "net.astray"},
+        {"malformed", "net.malformed"},  {"turned_away", "net.turned_away"},
+        {"unfounded", "net.unfounded"},  {"forged", "net.forged"},
+        {"command", "socket.malformed"},
     };
     for (size_t i = 0; i < HM_COUNT(reasons); i++) {
         tell_counter(node, metric, "reason", reasons[i][0], reasons[i][1]);

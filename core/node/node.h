@@ -8,7 +8,7 @@
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
 #include "core/engine/disk.h"
-#include "core/wire/message.h"
+#include "core/wire/node_key.h"
 
 struct hm_node;
 struct hm_module;
@@ -43,6 +43,11 @@ struct hm_node_counter {
 #define HM_NODE_FENCED_FILE   "fenced"
 #define HM_NODE_PROMISE_FILE  "promise"
 #define HM_NODE_FOUNDER_FILE  "founder"
+/* The seed of the node's key, written as a cluster key is; a message signed_letter, by which the
+ * node is let in; the nodes that it trusts, once its cluster is secure. */
+#define HM_NODE_KEY_FILE     "node.key"
+#define HM_NODE_LETTER_FILE  "letter"
+#define HM_NODE_TRUSTED_FILE "trusted"
 
 /* The configuration of a node. What it points to must remain valid until hm_node_free. */
 struct hm_node_config {
@@ -79,6 +84,12 @@ struct hm_node_config {
     /* Random, too; nothing that others see is made of it as it is. Numbers that are drawn from
      * `seed` are sent, and who has some can compute the others. */
     uint64_t secret;
+    /* Random, too: the seed of the node's key, if its data directory has none. Zero: the node has
+     * no key, as one of release 0.6. */
+    uint8_t key_seed[HM_KEY_BYTES];
+    /* The signing key of a join token, by which the node asks to be let in; read in hm_node_start
+     * alone. NULL: there is none. */
+    const struct hm_node_key *token;
     const struct hm_module *const *modules; /* roles and middlewares, in the order of the chain */
     const struct hm_conf_node *const *sections; /* one for each module; NULL: none given */
     const struct hm_conf_node *root;            /* the whole configuration; may be NULL */
@@ -117,7 +128,7 @@ enum hm_act_kind {
      * the machine; with `status` HM_OK also the cluster key. */
     HM_ACT_ENROLLED,
     /* The node has stopped; `status` says why (HM_OK: it was asked to; HM_STALE: put its control
-     * data aside and start a new node). */
+     * data aside and start a new node; HM_NOT_READY: start it again). */
     HM_ACT_STOPPED,
 };
 
@@ -168,6 +179,13 @@ HM_MUST_USE enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64
  * decode is counted and dropped. */
 void hm_node_receive(struct hm_node *node, hm_ms now, const struct hm_addr *from, bool stream,
                      uint64_t cluster, struct hm_bytes payload);
+/* The same from a stream that the key with this id has signed. */
+void hm_node_receive_signed(struct hm_node *node, hm_ms now, const struct hm_addr *from,
+                            const struct hm_id *key_id, uint64_t cluster, struct hm_bytes payload);
+/* May payloads go to a process that says that it is node `id`, and has proved this key (none: no
+ * key)? */
+bool hm_node_believes(const struct hm_node *node, const struct hm_id *id,
+                      const struct hm_id *key_id);
 /* Tells how long that took. Questions of hosts are dropped for the rest of a second of which those
  * from the same address have taken half: others want answers, too. */
 void hm_node_took(struct hm_node *node, const struct hm_addr *from, uint64_t us);
@@ -248,6 +266,8 @@ const struct hm_view *hm_node_view(const struct hm_node *node);
 /* NULL where the node is no consumer. */
 const struct hm_catalog *hm_node_catalog(const struct hm_node *node);
 struct hm_id hm_node_id(const struct hm_node *node);
+/* The key of a node that has started; valid until hm_node_free. */
+const struct hm_node_key *hm_node_own_key(const struct hm_node *node);
 bool hm_node_is_ready(const struct hm_node *node);
 /* Of the event log; false and none where the node has none. */
 bool hm_node_is_leader(const struct hm_node *node);

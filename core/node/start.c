@@ -15,6 +15,7 @@
 #include "core/node/shared/generation.h"
 #include "core/node/shared/node_struct.h"
 #include "core/node/shared/phase.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #include <string.h>
 
@@ -108,6 +109,23 @@ void hm_node_free(struct hm_node *node)
 
 /* ---- start ---- */
 
+static struct hm_id draw_id(struct hm_node *node)
+{
+    return hm_node_key_name(&node->trust->key, hm_random_id(&node->random));
+}
+
+/* A node that has joined a secure cluster without role control works as before until the role is
+ * allowed to it: without the log it could serve nothing. */
+static void withhold_control(struct hm_node *node)
+{
+    if (node->is_control && hm_trust_is_secure(node) &&
+        !hm_trust_is_control(node, &node->trust->key.id)) {
+        node->trust->withholds_control = true;
+        node->is_control = false;
+        node->carries_state = node->consumes;
+    }
+}
+
 /* Gives the node a new id, so that others do not count the votes of the old one as its own. It
  * keeps the cluster, so that it never founds another one. */
 static void become_another(struct hm_node *node, const struct hm_id *id)
@@ -155,7 +173,7 @@ static enum hm_status take_identity(struct hm_node *node, struct hm_bytes conten
     node->boot = identity.boot + 1;
     node->journal_begun = identity.voted;
     if (is_copy(node, &identity)) {
-        struct hm_id fresh = hm_random_id(&node->random);
+        struct hm_id fresh = draw_id(node);
         hm_act_log(node, HM_LOG_WARN, "data directory is a copy",
                    "of=%s next=\"joins under another id\"", identity.name.text);
         become_another(node, &fresh);
@@ -171,15 +189,15 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
     bool identified = false;
     bool journal = false;
     bool snapshot = false;
-    struct hm_id fresh = hm_random_id(&node->random);
+    struct hm_id fresh = draw_id(node);
     node->id = fresh;
     node->boot = 1;
     node->kept = hm_alloc(count, sizeof *node->kept);
     for (size_t i = 0; i < count; i++) {
         if (strcmp(files[i].name, HM_NODE_IDENTITY_FILE) == 0) {
-            enum hm_status status = take_identity(node, files[i].content, error);
-            if (status != HM_OK) {
-                return status;
+            enum hm_status taken = take_identity(node, files[i].content, error);
+            if (taken != HM_OK) {
+                return taken;
             }
             identified = true;
         } else if (strcmp(files[i].name, HM_NODE_REJOIN_FILE) == 0) {
@@ -195,13 +213,28 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
         } else if (strncmp(files[i].name, "snapshot-", 9) == 0) {
             snapshot = true;
         } else if (strcmp(files[i].name, HM_NODE_FORMAT_FILE) != 0 &&
+                   strcmp(files[i].name, HM_NODE_KEY_FILE) != 0 &&
                    strcmp(files[i].name, HM_NODE_STATE_FILE) != 0) {
             node->kept[node->kept_count] = files[i];
             node->kept[node->kept_count++].content = hm_bytes_copy(files[i].content);
         }
     }
-    if (rejoins && !identified) { /* its control data was put aside */
-        enum hm_status status = take_identity(node, rejoins->content, error);
+    bool was_put_aside = rejoins && !identified;
+    enum hm_status status = was_put_aside ? take_identity(node, rejoins->content, error) : HM_OK;
+    if (status == HM_OK && hm_trust_has_lost_key(node)) {
+        if (journal) {
+            hm_buf_printf(error, "file " HM_NODE_KEY_FILE " is gone, or has another key: the node "
+                                 "joins with a new one, without its control data");
+            return HM_STALE;
+        }
+        hm_act_log(node, HM_LOG_WARN, "key of the node is gone",
+                   "file=" HM_NODE_KEY_FILE " next=\"joins under another id\"");
+        become_another(node, &fresh);
+    }
+    if (!journal) {
+        withhold_control(node);
+    }
+    if (was_put_aside) {
         if (node->is_control) { /* the votes of the old id are counted elsewhere */
             become_another(node, &fresh);
         }
@@ -242,6 +275,9 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
     node->wall_offset = wall_ms - now;
     enum hm_status status = hm_data_format_check(node, files, file_count, error);
     if (status == HM_OK) {
+        status = hm_trust_recall(node, files, file_count, error);
+    }
+    if (status == HM_OK) {
         status = take_files(node, files, file_count, error);
     }
     if (status != HM_OK) {
@@ -274,6 +310,9 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
     }
     hm_data_format_keep(node);
     hm_data_keep_identity(node);
+    if (!hm_id_equal(&node->trust->owner, &node->trust->key.id)) {
+        hm_trust_keep(node); /* after the identity with the new id */
+    }
     node->fed = true;
     return HM_OK;
 }

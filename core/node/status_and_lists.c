@@ -11,6 +11,7 @@
 #include "core/node/control/founding.h"
 #include "core/node/control/recovery.h"
 #include "core/node/logs/named_logs.h"
+#include "core/node/member/follow_trust.h"
 #include "core/node/member/joining.h"
 #include "core/node/member/known_members.h"
 #include "core/node/modules.h"
@@ -22,6 +23,7 @@
 #include "core/node/shared/peers.h"
 #include "core/node/shared/phase.h"
 #include "core/node/shared/roles.h"
+#include "core/node/shared/trusted_nodes.h"
 #include "core/wire/role_ask.h"
 
 #include <stdarg.h>
@@ -185,6 +187,14 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
         }
         return HM_NO_QUORUM;
     }
+    HM_LOCAL(hm_buf, waits);
+    if (hm_follow_trust_waits(node, &waits)) {
+        snprintf(text, size,
+                 "%s gets role%s when this is run on a control node: hivemind allow %s%s",
+                 node->config.name.text, hm_buf_text(&waits), node->config.name.text,
+                 hm_buf_text(&waits));
+        return HM_NOT_READY;
+    }
     if (role) {
         size_t having = hm_members_count_role(&node->view->members, role);
         snprintf(text, size,
@@ -342,6 +352,8 @@ void hm_commands_on_status_query(struct hm_node *node, const struct hm_request *
         fact(node, "rival", "%s", rival);
     }
     fact(node, "cluster", "%016llx", (unsigned long long)node->cluster);
+    fact(node, "id", "%s", HM_ID_TEXT(&node->id));
+    fact(node, "secure", "%s", hm_trust_is_secure(node) ? "yes" : "no");
     fact(node, "members", "%llu", (unsigned long long)node->view->total);
     fact(node, "members.known", "%zu", node->view->members.count);
     fact(node, "epoch", "%llu", (unsigned long long)node->view->epoch);

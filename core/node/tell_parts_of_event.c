@@ -2,17 +2,20 @@
 #include "core/node/control/propose_removals.h"
 #include "core/node/dispatch.h"
 
+#include "core/base/words.h"
 #include "core/node/accidents/accidents.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/consumer/first_copy.h"
 #include "core/node/consumer/lite_hosts.h"
 #include "core/node/logs/named_logs.h"
 #include "core/node/member/feature_level.h"
+#include "core/node/member/follow_trust.h"
 #include "core/node/member/known_members.h"
 #include "core/node/member/membership.h"
 #include "core/node/member/user_events.h"
 #include "core/node/metrics.h"
 #include "core/node/modules.h"
+#include "core/node/shared/trusted_nodes.h"
 
 static void refresh_host(struct hm_node *node, const struct hm_id *host)
 {
@@ -136,6 +139,9 @@ void hm_events_on_event(struct hm_node *node, const struct hm_event *event)
         break;
     case HM_MSG_user_event:
         forget_host(node, &body.user_event);
+        if (hm_text_is(body.user_event.name, HM_KEYS_EVENT)) {
+            hm_follow_trust_on_event(node, event);
+        }
         break;
     case HM_MSG_records_changed:
         for (uint32_t i = 0; i < body.records_changed.changes_count; i++) {
@@ -145,6 +151,9 @@ void hm_events_on_event(struct hm_node *node, const struct hm_event *event)
     default:
         break;
     }
+    const struct hm_member *member = hm_event_member(&body);
+    node->trust->is_outdated |= (member && member->feeds) || body.kind == HM_MSG_member_changed ||
+                                body.kind == HM_MSG_epoch_raised;
     bool news = hm_user_events_is_news(node, event);
     /* Events that are only in feed `state` come once. They are news, except when a control node
      * applies its log again. */
@@ -162,6 +171,7 @@ void hm_events_on_event(struct hm_node *node, const struct hm_event *event)
 
 void hm_events_on_replaced(struct hm_node *node)
 {
+    node->trust->is_outdated = true;
     hm_known_members_reload(node);
     hm_named_logs_recall_leaves(node);
     hm_lite_hosts_reload(node);

@@ -96,6 +96,7 @@ test('resolved', find_program('test_resolved.py'), args: [meson.project_build_ro
   suite: 'system', timeout: 120, env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
 foreach name : [
     'addresses',
+    'keys',
     'backup',
     'brake',
     'checks',

@@ -3,6 +3,7 @@
 
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/node_permissions.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #include <stdio.h>
 
@@ -56,7 +57,7 @@ void hm_moved_voters_note(struct hm_node *node, const struct hm_id *from,
     /* A control node that was just started may not have applied its log, and knows no members. */
     bool is_true = itself ? node->is_itself
                           : node->view->cluster == 0 || hm_permissions_has_rights(node, from);
-    if (!committed || !is_true ||
+    if (!committed || !is_true || (hm_trust_is_secure(node) && !node->is_proved) ||
         (node->control.raft && hm_raft_has_quorum(node->control.raft, node->now))) {
         return;
     }

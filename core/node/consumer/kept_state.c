@@ -52,8 +52,7 @@ static void write_copy(struct hm_node *node)
     struct hm_message message = HM_MSG(state_snapshot);
     hm_view_describe(node->view, &arena, &message.state_snapshot);
     message.state_snapshot.time_ms = wall_ms(node);
-    hm_message_encode(&content, &message);
-    hm_put_u32(&content, hm_crc32c(0, hm_buf_view(&content)));
+    hm_data_put_checked(&content, &message);
     hm_ms wait = content.size * 1000 / BYTES_PER_S;
     kept->write_at = node->now + hm_max(wait, WAIT_LEAST_MS);
     if (hm_data_keep_copy(node, HM_NODE_STATE_FILE, &content)) {

@@ -18,6 +18,7 @@
 #include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/phase.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #define SILENCE_MS       3000u
 #define VOTER_SILENCE_MS 1000u
@@ -347,10 +348,15 @@ static bool is_from_participant(struct hm_node *node, const struct hm_peer *from
 void hm_event_log_on_message(struct hm_node *node, const struct hm_peer *from,
                              const struct hm_message *message)
 {
-    if (!node->control.logs || node->phase == HM_PHASE_FENCED || awaits_identity(node) ||
-        hm_recovery_meets_other_leader(node, from, message) ||
-        is_of_strange_generation(node, message) || !is_from_participant(node, from, message) ||
-        hm_logs_input(node->control.logs, node->now, from, message) != HM_OK) {
+    if (node->control.logs && hm_trust_is_secure(node) &&
+        !hm_permissions_is_control(node, &from->id)) {
+        hm_trust_ask(node, from); /* it may have come while this node was away */
+        node->dropped++;
+    } else if (!node->control.logs || node->phase == HM_PHASE_FENCED || awaits_identity(node) ||
+               hm_recovery_meets_other_leader(node, from, message) ||
+               is_of_strange_generation(node, message) ||
+               !is_from_participant(node, from, message) ||
+               hm_logs_input(node->control.logs, node->now, from, message) != HM_OK) {
         node->dropped++;
     }
 }

@@ -14,6 +14,7 @@
 #include "core/node/shared/incoming_requests.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/phase.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #include <string.h>
 
@@ -437,8 +438,16 @@ static void propose_founding(struct hm_node *node)
     }
     hm_message_encode(&body, &HM_MSG(request_found, .cluster = foundation->cluster,
                                      .history = hm_random_id(&node->random), .founder = founder));
-    if (hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending) == HM_OK) {
-        foundation->cluster = 0;
+    if (hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending) != HM_OK) {
+        return;
+    }
+    foundation->cluster = 0;
+    struct hm_node_with_key own = {node->id, node->trust->key.id};
+    if (foundation->marked && !foundation->feature && !hm_id_is_none(&own.key)) {
+        /* `hivemind init` founds a secure cluster. */
+        hm_buf_clear(&body);
+        hm_message_encode(&body, &HM_MSG(request_secure, .nodes = &own, .nodes_count = 1));
+        (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
     }
 }
 

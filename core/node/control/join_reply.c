@@ -4,6 +4,7 @@
 
 #include "core/node/accidents/accidents.h"
 #include "core/node/shared/act_queue.h"
+#include "core/node/shared/trusted_nodes.h"
 
 static bool is_in(const struct hm_joined *digest, const struct hm_id *id)
 {
@@ -72,11 +73,17 @@ void hm_join_reply_send(struct hm_node *node, const struct hm_join *join, enum h
                                  .generation = node->generation_durable,
                                  .history = node->view->history};
     HM_LOCAL(hm_arena, arena);
+    const struct hm_peer joiner = {join->member.id, join->member.addr};
+    hm_trust_renew(node);
+    if (status == HM_OK && node->is_control && hm_trust_is_secure(node)) {
+        struct hm_message list = hm_trust_list(node, join->call);
+        hm_act_send(node, &joiner, &list);
+    }
     if (status == HM_OK) {
         fill_digest(node, join, &arena, digest);
         if (join->cluster == node->cluster) {
             hm_missed_events_find(node, join->told, digest->members_place, &arena, &digest->missed);
         }
     }
-    hm_act_send(node, &(struct hm_peer){join->member.id, join->member.addr}, &message);
+    hm_act_send(node, &joiner, &message);
 }

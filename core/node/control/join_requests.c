@@ -5,10 +5,13 @@
 
 #include "core/node/accidents/accidents.h"
 #include "core/node/control/founding.h"
+#include "core/node/control/key_commands.h"
 #include "core/node/control/proposals.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/peers.h"
+#include "core/node/shared/trusted_nodes.h"
+#include "core/state/permits.h"
 
 #include <stdio.h>
 
@@ -56,7 +59,7 @@ static void tick_joins(struct hm_node *node);
 static void refuse_join(struct hm_node *node, const struct hm_join *join, enum hm_status status,
                         const char *does)
 {
-    char reason[512];
+    char reason[1024];
     snprintf(reason, sizeof reason, "%s at %s %s", node->config.name.text,
              HM_ADDR_TEXT(&node->config.addr), does);
     hm_join_reply_send(node, join, status, reason);
@@ -97,10 +100,16 @@ static void pass_on(struct hm_node *node, const struct hm_join *join)
     send_on(node, &control, join);
 }
 
-/* Is the joiner a member already, with the same name, address and roles? */
+/* Is the joiner a member already, with the same name and address, and those of its roles that are
+ * allowed? */
 static bool is_as_known(const struct hm_node *node, const struct hm_member *asker)
 {
     const struct hm_member *known = hm_members_find(&node->view->members, &asker->id);
+    struct hm_role_set roles;
+    struct hm_member allowed;
+    if (hm_trust_is_secure(node) && hm_permits_restrict(node->view, asker, &roles, &allowed)) {
+        asker = &allowed;
+    }
     bool same = known && known->boot <= asker->boot && hm_addr_equal(&known->addr, &asker->addr) &&
                 hm_name_equal(&known->name, &asker->name) &&
                 known->roles_count == asker->roles_count && known->feature == asker->feature &&
@@ -567,6 +576,50 @@ static void ask_joiner(struct hm_node *node, const struct hm_join *join)
         hm_act_send(node, &known, &question);
     }
     hm_act_send(node, &joiner, &question);
+    if (hm_trust_is_secure(node)) { /* a newcomer is to be told if datagrams do not reach it */
+        hm_act_send_stream(node, &joiner, &question);
+    }
+}
+
+/* The leader of a secure cluster decides a join that it has from the joiner itself, by its key.
+ * `is_answered`: the joiner is a member as far as it may be, and waits for more roles. */
+static void judge_key(struct hm_node *node, const struct hm_id *from, const struct hm_join *join,
+                      bool is_answered)
+{
+    HM_LOCAL(hm_buf, why);
+    if (join->member.feature < HM_FEATURE_PERMITS) {
+        refuse_join(node, join, HM_WRONG_FEATURE,
+                    "leads a secure cluster, where each node has a key: upgrade this one");
+    } else if (!hm_id_equal(from, &join->member.id) || hm_id_is_none(&node->signer)) {
+        if (join->hops) {
+            ask_joiner(node, join);
+        }
+    } else if (!hm_key_commands_admit(node, &join->member, &why)) {
+        refuse_join(node, join, HM_REMOVED, hm_buf_text(&why));
+    } else if (!is_answered) {
+        let_wait(node, join);
+    }
+}
+
+/* In a secure cluster the joiner believes a control node, and a consumer only if none answers. The
+ * leader is to know what a member waits for. */
+static void answer_unchanged(struct hm_node *node, const struct hm_id *from,
+                             const struct hm_join *join)
+{
+    HM_LOCAL(hm_buf, lacking);
+    bool is_secure = hm_trust_is_secure(node);
+    bool waits =
+        is_secure &&
+        hm_permits_put_lacking(&join->member,
+                               hm_members_find(&node->view->members, &join->member.id), &lacking);
+    if (!is_secure || node->carries_state) {
+        hm_join_reply_send(node, join, HM_OK, "");
+    }
+    if (waits && hm_node_is_leader(node)) {
+        judge_key(node, from, join, true);
+    } else if (is_secure && (node->is_control ? waits && !is_without_leader(node) : !join->hops)) {
+        pass_on(node, join);
+    }
 }
 
 void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *request)
@@ -615,11 +668,13 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
     } else if (hm_permissions_join(node, &request->from, join) != HM_OK) {
         hm_join_reply_send(node, join, HM_DENIED, "not asked for by the joiner");
     } else if (is_unchanged_member(node, join)) {
-        hm_join_reply_send(node, join, HM_OK, "");
+        answer_unchanged(node, &request->from, join);
     } else if (!hm_node_is_leader(node)) {
         pass_on(node, join);
     } else if (hm_other_cluster_gives_way(node)) {
         refuse_join(node, join, HM_NOT_READY, "gives way to another cluster with the same key");
+    } else if (hm_state_is_secure(node->control.state)) {
+        judge_key(node, &request->from, join, false);
     } else if (!is_from_joiner(node, &request->from, join)) {
         if (join->hops) { /* else the joiner asks again, and proves meanwhile who it is */
             ask_joiner(node, join);

@@ -14,6 +14,7 @@
 #include "core/node/shared/incoming_requests.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/phase.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -82,7 +83,7 @@ static void fence(struct hm_node *node, uint64_t generation)
 
 /* ---- another generation is claimed ----
  *
- * Every node with the cluster key can claim that the control plane was recovered. So a control node
+ * In an open cluster every node can claim that the control plane was recovered. So a control node
  * with a log compares the claim with what it sees itself: with a quorum it was not left behind. */
 
 /* Called at each tick: notes since when this generation has had a quorum, or has had none. */
@@ -98,12 +99,21 @@ static void note_quorum(struct hm_node *node)
     }
 }
 
-/* Does the claim come from the control plane itself? That is over a stream from the address of a
- * voter of our log, or from one under join:. */
+bool hm_recovery_may_claim(const struct hm_node *node)
+{
+    return !hm_trust_is_secure(node) ||
+           (hm_trust_is_control(node, &node->signer) && !node->is_revoked);
+}
+
+/* Does the claim come from the control plane itself? In an open cluster that is over a stream from
+ * the address of a voter of our log, or from one under join:. */
 static bool is_first_hand(const struct hm_node *node, const struct hm_peer *from)
 {
     size_t count;
     const struct hm_voter *voters = hm_raft_voters(node->control.raft, &count);
+    if (hm_trust_is_secure(node)) {
+        return hm_recovery_may_claim(node);
+    }
     return node->first_hand &&
            (HM_FIND(voters, count, voter, hm_addr_equal(&voter->addr, &from->addr)) ||
             HM_FIND(node->config.join, node->config.join_count, addr,

@@ -33,3 +33,6 @@ void hm_recovery_on_recover(struct hm_node *node, const struct hm_request *reque
  * of the recovered log are sent. */
 void hm_recovery_say_generation(struct hm_node *node);
 void hm_recovery_on_rejoin(struct hm_node *node, const struct hm_request *request);
+/* May the sender of the message that is being handled say that there is another generation, or
+ * another leader? In a secure cluster only a trusted control node may. */
+bool hm_recovery_may_claim(const struct hm_node *node);

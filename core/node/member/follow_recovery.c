@@ -11,6 +11,7 @@
 #include "core/node/shared/generation.h"
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/peers.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #define ASK_EVERY_MS 500u
 #define DOUBT_MS     5000u /* delay after an answer without a newer generation */
@@ -89,7 +90,9 @@ static void ask_for_digest(struct hm_node *node, const struct hm_peer *from)
  * Any other node asks the newer generation to let it in. */
 static void hear_generation(struct hm_node *node, const struct hm_peer *from, uint64_t generation)
 {
-    if (hm_recovery_has_log(node)) {
+    if (hm_recovery_has_log(node) && !hm_recovery_may_claim(node)) {
+        hm_trust_ask(node, from);
+    } else if (hm_recovery_has_log(node)) {
         hm_recovery_meet_generation(node, from, generation);
     } else if (node->cluster && number_of(generation) > number_of(node->generation)) {
         ask_for_digest(node, from);

@@ -17,6 +17,7 @@
 #include "core/node/shared/peers.h"
 #include "core/node/shared/phase.h"
 #include "core/node/shared/roles.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -44,6 +45,7 @@ struct hm_joining {
     uint64_t last_call;
     /* A member that may have been removed sends one join, and remains a member meanwhile. */
     bool asks_once;
+    hm_ms began_at;       /* when this node began to ask */
     hm_ms silent_since;   /* since when no join was answered */
     bool by_datagram;     /* a member has reached this node over UDP since then */
     bool by_stream;       /* and over TCP */
@@ -65,7 +67,7 @@ const char *hm_joining_obstacle(const struct hm_node *node)
 void hm_joining_begin(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
-    joining->ask_at = joining->silent_since = node->now;
+    joining->ask_at = joining->began_at = joining->silent_since = node->now;
     joining->backoff_ms = BACKOFF_FIRST_MS;
     joining->hurried = 0;
     joining->hurries = joining->by_datagram = joining->by_stream = joining->connects = false;
@@ -95,8 +97,7 @@ static uint64_t next_call(struct hm_node *node)
     return ++joining->last_call;
 }
 
-/* Has this process sent a join with this number? */
-static bool is_own_call(const struct hm_node *node, uint64_t call)
+bool hm_joining_is_own_call(const struct hm_node *node, uint64_t call)
 {
     return call > node->joining->calls_before && call <= node->joining->last_call;
 }
@@ -119,7 +120,12 @@ uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
             wanted[join.join.wanted_count++].name = name;
         }
     }
-    hm_act_send(node, to, &join);
+    HM_LOCAL(hm_buf, bytes);
+    hm_message_encode(&bytes, &join);
+    if (node->phase == HM_PHASE_JOINING) {
+        hm_buf_append(&bytes, node->trust->letter.data, node->trust->letter.size);
+    }
+    hm_act_send_bytes(node, to, hm_buf_view(&bytes));
     return join.join.call;
 }
 
@@ -164,13 +170,17 @@ static bool lets_in(const struct hm_node *node, const struct hm_id *id)
 }
 
 /* The addresses that this node knows from before: those that file `identity` kept over a restart,
- * and those of the members; none: that one is not asked now. */
+ * the trusted nodes, and the members; none: that one is not asked now. */
 static struct hm_addr known_address(const struct hm_node *node, size_t at)
 {
     if (at < node->known_count) {
         return node->known[at];
     }
-    const struct hm_member *member = node->view->members.items[at - node->known_count];
+    at -= node->known_count;
+    if (at < node->trust->count) {
+        return node->trust->nodes[at].addr;
+    }
+    const struct hm_member *member = node->view->members.items[at - node->trust->count];
     return lets_in(node, &member->id)
                ? hm_moved_voters_whereabouts(node, &(struct hm_peer){member->id, member->addr}).addr
                : (struct hm_addr){0};
@@ -201,7 +211,7 @@ static bool next_known(struct hm_node *node, struct hm_addr *out)
         *out = hm_moved_voters_whereabouts(node, &leader).addr;
         return true;
     }
-    size_t count = node->known_count + node->view->members.count;
+    size_t count = node->known_count + node->trust->count + node->view->members.count;
     for (size_t tries = 0; tries < count; tries++) {
         *out = known_address(node, node->joining->next_known++ % count);
         if (!hm_addr_is_none(out) && !hm_addr_equal(out, &node->config.addr)) {
@@ -245,6 +255,24 @@ static void keep_reason(struct hm_node *node, struct hm_bytes reason, const char
 {
     node->joining->obstacle = obstacle;
     hm_buf_set(&node->joining->why, reason);
+}
+
+bool hm_joining_is_unanswered(const struct hm_node *node)
+{
+    return node->phase == HM_PHASE_JOINING && node->now >= node->joining->began_at + ANSWER_MS;
+}
+
+void hm_joining_distrust(struct hm_node *node, const struct hm_addr *addr)
+{
+    char text[320];
+    snprintf(text, sizeof text,
+             "%s answers as a control node, but none that this node knew has introduced it; if the "
+             "cluster was restored there without the key of a control node: `hivemind join TOKEN` "
+             "here, with a token from there",
+             HM_ADDR_TEXT(addr));
+    if (hm_joining_is_unanswered(node)) {
+        keep_reason(node, hm_bytes_of_text(text), "trust");
+    }
 }
 
 void hm_joining_unsealed(struct hm_node *node, const struct hm_addr *addr)
@@ -309,7 +337,7 @@ void hm_joining_on_reach(struct hm_node *node, const struct hm_peer *from,
 {
     bool stream = message->kind == HM_MSG_reach_stream;
     uint64_t call = stream ? message->reach_stream.call : message->reach_datagram.call;
-    if (!is_own_call(node, call)) {
+    if (!hm_joining_is_own_call(node, call)) {
         return;
     }
     /* A cluster exists there, even if its answer to the join cannot get through. */
@@ -323,7 +351,7 @@ void hm_joining_on_moved_ask(struct hm_node *node, const struct hm_peer *from,
                              const struct hm_message *message)
 {
     uint64_t call = message->moved_ask.call;
-    bool same = is_own_call(node, call);
+    bool same = hm_joining_is_own_call(node, call);
     if (node->phase < HM_PHASE_JOINING || node->phase > HM_PHASE_MEMBER) {
         return;
     }
@@ -473,6 +501,7 @@ static const char *obstacle_of(uint16_t status)
 {
     return status == HM_UNREACHABLE     ? "udp"
            : status == HM_NAME_TAKEN    ? "name"
+           : status == HM_REMOVED       ? "allow"
            : status == HM_DENIED        ? "copy"
            : status == HM_WRONG_CLUSTER ? "cluster"
                                         : NULL;
@@ -509,14 +538,14 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_peer *from,
                           const struct hm_message *message)
 {
     const struct hm_joined *digest = &message->joined;
-    if (is_own_call(node, digest->call)) {
+    if (hm_joining_is_own_call(node, digest->call)) {
         meet_controls(node, digest);
     }
-    if (node->phase == HM_PHASE_MEMBER && is_own_call(node, digest->call)) {
+    if (node->phase == HM_PHASE_MEMBER && hm_joining_is_own_call(node, digest->call)) {
         check_membership(node, from, digest);
         return;
     }
-    if (node->phase != HM_PHASE_JOINING || !is_own_call(node, digest->call)) {
+    if (node->phase != HM_PHASE_JOINING || !hm_joining_is_own_call(node, digest->call)) {
         return;
     }
     node->joining->silent_since = node->now;

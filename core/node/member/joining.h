@@ -37,3 +37,9 @@ void hm_joining_connected(struct hm_node *node);
 /* The node at this address accepts connections, but answers no frame: it has another cluster key,
  * or hangs. */
 void hm_joining_unsealed(struct hm_node *node, const struct hm_addr *addr);
+/* Has this process sent a join with this number? */
+bool hm_joining_is_own_call(const struct hm_node *node, uint64_t call);
+/* Has this node asked to be let in for a second, and is not? */
+bool hm_joining_is_unanswered(const struct hm_node *node);
+/* A control node that this node does not trust has answered from there: `status` says so. */
+void hm_joining_distrust(struct hm_node *node, const struct hm_addr *addr);

@@ -13,6 +13,7 @@
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/phase.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #define REPORT_AGAIN_MS 1000u
 #define TOLD_GRACE_S    30u /* most that a plain host can have others wait for a third member */
@@ -311,7 +312,8 @@ void hm_membership_on_stopping(struct hm_node *node, const struct hm_peer *from,
     }
     struct hm_member_stops *stops = &told.member_stops;
     bool is_from_control = hm_peers_is_control(node, &from->id);
-    if (!is_from_control && !hm_id_equal(&from->id, &stops->target)) {
+    if ((!is_from_control && !hm_id_equal(&from->id, &stops->target)) ||
+        (hm_trust_is_secure(node) && !node->is_proved && !hm_id_equal(&from->id, &node->id))) {
         stops->grace_s = (uint16_t)hm_min(stops->grace_s, TOLD_GRACE_S);
     }
     const struct hm_member *member = hm_members_find(&node->view->members, &stops->target);
@@ -346,6 +348,14 @@ void hm_membership_tell_stopping(struct hm_node *node)
         hm_act_send(node, &observers[i], &message);
     }
     send_to_control(node, &message);
+    if (hm_trust_is_secure(node) && message.stopping.grace_s > TOLD_GRACE_S) {
+        /* So long a time needs a signature; the datagrams count if no stream is there in time. */
+        struct hm_peer controls[HM_PEERS_MAX];
+        count = hm_peers_with_role(node, "control", controls, HM_PEERS_MAX);
+        HM_EACH(controls, count, control) {
+            hm_act_send_stream(node, control, &message);
+        }
+    }
 }
 
 static void tick_swim(struct hm_node *node)

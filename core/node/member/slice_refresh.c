@@ -8,6 +8,7 @@
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/phase.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #define FRESH_AGAIN_MS 500u
 /* Then this node joins again, once, which also asks nodes outside the control plane. */
@@ -24,6 +25,12 @@ static void seek(struct hm_node *node)
     uint64_t join_count = node->config.join_count;
     bool found = hm_peers_pick_control(node, 0, &peer);
     peer = hm_moved_voters_whereabouts(node, &peer);
+    if (hm_trust_is_secure(node) && hm_random_chance(&node->random, 500)) {
+        /* The members that this node knows may be false. */
+        uint64_t at = hm_random_below(&node->random, node->trust->count);
+        peer = (struct hm_peer){.addr = node->trust->nodes[at].addr};
+        found = true;
+    }
     if (join_count && (!found || hm_random_chance(&node->random, 500))) {
         peer =
             (struct hm_peer){.addr = node->config.join[hm_random_below(&node->random, join_count)]};

@@ -76,7 +76,7 @@ void hm_user_events_submitted(struct hm_node *node, const struct hm_call *call,
 {
     hm_incoming_answer(node, call->user,
                        &HM_MSG(answer, .status = answer->status, .reason = answer->reason,
-                               .index = answer->index));
+                               .index = answer->index, .data = answer->data));
 }
 
 const struct hm_part hm_part_user_events = {.size = sizeof(struct hm_user_events),

@@ -5,6 +5,7 @@
 #include "core/node/shared/envelope.h"
 #include "core/node/shared/node_struct.h"
 #include "core/node/shared/peers.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #include <ctype.h>
 #include <stdarg.h>
@@ -86,7 +87,22 @@ void hm_act_log(struct hm_node *node, enum hm_log_level level, const char *event
                          .kind = HM_ACT_LOG, .level = level, .bytes = hm_bytes_of_text(line)});
 }
 
-static void send_bytes(struct hm_node *node, const struct hm_peer *to, bool brief,
+/* Does a message of class DATAGRAM count by its sender? Then a secure cluster has it signed. */
+static bool needs_stream(const struct hm_node *node, const struct hm_id *to,
+                         enum hm_message_kind kind)
+{
+    if (!hm_trust_is_secure(node)) {
+        return false;
+    }
+    const struct hm_member *member = hm_members_find(&node->view->members, to);
+    return kind == HM_MSG_level_tell || (kind == HM_MSG_member_stops && node->is_control) ||
+           (hm_act_is_feed_datagram(kind) && node->carries_state && member &&
+            member->feeds & HM_MEMBER_CARRIES_STATE);
+}
+
+enum way { AS_ITS_CLASS, BRIEFLY, BY_STREAM };
+
+static void send_bytes(struct hm_node *node, const struct hm_peer *to, enum way way,
                        struct hm_bytes message)
 {
     struct hm_peer known = *to;
@@ -100,7 +116,8 @@ static void send_bytes(struct hm_node *node, const struct hm_peer *to, bool brie
     }
     struct hm_reader in = hm_reader_of(message);
     enum hm_message_kind kind = (enum hm_message_kind)hm_get_varint(&in);
-    bool stream = hm_message_class(kind) != HM_CLASS_DATAGRAM;
+    bool stream = way == BY_STREAM || hm_message_class(kind) != HM_CLASS_DATAGRAM ||
+                  needs_stream(node, &to->id, kind);
     HM_LOCAL(hm_buf, payload);
     hm_envelope_put(node, stream, &payload);
     if (!stream && payload.size + message.size > HM_WIRE_DATAGRAM_BYTES_MAX - 64) {
@@ -114,13 +131,13 @@ static void send_bytes(struct hm_node *node, const struct hm_peer *to, bool brie
                                       .to = to->id,
                                       .is_member = hm_members_find(&node->view->members, &to->id),
                                       .stream = stream,
-                                      .brief = brief && !stream,
+                                      .brief = way == BRIEFLY && !stream,
                                       .bytes = hm_buf_view(&payload)});
 }
 
 void hm_act_send_bytes(struct hm_node *node, const struct hm_peer *to, struct hm_bytes message)
 {
-    send_bytes(node, to, false, message);
+    send_bytes(node, to, AS_ITS_CLASS, message);
 }
 
 bool hm_act_send_effects(struct hm_node *node, struct hm_outbox *outbox, struct hm_effect *next)
@@ -129,7 +146,7 @@ bool hm_act_send_effects(struct hm_node *node, struct hm_outbox *outbox, struct 
         if (next->kind != HM_EFFECT_SEND) {
             return true;
         }
-        send_bytes(node, &next->peer, next->brief, next->message);
+        send_bytes(node, &next->peer, next->brief ? BRIEFLY : AS_ITS_CLASS, next->message);
     }
     return false;
 }
@@ -139,4 +156,12 @@ void hm_act_send(struct hm_node *node, const struct hm_peer *to, const struct hm
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, message);
     hm_act_send_bytes(node, to, hm_buf_view(&bytes));
+}
+
+void hm_act_send_stream(struct hm_node *node, const struct hm_peer *to,
+                        const struct hm_message *message)
+{
+    HM_LOCAL(hm_buf, bytes);
+    hm_message_encode(&bytes, message);
+    send_bytes(node, to, BY_STREAM, hm_buf_view(&bytes));
 }

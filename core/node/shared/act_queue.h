@@ -37,6 +37,13 @@ bool hm_act_next(struct hm_node *node, struct hm_act *out);
 void hm_act_send(struct hm_node *node, const struct hm_peer *to, const struct hm_message *message);
 void hm_act_send_bytes(struct hm_node *node, const struct hm_peer *to,
                        struct hm_bytes encoded_message);
+/* Sends a message of any class by stream. */
+void hm_act_send_stream(struct hm_node *node, const struct hm_peer *to,
+                        const struct hm_message *message);
+static inline bool hm_act_is_feed_datagram(enum hm_message_kind kind)
+{
+    return kind == HM_MSG_feed_event || kind == HM_MSG_feed_news || kind == HM_MSG_feed_quiet;
+}
 /* Sends the messages of an engine, as far as its next effect that is none; false: it has no other.
  * A brief frame leaves out the sender's id: only nodes that know this node's address can open it.
  */

@@ -97,25 +97,35 @@ enum hm_status hm_data_write_status(const struct hm_node *node, uint64_t order)
     return failed && node->disk_failure != HM_OK ? node->disk_failure : HM_BUSY;
 }
 
+void hm_data_put_checked(struct hm_buf *out, const struct hm_message *message)
+{
+    hm_message_encode(out, message);
+    hm_put_u32(out, hm_crc32c(0, hm_buf_view(out)));
+}
+
+bool hm_data_get_checked(struct hm_bytes content, enum hm_message_kind kind, struct hm_arena *arena,
+                         struct hm_message *out)
+{
+    if (content.size <= 4) {
+        return false;
+    }
+    struct hm_bytes body = {content.data, content.size - 4};
+    struct hm_reader sum = hm_reader_of((struct hm_bytes){content.data + body.size, 4});
+    return hm_get_u32(&sum) == hm_crc32c(0, body) &&
+           hm_message_decode_only(body, kind, arena, out) == HM_OK;
+}
+
 void hm_data_put_identity(struct hm_buf *out, const struct hm_node_identity *identity)
 {
-    hm_message_encode(
+    hm_data_put_checked(
         out, &(struct hm_message){.kind = HM_MSG_node_identity, .node_identity = *identity});
-    /* A checksum, so that damage is told from a foreign file. */
-    hm_put_u32(out, hm_crc32c(0, hm_buf_view(out)));
 }
 
 bool hm_data_get_identity(struct hm_bytes content, struct hm_arena *arena,
                           struct hm_node_identity *out)
 {
-    if (content.size <= 4) {
-        return false;
-    }
     struct hm_message message;
-    struct hm_bytes body = {content.data, content.size - 4};
-    struct hm_reader sum = hm_reader_of((struct hm_bytes){content.data + body.size, 4});
-    bool good = hm_get_u32(&sum) == hm_crc32c(0, body) &&
-                hm_message_decode_only(body, HM_MSG_node_identity, arena, &message) == HM_OK;
+    bool good = hm_data_get_checked(content, HM_MSG_node_identity, arena, &message);
     if (good) {
         *out = message.node_identity;
     }

@@ -50,7 +50,12 @@ uint64_t hm_data_last_write(const struct hm_node *node, const char *prefix);
  * of the disk; they are tried again. */
 enum hm_status hm_data_write_status(const struct hm_node *node, uint64_t order);
 void hm_data_on_disk_done(struct hm_node *node, uint64_t number, enum hm_status status);
-/* Encodes and decodes the content of file `identity`. `out` must be empty. False: the content is
+/* Encodes and decodes a message with a checksum, which tells damage from a foreign file. `out` of
+ * the first must be empty. False: the content is damaged, or another message. */
+void hm_data_put_checked(struct hm_buf *out, const struct hm_message *message);
+bool hm_data_get_checked(struct hm_bytes content, enum hm_message_kind kind, struct hm_arena *arena,
+                         struct hm_message *out);
+/* The same for the content of file `identity`. `out` must be empty. False: the content is
  * damaged. Lists of the decoded identity are allocated in `arena`. */
 void hm_data_put_identity(struct hm_buf *out, const struct hm_node_identity *identity);
 bool hm_data_get_identity(struct hm_bytes content, struct hm_arena *arena,

@@ -41,12 +41,10 @@ const char *hm_generation_fence_text(void)
            "`hivemind control rejoin` here puts its control data aside and joins";
 }
 
-/* Limits refusals to one a second for each peer, by stream and by datagram separately. Memory is
- * bounded: peers whose ids have the same hash share a limit. */
-static bool may_tell(struct hm_node *node, const struct hm_id *id, bool stream)
+bool hm_generation_may_tell(struct hm_node *node, const struct hm_id *id, enum hm_message_kind kind)
 {
     hm_ms *tell_at =
-        &node->refused_peers->tell_at[hm_hash_id(node->config.seed + stream, id) % PLACES];
+        &node->refused_peers->tell_at[hm_hash_id(node->config.seed + kind, id) % PLACES];
     if (node->now < *tell_at) {
         return false;
     }
@@ -57,14 +55,14 @@ static bool may_tell(struct hm_node *node, const struct hm_id *id, bool stream)
 void hm_generation_refuse_peer(struct hm_node *node, const struct hm_peer *peer,
                                enum hm_status status, const char *reason)
 {
-    if (may_tell(node, &peer->id, true)) {
+    if (hm_generation_may_tell(node, &peer->id, HM_MSG_refusal)) {
         hm_generation_send_refusal(node, peer, status, reason);
     }
 }
 
 void hm_generation_tell(struct hm_node *node, const struct hm_peer *peer)
 {
-    if (may_tell(node, &peer->id, false)) {
+    if (hm_generation_may_tell(node, &peer->id, HM_MSG_generation)) {
         hm_act_send(
             node, peer,
             &HM_MSG(generation, .cluster = node->cluster, .generation = node->generation_durable));

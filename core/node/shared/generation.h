@@ -13,6 +13,10 @@ void hm_generation_take(struct hm_node *node, uint64_t generation);
 bool hm_generation_heeds_log(const struct hm_node *node);
 /* Why a fenced node serves nothing, as a sentence. */
 const char *hm_generation_fence_text(void);
+/* Limits messages of one kind that strangers cause to one a second for each peer. Memory is
+ * bounded: peers whose ids have the same hash share a limit. */
+bool hm_generation_may_tell(struct hm_node *node, const struct hm_id *id,
+                            enum hm_message_kind kind);
 /* Refuses a peer by a stream: once a second for each peer, and 256 times a second in all. */
 void hm_generation_refuse_peer(struct hm_node *node, const struct hm_peer *peer,
                                enum hm_status status, const char *reason);

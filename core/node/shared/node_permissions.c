@@ -1,10 +1,12 @@
 /* What a node may do, besides what middlewares allow: what its roles need, and only in its own
- * name. With one key for the whole cluster, a node's id and roles are taken on trust. */
+ * name. A secure cluster has ids proved and roles allowed; an open one takes both on trust. */
 #include "core/node/shared/node_permissions.h"
 
 #include "core/base/hash.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/peers.h"
+#include "core/node/shared/trusted_nodes.h"
+#include "core/state/permits.h"
 #include "core/wire/role_records.h"
 
 #include <string.h>
@@ -20,18 +22,21 @@ enum who {
     OWNER,  /* the node that the request is about */
     KEEPER, /* the same, and it can keep lite hosts, for which it has to carry feed `state` */
     READER, /* members that carry feed `state`, since only these can read records */
+    LEADER, /* the leader itself, for a command */
 };
 
 static const struct rule {
     enum hm_message_kind kind;
     enum who who;
 } rules[] = {
-    {HM_MSG_request_join, OWNER},   {HM_MSG_request_leave, OWNER},
-    {HM_MSG_request_host, OWNER},   {HM_MSG_request_write, READER},
-    {HM_MSG_request_emit, MEMBER},  {HM_MSG_request_keep, KEEPER},
+    {HM_MSG_request_join, OWNER},    {HM_MSG_request_leave, OWNER},
+    {HM_MSG_request_host, OWNER},    {HM_MSG_request_write, READER},
+    {HM_MSG_request_emit, MEMBER},   {HM_MSG_request_keep, KEEPER},
     {HM_MSG_request_take, MEMBER}, /* core/state decides which roles */
-    {HM_MSG_request_token, MEMBER}, {HM_MSG_request_enroll, MEMBER},
+    {HM_MSG_request_token, MEMBER},  {HM_MSG_request_enroll, MEMBER},
     {HM_MSG_request_lapse, READER}, /* core/state checks that the sender keeps the host */
+    {HM_MSG_request_allow, LEADER},  {HM_MSG_request_revoke, LEADER},
+    {HM_MSG_request_secure, LEADER},
 };
 
 static enum who who_may(enum hm_message_kind kind)
@@ -214,6 +219,9 @@ static enum hm_status judge(const struct hm_node *node, const struct hm_id *sess
     if (who == NOBODY || ((who == OWNER || who == KEEPER) && !hm_id_equal(session, &owner))) {
         return HM_DENIED;
     }
+    if (who == LEADER) { /* it may have handed its leadership over meanwhile */
+        return hm_permissions_is_control(node, session) ? HM_OK : HM_DENIED;
+    }
     if (who == OWNER) {
         return HM_OK;
     }
@@ -290,7 +298,7 @@ struct hm_speakers {
 
 const struct hm_part hm_part_speakers = {.size = sizeof(struct hm_speakers)};
 
-bool hm_permissions_is_itself(struct hm_node *node, const struct hm_id *id)
+static bool is_at_home(struct hm_node *node, const struct hm_id *id)
 {
     struct speaker *speaker = &node->speakers->items[hm_hash_id(0, id) % 256];
     struct hm_peer known;
@@ -313,6 +321,38 @@ bool hm_permissions_is_itself(struct hm_node *node, const struct hm_id *id)
     return is_home || is_due;
 }
 
+/* Does this node know the key of that one? A plain host has no records, and so does not know those
+ * of random ids outside its list. */
+static bool knows_key(const struct hm_node *node, const struct hm_id *id)
+{
+    struct hm_id key = hm_trust_key_of(node, id);
+    return node->carries_state || hm_trust_find_key(node, &key);
+}
+
+void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id, bool stream)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    bool is_signed = !hm_id_is_none(&node->signer);
+    if (!stream || !hm_trust_is_secure(node)) {
+        node->is_itself = is_at_home(node, id);
+        return;
+    }
+    node->is_revoked = !hm_members_find(&node->view->members, id) &&
+                       hm_permits_find(node->view, "key", &node->signer, &arena, &permit) &&
+                       permit.revoked;
+    node->is_proved = !node->is_revoked && hm_trust_is_key_of(node, id, &node->signer);
+    node->is_itself =
+        node->is_proved || (is_signed && !knows_key(node, id) && is_at_home(node, id));
+}
+
+bool hm_node_believes(const struct hm_node *node, const struct hm_id *id,
+                      const struct hm_id *key_id)
+{
+    return !hm_trust_is_secure(node) || hm_trust_is_key_of(node, id, key_id) ||
+           !knows_key(node, id) || !hm_permissions_has_rights(node, id);
+}
+
 /* ---- Raft, and other messages between nodes ---- */
 
 static bool is_met(const struct hm_control *control, const struct hm_id *id)
@@ -332,6 +372,13 @@ void hm_permissions_meet_control(struct hm_node *node, const struct hm_id *id)
 bool hm_permissions_is_control(const struct hm_node *node, const struct hm_id *id)
 {
     const struct hm_member *member = hm_members_find(&node->view->members, id);
+    if (hm_trust_is_secure(node)) {
+        /* A control node also goes by its log, where the list may not know of a voter yet. Any key
+         * could have asked for the random id of a voter that was lost. */
+        struct hm_id key = hm_trust_key_of(node, id);
+        return hm_trust_is_control(node, &key) ||
+               (hm_raft_voter(node->control.raft, id) && hm_id_fits(id, &key));
+    }
     return (member ? hm_member_has_role(member, "control") : is_met(&node->control, id)) ||
            hm_raft_voter(node->control.raft, id) != NULL;
 }
@@ -351,7 +398,8 @@ bool hm_permissions_tells_members(const struct hm_node *node, const struct hm_id
 
 bool hm_permissions_raft(struct hm_node *node, const struct hm_id *from, const struct hm_raft *raft)
 {
-    bool may = hm_raft_voter(raft, from) || hm_permissions_is_control(node, from);
+    bool may = (hm_raft_voter(raft, from) && !hm_trust_is_secure(node)) ||
+               hm_permissions_is_control(node, from);
     if (may) {
         hm_permissions_meet_control(node, from);
     }

@@ -35,11 +35,12 @@ enum hm_sender {
 };
 HM_MUST_USE bool hm_permissions_sends(const struct hm_node *node, const struct hm_id *from,
                                       const struct hm_message *message, enum hm_sender who);
-/* Is the sender of the frame that is being handled the member whose id it gives? Whoever has the
- * cluster key can give any. A frame that comes from another address than the member's counts only
- * if the member does not answer at its own, as after a move or behind NAT. One with the id of a
- * lite host never does. */
-HM_MUST_USE bool hm_permissions_is_itself(struct hm_node *node, const struct hm_id *id);
+/* Sets `is_itself`, `is_proved` and `is_revoked` of the node: is the sender of the frame that is
+ * being handled the one whose id it gives? In a secure cluster a stream proves that by its key.
+ * Otherwise whoever has the cluster key can give any id, so a frame that comes from another address
+ * than the member's counts only if the member does not answer at its own, as after a move or behind
+ * NAT. One with the id of a lite host never does. */
+void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id, bool stream);
 /* Does the member carry feed `state`, as all do that may change what others have? */
 HM_MUST_USE bool hm_permissions_has_rights(const struct hm_node *node, const struct hm_id *id);
 /* Does this node believe what that member tells of members? Plain hosts pass feed `members` on, and

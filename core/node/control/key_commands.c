@@ -1,0 +1,469 @@
+#include "core/node/control/key_commands.h"
+
+#include "core/base/hash.h"
+#include "core/node/control/proposals.h"
+#include "core/node/shared/node_permissions.h"
+#include "core/node/shared/outgoing_requests.h"
+#include "core/node/shared/peers.h"
+#include "core/node/shared/trusted_nodes.h"
+#include "core/state/permits.h"
+#include "core/wire/limits.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define WAITING_MAX 256u
+#define WAITING_MS  15000u /* a joiner asks again within 4 s, a member within 10 s */
+#define ID_DIGITS   8      /* of an id that people type */
+#define PROBES_MAX  500u   /* at once */
+#define PROBE_MS    3000u
+#define SURVEY_MS   30000u /* after so long without the command all members are asked again */
+#define NAMED_MAX   8u
+#define LETTERS_MS  1000u
+
+/* A node that waits for `hivemind allow`. The log does not have it, or whoever has the cluster key
+ * could fill the log. */
+struct waiting {
+    struct hm_node_with_key node;
+    struct hm_name name;
+    struct hm_buf roles; /* each behind a space */
+    hm_ms asked_at;
+};
+
+/* The key that a member has shown for `control secure`. */
+struct shown {
+    struct hm_id id;
+    struct hm_id key; /* none: it has not answered */
+    bool differs;     /* another key has answered, too */
+    uint64_t call;
+    hm_ms asked_at;
+};
+
+struct hm_key_commands {
+    struct waiting *waiting;
+    size_t waiting_count;
+    struct shown *shown;
+    size_t shown_count;
+    struct hm_index shown_by_id;
+    hm_ms surveyed_at;
+};
+
+/* ---- joiners ---- */
+
+static void forget_silent(struct hm_node *node, const struct hm_id *id)
+{
+    struct hm_key_commands *commands = node->key_commands;
+    HM_KEEP(commands->waiting, commands->waiting_count, one,
+            (node->now < one->asked_at + WAITING_MS && !(id && hm_id_equal(&one->node.id, id))) ||
+                (hm_buf_fini(&one->roles), false));
+}
+
+static void note_waiting(struct hm_node *node, const struct hm_member *joiner, struct hm_buf *roles)
+{
+    struct hm_key_commands *commands = node->key_commands;
+    if (commands->waiting_count == WAITING_MAX) {
+        struct hm_id oldest = commands->waiting[0].node.id;
+        forget_silent(node, &oldest);
+    }
+    struct waiting *new = &HM_APPEND(commands->waiting, commands->waiting_count);
+    *new = (struct waiting){{joiner->id, node->signer, joiner->addr}, joiner->name, {0}, node->now};
+    hm_buf_set(&new->roles, hm_buf_view(roles));
+}
+
+static bool propose(struct hm_node *node, const struct hm_message *request)
+{
+    HM_LOCAL(hm_buf, body);
+    hm_message_encode(&body, request);
+    return hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &(struct hm_pending){0}) ==
+           HM_OK;
+}
+
+/* Proposes a permit for a joiner that has a good letter. */
+static bool takes_letter(struct hm_node *node, const struct hm_member *joiner,
+                         struct hm_outcome *refusal)
+{
+    if (!node->letter || !hm_id_equal(&node->letter->key, &node->signer)) {
+        return false;
+    }
+    struct hm_message request = HM_MSG(request_admit, *node->letter, *joiner);
+    return !hm_state_refuses_admit(node->control.state, &request.request_admit,
+                                   hm_participant_time(node->control.log, node->now), refusal) &&
+           hm_letter_is_signed(node->letter) && propose(node, &request);
+}
+
+bool hm_key_commands_admit(struct hm_node *node, const struct hm_member *joiner, struct hm_buf *why)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, roles);
+    struct hm_permit permit;
+    struct hm_role_set kept;
+    struct hm_member allowed = {0};
+    struct hm_outcome refusal = {.status = HM_OK};
+    if (hm_permits_find(node->view, "key", &node->signer, &arena, &permit) && permit.revoked) {
+        hm_buf_printf(why,
+                      "has revoked the key of this node; if that was a mistake, on a control "
+                      "node: hivemind revoke --undo %s",
+                      permit.name.text);
+        return false;
+    }
+    bool is_in = node->is_proved && hm_permits_restrict(node->view, joiner, &kept, &allowed);
+    if (!is_in && takes_letter(node, joiner, &refusal)) {
+        return true;
+    }
+    bool lacks = hm_permits_put_lacking(joiner, &allowed, &roles);
+    if (is_in || !hm_members_find(&node->view->members, &joiner->id)) {
+        forget_silent(node, &joiner->id);
+        if ((lacks || !is_in) && hm_name_is_label(&joiner->name) &&
+            !HM_FIND(joiner->roles, joiner->roles_count, role, !hm_name_is_label(&role->name))) {
+            note_waiting(node, joiner, &roles);
+        }
+    }
+    hm_buf_printf(why,
+                  "lets this node in when this is run on a control node: `hivemind allow %s%s`, or "
+                  "here: `hivemind join TOKEN`%s%s",
+                  joiner->name.text, hm_buf_text(&roles), refusal.reason[0] ? "; " : "",
+                  refusal.reason);
+    return is_in;
+}
+
+/* ---- allow ---- */
+
+static void answer_text(struct hm_node *node, const struct hm_request *request, struct hm_buf *text)
+{
+    hm_incoming_answer(node, request->token, &HM_MSG(answer, .data = hm_buf_view(text)));
+}
+
+static void list_waiting(struct hm_node *node, const struct hm_request *request)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, text);
+    const struct hm_key_commands *commands = node->key_commands;
+    struct hm_permit all = {0};
+    HM_EACH(commands->waiting, commands->waiting_count, one) {
+        hm_buf_printf(&text, "hivemind allow %s%s    # %s at %s, id %.*s\n", one->name.text,
+                      hm_buf_text(&one->roles),
+                      hm_members_find(&node->view->members, &one->node.id) ? "a member"
+                                                                           : "a new key",
+                      HM_ADDR_TEXT(&one->node.addr), ID_DIGITS, HM_ID_TEXT(&one->node.id));
+    }
+    hm_buf_append_text(&text, text.size ? "" : "No node waits\n");
+    (void)hm_permits_find(node->view, "secure", NULL, &arena, &all);
+    HM_EACH(all.roles, all.roles_count, role) {
+        hm_buf_printf(&text, "Any member may take role %s\n", role->name.text);
+    }
+    answer_text(node, request, &text);
+}
+
+static bool is_named(const struct hm_name *word, const struct hm_name *name, const struct hm_id *id)
+{
+    return hm_name_equal_nocase(word, name) ||
+           (word->size >= ID_DIGITS && strncmp(HM_ID_TEXT(id), word->text, word->size) == 0);
+}
+
+/* Finds the node that a person means. Anybody who has the cluster key can wait under any name, so
+ * it must be one alone; otherwise `found` has the ids. */
+static size_t find_named(const struct hm_node *node, const struct hm_name *word,
+                         struct hm_request_allow *allow, struct hm_buf *found)
+{
+    const struct hm_key_commands *commands = node->key_commands;
+    const struct hm_members *members = &node->view->members;
+    size_t count = 0;
+    for (size_t i = 0; i < members->count + commands->waiting_count; i++) {
+        const struct hm_member *member = i < members->count ? members->items[i] : NULL;
+        struct waiting one =
+            member ? (struct waiting){{member->id, .addr = member->addr}, member->name}
+                   : commands->waiting[i - members->count];
+        if (is_named(word, &one.name, &one.node.id) &&
+            (member || !hm_members_find(members, &one.node.id))) {
+            one.node.key = member ? hm_permits_key_of(node->view, &member->id) : one.node.key;
+            allow->node = one.node;
+            allow->name = one.name;
+            if (count++ < 3) {
+                hm_buf_printf(found, "; %s is %s at %s", HM_ID_TEXT(&one.node.id),
+                              member ? "the member" : "a new key", HM_IP_TEXT(&one.node.addr));
+            }
+        }
+    }
+    return count;
+}
+
+static void allow(struct hm_node *node, const struct hm_request *request)
+{
+    const struct hm_key_command *command = &request->message->key_command;
+    struct hm_message body = HM_MSG(request_allow, .roles = command->roles,
+                                    .roles_count = command->roles_count, .undo = command->undo);
+    HM_LOCAL(hm_buf, found);
+    size_t count =
+        command->name.size ? find_named(node, &command->name, &body.request_allow, &found) : 1;
+    if (count == 0) {
+        hm_incoming_answer_status(
+            node, request->token, HM_NOT_FOUND,
+            "no node %s is a member, or waits: `hivemind allow` lists who does",
+            command->name.text);
+    } else if (count > 1) {
+        hm_incoming_answer_status(node, request->token, HM_CONFLICT,
+                                  "%zu nodes say that they are %s, so name one by the id that "
+                                  "`hivemind status` shows on its machine%s",
+                                  count, command->name.text, hm_buf_text(&found));
+    } else if (!command->name.size && !command->undo &&
+               hm_roles_have(command->roles, command->roles_count, "control")) {
+        hm_incoming_answer_status(node, request->token, HM_DENIED,
+                                  "a control node decides everything, so role control is allowed "
+                                  "to each by its name");
+    } else {
+        forget_silent(node, &body.request_allow.node.id);
+        hm_outgoing_command(node, request->token, HM_CALL_COMMAND, &body, command->timeout_ms);
+    }
+}
+
+/* ---- secure ---- */
+
+static struct shown *find_shown(const struct hm_key_commands *commands, const struct hm_id *id)
+{
+    uint32_t at = HM_INDEX_FIND(&commands->shown_by_id, hm_hash_id(0, id), slot,
+                                hm_id_equal(&commands->shown[slot].id, id));
+    return at == HM_INDEX_END ? NULL : &commands->shown[at];
+}
+
+void hm_key_commands_on_probe(struct hm_node *node, const struct hm_peer *from,
+                              const struct hm_message *message)
+{
+    const struct hm_key_probe *probe = &message->key_probe;
+    struct shown *shown = find_shown(node->key_commands, &from->id);
+    struct hm_peer known;
+    if (!probe->answer && hm_permissions_is_control(node, &from->id) &&
+        hm_peers_find(node, &from->id, &known)) {
+        hm_act_send(node, &known, &HM_MSG(key_probe, .call = probe->call, .answer = true));
+    } else if (probe->answer && shown && shown->call == probe->call &&
+               !hm_id_is_none(&node->signer) && !hm_id_fits(&from->id, &shown->key)) {
+        shown->differs = !hm_id_fits(&from->id, &node->signer) &&
+                         (shown->differs || (!hm_id_is_none(&shown->key) &&
+                                             !hm_id_equal(&shown->key, &node->signer)));
+        shown->key = node->signer;
+    }
+}
+
+static void forget_shown(struct hm_key_commands *commands)
+{
+    hm_free(commands->shown);
+    hm_index_fini(&commands->shown_by_id);
+    commands->shown = NULL;
+    commands->shown_count = 0;
+    commands->shown_by_id = (struct hm_index){0};
+}
+
+/* A number that no member can compute of those that it has heard. */
+static uint64_t secret_call(const struct hm_node *node, const struct hm_id *id)
+{
+    struct hm_key seed = {{0}};
+    uint8_t derived[HM_KEY_BYTES];
+    uint64_t call;
+    memcpy(seed.bytes, &node->config.secret, sizeof node->config.secret);
+    hm_key_derive(&seed, (struct hm_bytes){id->bytes, sizeof id->bytes}, derived);
+    memcpy(&call, derived, sizeof call);
+    return call;
+}
+
+/* Asks the members for their keys, at the addresses in the log. Returns how many may yet answer. */
+static size_t survey(struct hm_node *node)
+{
+    struct hm_key_commands *commands = node->key_commands;
+    const struct hm_members *members = &node->view->members;
+    size_t open = 0;
+    if (node->now >= commands->surveyed_at + SURVEY_MS) {
+        forget_shown(commands);
+    }
+    commands->surveyed_at = node->now;
+    HM_EACH(members->items, members->count, member) {
+        const struct hm_id *id = &(*member)->id;
+        struct shown *shown = find_shown(commands, id);
+        if (!shown && (*member)->feature >= HM_FEATURE_PERMITS && open < PROBES_MAX) {
+            hm_index_add(&commands->shown_by_id, hm_hash_id(0, id),
+                         (uint32_t)commands->shown_count);
+            shown = &HM_APPEND(commands->shown, commands->shown_count);
+            *shown = (struct shown){*id, .call = secret_call(node, id), .asked_at = node->now};
+            if (hm_id_equal(id, &node->id)) {
+                shown->key = node->trust->key.id;
+            } else {
+                hm_act_send(node, &(struct hm_peer){*id, (*member)->addr},
+                            &HM_MSG(key_probe, .call = shown->call));
+            }
+        }
+        open += shown && hm_id_is_none(&shown->key) && node->now < shown->asked_at + PROBE_MS;
+    }
+    return open;
+}
+
+/* Why a member would be put out; NULL: it would stay. */
+static const char *fault_of(const struct hm_member *member, const struct shown *shown)
+{
+    return member->feature < HM_FEATURE_PERMITS   ? "runs the earlier release"
+           : !shown || hm_id_is_none(&shown->key) ? "does not answer"
+           : shown->differs                       ? "has shown two keys, as two machines would"
+                                                  : NULL;
+}
+
+static void secure(struct hm_node *node, const struct hm_request *request)
+{
+    const struct hm_key_command *command = &request->message->key_command;
+    const struct hm_members *members = &node->view->members;
+    HM_LOCAL(hm_buf, names);
+    HM_LOCAL(hm_buf, text);
+    HM_AUTO_FREE struct hm_node_with_key *nodes = hm_alloc(members->count, sizeof *nodes);
+    uint32_t count = 0;
+    size_t out = 0;
+    bool is_control_out = false;
+    if (survey(node) > 0) {
+        hm_incoming_answer_status(node, request->token, HM_BUSY,
+                                  "members are asked for their keys");
+        return;
+    }
+    HM_EACH(members->items, members->count, member) {
+        const struct shown *shown = find_shown(node->key_commands, &(*member)->id);
+        const char *fault = fault_of(*member, shown);
+        bool is_control = hm_member_has_role(*member, "control");
+        if (!fault) {
+            nodes[count++] = (struct hm_node_with_key){(*member)->id, shown->key};
+        } else if (out++ < NAMED_MAX || is_control) {
+            hm_buf_printf(&names, "%s%s %s", out > 1 ? "; " : "", (*member)->name.text, fault);
+        }
+        is_control_out = is_control_out || (fault && is_control);
+    }
+    hm_buf_append_text(&names, out > NAMED_MAX ? "; and others" : "");
+    if (out) { /* the next command asks them again */
+        forget_shown(node->key_commands);
+    }
+    if (is_control_out) {
+        hm_incoming_answer_status(node, request->token, HM_NOT_READY,
+                                  "all control nodes have to take part: %s", hm_buf_text(&names));
+    } else if (count > HM_PERMITS_MAX) {
+        hm_incoming_answer_status(node, request->token, HM_FULL,
+                                  "a secure cluster has at most %u members", HM_PERMITS_MAX);
+    } else if (command->what == HM_KEYS_SECURE) {
+        hm_outgoing_command(node, request->token, HM_CALL_COMMAND,
+                            &HM_MSG(request_secure, .nodes = nodes, .nodes_count = count),
+                            command->timeout_ms);
+    } else {
+        if (out) {
+            hm_buf_printf(&text, "%zu of %zu members would be put out: %s. ", out, members->count,
+                          hm_buf_text(&names));
+        } else {
+            hm_buf_printf(&text, "All %zu members have shown their keys, and would stay. ",
+                          members->count);
+        }
+        hm_buf_append_text(&text, "`--now` does it\nThey keep the roles that `hivemind members "
+                                  "--all` shows. Join tokens end, and machines that are away now "
+                                  "wait for `hivemind allow` when they return\n");
+        answer_text(node, request, &text);
+    }
+}
+
+/* ---- the commands ---- */
+
+void hm_key_commands_on_command(struct hm_node *node, const struct hm_request *request)
+{
+    const struct hm_key_command *command = &request->message->key_command;
+    bool is_ours = hm_id_is_none(&request->from);
+    bool secures = command->what == HM_KEYS_SURVEY || command->what == HM_KEYS_SECURE;
+    struct hm_peer other;
+    HM_LOCAL(hm_buf, text);
+    forget_silent(node, NULL);
+    if (!node->control.raft) {
+        const struct hm_member *control = hm_peers_pick_control(node, 0, &other)
+                                              ? hm_members_find(&node->view->members, &other.id)
+                                              : NULL;
+        hm_incoming_answer_status(node, request->token, HM_DENIED,
+                                  "this works on a control node alone%s%s",
+                                  control ? ", such as " : "", control ? control->name.text : "");
+    } else if (is_ours && !request->owner) {
+        hm_incoming_answer_status(node, request->token, HM_DENIED,
+                                  "only root may do this, or the user of the daemon");
+    } else if (!hm_node_is_leader(node) && is_ours && hm_peers_find_leader(node, &other)) {
+        if (hm_members_find(&node->view->members, &other.id) &&
+            hm_members_find(&node->view->members, &other.id)->feature < HM_FEATURE_PERMITS) {
+            hm_incoming_answer_status(node, request->token, HM_WRONG_FEATURE,
+                                      "the leader runs the earlier release: upgrade all control "
+                                      "nodes first");
+            return;
+        }
+        hm_outgoing_forward_to_whom(node, request->token,
+                                    &(struct hm_whom){.wait_ms = command->timeout_ms + PROBE_MS},
+                                    request->message);
+    } else if (!hm_node_is_leader(node) || !hm_generation_knows_log(node)) {
+        hm_incoming_answer_status(node, request->token, HM_NO_QUORUM,
+                                  "nothing was changed: the control plane has no quorum; `hivemind "
+                                  "control status` tells who is missing");
+    } else if (hm_state_is_secure(node->control.state) == secures) {
+        if (secures) {
+            hm_buf_append_text(&text, "The cluster is secure already\n");
+            answer_text(node, request, &text);
+        } else {
+            hm_incoming_answer_status(node, request->token, HM_NOT_READY,
+                                      "this cluster is open: whoever has the cluster key joins, "
+                                      "with any role, until `hivemind control secure`");
+        }
+    } else if (secures) {
+        secure(node, request);
+    } else if (command->what == HM_KEYS_REVOKE) {
+        hm_outgoing_command(node, request->token, HM_CALL_COMMAND,
+                            &HM_MSG(request_revoke, command->name, command->undo),
+                            command->timeout_ms);
+    } else if (command->what == HM_KEYS_ALLOW) {
+        allow(node, request);
+    } else {
+        list_waiting(node, request);
+    }
+}
+
+/* ---- letters ---- */
+
+/* Each leader introduces each other control node, and again when its permit has changed: so letters
+ * lead from the control nodes of any time to those of today. */
+static void write_letters(struct hm_node *node)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_trust *trust = node->trust;
+    const struct hm_records *records = &node->view->records;
+    if (node->now < trust->letters_at) {
+        return;
+    }
+    trust->letters_at = HM_NEVER;
+    HM_EACH(trust->nodes, trust->count, one) {
+        char key[16 + 2 * HM_ID_TEXT_BYTES];
+        snprintf(key, sizeof key, "key/%s", HM_ID_TEXT(&one->key));
+        const struct hm_record *permit =
+            hm_records_of(records, HM_SCOPE_PERMITS, hm_bytes_of_text(key));
+        snprintf(key, sizeof key, "letter/%s/%s", HM_ID_TEXT(&one->key),
+                 HM_ID_TEXT(&trust->key.id));
+        const struct hm_record *letter =
+            hm_records_of(records, HM_SCOPE_PERMITS, hm_bytes_of_text(key));
+        if (one->control && permit && !hm_id_equal(&one->key, &trust->key.id) &&
+            (!letter || letter->index < permit->index)) {
+            struct hm_message request = HM_MSG(
+                request_letter, {.kind = HM_LETTER_CONTROL, .key = one->key, .date = trust->date});
+            hm_letter_sign(&trust->key, &request.request_letter.letter, &arena);
+            (void)propose(node, &request);
+            trust->letters_at = node->now + LETTERS_MS;
+        }
+    }
+}
+
+static hm_ms letters_deadline(const struct hm_node *node)
+{
+    return hm_trust_is_secure(node) ? node->trust->letters_at : HM_NEVER;
+}
+
+static void free_commands(struct hm_node *node)
+{
+    struct hm_key_commands *commands = node->key_commands;
+    HM_FREE_ALL(commands->waiting, commands->waiting_count, one, hm_buf_fini(&one->roles));
+    forget_shown(commands);
+}
+
+const struct hm_part hm_part_key_commands = {
+    .size = sizeof(struct hm_key_commands),
+    .needs = HM_NEEDS_LEAD,
+    .tick = write_letters,
+    .deadline = letters_deadline,
+    .fini = free_commands,
+};

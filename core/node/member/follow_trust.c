@@ -1,0 +1,218 @@
+#include "core/node/member/follow_trust.h"
+
+#include "core/node/control/event_log.h"
+#include "core/node/control/recovery.h"
+#include "core/node/member/joining.h"
+#include "core/node/member/known_members.h"
+#include "core/node/shared/peers.h"
+#include "core/node/shared/trusted_nodes.h"
+#include "core/state/permits.h"
+
+#define LOOK_MS 1000u
+#define ASKS    3u
+
+/* ---- letters ---- */
+
+void hm_follow_trust_on_ask(struct hm_node *node, const struct hm_peer *from,
+                            const struct hm_message *)
+{
+    HM_LOCAL(hm_arena, arena);
+    if (!node->control.state || !hm_trust_is_secure(node) ||
+        !hm_generation_may_tell(node, &from->id, HM_MSG_trusted_nodes)) {
+        return;
+    }
+    struct hm_message answer = hm_trust_list(node, 0);
+    struct hm_trusted_nodes *list = &answer.trusted_nodes;
+    struct hm_range all = hm_permits_range(node->view, "letter");
+    list->letters = hm_arena_alloc(&arena, HM_LETTERS_MAX, sizeof *list->letters);
+    for (size_t i = all.first; i < all.end && list->letters_count < HM_LETTERS_MAX; i++) {
+        struct hm_message record;
+        if (hm_message_decode_only(node->view->records.items[i]->value, HM_MSG_signed_letter,
+                                   &arena, &record) == HM_OK) {
+            list->letters[list->letters_count++] = record.signed_letter.letter;
+        }
+    }
+    hm_act_send(node, from, &answer);
+}
+
+/* Do the letters lead from a control node of this node's list to the sender? Only those count that
+ * are younger than the list: it has all who were introduced before, unless they were put out. */
+static bool is_introduced(const struct hm_node *node, const struct hm_trusted_nodes *list)
+{
+    struct hm_id signers[HM_LETTERS_MAX];
+    struct hm_id reached[HM_LETTERS_MAX];
+    size_t count = 0;
+    for (uint32_t i = 0; i < list->letters_count; i++) {
+        signers[i] = hm_letter_signer(&list->letters[i]);
+    }
+    /* First the letters of the list's nodes, then those of each key that was reached. */
+    for (size_t at = 0; at <= count; at++) {
+        for (uint32_t i = 0; i < list->letters_count; i++) {
+            const struct hm_letter *letter = &list->letters[i];
+            if (!(at ? hm_id_equal(&signers[i], &reached[at - 1])
+                     : hm_trust_is_control(node, &signers[i])) ||
+                letter->kind != HM_LETTER_CONTROL ||
+                !hm_feed_is_ahead(letter->date, node->trust->date) ||
+                HM_FIND(reached, count, key, hm_id_equal(key, &letter->key))) {
+                continue;
+            }
+            if (!hm_letter_is_signed(letter)) {
+                return false;
+            }
+            if (hm_id_equal(&letter->key, &node->signer)) {
+                return true;
+            }
+            reached[count++] = letter->key;
+        }
+    }
+    return false;
+}
+
+/* The first list is believed as the first answer to a join is. */
+void hm_follow_trust_on_list(struct hm_node *node, const struct hm_peer *from,
+                             const struct hm_message *message)
+{
+    const struct hm_trusted_nodes *list = &message->trusted_nodes;
+    bool is_answer = hm_joining_is_own_call(node, list->call);
+    bool is_known = hm_trust_is_secure(node) ? hm_trust_is_control(node, &node->signer) : is_answer;
+    if (hm_id_is_none(&node->signer) || node->is_revoked ||
+        !(is_known || is_introduced(node, list))) {
+        return;
+    }
+    hm_trust_take(node, list);
+    node->trust->is_confirmed = node->trust->is_confirmed || is_answer;
+    node->trust->look_at = node->now;
+    if (!is_known) {
+        hm_act_log(node, HM_LOG_INFO, "control node introduced by letters", "addr=%s",
+                   HM_ADDR_TEXT(&from->addr));
+        node->upward->asks(node, &from->addr);
+    }
+}
+
+bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_peer *from,
+                                  const struct hm_joined *digest)
+{
+    const struct hm_node_with_key *sender = hm_trust_find_key(node, &node->signer);
+    if (!hm_trust_is_secure(node) || digest->status != HM_OK ||
+        (sender && sender->control && !node->is_revoked)) {
+        return true;
+    }
+    if (!hm_joining_is_own_call(node, digest->call)) {
+        return false;
+    }
+    if (digest->whole) {
+        hm_trust_ask(node, from);
+        hm_joining_distrust(node, &from->addr);
+        return false;
+    }
+    bool takes = sender && !node->is_revoked && hm_joining_is_unanswered(node);
+    node->trust->is_confirmed = node->trust->is_confirmed && !takes;
+    return takes;
+}
+
+/* ---- driven ---- */
+
+void hm_follow_trust_on_event(struct hm_node *node, const struct hm_event *event)
+{
+    struct hm_trust *trust = node->trust;
+    /* A control node answers a thousand hosts in a second. */
+    hm_ms later = node->carries_state ? 0 : hm_random_below(&node->random, node->view->total + 1);
+    trust->is_outdated = true;
+    trust->wanted = (struct hm_place){event->epoch, event->index};
+    trust->look_at = trust->asks_left ? trust->look_at : node->now + later;
+    trust->asks_left = node->is_control ? 0 : ASKS;
+}
+
+bool hm_follow_trust_waits(const struct hm_node *node, struct hm_buf *roles)
+{
+    struct hm_label labels[HM_NODE_ROLES_MAX];
+    struct hm_member own = hm_peers_own_member(node, labels);
+    const struct hm_member *known = hm_members_find(&node->view->members, &node->id);
+    if (!hm_trust_is_secure(node) || !known) {
+        return false;
+    }
+    return hm_permits_put_lacking(&own, known, roles);
+}
+
+/* Has the log allowed more to this control node than its member record says? */
+static bool may_have_more(const struct hm_node *node)
+{
+    HM_LOCAL(hm_buf, more);
+    struct hm_label labels[HM_NODE_ROLES_MAX];
+    struct hm_member own = hm_peers_own_member(node, labels);
+    struct hm_member allowed;
+    struct hm_role_set roles;
+    return hm_permits_restrict(node->view, &own, &roles, &allowed) &&
+           hm_permits_put_lacking(&allowed, hm_members_find(&node->view->members, &node->id),
+                                  &more);
+}
+
+/* A node takes part in the control plane from its start or not at all. So it starts again when it
+ * is told that it may, or may not. */
+static bool follow_control(struct hm_node *node)
+{
+    const struct hm_trust *trust = node->trust;
+    bool may = hm_trust_is_control(node, &trust->key.id);
+    if (!trust->is_confirmed || !node->config.durable || node->gives_up_control ||
+        !(may ? trust->withholds_control : node->is_control)) {
+        return false;
+    }
+    hm_act_log(node, HM_LOG_INFO, may ? "role control allowed" : "role control not allowed",
+               "next=\"starts again %s it\"", may ? "with" : "without");
+    node->stop_status = hm_recovery_has_log(node) ? HM_STALE : HM_NOT_READY;
+    node->upward->stops(node, node->now);
+    return true;
+}
+
+static void tick_trust(struct hm_node *node)
+{
+    HM_LOCAL(hm_buf, roles);
+    struct hm_trust *trust = node->trust;
+    if (node->now < trust->look_at) {
+        return;
+    }
+    trust->look_at = hm_trust_is_secure(node) || trust->asks_left ? node->now + LOOK_MS : HM_NEVER;
+    trust->asks_left = hm_feed_is_ahead(trust->wanted, trust->date) ? trust->asks_left : 0;
+    bool waits = hm_follow_trust_waits(node, &roles);
+    if (hm_trust_is_secure(node) && follow_control(node)) {
+        return;
+    }
+    if (node->is_control) {
+        if (waits && may_have_more(node)) {
+            node->event_log->start_is_told = false;
+        }
+    } else if (trust->asks_left || (waits && node->now >= trust->asks_at)) {
+        trust->asks_left -= trust->asks_left > 0;
+        trust->asks_at = node->now + LOOK_MS;
+        hm_known_members_want_fresh(node, 0);
+    } else if (hm_trust_is_secure(node) && !trust->is_confirmed) {
+        hm_known_members_want_fresh(node, LOOK_MS);
+    }
+}
+
+static hm_ms trust_deadline(const struct hm_node *node)
+{
+    return node->trust->look_at;
+}
+
+static void start_trust(struct hm_node *node)
+{
+    node->trust->look_at = hm_trust_is_secure(node) ? node->now : HM_NEVER;
+}
+
+static void free_trust(struct hm_node *node)
+{
+    hm_node_key_fini(&node->trust->key);
+    hm_buf_fini(&node->trust->letter);
+    hm_free(node->trust->nodes);
+}
+
+const struct hm_part hm_part_trust = {
+    .size = sizeof(struct hm_trust),
+    .start = start_trust,
+    .phases = HM_IN(MEMBER),
+    .tick = tick_trust,
+    .deadline = trust_deadline,
+    .pump = hm_trust_renew,
+    .fini = free_trust,
+};

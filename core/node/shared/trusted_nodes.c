@@ -1,0 +1,220 @@
+#include "core/node/shared/trusted_nodes.h"
+
+#include "core/base/hash.h"
+#include "core/node/shared/peers.h"
+#include "core/state/permits.h"
+
+#include <sodium.h>
+#include <string.h>
+
+#define CONTROLS_MAX 64u /* of HM_TRUSTED_MAX */
+
+/* ---- files ---- */
+
+static const struct hm_disk_file *find_file(const struct hm_disk_file *files, size_t count,
+                                            const char *name)
+{
+    return HM_FIND(files, count, file, strcmp(file->name, name) == 0);
+}
+
+static void set_list(struct hm_trust *trust, const struct hm_trusted_nodes *list)
+{
+    trust->nodes = hm_resize(trust->nodes, list->nodes_count, sizeof *trust->nodes);
+    memcpy(trust->nodes, list->nodes, list->nodes_count * sizeof *trust->nodes);
+    trust->count = list->nodes_count;
+    trust->cluster = list->cluster;
+    trust->date = list->date;
+}
+
+static bool recall_key(struct hm_node *node, const struct hm_disk_file *file)
+{
+    struct hm_key seed = {{0}};
+    char text[HM_KEY_TEXT_BYTES];
+    memcpy(seed.bytes, node->config.key_seed, sizeof seed.bytes);
+    hm_wipe(node->config.key_seed, sizeof node->config.key_seed);
+    bool good = !file || hm_key_parse(file->content, &seed) == HM_OK;
+    if (good && (file || !sodium_is_zero(seed.bytes, sizeof seed.bytes))) {
+        hm_node_key_init(&node->trust->key, seed.bytes);
+        hm_key_format(&seed, text);
+        if (!file) {
+            hm_data_keep_file(node, HM_NODE_KEY_FILE, hm_bytes_of_text(text));
+        }
+    }
+    hm_wipe(text, sizeof text);
+    hm_key_wipe(&seed);
+    return good;
+}
+
+static bool recall_list(struct hm_trust *trust, struct hm_bytes content)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message message;
+    bool good = hm_data_get_checked(content, HM_MSG_trusted_nodes, &arena, &message) &&
+                message.trusted_nodes.nodes_count > 0;
+    if (good) {
+        set_list(trust, &message.trusted_nodes);
+        trust->owner = message.trusted_nodes.own;
+    }
+    return good;
+}
+
+enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *files, size_t count,
+                               struct hm_buf *error)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_trust *trust = node->trust;
+    struct hm_message message;
+    const struct hm_disk_file *letter = find_file(files, count, HM_NODE_LETTER_FILE);
+    const struct hm_disk_file *list = find_file(files, count, HM_NODE_TRUSTED_FILE);
+    if (!recall_key(node, find_file(files, count, HM_NODE_KEY_FILE))) {
+        hm_buf_printf(error, "file " HM_NODE_KEY_FILE " of the data directory is damaged: restore "
+                             "it from a copy, or remove it, to join with a new key");
+        return HM_DAMAGED;
+    }
+    if (list && !recall_list(trust, list->content)) {
+        hm_buf_printf(error,
+                      "file " HM_NODE_TRUSTED_FILE " of the data directory is damaged: "
+                      "remove it, and the node believes the first control node that answers");
+        return HM_DAMAGED;
+    }
+    if (node->config.token) {
+        message = HM_MSG(signed_letter, {.kind = HM_LETTER_JOINS, .key = trust->key.id});
+        hm_letter_sign(node->config.token, &message.signed_letter.letter, &arena);
+        hm_message_encode(&trust->letter, &message);
+    } else if (letter && hm_message_decode_only(letter->content, HM_MSG_signed_letter, &arena,
+                                                &message) == HM_OK) {
+        hm_buf_set(&trust->letter, letter->content);
+    }
+    trust->is_outdated = true;
+    return HM_OK;
+}
+
+bool hm_trust_has_lost_key(struct hm_node *node)
+{
+    struct hm_trust *trust = node->trust;
+    if (trust->cluster != node->cluster) {
+        trust->count = 0;
+        trust->date = (struct hm_place){0};
+    }
+    return trust->count && !hm_id_equal(&trust->owner, &trust->key.id);
+}
+
+struct hm_message hm_trust_list(const struct hm_node *node, uint64_t call)
+{
+    const struct hm_trust *trust = node->trust;
+    return HM_MSG(trusted_nodes, .call = call, .cluster = trust->cluster, .date = trust->date,
+                  .own = trust->key.id, .nodes = trust->nodes, .nodes_count = trust->count);
+}
+
+void hm_trust_keep(struct hm_node *node)
+{
+    HM_LOCAL(hm_buf, bytes);
+    struct hm_message message = hm_trust_list(node, 0);
+    if (hm_trust_is_secure(node)) {
+        hm_data_put_checked(&bytes, &message);
+        hm_data_keep_file(node, HM_NODE_TRUSTED_FILE, hm_buf_view(&bytes));
+    }
+}
+
+/* ---- the list ---- */
+
+void hm_trust_take(struct hm_node *node, const struct hm_trusted_nodes *list)
+{
+    if (list->nodes_count && hm_feed_is_ahead(list->date, node->trust->date)) {
+        if (!hm_trust_is_secure(node)) {
+            hm_act_log(node, HM_LOG_INFO, "cluster is secure", "key=%s",
+                       HM_ID_TEXT(&node->trust->key.id));
+        }
+        set_list(node->trust, list);
+        hm_trust_keep(node);
+    }
+}
+
+static void add_control_nodes(const struct hm_node *node, struct hm_trusted_nodes *list)
+{
+    struct hm_members_walk walk = {0};
+    const struct hm_member *member;
+    while (list->nodes_count < CONTROLS_MAX &&
+           (member = hm_members_next(&node->view->members, "control", &walk))) {
+        list->nodes[list->nodes_count++] = (struct hm_node_with_key){
+            member->id, hm_permits_key_of(node->view, &member->id), member->addr, true};
+    }
+}
+
+void hm_trust_renew(struct hm_node *node)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_view *view = node->view;
+    struct hm_node_with_key nodes[HM_TRUSTED_MAX];
+    struct hm_peer consumers[HM_TRUSTED_MAX - CONTROLS_MAX];
+    struct hm_trusted_nodes list = {
+        .cluster = view->cluster, .date = {view->epoch, view->index}, .nodes = nodes};
+    if (!node->trust->is_outdated || !node->control.state ||
+        !hm_feed_is_ahead(list.date, node->trust->date) ||
+        !hm_state_is_secure(node->control.state)) {
+        return;
+    }
+    add_control_nodes(node, &list);
+    struct hm_range keys = hm_permits_range(view, "key");
+    for (size_t i = keys.first; i < keys.end && list.nodes_count < CONTROLS_MAX; i++) {
+        struct hm_permit permit;
+        struct hm_id key;
+        if (hm_permits_read(view->records.items[i], &arena, &permit, &key) && !permit.revoked &&
+            hm_roles_have(permit.roles, permit.roles_count, "control") &&
+            !HM_FIND(nodes, list.nodes_count, one, hm_id_equal(&one->key, &key))) {
+            nodes[list.nodes_count++] =
+                (struct hm_node_with_key){.key = key, .addr = permit.addr, .control = true};
+        }
+        hm_arena_clear(&arena);
+    }
+    size_t count = hm_peers_consumers(node, &node->id, consumers, HM_COUNT(consumers));
+    HM_EACH(consumers, count, one) {
+        if (!hm_peers_is_control(node, &one->id)) {
+            nodes[list.nodes_count++] =
+                (struct hm_node_with_key){one->id, hm_permits_key_of(view, &one->id), one->addr};
+        }
+    }
+    hm_trust_take(node, &list);
+    node->trust->is_outdated = node->trust->is_confirmed = false;
+    node->trust->letters_at = node->trust->look_at = node->now;
+}
+
+/* ---- who speaks ---- */
+
+const struct hm_node_with_key *hm_trust_find_key(const struct hm_node *node,
+                                                 const struct hm_id *key)
+{
+    return HM_FIND(node->trust->nodes, node->trust->count, one, hm_id_equal(&one->key, key));
+}
+
+bool hm_trust_is_control(const struct hm_node *node, const struct hm_id *key)
+{
+    const struct hm_node_with_key *found = hm_trust_find_key(node, key);
+    return found && found->control;
+}
+
+struct hm_id hm_trust_key_of(const struct hm_node *node, const struct hm_id *id)
+{
+    const struct hm_node_with_key *listed =
+        HM_FIND(node->trust->nodes, node->trust->count, one, hm_id_equal(&one->id, id));
+    return listed && !hm_id_is_none(id) ? listed->key : hm_permits_key_of(node->view, id);
+}
+
+bool hm_trust_is_key_of(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key)
+{
+    struct hm_id owner = hm_id_fits(id, key) ? *key : hm_trust_key_of(node, id);
+    return !hm_id_is_none(key) && hm_id_equal(&owner, key);
+}
+
+void hm_trust_ask(struct hm_node *node, const struct hm_peer *stranger)
+{
+    if (hm_trust_is_secure(node) &&
+        hm_generation_may_tell(node, &stranger->id, HM_MSG_trusted_ask)) {
+        hm_act_send(node, stranger, &HM_MSG(trusted_ask, .cluster = node->cluster));
+    }
+}
+
+const struct hm_node_key *hm_node_own_key(const struct hm_node *node)
+{
+    return &node->trust->key;
+}

@@ -1,0 +1,79 @@
+"""Secure clusters for tests (docs/KEYS.md), on loopback."""
+
+import re
+
+import dnsquery
+from cluster import Cluster, free_ports, until
+
+
+class Secure(Cluster):
+    """Control node c1 founds the cluster as `hivemind init` does."""
+
+    def node(self, name, roles, text="", join="c1"):
+        port, dns_port = free_ports(2)
+        if "dns" in roles:
+            text += f"dns: {{listen: ['127.0.0.1:{dns_port}'], zones: [{{name: home.arpa}}]}}\n"
+        if join:
+            text += f"join: ['127.0.0.1:{self.nodes[join].port}']\n"
+        node = self.add(name, port, roles, text)
+        node.dns_port = dns_port
+        return node
+
+    def found(self, roles="control", name="c1"):
+        node = self.node(name, roles, join=None)
+        node.data.mkdir(mode=0o700)
+        (node.data / "founder").touch()
+        until("it is founded", node.start().is_healthy)
+        assert node.facts()["secure"] == "yes"
+        return node
+
+    def admit(self, name, roles, text="", join="c1", by="c1"):
+        """Starts a node, and lets it in by the command that it names."""
+        node = self.node(name, roles, text, join).start()
+        allow_what_it_says(self.nodes[by], node)
+        until(f"{name} is ready", node.is_healthy)
+        return node
+
+
+def said(node):
+    return node.ask("status").stdout.split("\n")[0]
+
+
+def done(node, command, *arguments):
+    result = node.ask(command, *arguments)
+    assert result.returncode == 0, result
+    return result.stdout
+
+
+def refused(node, command, *arguments):
+    result = node.ask(command, *arguments)
+    assert result.returncode != 0, result
+    return result.stderr
+
+
+def allow_what_it_says(control, node):
+    words = until(f"{node.name} waits", lambda: re.search(r"hivemind allow ([-\w ]+)", said(node)))[1].split()
+    until("it is allowed", lambda: control.ask("allow", *words).returncode == 0)
+
+
+def roles_of(control, name):
+    told = control.json("members", "--all") or {"members": []}
+    return next((sorted(m["roles"]) for m in told["members"] if m["name"] == name), None)
+
+
+def set_roles(node, roles, more=""):
+    """Restarts the node with other roles."""
+    node.stop()
+    node.text = re.sub(r"roles: \[.*?\]", f"roles: [{roles}]", node.text) + more
+    node.file.write_text(node.text)
+    node.start()
+
+
+def voters(control):
+    rows = [line.split() for line in control.ask("control status").stdout.splitlines()]
+    return sorted(row[0] for row in rows if row[2:3] == ["yes"])
+
+
+def is_served(server, service):
+    reply = dnsquery.ask(("127.0.0.1", server.dns_port), f"{service}.home.arpa", dnsquery.A)
+    return bool(reply and reply[1])

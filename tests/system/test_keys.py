@@ -1,0 +1,174 @@
+#!/usr/bin/env python3
+"""A key for each node, as operators meet it: allow, revoke, control secure, lost keys, images, letters."""
+
+import shutil
+
+from cluster import main, until
+from secure import (Secure, allow_what_it_says, done, is_served, refused, roles_of, said, set_roles,
+                    voters)
+
+WEB = "services: [{name: web, port: 8080}]\n"
+
+
+def test_roles_wait():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        dns = cluster.admit("d1", "dns")
+        host = cluster.node("h1", "host", WEB, join="d1").start()
+        until("it is listed", lambda: "hivemind allow h1 host " in done(c1, "allow"))
+        assert c1.members() == ["c1", "d1"]
+        assert "such as c1" in refused(dns, "allow", "h1", "host")
+        assert "no node h2" in refused(c1, "allow", "h2", "host")
+        assert "h1 at 127.0.0.1 may have: host" in done(c1, "allow", "h1", "host")
+        until("it serves", lambda: is_served(dns, "web"))
+
+        # A file that was edited stops nothing, also with role control.
+        set_roles(host, "host, store, control")
+        until("it says so", lambda: "hivemind allow h1 store control" in said(host))
+        until("it is listed", lambda: "hivemind allow h1 store control " in done(c1, "allow"))
+        done(host, "announce", "shop", "8081")
+        assert roles_of(c1, "h1") == ["host"] and is_served(dns, "shop")
+        assert "by its name" in refused(c1, "allow", "--all", "control")
+        done(c1, "allow", "--all", "store")
+        until("it has one", lambda: roles_of(c1, "h1") == ["host", "store"])
+        done(c1, "allow", "--all", "--undo", "store")
+        before = host.facts()["id"]
+        allow_what_it_says(c1, host)
+        until("it has the log", lambda: host.leader() == "c1" and host.is_healthy())
+        assert host.facts()["id"] == before and is_served(dns, "shop")
+
+        # A control node waits, too; and a role that was given up has to be allowed again.
+        set_roles(c1, "control, host")
+        allow_what_it_says(host, c1)
+        until("it has it", lambda: roles_of(c1, "c1") == ["control", "host"])
+        set_roles(host, "host, control")
+        until("it is given up", lambda: roles_of(c1, "h1") == ["control", "host"])
+        set_roles(host, "host, store, control")
+        until("it waits again", lambda: "hivemind allow h1 store" in said(host))
+
+
+def test_revoke():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        c2, dns = cluster.admit("c2", "control"), cluster.admit("d1", "dns")
+        host = cluster.admit("h1", "host", WEB)
+        assert "lacks role dns" in refused(host, "token create", "--roles", "dns")
+        done(host, "token create")
+        until("it serves", lambda: is_served(dns, "web"))
+        assert "switch that machine off" in refused(c2, "revoke", "c1")
+        assert "no node h9" in refused(c2, "revoke", "h9")
+        told = done(c2, "revoke", "h1")
+        assert "h1 at 127.0.0.1 is out" in told and "tokens that it made have ended" in told, told
+        assert "revoked" in done(c1, "token list")
+        until("it is not served", lambda: not is_served(dns, "web"))
+        until("it knows why", lambda: "hivemind revoke --undo h1" in said(host))
+
+        # Neither a new id nor a new name helps its key.
+        host.stop()
+        saved = host.data.with_name("saved")
+        shutil.copytree(host.data, saved)
+        (host.data / "identity").unlink()
+        host.file.write_text(host.text.replace("name: h1", "name: h7"))
+        host.start()
+        until("it knows why", lambda: "hivemind revoke --undo h1" in said(host))
+        assert "no node h7" in refused(c1, "allow", "h7", "host")
+        host.stop()
+        shutil.rmtree(host.data)
+        saved.rename(host.data)
+        host.file.write_text(host.text)
+        host.start()
+        assert "h1 at 127.0.0.1 may join again" in done(c1, "revoke", "--undo", "h1")
+        until("it serves", lambda: is_served(dns, "web"))
+
+
+def test_secure():
+    with Secure() as cluster:
+        c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
+        others = [cluster.node(*what).start() for what in (("d1", "dns"), ("h1", "host", WEB), ("h2", "host"))]
+        dns, host, silent = others
+        until("all are in", lambda: all(node.is_healthy() for node in (c1, *others)))
+        assert "hivemind control secure" in refused(c1, "revoke", "h1")
+        # It gets a key that its id does not fit, as a node of the earlier release does.
+        host.stop()
+        (host.data / "node.key").unlink()
+        until("it is back", host.start().is_healthy)
+        before = host.facts()["id"]
+        silent.stop()
+        assert "1 of 4 members would be put out: h2 does not answer" in done(c1, "control secure")
+        assert c1.facts()["secure"] == "no"
+        assert "h2 is put out" in done(c1, "control secure", "--now")
+        until("all know", lambda: all(node.facts()["secure"] == "yes" for node in (c1, dns, host)))
+        assert "already" in done(c1, "control secure", "--now")
+        for node in dns, host, c1:
+            node.stop()
+            until("it is back", node.start().is_healthy)
+        done(host, "announce", "shop", "8081")
+        assert is_served(dns, "shop") and host.facts()["id"] == before
+        allow_what_it_says(c1, silent.start())
+        until("it is in", silent.is_healthy)
+
+
+def test_key_files():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        c2, c3, host = (cluster.admit(*what) for what in (("c2", "control"), ("c3", "control"), ("h1", "host")))
+        until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
+        assert (host.data / "node.key").stat().st_mode & 0o077 == 0
+
+        # An image: the copy is let in, and one revocation ends both.
+        copy = cluster.node("h2", "host")
+        copy.data.mkdir()
+        shutil.copy(host.data / "node.key", copy.data)
+        until("it is in", copy.start().is_healthy)
+        told = done(c1, "revoke", "h2")
+        assert "h1 at" in told and "h2 at" in told, told
+        done(c1, "revoke", "--undo", "h2")
+        until("both are back", lambda: {"h1", "h2"} <= set(c1.members()))
+
+        host.stop()
+        (host.data / "node.key").write_text("what\n")
+        assert host.start().wait() != 0 and host.logged("node.key of the data directory is damaged")
+        for node in host, c3:
+            before = node.alive() and node.facts()["id"]
+            if before:
+                node.kill()
+            until("it is gone", lambda: node is host or node.name not in c1.members())
+            (node.data / "node.key").unlink()
+            node.start()
+            listed = until("it waits", lambda: [line for line in done(c2, "allow").splitlines()
+                                                if f" {node.name} " in line])[0]
+            words = listed.split("#")[0].split()[2:]
+            if node is host:  # its former self has stopped, and is still a member
+                assert "2 nodes say that they are h1" in refused(c2, "allow", *words)
+                words[0] = node.facts()["id"][:8]
+            done(c2, "allow", *words)
+            until("it is in", node.is_healthy)
+        until("it votes again", lambda: voters(c1) == ["c1", "c2", "c3"] and c3.leader())
+
+
+def test_letters():
+    """A host is off while all control nodes are replaced; then a stranger has the address under `join`."""
+    with Secure() as cluster:
+        c1 = cluster.found()
+        member = cluster.admit("h0", "host")
+        host = cluster.admit("h1", "host", join="h0")
+        host.kill()
+        last = c1
+        for name in "c2", "c3":
+            new = cluster.admit(name, "control", join=last.name, by=last.name)
+            done(last, "leave")
+            last.wait()
+            until("it leads", lambda: new.leader() == name and new.is_healthy())
+            last = new
+        until("it is in", host.start().is_healthy)
+        assert host.logged("introduced by letters") and "h1" in last.members()
+
+        # A control node that has left has no role control when it returns.
+        c1.file.write_text(c1.text + f"join: ['127.0.0.1:{last.port}']\n")
+        c1.start()
+        allow_what_it_says(last, c1)
+        until("it has the log", lambda: c1.leader() == "c3" and c1.is_healthy())
+        assert member.is_healthy()
+
+
+main()
