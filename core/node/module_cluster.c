@@ -133,7 +133,8 @@ bool hm_module_vhost_is_outside(const struct hm_module_ctx *ctx, struct hm_bytes
 {
     const struct hm_records *records = hm_module_records(ctx);
     const struct hm_name scope = hm_name_of(HM_SCOPE_VHOSTS);
-    struct hm_allowed allowed = hm_state_allowed(records, HM_FEATURE_LEVEL);
+    uint32_t level = hm_module_feature(ctx);
+    struct hm_allowed allowed = hm_state_allowed(records, level ? level : HM_FEATURE_LEVEL);
     char reason[HM_REASON_BYTES];
     if (allowed.first == allowed.end || hm_module_find_record(records, &scope, vhost) ||
         hm_state_allows(&allowed, vhost)) {
@@ -143,15 +144,12 @@ bool hm_module_vhost_is_outside(const struct hm_module_ctx *ctx, struct hm_bytes
     hm_buf_append_text(why, reason);
     /* The list is "(corp.internal, lab.internal)". An invalid name may contain a bracket, too. */
     const char *list = memchr(vhost.data, '(', vhost.size) ? NULL : strchr(reason, '(');
-    bool is_zone = strstr(reason, "zone's own name") != NULL; /* allowed beside another */
-    if (is_zone || (list && memchr(vhost.data, '.', vhost.size))) {
+    if (list && memchr(vhost.data, '.', vhost.size)) {
         hm_buf_printf(why,
-                      ": to allow it, write `vhosts_allow: [%.*s, %s%.*s]` under `dns:` in "
+                      ": to allow it, write `vhosts_allow: [%.*s, %.*s]` under `dns:` in "
                       "/etc/hivemind/hivemind.yaml of one DNS server, and run `systemctl reload "
                       "hivemind` there",
-                      is_zone ? (int)vhost.size : (int)strcspn(list + 1, ")"),
-                      is_zone ? (const char *)vhost.data : list + 1, is_zone ? "www." : "",
-                      HM_TEXT(vhost));
+                      (int)strcspn(list + 1, ")"), list + 1, HM_TEXT(vhost));
     } else if (list) {
         hm_buf_printf(why, ": did you mean %.*s.%.*s?", HM_TEXT(vhost),
                       (int)strcspn(list + 1, ",)"), list + 1);

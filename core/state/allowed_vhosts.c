@@ -42,7 +42,7 @@ static bool is_written(const struct hm_allowed *allowed, struct hm_bytes zone)
 }
 
 /* Does it mean more than a site? `*` would be every name on a secondary server of the zone.
- * Names in host.ZONE are those of hosts. And a zone's own name has its SOA and NS records. */
+ * Names in host.ZONE are those of hosts. Release 0.6 counts a zone's own name, too. */
 static bool means_more(const struct hm_allowed *allowed, struct hm_bytes key)
 {
     bool more =
@@ -51,7 +51,7 @@ static bool means_more(const struct hm_allowed *allowed, struct hm_bytes key)
         const struct hm_record *record = allowed->records->items[i];
         size_t before = key.size - record->value.size;
         more = hm_text_is_within(key, record->value) &&
-               (before == 0 ? is_own(record)
+               (before == 0 ? is_own(record) && allowed->feature < HM_FEATURE_ZONE_VHOSTS
                             : before > sizeof ".host" && memcmp(key.data + before - sizeof ".host",
                                                                 ".host.", sizeof ".host") == 0);
     }
@@ -92,7 +92,7 @@ void hm_state_tell_outside(const struct hm_allowed *allowed, struct hm_bytes key
         static const char *const why[] = {
             "is no domain name in lower case",
             "means more than a site: it is granted where vhosts_allow names just that",
-            "is a zone's own name: it is granted where vhosts_allow names it beside others"};
+            "is a zone's own name: it is granted when all members have release 0.7"};
         bool is_zone = false;
         for (size_t i = allowed->first; i < allowed->end; i++) {
             is_zone = is_zone || hm_bytes_equal(allowed->records->items[i]->value, key);

@@ -34,3 +34,5 @@
 #define HM_FEATURE_ZONE_BYTES 5u
 /* A cluster can be secure: keys of nodes need permits. */
 #define HM_FEATURE_PERMITS 6u
+/* A zone's own name is granted as a virtual host like any other name in the zone. */
+#define HM_FEATURE_ZONE_VHOSTS 6u

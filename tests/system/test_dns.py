@@ -215,7 +215,6 @@ def test_virtual_hosts_outside_are_refused():
         until("it is served", lambda: ask(server, "buy.corp.internal", A)[0] == NOERROR)
         # What is refused changes nothing, and says what to do. A dns node is asked about it, and the control node knows it.
         for vhost, way in (("shop.example", "write `vhosts_allow: [corp.internal, shop.example]` under `dns:`"),
-                           ("corp.internal", "write `vhosts_allow: [corp.internal, www.corp.internal]` under `dns:`"),
                            ("web", "did you mean web.corp.internal?"), ("(a).example", "is no domain name in lower case\n")):
             done = announce(host, "web", 81, "--vhost", vhost)
             assert done.returncode == 1 and f"{vhost} is " in done.stderr, done

@@ -426,6 +426,17 @@ def test_a_service_takes_a_name():
         assert node.ask("withdraw", "mail").returncode == 0
         until("the records are answered again", lambda: ask(server, f"mail.{ZONE}", AAAA)[1])
 
+        # The zone's own name: only its addresses give way.
+        for record in "@ 60 A 192.0.2.9", "@ 60 MX 10 mail", "@ 60 TXT x":
+            add(node, record)
+        until("the page at a provider is answered", lambda: ask(server, ZONE, 16)[1])
+        done = node.ask("announce", "shop", 25, "--vhost", ZONE)
+        assert done.returncode == 0 and f" {ZONE} has A records of its own" in done.stderr, done
+        until("the site is answered", lambda: [one[2] for one in ask(server, ZONE, A)[1]] != [bytes([192, 0, 2, 9])])
+        until("it is logged", lambda: node.logged(f'reason="{ZONE} is a virtual host of the cluster'))
+        for kind in 2, 6, 15, 16:  # NS, SOA, MX, TXT
+            assert ask(server, ZONE, kind)[1], kind
+
 
 def test_delegations_give_way():
     """NS records do not hide what the cluster has at their name or below it, and are back when it is gone."""

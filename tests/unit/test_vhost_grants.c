@@ -311,17 +311,28 @@ TEST(test_some_names_are_more_than_a_site)
         assert_non_null(strstr(outcome.reason, "more than a site"));
         assert_string_equal(owner_of(state, names[i]), "nobody");
     }
-    outcome = change_host(state, 2, 9, "corp.internal", "x");
-    assert_non_null(strstr(outcome.reason, "corp.internal is a zone's own name"));
     outcome = change_host(state, 2, 10, "Shop.corp.internal", "x");
     assert_string_equal(outcome.reason, "Shop.corp.internal is no domain name in lower case");
     assert_string_equal(change_host(state, 2, 11, "host.corp.internal", "x").reason, "");
     assert_string_equal(change_host(state, 2, 12, "my-wpad.corp.internal", "x").reason, "");
     allow(state, 2, "corp.internal wpad.corp.internal", "wpad.corp.internal");
     assert_string_equal(change_host(state, 2, 13, "wpad.corp.internal", "x").reason, "");
-    assert_string_equal(change_host(state, 2, 14, "corp.internal", "x").reason, "");
     assert_non_null(
         strstr(change_host(state, 2, 15, "isatap.corp.internal", "x").reason, "more than a site"));
+    assert_string_equal(change_host(state, 2, 16, "corp.internal", "x").reason, "");
+    free_state(state);
+}
+
+TEST(test_a_zones_own_name_waits_for_the_feature_level)
+{
+    struct hm_state *state = founded_at(HM_FEATURE_ZONE_VHOSTS - 1);
+    join(state, 2, "a");
+    allow(state, 1, "corp.internal corp.internal", "corp.internal");
+    assert_non_null(
+        strstr(change_host(state, 2, 1, "corp.internal", "x").reason, "is a zone's own name"));
+    assert_string_equal(owner_of(state, "corp.internal"), "nobody");
+    allow(state, 2, "corp.internal www.corp.internal", "www.corp.internal");
+    assert_string_equal(change_host(state, 2, 2, "corp.internal", "x").reason, "");
     free_state(state);
 }
 

@@ -63,12 +63,14 @@ static void look_at_name(struct hm_dns *dns, const char *zone, struct hm_bytes w
     }
 }
 
-/* The name of a virtual host relative to the zone; empty: it is outside, or the zone itself. */
+/* The name of a virtual host relative to the zone; "@" for the zone itself; empty: it is outside.
+ */
 static struct hm_bytes name_within(struct hm_bytes vhost, const char *zone)
 {
     size_t tail = strlen(zone) + 1; /* size of the zone with the dot before it */
     bool inside = vhost.size > tail && hm_text_is_within(vhost, hm_bytes_of_text(zone));
-    return (struct hm_bytes){vhost.data, inside ? vhost.size - tail : 0};
+    return hm_text_is(vhost, zone) ? hm_bytes_of_text("@")
+                                   : (struct hm_bytes){vhost.data, inside ? vhost.size - tail : 0};
 }
 
 static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
@@ -92,16 +94,21 @@ static void warn_of_name(struct hm_dns *dns, const char *zone, struct hm_bytes w
 {
     HM_LOCAL(hm_buf, types);
     HM_LOCAL(hm_buf, why);
+    HM_LOCAL(hm_buf, name);
+    if (!hm_text_is(within, "@")) {
+        hm_buf_printf(&name, "%.*s.", HM_TEXT(within));
+    }
+    hm_buf_append_text(&name, zone);
     if (list_hidden(dns, zone, within, &types, &why)) {
         hm_buf_printf(out,
-                      "%.*s.%s has %.*s records of its own, which are not answered while the "
+                      "%.*s has %.*s records of its own, which are not answered while the "
                       "service has the name: announce it by another one, or have records come "
                       "first by `sources: [records, cluster]` in the settings of the zone\n",
-                      HM_TEXT(within), zone, HM_TEXT(types));
+                      HM_TEXT(name), HM_TEXT(types));
     }
     hm_buf_clear(&why);
     if (hm_dns_name_is_below_dname(dns, zone, within, &why)) {
-        hm_buf_printf(out, "nobody finds %.*s.%s: %.*s\n", HM_TEXT(within), zone, HM_TEXT(why));
+        hm_buf_printf(out, "nobody finds %.*s: %.*s\n", HM_TEXT(name), HM_TEXT(why));
     }
 }
 
