@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
+#include "ngx_hivemind/site_rules.h"
 
 #include <string.h>
 
@@ -159,15 +160,35 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
     hm_draft_add(&service->draft, &endpoint);
 }
 
+static void add_rules(void *context, const struct hm_catalog_instance *instance)
+{
+    hm_rules_draft_add(context, instance->service);
+}
+
+/* A site whose last instance is gone keeps the rules that it had `before`. */
+static void make_site(struct hm_bytes site, const struct hm_name *service,
+                      const struct hm_catalog *catalog, const struct hm_route *before,
+                      struct hm_buf *out)
+{
+    struct hm_rules_draft draft = {.site = site};
+    struct hm_name owner = before->data ? hm_route_service(before) : (struct hm_name){0};
+    hm_catalog_instances(catalog, service, add_rules, &draft);
+    bool keeps = !draft.is_claimed && before->data && hm_name_equal(&owner, service);
+    hm_route_put_vhost(out, site, service,
+                       keeps ? hm_route_rules(before) : hm_rules_draft_end(&draft));
+    hm_buf_fini(&draft.text);
+}
+
 /* Makes the current route of a key; empty: there is none. */
 static void make_route(struct hm_follow *follow, const struct hm_route_key *key,
-                       const struct hm_catalog *catalog, struct hm_buf *out)
+                       const struct hm_catalog *catalog, const struct hm_route *before,
+                       struct hm_buf *out)
 {
     struct hm_name name;
     struct hm_bytes text = {key->name, key->size};
     if (key->kind == HM_ROUTE_VHOST) {
         if (hm_catalog_vhost(catalog, text, &name)) {
-            hm_route_put_vhost(out, text, &name);
+            make_site(text, &name, catalog, before, out);
         }
     } else if (hm_name_set(&name, (const char *)key->name, key->size)) {
         struct service service = {.follow = follow};
@@ -180,23 +201,33 @@ static void make_route(struct hm_follow *follow, const struct hm_route_key *key,
     }
 }
 
-static void tell_change(const struct hm_writer *writer, const struct hm_route_key *key,
-                        struct hm_bytes bytes, struct hm_balance_known *known, hm_ms now)
+/* Updates the route of a key. False: the table has no memory for it. */
+static bool show_route(struct hm_follow *follow, const struct hm_route_key *key,
+                       struct hm_writer *writer, const struct hm_catalog *catalog,
+                       struct hm_balance_known *known, hm_ms now)
 {
+    HM_LOCAL(hm_buf, route);
     struct hm_table_reading reading;
-    struct hm_route before = {0}, after = {0};
-    if (known && hm_table_begin(writer->table, &reading)) {
-        (void)!hm_route_open(&after, bytes);
-        (void)!hm_table_find(&reading, key, &before);
+    struct hm_route before, after = {0};
+    if (!hm_table_begin(writer->table, &reading) || !hm_table_find(&reading, key, &before)) {
+        before = (struct hm_route){0};
+    }
+    make_route(follow, key, catalog, &before, &route);
+    (void)!hm_route_open(&after, hm_buf_view(&route));
+    if (known) {
         hm_balance_changed(known, key->hash, &before, &after, now);
     }
+    if (route.size == 0) {
+        hm_writer_remove(writer, key);
+        return true;
+    }
+    return hm_writer_put(writer, hm_buf_view(&route)) == HM_OK;
 }
 
 void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
                     const struct hm_catalog *catalog, const struct hm_view *view,
                     struct hm_balance_known *known, hm_ms now)
 {
-    HM_LOCAL(hm_buf, route);
     if (follow->all) {
         add_all(follow, writer->table, catalog, view);
     }
@@ -204,12 +235,7 @@ void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
         .own = follow->own, .links = follow->links, .link_count = follow->link_count};
     for (size_t i = 0; i < follow->count; i++) {
         const struct hm_route_key *key = &follow->keys[i];
-        hm_buf_clear(&route);
-        make_route(follow, key, catalog, &route);
-        tell_change(writer, key, hm_buf_view(&route), known, now);
-        if (route.size == 0) {
-            hm_writer_remove(writer, key);
-        } else if (hm_writer_put(writer, hm_buf_view(&route)) != HM_OK) {
+        if (!show_route(follow, key, writer, catalog, known, now)) {
             add_key(&full, key); /* no memory: tried again with the next change */
         }
     }

@@ -52,8 +52,7 @@ static ngx_int_t mark_request(ngx_http_request_t *r, char *mark)
     return built;
 }
 
-/* Adds a header to the answer. */
-static ngx_int_t add_header(ngx_http_request_t *r, const char *name, const char *value)
+ngx_int_t ngx_http_hivemind_add_header(ngx_http_request_t *r, const char *name, const char *value)
 {
     ngx_table_elt_t *header = ngx_list_push(&r->headers_out.headers);
     if (header == NULL) {
@@ -70,8 +69,8 @@ static ngx_int_t add_header(ngx_http_request_t *r, const char *name, const char 
 static ngx_int_t end_loop(ngx_http_request_t *r, const char *service)
 {
     r->upstream->cacheable = 0;
-    if (add_header(r, HEADER, "hivemind") != NGX_OK ||
-        add_header(r, "Cache-Control", "no-store") != NGX_OK) {
+    if (ngx_http_hivemind_add_header(r, HEADER, "hivemind") != NGX_OK ||
+        ngx_http_hivemind_add_header(r, "Cache-Control", "no-store") != NGX_OK) {
         return NGX_ERROR;
     }
     ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,

@@ -1,16 +1,7 @@
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 
-#include "ngx_hivemind/balance_load.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_http_hivemind_certificates.h"
-
-bool ngx_http_hivemind_is_site(ngx_str_t name)
-{
-    struct hm_bytes host = {name.data, name.len};
-    struct hm_name service;
-    return hm_balance_find_vhost(&ngx_hivemind_table, HM_ROUTE_VHOST, host, &service, NULL) ==
-           HM_OK;
-}
 
 /* The server with this name, in lower case, at the port of the connection; NULL: none. */
 static ngx_http_core_srv_conf_t *find_server(const ngx_http_connection_t *hc, ngx_str_t name)
@@ -34,8 +25,8 @@ static ngx_http_core_srv_conf_t *find_server(const ngx_http_connection_t *hc, ng
 static ngx_http_core_srv_conf_t *server_of_site(const ngx_http_connection_t *hc, ngx_str_t name)
 {
     ngx_http_core_srv_conf_t *server = find_server(hc, (ngx_str_t)ngx_string("hivemind.sites"));
-    return server && ngx_http_hivemind_is_site(name) && find_server(hc, name) == NULL ? server
-                                                                                      : NULL;
+    bool is_site = server && ngx_http_hivemind_find_site(name)->status == HM_OK;
+    return is_site && find_server(hc, name) == NULL ? server : NULL;
 }
 
 #if (NGX_HTTP_SSL)
@@ -160,7 +151,7 @@ ngx_int_t ngx_http_hivemind_add_sites(ngx_conf_t *cf)
 {
     ngx_http_core_main_conf_t *core = ngx_http_conf_get_module_main_conf(cf, ngx_http_core_module);
     ngx_http_handler_pt *handler = ngx_array_push(&core->phases[NGX_HTTP_POST_READ_PHASE].handlers);
-    if (handler == NULL) {
+    if (handler == NULL || ngx_http_hivemind_add_rules(core) != NGX_OK) {
         return NGX_ERROR;
     }
     *handler = choose_by_host;

@@ -8,10 +8,12 @@
 #include <ngx_core.h>
 #include <ngx_http.h>
 
-#include <stdbool.h>
+#include "ngx_hivemind/site_rules.h"
 
-/* True if the name is a virtual host of the cluster. */
-bool ngx_http_hivemind_is_site(ngx_str_t name);
+/* What the table has for a virtual host; valid until the next call. */
+const struct hm_site *ngx_http_hivemind_find_site(ngx_str_t name);
+/* Has nginx apply the rules of sites (ngx_http_hivemind_site_rules.c). */
+ngx_int_t ngx_http_hivemind_add_rules(ngx_http_core_main_conf_t *core);
 /* Adds the variables (ngx_http_hivemind_variables.c), before the configuration is read. */
 ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf);
 /* Has nginx choose the server of sites. Called when the configuration was read. */

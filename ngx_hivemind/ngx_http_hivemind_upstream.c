@@ -491,9 +491,10 @@ static bool read_target(ngx_http_request_t *r, struct upstream_conf *upstream,
         return false;
     }
     if (upstream->by_vhost) {
-        struct hm_bytes host = {value->data, value->len};
-        return hm_balance_find_vhost(&ngx_hivemind_table, HM_ROUTE_VHOST, host, &target->service,
-                                     &target->site) == HM_OK;
+        const struct hm_site *site = ngx_http_hivemind_find_site(*value);
+        target->service = site->service;
+        target->site = site->number;
+        return site->status == HM_OK;
     }
     return hm_name_set(&target->service, (char *)value->data, value->len);
 }

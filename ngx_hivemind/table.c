@@ -167,10 +167,11 @@ struct hm_table_facts hm_table_facts(const struct hm_table *table)
     struct hm_table_facts facts = {0};
     if (table->map) {
         const struct hm_table_header *header = header_of(table);
-        facts.generation = __atomic_load_n(&header->generation, __ATOMIC_RELAXED);
+        facts.generation = __atomic_load_n(&header->generation, __ATOMIC_ACQUIRE);
         facts.bytes = __atomic_load_n(&header->size, __ATOMIC_RELAXED);
         facts.whole = __atomic_load_n(&header->whole, __ATOMIC_RELAXED);
         facts.current = __atomic_load_n(&header->current, __ATOMIC_ACQUIRE);
+        facts.has_rules = __atomic_load_n(&header->ruled, __ATOMIC_ACQUIRE) != 0;
     }
     return facts;
 }

@@ -60,6 +60,7 @@ struct hm_table_facts {
     bool whole;          /* the table has held the cluster's complete state; stays true */
     bool current;        /* the node knows the cluster's state, so what the table lacks does not
                             exist; false before the cluster was heard of since the node's start */
+    bool has_rules;      /* false: no route has rules (site_rules.h) */
 };
 
 /* All zero when there is no table. */

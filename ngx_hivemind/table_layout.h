@@ -15,6 +15,7 @@ struct hm_table_header {
     uint64_t generation;
     uint64_t whole;
     uint64_t current;
+    uint64_t ruled; /* routes with rules; raised before such a route appears, and lowered after */
 };
 
 /* A slot of the index: the upper half of the key's hash, and the place of the route. */

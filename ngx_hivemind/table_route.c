@@ -9,8 +9,8 @@
 #include <string.h>
 
 /* A route consists of 32-bit words in native byte order (neither memory nor file leave the
- * machine), followed by text: its name, the service of a virtual host, and the hosts of the
- * endpoints; of a certificate its text. Zeros fill the last word. */
+ * machine), followed by text: its name, the service of a virtual host, its rules, and the hosts of
+ * the endpoints; of a certificate its text. Zeros fill the last word. */
 enum { WORD = 4 };
 
 enum route_word {
@@ -220,12 +220,13 @@ static void put_texts(struct hm_buf *out, const struct hm_route_key *key, bool g
     end_words(&pen);
 }
 
-void hm_route_put_vhost(struct hm_buf *out, struct hm_bytes name, const struct hm_name *service)
+void hm_route_put_vhost(struct hm_buf *out, struct hm_bytes name, const struct hm_name *service,
+                        struct hm_bytes rules)
 {
     struct hm_route_key key;
     bool possible = hm_route_key_set(&key, HM_ROUTE_VHOST, name);
     HM_ASSERT(possible);
-    put_texts(out, &key, false, service, (struct hm_bytes){0});
+    put_texts(out, &key, false, service, rules);
 }
 
 void hm_route_put_certificate(struct hm_buf *out, const struct hm_route_key *site,
@@ -304,6 +305,13 @@ struct hm_bytes hm_route_text(const struct hm_route *route)
     struct hm_bytes name = hm_route_name(route);
     const uint8_t *text = name.data + name.size + route->service_size;
     return (struct hm_bytes){text, (size_t)(route->data + route->size - text)};
+}
+
+struct hm_bytes hm_route_rules(const struct hm_route *route)
+{
+    struct hm_bytes text = hm_route_text(route);
+    bool has = text.size && text.data[0] == '\n';
+    return (struct hm_bytes){text.data, has ? strnlen((const char *)text.data, text.size) : 0};
 }
 
 bool hm_route_is(const struct hm_route *route, const struct hm_route_key *key)

@@ -73,8 +73,10 @@ void hm_draft_fini(struct hm_draft *draft);
  * empty. */
 void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
                           const struct hm_draft *draft);
-/* Appends the route of a virtual host. `name` has 1 to HM_TABLE_VHOST_MAX bytes, and is lowered. */
-void hm_route_put_vhost(struct hm_buf *out, struct hm_bytes name, const struct hm_name *service);
+/* Appends the route of a virtual host. `name` has 1 to HM_TABLE_VHOST_MAX bytes, and is lowered.
+ * `rules`: see site_rules.h. */
+void hm_route_put_vhost(struct hm_buf *out, struct hm_bytes name, const struct hm_name *service,
+                        struct hm_bytes rules);
 /* Appends the certificate of a site, as text. `since`: the Unix time in ms from which on the site
  * could be visited by HTTPS alone; empty: it is not to be. */
 void hm_route_put_certificate(struct hm_buf *out, const struct hm_route_key *site,
@@ -110,6 +112,8 @@ struct hm_bytes hm_route_name(const struct hm_route *route);
 struct hm_name hm_route_service(const struct hm_route *route);
 /* The text of a certificate; zeros may follow it. */
 struct hm_bytes hm_route_text(const struct hm_route *route);
+/* The rules of a site (site_rules.h); empty: it has none. */
+struct hm_bytes hm_route_rules(const struct hm_route *route);
 bool hm_route_is(const struct hm_route *route, const struct hm_route_key *key);
 
 /* Reads endpoint `number`, from 0. False when there is none, or its bytes are invalid. */

@@ -141,7 +141,7 @@ static void find_memory(struct hm_writer *writer)
     const uint64_t *slots = hm_table_slots(writer->table, &count);
     HM_ASSERT(slots);
     HM_AUTO_FREE struct extent *used = hm_alloc(count + 1, sizeof *used);
-    size_t used_count = 1;
+    size_t used_count = 1, ruled = 0;
     used[0].place = (uint64_t)((const uint8_t *)slots - writer->table->map) / UNIT;
     used[0].units = 1ull << class_of(count * sizeof *slots);
     for (uint64_t i = 0; i < count; i++) {
@@ -150,10 +150,12 @@ static void find_memory(struct hm_writer *writer)
         if (slots[i] != SLOT_FREE && slots[i] != SLOT_GONE &&
             hm_table_route(writer->table, slots[i], &route)) {
             writer->routes++;
+            ruled += hm_route_rules(&route).size > 0;
             used[used_count].place = slots[i] & UINT32_MAX;
             used[used_count++].units = 1ull << class_of(route.size);
         }
     }
+    __atomic_store_n(&header_of(writer->table)->ruled, ruled, __ATOMIC_RELEASE);
     HM_SORT(used, used_count, compare_extents);
     uint64_t at = HEADER_BYTES / UNIT;
     for (size_t i = 0; i < used_count; i++) {
@@ -207,7 +209,12 @@ static void set_slot(struct hm_writer *writer, uint64_t *at, uint64_t slot)
 {
     struct hm_table_header *header = header_of(writer->table);
     __atomic_store_n(at, slot, __ATOMIC_RELEASE);
-    __atomic_store_n(&header->generation, header->generation + 1, __ATOMIC_RELAXED);
+    __atomic_store_n(&header->generation, header->generation + 1, __ATOMIC_RELEASE);
+}
+
+static void count_ruled(struct hm_writer *writer, int more)
+{
+    (void)__atomic_fetch_add(&header_of(writer->table)->ruled, (uint64_t)more, __ATOMIC_RELEASE);
 }
 
 static uint64_t *free_slot(uint64_t *slots, uint64_t count, uint64_t hash)
@@ -303,14 +310,18 @@ enum hm_status hm_writer_put(struct hm_writer *writer, struct hm_bytes bytes)
     if (at && hm_bytes_equal((struct hm_bytes){old.data, old.size}, bytes)) {
         return HM_OK;
     }
+    bool had_rules = at && hm_route_rules(&old).size, has_rules = hm_route_rules(&route).size;
+    count_ruled(writer, has_rules);
     if (at) {
         enum hm_status status = replace(writer, at, &old, key.hash, bytes);
+        count_ruled(writer, status == HM_OK ? -had_rules : -has_rules);
         if (status != HM_OK) {
             return status;
         }
     } else {
         uint64_t *slot = new_slot(writer, key.hash), place = slot ? write_route(writer, bytes) : 0;
         if (place == 0) {
+            count_ruled(writer, -has_rules);
             return HM_FULL;
         }
         set_slot(writer, slot, slot_of(key.hash, place));
@@ -329,6 +340,7 @@ void hm_writer_remove(struct hm_writer *writer, const struct hm_route_key *key)
         HM_ASSERT(writer->routes > 0);
         free_place(writer, *at & UINT32_MAX, old.size);
         set_slot(writer, at, SLOT_GONE);
+        count_ruled(writer, -(hm_route_rules(&old).size > 0));
         writer->routes--;
         hm_route_put_gone(&writer->changes, key);
     }

@@ -14,18 +14,21 @@
 #define LOOP_MS   1000
 #define HINT_MS   1000u /* how long an announcement waits for what is only for a hint */
 
-enum { KEY_WEIGHT = 0x200, KEY_TTL, KEY_TAKE, KEY_CHECK, KEY_LABEL, KEY_ADDRESS };
+enum { KEY_WEIGHT = 0x200, KEY_TTL, KEY_TAKE, KEY_CHECK, KEY_LABEL, KEY_ADDRESS, KEY_REDIRECT };
 
 struct arguments {
     struct hm_announce announce;
     struct hm_label tags[HM_TAGS_MAX];
     struct hm_domain vhosts[HM_VHOSTS_MAX];
+    uint32_t redirects;  /* how many of `vhosts`, at their end, are those of --redirect */
     const char *command; /* of --check; NULL: it is none */
     bool takes;
 };
 
 static const struct argp_option options[] = {
     {"vhost", 'H', "NAME", 0, "A virtual host of the service; can be repeated"},
+    {"redirect", KEY_REDIRECT, "NAME", 0,
+     "A virtual host that leads visitors to the first --vhost; can be repeated"},
     {"tag", 't', "WORD", 0, "A tag, which is any text; can be repeated"},
     {"weight", KEY_WEIGHT, "N", 0,
      "Share of the traffic relative to other instances, 1 to 655 (1)"},
@@ -61,6 +64,25 @@ static void add_tag(struct arguments *own, const char *option, const char *text,
     }
 }
 
+/* Those of --redirect stay behind those of --vhost, in whichever order they are given. */
+static void add_vhost(struct arguments *own, bool redirects, char *text, struct argp_state *state)
+{
+    const char *option = redirects ? "--redirect" : "--vhost";
+    uint32_t *count = &own->announce.vhosts_count;
+    HM_LOCAL(hm_buf, tag);
+    if (*count == HM_VHOSTS_MAX) {
+        argp_error(state, "%s %s: a service has at most %u", option, text, HM_VHOSTS_MAX);
+    }
+    struct hm_domain *place = own->vhosts + (*count)++ - own->redirects;
+    memmove(place + 1, place, own->redirects * sizeof *place);
+    place->name = hm_option_domain(state, text, option);
+    if (redirects) {
+        own->redirects++;
+        hm_buf_printf(&tag, HM_REDIRECT_TAG "%.*s", HM_TEXT(place->name));
+        add_tag(own, option, hm_buf_text(&tag), state);
+    }
+}
+
 /* Is it the path of a program, rather than of an HTTP request? */
 static bool is_program(const char *path)
 {
@@ -83,7 +105,7 @@ static void add_check(struct arguments *own, const char *text, struct argp_state
 
 static void put_item(struct hm_buf *out, const char *before, struct hm_bytes value)
 {
-    char text[HM_DOMAIN_MAX + 1];
+    char text[HM_TAG_BYTES_MAX + 1];
     snprintf(text, sizeof text, "%.*s", HM_TEXT(value));
     hm_buf_append_text(out, before);
     hm_conf_put_value(HM_CONF_YAML, text, out);
@@ -136,10 +158,8 @@ static void take_option(struct hm_given *given, int key, char *text, struct argp
     HM_LOCAL(hm_buf, tag);
     switch (key) {
     case 'H':
-        if (announce->vhosts_count == HM_VHOSTS_MAX) {
-            argp_error(state, "--vhost %s: a service has at most %u", text, HM_VHOSTS_MAX);
-        }
-        own->vhosts[announce->vhosts_count++].name = hm_option_domain(state, text, "--vhost");
+    case KEY_REDIRECT:
+        add_vhost(own, key == KEY_REDIRECT, text, state);
         break;
     case 't':
         add_tag(own, "--tag", text, state);
@@ -176,6 +196,12 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
     own->announce.tags = own->tags;
     own->announce.vhosts = own->vhosts;
     own->announce.timeout_ms = given->options.timeout_ms;
+    if (own->redirects &&
+        (own->redirects == own->announce.vhosts_count || own->vhosts->name.data[0] == '*')) {
+        argp_error(
+            state,
+            "--redirect needs --vhost: the site that visitors are led to, which is no wildcard");
+    }
     if (own->takes && own->announce.vhosts_count == 0) {
         argp_error(state, "--take needs --vhost: the virtual hosts to take over");
     }

@@ -14,7 +14,7 @@
 #include <time.h>
 
 _Static_assert(HM_CLI_WORDS_MAX == HM_COMMAND_WORDS_MAX, "one limit");
-_Static_assert(HM_CLI_OPTIONS_MAX == HM_COMMAND_OPTIONS_MAX, "one limit");
+_Static_assert(HM_CLI_OPTIONS_MAX <= HM_COMMAND_OPTIONS_MAX, "room for those of modules");
 
 #define HTTPS "https"
 

@@ -22,6 +22,9 @@ HM_MUST_USE bool hm_tags_add(struct hm_label *tags, uint32_t *count, const char 
 /* That address, with port 0; none: its host's. */
 struct hm_addr hm_tags_address(const struct hm_label *tags, uint32_t count);
 
+/* With the tag redirect=NAME the virtual host NAME of an instance leads to its first one. */
+#define HM_REDIRECT_TAG "redirect="
+
 /* Reads the tag at label `*at`, and moves `*at` behind it. False: there are no more. */
 HM_MUST_USE bool hm_tags_next(const struct hm_label *tags, uint32_t count, uint32_t *at,
                               char out[HM_TAG_BYTES_MAX + 1]);

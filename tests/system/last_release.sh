@@ -11,19 +11,20 @@ if ! git rev-parse --verify --quiet "$commit^{commit}" >/dev/null 2>&1; then
     exit 77
 fi
 dir=$build/last-release/$commit
-if [ ! -e "$dir/.built" ]; then
+targets=(core/cli/hivemind core/lite/hivemind-lite dns_processor/dns.so modules/{auth,control,host,log,names}.so)
+if [ -e "$build/nginx/ngx_hivemind.so" ]; then targets+=(ngx_hivemind/ngx_hivemind.so); fi
+if [ "$(cat "$dir/.built" 2>/dev/null)" != "${targets[*]}" ]; then
     rm -rf "$build/last-release"
     mkdir -p "$dir/source"
     git archive "$commit" | tar -x -C "$dir/source"
     (
         CC=${CC:-gcc} meson setup -Dwerror=false -Doptimization=0 -Ddebug=false -Dtests=false "$dir/build" "$dir/source"
-        ninja -C "$dir/build" core/cli/hivemind core/lite/hivemind-lite dns_processor/dns.so \
-            modules/{auth,control,host,log,names}.so
+        ninja -C "$dir/build" "${targets[@]}"
     ) >"$dir/log" 2>&1 </dev/null || {
         tail -n 20 "$dir/log" >&2
         echo "the last release, $commit, does not build; all of it is in $dir/log" >&2
         exit 1
     }
-    touch "$dir/.built"
+    echo "${targets[*]}" >"$dir/.built"
 fi
 echo "$dir/build"

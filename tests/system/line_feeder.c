@@ -63,7 +63,7 @@ static enum hm_status add(struct client *client, char *line)
            place);
     if (strcmp(verb, "vhost") == 0) {
         service = hm_name_of(second);
-        hm_route_put_vhost(&client->vhosts, hm_bytes_of_text(name), &service);
+        hm_route_put_vhost(&client->vhosts, hm_bytes_of_text(name), &service, (struct hm_bytes){0});
         return HM_OK;
     }
     if (!hm_name_set(&service, name, strlen(name)) || !hm_addr_parse(second, 0, &endpoint.addr)) {

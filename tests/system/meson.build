@@ -35,6 +35,7 @@ if nginx_module
     ['doctor', 'plain_full', ['test_faults', 'test_two', 'test_without_a_control_plane']],
     ['doctor_units', 'plain', []],
     ['units', 'plain', []],
+    ['sites', 'plain', []],
     ['init', 'plain', ['test_first_machine', 'test_wrong_options', 'test_missing_key']],
     ['init', 'plain_full', ['test_odd_names', 'test_interrupted', 'test_a_persons_files', 'test_changed_by_hand', 'test_tls_of_ones_own',
       'test_purge', 'test_port_80_taken', 'test_beside_resolved', 'test_beside_dnsmasq', 'test_without_systemd',

@@ -17,6 +17,7 @@ from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind,
 from dnsquery import A, NOERROR, NS, NXDOMAIN, SERVFAIL, SOA, SRV, ask, serial
 from rights import skip
 from test_lite import Lite
+from test_sites import SHOP, WWW, Proxy, start_application
 
 CONTROLS = ["c1", "c2", "c3"]
 NGINX = shutil.which("nginx", path=os.environ.get("PATH", "") + ":/usr/sbin")
@@ -151,6 +152,25 @@ def test_node_by_node():
         controls[2].program = HIVEMIND
         controls[2].start()
         works(len(steps) + 2)
+
+
+def test_sites_beside_an_older_nginx():
+    """It shows the site itself at a name that redirects."""
+    module = LAST.parents[2] / "ngx_hivemind" / "ngx_hivemind.so"
+    if not (NGINX and module.exists()):
+        skip("nginx or its module is not here")
+    control, port = free_ports(2)
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        c1 = cluster.add("c1", control, "control", "control: {bootstrap: true}\n")
+        c1.program = LAST
+        until("the control node is ready", c1.start().is_healthy)
+        old, new = (stack.enter_context(Proxy(cluster, name, control, *more)) for name, *more in (("old", module), ("new",)))
+        restart(c1, HIVEMIND)
+        host = cluster.add("h1", port, "host", f"join: ['127.0.0.1:{control}']\n").start()
+        until("the host is ready", host.is_healthy, 30)
+        shop = start_application("shop")
+        committed(host, "shop", shop, "--vhost", SHOP, "--redirect", WWW)
+        until("both have it", lambda: (old.get(WWW), new.get(WWW)) == ("200 shop", f"308 http://{SHOP}/"))
 
 
 def test_one_zone_of_two_releases():

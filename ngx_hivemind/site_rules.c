@@ -1,0 +1,91 @@
+#include "ngx_hivemind/site_rules.h"
+
+#include "core/base/memory.h"
+#include "core/base/words.h"
+
+#include <strings.h>
+
+#define REDIRECT "\n" HM_REDIRECT_TAG
+
+static bool is_redirected(const struct hm_service *instance, struct hm_bytes site)
+{
+    const size_t prefix = strlen(HM_REDIRECT_TAG);
+    char tag[HM_TAG_BYTES_MAX + 1];
+    for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, tag);) {
+        if (strlen(tag) == prefix + site.size && strncmp(tag, HM_REDIRECT_TAG, prefix) == 0 &&
+            strncasecmp(tag + prefix, (const char *)site.data, site.size) == 0) {
+            return true;
+        }
+    }
+    return false;
+}
+
+void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance)
+{
+    const struct hm_domain *first = instance->vhosts;
+    const struct hm_domain *claim =
+        HM_FIND(first, instance->vhosts_count, one, hm_bytes_equal(one->name, draft->site));
+    if (claim == NULL) {
+        return;
+    }
+    draft->is_claimed = true;
+    if (claim == first || !is_redirected(instance, draft->site) ||
+        !hm_name_is_domain(first->name)) {
+        draft->is_served = true;
+    } else if (draft->target.size == 0) {
+        draft->target = first->name;
+    }
+}
+
+struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft)
+{
+    if (draft->target.size && !draft->is_served) {
+        hm_buf_printf(&draft->text, REDIRECT "%.*s", HM_TEXT(draft->target));
+    }
+    return hm_buf_view(&draft->text);
+}
+
+const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_kind kind,
+                                   struct hm_bytes name, struct hm_site *site)
+{
+    uint64_t generation = hm_table_facts(table).generation; /* before the table is read */
+    if (name.size && site->generation == generation && site->kind == kind &&
+        site->name_size == name.size && memcmp(site->name, name.data, name.size) == 0) {
+        return site;
+    }
+    struct hm_table_reading reading;
+    site->status = HM_BUSY;
+    for (int i = 0;
+         i < HM_TABLE_ATTEMPTS && site->status == HM_BUSY && hm_table_begin(table, &reading); i++) {
+        struct hm_route route;
+        bool there = hm_table_find_domain(&reading, kind, name, &route);
+        if (there) {
+            site->service = hm_route_service(&route);
+            site->number = hm_route_site(hm_route_name(&route));
+            (void)hm_text_copy(hm_route_rules(&route), site->rules, sizeof site->rules);
+        }
+        site->status = !hm_table_end(&reading) ? HM_BUSY : there ? HM_OK : HM_NOT_FOUND;
+    }
+    if (site->status != HM_OK) {
+        site->service = (struct hm_name){0};
+        site->number = 0;
+        site->rules[0] = '\0';
+    }
+    site->kind = kind;
+    site->generation = generation;
+    site->name_size = site->status != HM_BUSY && name.size <= sizeof site->name ? name.size : 0;
+    if (site->name_size) {
+        memcpy(site->name, name.data, name.size);
+    }
+    return site;
+}
+
+struct hm_bytes hm_site_target(const struct hm_table *table, const struct hm_site *site,
+                               struct hm_site *other)
+{
+    const char *rule = strstr(site->rules, REDIRECT); /* it is the last one */
+    struct hm_bytes target = hm_bytes_of_text(rule ? rule + strlen(REDIRECT) : "");
+    bool leads = rule && hm_site_find(table, HM_ROUTE_VHOST, target, other)->status == HM_OK &&
+                 hm_name_equal(&other->service, &site->service) && !strstr(other->rules, REDIRECT);
+    return leads ? target : (struct hm_bytes){0};
+}

@@ -1,0 +1,52 @@
+/* The rules of a site, which follow from the tags of its instances (core/wire/tags.h). They stand
+ * as text in its route, each behind a line break: "\nredirect=shop.example". */
+#pragma once
+
+#include "core/wire/tags.h"
+#include "ngx_hivemind/table.h"
+
+/* ---- the node ---- */
+
+/* What the instances of a service say of one site. All zero but for `site`: nothing yet. */
+struct hm_rules_draft {
+    struct hm_bytes site;
+    bool is_claimed;        /* by an instance */
+    bool is_served;         /* an instance has it as a site of its own, so it leads nowhere else */
+    struct hm_bytes target; /* where the first instance that redirects it leads; borrowed */
+    struct hm_buf text;
+};
+
+void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance);
+/* Completes the text after the last instance. The caller frees `text`. */
+struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft);
+
+/* ---- workers ---- */
+
+#define HM_SITE_RULES_BYTES 4096u
+
+/* A copy of what the table has for a name. All zero: nothing was looked up yet. */
+struct hm_site {
+    /* HM_NOT_FOUND: there is no such route. HM_BUSY: the table cannot be read. The next three
+     * fields are empty then. */
+    enum hm_status status;
+    struct hm_name service;
+    uint32_t number; /* hm_route_site */
+    char rules[HM_SITE_RULES_BYTES];
+    /* What was looked up, and at which change of the table. */
+    enum hm_route_kind kind;
+    uint64_t generation;
+    size_t name_size;
+    uint8_t name[HM_TABLE_VHOST_MAX];
+};
+
+/* Looks a name up as hm_table_find_domain does, unless `site` has it already and the table has not
+ * changed since. So all steps of a request share one look-up. Returns `site`. */
+const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_kind kind,
+                                   struct hm_bytes name, struct hm_site *site);
+
+/* The site that visitors are led to, within `site`; empty: none. That has to be a site of the same
+ * service which is served, so visitors get neither to strangers nor into a circle. It is checked
+ * here and not by the node, since the other site may change while this one does not. `other` is for
+ * that look-up. */
+struct hm_bytes hm_site_target(const struct hm_table *table, const struct hm_site *site,
+                               struct hm_site *other);
