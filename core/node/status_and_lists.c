@@ -487,6 +487,7 @@ void hm_commands_on_members_query(struct hm_node *node, const struct hm_request 
 struct listing {
     const struct hm_node *node;
     const struct hm_instances_query *query;
+    const struct hm_id *own; /* the node that was asked first, which may have passed the query on */
     struct hm_arena arena;
     struct hm_instance_view *items;
     size_t count;
@@ -584,8 +585,7 @@ static bool is_wanted(const struct listing *listing, const struct hm_catalog_ins
     const struct hm_name *tag = &listing->query->tag;
     bool has_tag = tag->size == 0 || HM_FIND(service->tags, service->tags_count, one,
                                              hm_name_equal_nocase(&one->name, tag));
-    return has_tag &&
-           (!listing->query->own || hm_id_equal(&instance->host->id, &listing->node->id));
+    return has_tag && (!listing->query->own || hm_id_equal(&instance->host->id, listing->own));
 }
 
 static void list_instance(void *context, const struct hm_catalog_instance *instance)
@@ -706,6 +706,7 @@ static void list_services(struct listing *listing, struct hm_instances_reply *ou
 void hm_commands_on_instances_query(struct hm_node *node, const struct hm_request *request)
 {
     struct listing listing = {.node = node, .query = &request->message->instances_query};
+    listing.own = hm_id_is_none(&request->from) ? &node->id : &request->from;
     struct hm_message reply = HM_MSG(instances_reply);
     if (!is_passed_on(node, request)) {
         list_services(&listing, &reply.instances_reply);
