@@ -96,11 +96,11 @@ def list_commands(*group):
 def write_options(lines, common):
     page = ""
     for line in lines:
-        letter, name, value, about = re.match(r"  (?:-(\S),| {3}) --([\w-]+)(?:=(.+?))?  +(.+)", line).groups()
+        letter, name, optional, value, about = re.match(r"  (?:-(\S),| {3}) --([\w-]+)(?:\[=(\S+)\]|=(.+?))?  +(.+)", line).groups()
         if name not in ("help", "usage", "version") and common == (name in ("socket", "format", "timeout")):
             short = rf"\fB\-{letter}\fR, " if letter else ""
             page += rf".TP\n{short}\fB\-\-{literal(name)}\fR".replace(r"\n", "\n")
-            page += (rf"=\fI{literal(value)}\fR" if value else "") + "\n" + sentence(about)
+            page += (rf"=\fI{literal(value)}\fR" if value else rf"[=\fI{literal(optional)}\fR]" if optional else "") + "\n" + sentence(about)
     return page
 
 

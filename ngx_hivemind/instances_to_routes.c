@@ -126,6 +126,7 @@ struct hm_name hm_follow_refused(const struct hm_follow *follow, const struct hm
 struct service {
     struct hm_follow *follow;
     struct hm_draft draft;
+    struct hm_rules_draft rules;
     struct hm_name name; /* spelled as its first host does */
     struct hm_arena arena;
 };
@@ -158,6 +159,7 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
         service->name = instance->service->name;
     }
     hm_draft_add(&service->draft, &endpoint);
+    hm_rules_draft_add(&service->rules, instance->service);
 }
 
 static void add_rules(void *context, const struct hm_catalog_instance *instance)
@@ -193,10 +195,12 @@ static void make_route(struct hm_follow *follow, const struct hm_route_key *key,
     } else if (hm_name_set(&name, (const char *)key->name, key->size)) {
         struct service service = {.follow = follow};
         hm_catalog_instances(catalog, &name, add_instance, &service);
+        service.draft.rules = hm_rules_draft_end(&service.rules);
         if (service.draft.count) {
             hm_route_put_service(out, &service.name, &service.draft);
         }
         hm_draft_fini(&service.draft);
+        hm_buf_fini(&service.rules.text);
         hm_arena_fini(&service.arena);
     }
 }
@@ -221,7 +225,12 @@ static bool show_route(struct hm_follow *follow, const struct hm_route_key *key,
         hm_writer_remove(writer, key);
         return true;
     }
-    return hm_writer_put(writer, hm_buf_view(&route)) == HM_OK;
+    bool is_shown = hm_writer_put(writer, hm_buf_view(&route)) == HM_OK;
+    if (!is_shown && before.data &&
+        !hm_bytes_equal(hm_route_rules(&before), hm_route_rules(&after))) {
+        hm_writer_remove(writer, key); /* no route is better than one that lets the wrong ones in */
+    }
+    return is_shown;
 }
 
 void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
@@ -233,10 +242,12 @@ void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
     }
     struct hm_follow full = {
         .own = follow->own, .links = follow->links, .link_count = follow->link_count};
-    for (size_t i = 0; i < follow->count; i++) {
-        const struct hm_route_key *key = &follow->keys[i];
-        if (!show_route(follow, key, writer, catalog, known, now)) {
-            add_key(&full, key); /* no memory: tried again with the next change */
+    /* Sites come first, so that their rules hold before an instance gets requests. */
+    for (int kind = HM_ROUTE_VHOST; kind >= HM_ROUTE_SERVICE; kind--) {
+        HM_EACH(follow->keys, follow->count, key) {
+            if ((int)key->kind == kind && !show_route(follow, key, writer, catalog, known, now)) {
+                add_key(&full, key); /* no memory: tried again with the next change */
+            }
         }
     }
     hm_follow_fini(follow);

@@ -1,15 +1,106 @@
 /* Applies the rules of sites (site_rules.h) to requests. */
+#include "core/base/words.h"
+#include "core/io/interface_addresses.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 
-/* The last look-ups of this worker: of a request's site, and of any other name. */
-static struct hm_site asked, other;
+/* The last look-ups of this worker: of a request's site, of its server, and of any other name. */
+static struct hm_site asked, of_server, other;
 
 const struct hm_site *ngx_http_hivemind_find_site(ngx_str_t name)
 {
     struct hm_bytes host = {name.data, name.len};
     return hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, host, &asked);
+}
+
+/* A router or Docker's proxy that rewrites addresses brings all visitors with its own. */
+static bool is_gateway(const struct hm_addr *addr)
+{
+    static struct hm_addr gateways[16];
+    static size_t count;
+    static time_t read_at;
+    if (read_at != ngx_time()) {
+        read_at = ngx_time();
+        count = hm_route_gateways(gateways, HM_COUNT(gateways));
+    }
+    return HM_FIND(gateways, count, gateway, hm_addr_same_ip(gateway, addr));
+}
+
+/* True if the site allows each address of a list with commas. The log names one that it does not.
+ */
+static bool allows_all(ngx_http_request_t *r, const struct hm_site *site, ngx_str_t list)
+{
+    for (u_char *at = list.data, *end = at + list.len; at < end;) {
+        char text[HM_ADDR_TEXT_BYTES];
+        struct hm_addr addr = {0};
+        u_char *comma = ngx_strlchr(at, end, ',');
+        struct hm_bytes rest = {at, (size_t)((comma ? comma : end) - at)}, word;
+        at += rest.size + 1;
+        while ((word = hm_text_word(&rest)).size) {
+            bool is_addr = hm_text_copy(word, text, sizeof text) && hm_addr_parse(text, 0, &addr);
+            if (!is_addr || !hm_site_allows(site, &addr, is_gateway(&addr))) {
+                ngx_log_error(
+                    NGX_LOG_ERR, r->connection->log, 0,
+                    "hivemind: \"%*s\" is not for %s%s; `hivemind announce "
+                    "--inside=NETWORK` lets others in",
+                    site->name_size, site->name,
+                    is_addr ? HM_IP_TEXT(&addr) : "a visitor whom a proxy gives no address",
+                    is_gateway(&addr) ? ", the default gateway, which may bring anybody" : "");
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/* True if the site allows the client, and each visitor for whom a proxy says that it asks. Who
+ * forges such a header only shuts himself out. A local socket is as good as loopback. */
+static bool admits(ngx_http_request_t *r, const struct hm_site *site)
+{
+    if (!hm_site_is_closed(site)) {
+        return true;
+    }
+    const ngx_connection_t *c = r->connection;
+    bool is_local = c->sockaddr->sa_family == AF_UNIX;
+    bool admitted = allows_all(r, site, is_local ? (ngx_str_t)ngx_string("::1") : c->addr_text) &&
+                    (!c->proxy_protocol || allows_all(r, site, c->proxy_protocol->src_addr));
+    for (ngx_list_part_t *part = &r->headers_in.headers.part; part; part = part->next) {
+        HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
+            struct hm_bytes key = {header->lowcase_key, header->key.len};
+            if (admitted && key.data &&
+                (hm_text_is(key, "x-forwarded-for") || hm_text_is(key, "x-real-ip"))) {
+                admitted = allows_all(r, site, header->value);
+            }
+        }
+    }
+    return admitted;
+}
+
+bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct hm_balance_target *target,
+                                 ngx_str_t name)
+{
+    if (!hm_table_facts(&ngx_hivemind_table).has_rules) {
+        return true;
+    }
+    if (target->site == 0) {
+        return admits(r, hm_site_find(&ngx_hivemind_table, HM_ROUTE_SERVICE,
+                                      hm_name_bytes(&target->service), &other));
+    }
+    const struct hm_site *site = ngx_http_hivemind_find_site(name);
+    return site->number == target->site && hm_name_equal(&site->service, &target->service) &&
+           admits(r, site);
+}
+
+/* The site whose name the request's `server` has first. Visitors get to that server by other names,
+ * too: by its further ones, by that in the TLS handshake, or as it is the default. A wildcard there
+ * does not count for a request that has a site of its own. */
+static const struct hm_site *site_of_server(ngx_http_request_t *r, const struct hm_site *site)
+{
+    const ngx_http_core_srv_conf_t *server = ngx_http_get_module_srv_conf(r, ngx_http_core_module);
+    struct hm_bytes name = {server->server_name.data, server->server_name.len};
+    bool counts = name.size && (name.data[0] != '*' || site->status != HM_OK);
+    return counts ? hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &of_server) : site;
 }
 
 /* Leads a visitor to another site, with the scheme, port and path that he has asked for. Browsers
@@ -39,6 +130,9 @@ static ngx_int_t apply_rules(ngx_http_request_t *r)
         return NGX_DECLINED;
     }
     const struct hm_site *site = ngx_http_hivemind_find_site(r->headers_in.server);
+    if (!admits(r, site) || !admits(r, site_of_server(r, site))) {
+        return NGX_HTTP_FORBIDDEN;
+    }
     struct hm_bytes target = hm_site_target(&ngx_hivemind_table, site, &other);
     return target.size && r == r->main ? redirect(r, target) : NGX_DECLINED;
 }

@@ -8,10 +8,17 @@
 #include <ngx_core.h>
 #include <ngx_http.h>
 
+#include "ngx_hivemind/balance_load.h"
 #include "ngx_hivemind/site_rules.h"
 
 /* What the table has for a virtual host; valid until the next call. */
 const struct hm_site *ngx_http_hivemind_find_site(ngx_str_t name);
+/* True if the visitor may have what an upstream leads to; `name` is its virtual host, if it has
+ * one. To be asked after an instance was chosen: the upstream may have another name than the
+ * request, and the rules may have come with that instance, while the request waited or its body was
+ * read. */
+bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct hm_balance_target *target,
+                                 ngx_str_t name);
 /* Has nginx apply the rules of sites (ngx_http_hivemind_site_rules.c). */
 ngx_int_t ngx_http_hivemind_add_rules(ngx_http_core_main_conf_t *core);
 /* Adds the variables (ngx_http_hivemind_variables.c), before the configuration is read. */

@@ -82,6 +82,7 @@ struct peer {
     uint64_t generation; /* .. at this change */
     bool questioned;     /* TCP asks whether the other side lives */
     ngx_pool_t *pool;
+    ngx_http_request_t *request;
     const ngx_http_upstream_t *upstream; /* of the request */
     ngx_str_t *group;                    /* the name of the upstream { } block */
 };
@@ -263,6 +264,11 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
         return NGX_BUSY;
     }
     begin_try(peer);
+    if (!ngx_http_hivemind_may_reach(peer->request, &peer->target, peer->value)) {
+        end_try(peer, HM_BALANCE_UNTRIED);
+        pc->name = peer->group;
+        return NGX_BUSY;
+    }
     if (show_endpoint(pc, peer, &endpoint.addr) != NGX_OK) {
         end_try(peer, HM_BALANCE_UNTRIED);
         return NGX_ERROR;
@@ -530,6 +536,7 @@ static ngx_int_t init_peer(ngx_http_request_t *r, ngx_http_upstream_srv_conf_t *
     peer->table = &ngx_hivemind_table;
     peer->kind = kind_of_connection(r);
     peer->pool = r->pool;
+    peer->request = r;
     peer->upstream = r->upstream;
     peer->group = &us->host;
 

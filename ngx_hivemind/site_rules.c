@@ -2,10 +2,14 @@
 
 #include "core/base/memory.h"
 #include "core/base/words.h"
+#include "core/conf/networks.h"
 
 #include <strings.h>
 
 #define REDIRECT "\n" HM_REDIRECT_TAG
+#define ONLY     "\n" HM_ONLY_TAG
+/* The rest is for an empty list and a redirect. */
+#define LISTS_BYTES_MAX (HM_SITE_RULES_BYTES - 512)
 
 static bool is_redirected(const struct hm_service *instance, struct hm_bytes site)
 {
@@ -20,11 +24,40 @@ static bool is_redirected(const struct hm_service *instance, struct hm_bytes sit
     return false;
 }
 
+static bool has_line(struct hm_buf *text, struct hm_buf *line)
+{
+    const char *at = hm_buf_text(text);
+    while ((at = strstr(at, hm_buf_text(line))) && at[line->size] && at[line->size] != '\n') {
+        at++;
+    }
+    return at;
+}
+
+/* Adds the networks of an instance, unless another one has the same. An empty list allows nobody:
+ * it stands for one that is invalid or finds no room. */
+static void add_networks(struct hm_buf *text, const struct hm_service *instance)
+{
+    HM_LOCAL(hm_buf, line);
+    hm_buf_append_text(&line, ONLY);
+    if (!hm_tags_only(instance->tags, instance->tags_count, &line)) {
+        return;
+    }
+    struct hm_bytes list = hm_bytes_of_text(hm_buf_text(&line) + strlen(ONLY));
+    bool is_valid = hm_networks_find(list, NULL) != HM_LISTED_INVALID;
+    if (!is_valid || (!has_line(text, &line) && text->size + line.size > LISTS_BYTES_MAX)) {
+        line.size = strlen(ONLY);
+    }
+    hm_buf_append(text, line.data, has_line(text, &line) ? 0 : line.size);
+}
+
 void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance)
 {
     const struct hm_domain *first = instance->vhosts;
     const struct hm_domain *claim =
         HM_FIND(first, instance->vhosts_count, one, hm_bytes_equal(one->name, draft->site));
+    if (claim || (draft->site.size == 0 && instance->vhosts_count)) {
+        add_networks(&draft->text, instance);
+    }
     if (claim == NULL) {
         return;
     }
@@ -78,6 +111,22 @@ const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_k
         memcpy(site->name, name.data, name.size);
     }
     return site;
+}
+
+bool hm_site_is_closed(const struct hm_site *site)
+{
+    return site->status == HM_BUSY || strstr(site->rules, ONLY);
+}
+
+bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool by_itself)
+{
+    bool allows = site->status != HM_BUSY;
+    for (const char *at = site->rules; allows && (at = strstr(at, ONLY));) {
+        at += strlen(ONLY);
+        struct hm_bytes list = {(const uint8_t *)at, strcspn(at, "\n")};
+        allows = hm_networks_find(list, addr) >= (by_itself ? HM_LISTED_ITSELF : HM_LISTED_WITHIN);
+    }
+    return allows;
 }
 
 struct hm_bytes hm_site_target(const struct hm_table *table, const struct hm_site *site,

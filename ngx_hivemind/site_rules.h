@@ -1,5 +1,7 @@
 /* The rules of a site, which follow from the tags of its instances (core/wire/tags.h). They stand
- * as text in its route, each behind a line break: "\nredirect=shop.example". */
+ * as text in its route, each behind a line break: "\nonly=inside\nredirect=shop.example". A
+ * visitor has to be allowed by each line only=. The route of a service has these lines of all its
+ * sites, for upstreams with service=, which do not know which site a request is for. */
 #pragma once
 
 #include "core/wire/tags.h"
@@ -9,7 +11,7 @@
 
 /* What the instances of a service say of one site. All zero but for `site`: nothing yet. */
 struct hm_rules_draft {
-    struct hm_bytes site;
+    struct hm_bytes site;   /* empty: all of the service */
     bool is_claimed;        /* by an instance */
     bool is_served;         /* an instance has it as a site of its own, so it leads nowhere else */
     struct hm_bytes target; /* where the first instance that redirects it leads; borrowed */
@@ -43,6 +45,12 @@ struct hm_site {
  * changed since. So all steps of a request share one look-up. Returns `site`. */
 const struct hm_site *hm_site_find(const struct hm_table *table, enum hm_route_kind kind,
                                    struct hm_bytes name, struct hm_site *site);
+
+/* True if the site is for some networks alone. */
+bool hm_site_is_closed(const struct hm_site *site);
+/* True if each of its lists has the address. With `by_itself` no network that includes it counts.
+ */
+bool hm_site_allows(const struct hm_site *site, const struct hm_addr *addr, bool by_itself);
 
 /* The site that visitors are led to, within `site`; empty: none. That has to be a site of the same
  * service which is served, so visitors get neither to strangers nor into a circle. It is checked

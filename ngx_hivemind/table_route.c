@@ -182,6 +182,8 @@ void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
     struct pen pen = begin_words(out, ROUTE_WORDS + draft->count * ENDPOINT_WORDS);
     *words_at(&pen, ROUTE_KIND) = HM_ROUTE_SERVICE | (uint32_t)name->size << 16;
     put_text(&pen, name->text, name->size);
+    put_text(&pen, draft->rules.data, draft->rules.size);
+    put_text(&pen, "", draft->rules.size ? 1 : 0);
     /* The sum of the weights must fit into 32 bits: limit each weight when there are very many
      * endpoints. */
     uint32_t heaviest = draft->count > HM_TABLE_WEIGHT_MAX ? UINT32_MAX / (uint32_t)draft->count

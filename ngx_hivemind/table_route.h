@@ -61,6 +61,7 @@ struct hm_draft {
     struct hm_table_endpoint *endpoints;
     size_t count;
     struct hm_index by_addr;
+    struct hm_bytes rules; /* see site_rules.h; borrowed */
 };
 
 /* Adds an endpoint, or replaces the one with the same address. Clamps the weight to its range.
@@ -112,7 +113,7 @@ struct hm_bytes hm_route_name(const struct hm_route *route);
 struct hm_name hm_route_service(const struct hm_route *route);
 /* The text of a certificate; zeros may follow it. */
 struct hm_bytes hm_route_text(const struct hm_route *route);
-/* The rules of a site (site_rules.h); empty: it has none. */
+/* The rules of a site or service (site_rules.h); empty: it has none. */
 struct hm_bytes hm_route_rules(const struct hm_route *route);
 bool hm_route_is(const struct hm_route *route, const struct hm_route_key *key);
 

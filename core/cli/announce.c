@@ -1,10 +1,12 @@
 /* `hivemind announce`: announces a service of this host, and waits until DNS and nginx serve it. */
 #include "core/cli/declared_services.h"
 #include "core/cli/print_serving_report.h"
+#include "core/conf/networks.h"
 #include "core/conf/quote.h"
 #include "core/io/text_file.h"
 #include "core/machine/http_question.h"
 #include "core/wire/check_tag.h"
+#include "core/wire/feature.h"
 #include "core/wire/role_ask.h"
 
 #include <stdio.h>
@@ -14,7 +16,16 @@
 #define LOOP_MS   1000
 #define HINT_MS   1000u /* how long an announcement waits for what is only for a hint */
 
-enum { KEY_WEIGHT = 0x200, KEY_TTL, KEY_TAKE, KEY_CHECK, KEY_LABEL, KEY_ADDRESS, KEY_REDIRECT };
+enum {
+    KEY_WEIGHT = 0x200,
+    KEY_TTL,
+    KEY_TAKE,
+    KEY_CHECK,
+    KEY_LABEL,
+    KEY_ADDRESS,
+    KEY_REDIRECT,
+    KEY_INSIDE
+};
 
 struct arguments {
     struct hm_announce announce;
@@ -29,6 +40,8 @@ static const struct argp_option options[] = {
     {"vhost", 'H', "NAME", 0, "A virtual host of the service; can be repeated"},
     {"redirect", KEY_REDIRECT, "NAME", 0,
      "A virtual host that leads visitors to the first --vhost; can be repeated"},
+    {"inside", KEY_INSIDE, "NETWORK,..", OPTION_ARG_OPTIONAL,
+     "nginx shows the virtual hosts only to private addresses, and to these networks"},
     {"tag", 't', "WORD", 0, "A tag, which is any text; can be repeated"},
     {"weight", KEY_WEIGHT, "N", 0,
      "Share of the traffic relative to other instances, 1 to 655 (1)"},
@@ -161,6 +174,13 @@ static void take_option(struct hm_given *given, int key, char *text, struct argp
     case KEY_REDIRECT:
         add_vhost(own, key == KEY_REDIRECT, text, state);
         break;
+    case KEY_INSIDE:
+        if (text && hm_networks_find(hm_bytes_of_text(text), NULL) == HM_LISTED_INVALID) {
+            argp_error(state, "--inside=%s" HM_NO_NETWORKS, text);
+        }
+        hm_buf_printf(&tag, HM_ONLY_TAG "inside%s%s", text ? "," : "", text ? text : "");
+        add_tag(own, "--inside", hm_buf_text(&tag), state);
+        break;
     case 't':
         add_tag(own, "--tag", text, state);
         break;
@@ -196,11 +216,12 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
     own->announce.tags = own->tags;
     own->announce.vhosts = own->vhosts;
     own->announce.timeout_ms = given->options.timeout_ms;
-    if (own->redirects &&
-        (own->redirects == own->announce.vhosts_count || own->vhosts->name.data[0] == '*')) {
-        argp_error(
-            state,
-            "--redirect needs --vhost: the site that visitors are led to, which is no wildcard");
+    uint32_t sites = own->announce.vhosts_count - own->redirects;
+    if (own->redirects && (sites == 0 || own->vhosts->name.data[0] == '*')) {
+        argp_error(state, "--redirect needs --vhost: the site that visitors are led to");
+    }
+    if (hm_given_option(given, KEY_INSIDE) && sites == 0) {
+        argp_error(state, "--inside needs --vhost: it closes sites at nginx, and not the port");
     }
     if (own->takes && own->announce.vhosts_count == 0) {
         argp_error(state, "--take needs --vhost: the virtual hosts to take over");
@@ -293,9 +314,16 @@ find_own(struct hm_given *given, const struct hm_announce *announce, struct hm_a
 static bool warn_unserved(const struct hm_instance_view *before, const struct hm_instance_view *now)
 {
     HM_LOCAL(hm_buf, lost);
+    HM_LOCAL(hm_buf, networks);
     if (now && hm_bytes_equal(now->reason, hm_bytes_of_text("draining"))) {
         hm_complain("%s is drained: it gets no new requests until `hivemind undrain`",
                     now->service.text);
+    }
+    if (before && now && now->vhosts_count &&
+        hm_tags_only(before->tags, before->tags_count, &networks) &&
+        !hm_tags_only(now->tags, now->tags_count, &networks)) {
+        hm_complain("%s at port %u had --inside: to keep that, announce it with --inside=%.*s",
+                    now->service.text, now->addr.port, HM_TEXT(networks));
     }
     for (uint32_t i = 0; before && now && i < before->vhosts_count; i++) {
         if (!HM_FIND(now->vhosts, now->vhosts_count, site,
@@ -407,11 +435,30 @@ static int write_label(const struct arguments *own)
     return fwrite(bytes.data, 1, bytes.size, stdout) == bytes.size ? EXIT_OK : EXIT_FAILED;
 }
 
+/* Names a member of an older release. The node may be one itself, and would take the tag of
+ * --inside like any other. False: it knows none. */
+static bool tell_of_older(struct hm_given *given)
+{
+    struct hm_message reply;
+    const struct hm_member_view *older =
+        ask_quietly(given, &HM_MSG(members_query), HM_MSG_members_reply, &reply)
+            ? HM_FIND(reply.members_reply.members, reply.members_reply.members_count, one,
+                      one->member.feature < HM_FEATURE_INSIDE_SITES)
+            : NULL;
+    if (older) {
+        hm_complain(HM_ONLY_TOO_EARLY ", such as %s", older->member.name.text);
+    }
+    return older;
+}
+
 static int run_announce(struct hm_given *given)
 {
     const struct arguments *own = given->own;
     if (hm_given_option(given, KEY_LABEL)) {
         return write_label(own);
+    }
+    if (hm_given_option(given, KEY_INSIDE) && tell_of_older(given)) {
+        return hm_status_exit_code(HM_WRONG_FEATURE);
     }
     /* The node knows what the zones allow only if it follows the cluster's state. */
     if (own->announce.vhosts_count && tell_of_names(given, &own->announce, HM_ROLE_ASK_CLAIMS)) {

@@ -153,7 +153,8 @@ static void print_options(const struct hm_command *command, const char *start)
     for (size_t i = 0; i < 2; i++) {
         for (const struct argp_option *one = tables[i]; one && one->name; one++) {
             char name[64];
-            snprintf(name, sizeof name, "--%s%s", one->name, one->arg ? "=" : "");
+            snprintf(name, sizeof name, "--%s%s", one->name,
+                     one->arg && !(one->flags & OPTION_ARG_OPTIONAL) ? "=" : "");
             print_candidate("", start, name, strlen(name), one->doc);
         }
     }
@@ -192,7 +193,8 @@ static void complete_command(const struct line *line, const struct hm_command *g
         }
         option = find_option(command, line->words[at]);
         given += line->words[at][0] != '-';
-        if (option && (!option->arg || strchr(line->words[at], '='))) {
+        if (option &&
+            (!option->arg || option->flags & OPTION_ARG_OPTIONAL || strchr(line->words[at], '='))) {
             option = NULL;
         }
     }

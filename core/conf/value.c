@@ -141,7 +141,7 @@ static bool read_host(char *text, struct hm_addr *out)
     return true;
 }
 
-static bool read_prefix(const char *text, struct hm_addr *out, int64_t *bits_out)
+bool hm_conf_read_prefix(const char *text, struct hm_addr *out, int64_t *bits_out)
 {
     char ip[HM_ADDR_TEXT_BYTES];
     const char *slash = strchr(text, '/');
@@ -321,7 +321,7 @@ static bool read_typed(struct hm_conf_node *node, char *text)
     case HM_CONF_HOST:
         return read_host(text, &node->addr);
     case HM_CONF_PREFIX:
-        return read_prefix(text, &node->addr, &node->integer);
+        return hm_conf_read_prefix(text, &node->addr, &node->integer);
     case HM_CONF_PATH:
         return text[0] == '/';
     default:

@@ -23,6 +23,9 @@ bool hm_conf_value_read(struct hm_conf_node *node, const char *text, struct hm_a
  * HOST. */
 bool hm_conf_name_fits(enum hm_conf_type type, const char *text);
 
+/* Parses IP/BITS, with zeros behind the prefix. */
+bool hm_conf_read_prefix(const char *text, struct hm_addr *out, int64_t *bits_out);
+
 /* Parses a duration with fractions and several units, as people and Go programs write it: "500ms",
  * "1.5h", "1m30s". `bare`: a number alone are seconds. In milliseconds. */
 bool hm_duration_read(const char *text, bool bare, uint64_t *ms);

@@ -49,6 +49,35 @@ bool hm_route_default_source(uint8_t family, struct hm_addr *out)
            hm_route_source(&to, out);
 }
 
+size_t hm_route_gateways(struct hm_addr *out, size_t most)
+{
+    size_t count = 0;
+    for (uint8_t family = 4; family <= 6; family += 2) {
+        FILE *file =
+            fopen(family == 4 ? "/proc/self/net/route" : "/proc/self/net/ipv6_route", "re");
+        char line[256];
+        while (file && count < most && fgets(line, sizeof line, file)) {
+            uint32_t words[4] = {0}, prefix = 1;
+            if (family == 4) { /* the gateway is printed as a number in the machine's byte order */
+                (void)sscanf(line, "%*s %*x %x %*x %*d %*d %*d %x", words, &prefix);
+            } else {
+                (void)sscanf(line, "%*s %x %*s %*x %8x%8x%8x%8x", &prefix, words, words + 1,
+                             words + 2, words + 3);
+                HM_EACH(words, HM_COUNT(words), word) {
+                    *word = htonl(*word);
+                }
+            }
+            out[count] = (struct hm_addr){.family = family};
+            memcpy(out[count].ip, words, sizeof words);
+            count += prefix == 0 && !hm_addr_is_wildcard(&out[count]);
+        }
+        if (file) {
+            fclose(file);
+        }
+    }
+    return count;
+}
+
 bool hm_route_is_link_local(const struct hm_addr *addr)
 {
     return addr->family == 6 ? addr->ip[0] == 0xfe && (addr->ip[1] & 0xc0) == 0x80

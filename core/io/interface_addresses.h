@@ -23,6 +23,8 @@ struct hm_link_addr {
 bool hm_route_source(const struct hm_addr *to, struct hm_addr *out);
 /* The source address of the default route of IPv4 (`family` 4) or IPv6 (6). */
 bool hm_route_default_source(uint8_t family, struct hm_addr *out);
+/* The gateways of the default routes of both families. Returns how many, at most `most`. */
+size_t hm_route_gateways(struct hm_addr *out, size_t most);
 /* True if this machine has the address. An IPv6 address that is still checked for duplicates does
  * not count. */
 bool hm_route_is_own(const struct hm_addr *addr);

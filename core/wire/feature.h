@@ -36,3 +36,7 @@
 #define HM_FEATURE_PERMITS 6u
 /* A zone's own name is granted as a virtual host like any other name in the zone. */
 #define HM_FEATURE_ZONE_VHOSTS 6u
+
+/* ---- what all members of a role have to do ---- */
+/* nginx shows a site with the tag only= to those networks alone. */
+#define HM_FEATURE_INSIDE_SITES 6u

@@ -71,3 +71,16 @@ bool hm_tags_next(const struct hm_label *tags, uint32_t count, uint32_t *at,
     out[size] = '\0';
     return found;
 }
+
+bool hm_tags_only(const struct hm_label *tags, uint32_t count, struct hm_buf *list)
+{
+    char tag[HM_TAG_BYTES_MAX + 1];
+    bool found = false;
+    for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
+        if (strncmp(tag, HM_ONLY_TAG, strlen(HM_ONLY_TAG)) == 0) {
+            hm_buf_printf(list, "%s%s", found ? "," : "", tag + strlen(HM_ONLY_TAG));
+            found = true;
+        }
+    }
+    return found;
+}

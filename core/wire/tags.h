@@ -25,6 +25,14 @@ struct hm_addr hm_tags_address(const struct hm_label *tags, uint32_t count);
 /* With the tag redirect=NAME the virtual host NAME of an instance leads to its first one. */
 #define HM_REDIRECT_TAG "redirect="
 
+/* With tags only=NETWORK,.. nginx shows the virtual hosts of an instance to these networks alone
+ * (core/conf/networks.h). */
+#define HM_ONLY_TAG "only="
+#define HM_ONLY_TOO_EARLY \
+    "an nginx of an older release would show the site to everybody: upgrade all members first"
+/* Appends the networks of all such tags as one list. False: there is no such tag. */
+bool hm_tags_only(const struct hm_label *tags, uint32_t count, struct hm_buf *list);
+
 /* Reads the tag at label `*at`, and moves `*at` behind it. False: there are no more. */
 HM_MUST_USE bool hm_tags_next(const struct hm_label *tags, uint32_t count, uint32_t *at,
                               char out[HM_TAG_BYTES_MAX + 1]);

@@ -2,6 +2,7 @@
 
 #include "core/base/hash.h"
 #include "core/base/utf8.h"
+#include "core/conf/networks.h"
 #include "core/conf/value.h"
 #include "core/wire/tags.h"
 
@@ -50,6 +51,8 @@ struct hm_host_service *hm_host_service_new(const struct hm_service *service, co
         }
     }
     own->place = hm_copy_text(place);
+    HM_LOCAL(hm_buf, networks);
+    own->is_inside = copy->vhosts_count && hm_tags_only(copy->tags, copy->tags_count, &networks);
     bool is_named = copy->vhosts_count && copy->vhosts[0].name.data[0] != '*';
     const char *host = is_named ? (const char *)copy->vhosts[0].name.data : NULL; /* has a 0 */
     own->plan = plan ? hm_check_plan_copy(plan) : hm_check_plan_of_tags(service, host);
@@ -183,6 +186,18 @@ bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *w
             hm_buf_append_text(why, " is not a virtual host: write a domain name without its last "
                                     "dot, as in shop.corp.internal; other letters than a to z "
                                     "need the form xn--..");
+            return false;
+        }
+    }
+    /* Without virtual hosts a tag only= that names no networks is text like any other. */
+    HM_LOCAL(hm_buf, list);
+    if (hm_tags_only(service->tags, service->tags_count, &list)) {
+        bool is_list =
+            hm_networks_find(hm_bytes_of_text(hm_buf_text(&list)), NULL) != HM_LISTED_INVALID;
+        if (is_list != (service->vhosts_count > 0)) {
+            hm_buf_printf(why, "the tag " HM_ONLY_TAG "%.100s%s", hm_buf_text(&list),
+                          is_list ? " needs a virtual host: it closes sites at nginx"
+                                  : HM_NO_NETWORKS);
             return false;
         }
     }

@@ -5,7 +5,9 @@ import contextlib
 import http.client
 import http.server
 import os
+import shutil
 import signal
+import socket
 import subprocess
 import threading
 
@@ -13,20 +15,37 @@ import cluster as system
 import places
 from cluster import BUILD, DEADLINE_S, Cluster, free_ports, until
 
-SHOP, WWW = "weber.example", "www.weber.example"
+SHOP, WWW, INTRA = "weber.example", "www.weber.example", "intra.example"
+VISITOR, VISITOR_6, OFFICE, OFFICE_6 = "203.0.113.9", "2001:db8:2::9", "203.0.113.7", "2001:db8:1::7"
+GATEWAY, GATEWAY_6, PROXY = "192.168.7.1", "fd07::1", "198.51.100.1"
 CONFIG = """load_module %(module)s;
-user root; pid %(dir)s/pid; error_log %(dir)s/log; events { }
+user root; pid %(dir)s/pid; error_log %(dir)s/log notice; events { }
 hivemind { name %(name)s; key_file %(key)s; join 127.0.0.1:%(join)d; listen 127.0.0.1:%(node)d; state %(dir)s/state; socket %(dir)s/socket; }
 http {
     access_log off;
     client_body_temp_path %(dir)s/t; proxy_temp_path %(dir)s/t; fastcgi_temp_path %(dir)s/t; uwsgi_temp_path %(dir)s/t; scgi_temp_path %(dir)s/t;
     upstream sites { hivemind vhost=$host; }
+    upstream patient { hivemind vhost=$host wait=20s; }
+    upstream named { hivemind vhost=$arg_site; }
+    upstream app { hivemind service=intra; }
+    proxy_cache_path %(dir)s/cache keys_zone=pages:1m;
     server {
-        listen [::]:%(http)d ipv6only=off;
+        listen %(listen)s %(mapped)s;
         location / { if ($hivemind_vhost = "") { return 404; } proxy_pass http://sites; }
         location /proof { return 200 proof; }
         location /status { hivemind_status; }
+        location /any { satisfy any; allow all; proxy_pass http://sites; }
+        location /error { error_page 403 404 = @again; return 404; }
+        location @again { proxy_pass http://sites; }
+        location /cached { proxy_cache pages; proxy_cache_key $host; proxy_cache_valid 1h; proxy_pass http://sites; }
+        location /real { set_real_ip_from 0.0.0.0/0; real_ip_header Client; proxy_pass http://sites; }
+        location /patient { proxy_pass http://patient; }
+        location /named { proxy_pass http://named; }
+        location /app { proxy_pass http://app; }
     }
+    ssl_certificate %(dir)s/tls.pem; ssl_certificate_key %(dir)s/tls.pem;
+    server { listen 127.0.0.1:%(tls)d ssl http2; listen unix:%(dir)s/local; listen 127.0.0.2:%(tls)d proxy_protocol; location / { proxy_pass http://sites; } }
+    server { listen 127.0.0.1:%(tls)d ssl; listen %(listen)s; server_name own.example alias; root %(dir)s; }
 }
 """
 
@@ -56,12 +75,17 @@ class Proxy:
         (self.dir / "state").mkdir(parents=True)
         self.values = {"module": module, "dir": self.dir, "name": name, "key": cluster.key, "join": join,
                        **dict(zip(("http", "node", "tls"), free_ports(3)))}
+        is_apart = "HIVEMIND_INSIDE" in os.environ  # in a network of its own IPv4 comes as mapped addresses
+        self.values.update(listen=f"{'[::]' if is_apart else '127.0.0.1'}:{self.values['http']}", mapped="ipv6only=off" * is_apart)
         self.process = self.headers = None
+        (self.dir / "index.html").write_text("own")
+        subprocess.run(["openssl", "req", "-x509", "-newkey", "ed25519", "-nodes", "-subj", "/CN=any", "-keyout", self.dir / "tls.pem",
+                        "-out", self.dir / "tls.pem"], check=True, stderr=subprocess.DEVNULL)
 
     def start(self):
         (self.dir / "conf").write_text(CONFIG % self.values)
         self.process = subprocess.Popen(["/usr/sbin/nginx", "-e", self.dir / "log", "-c", self.dir / "conf", "-g", "daemon off;"])
-        until("nginx has a table", lambda: self.get("any", "/status").startswith("200"))
+        until("nginx listens", lambda: self.get("any", "/proof") != "closed")
 
     def stop(self):
         self.process.terminate()
@@ -69,6 +93,7 @@ class Proxy:
 
     def __enter__(self):
         self.start()
+        until("nginx has a table", lambda: self.get("any", "/status").startswith("200"))
         return self
 
     def __exit__(self, kind, value, trace):
@@ -87,16 +112,37 @@ class Proxy:
             return f"{answer.status} {more}".strip()
         return "closed"
 
+    def curl(self, *arguments):
+        return subprocess.run(["curl", "-sk", "--noproxy", "*", "-o", "/dev/null", "-w", "%{http_code}", *arguments], capture_output=True, text=True,
+                              check=False).stdout
+
+    def send(self, text, port="http", address="127.0.0.1", source=VISITOR):
+        connection = socket.create_connection((address, self.values[port]), DEADLINE_S, (source, 0))
+        connection.sendall(text.encode())
+        return connection
+
+
+def code_of(connection):
+    with connection:
+        return int(connection.recv(100).split()[1])
+
 
 class Sites(contextlib.ExitStack):
     """A control node, two hosts and two nginx."""
 
     def __enter__(self):
         places.enter()
+        if not os.path.exists("/proc/self/net/dev_snmp6/lan"):
+            addresses = VISITOR, VISITOR_6, OFFICE, OFFICE_6, PROXY, GATEWAY, GATEWAY_6, "172.31.0.9", "172.32.0.9", "100.64.0.9"
+            lines = ["link add lan type veth peer name router", "link set lan up", "link set router up", "addr add 192.168.7.2/24 dev lan",
+                     "addr add fd07::2/64 dev lan nodad", f"route add default via {GATEWAY}", f"route add ::/0 via {GATEWAY_6}",
+                     *(f"addr add {address} dev lo {'nodad' * (':' in address)}" for address in addresses)]
+            subprocess.run(["ip", "-batch", "-"], input="\n".join(lines), text=True, check=True)
         with contextlib.ExitStack() as stack:
             cluster = stack.enter_context(Cluster())
-            control, *ports = free_ports(3)
-            self.control = cluster.add("c1", control, "control", "control: {bootstrap: true}\n").start()
+            control, dns, *ports = free_ports(4)
+            self.control = cluster.add("c1", control, "control, dns", f"control: {{bootstrap: true}}\ndns: {{listen: ['127.0.0.1:{dns}'], "
+                                       "zones: [{name: example}], vhosts_allow: [example, '*.example', '*.lab.example']}\n").start()
             until("the control node is ready", self.control.is_healthy)
             self.hosts = [cluster.add(f"h{i}", port, "host", f"join: ['127.0.0.1:{control}']\n").start() for i, port in enumerate(ports)]
             self.proxies = [stack.enter_context(Proxy(cluster, name, control)) for name in ("p1", "p2")]
@@ -153,6 +199,156 @@ def test_redirect():
         sites.answer("502", "new.example")
         sites.proxies[0].process.send_signal(signal.SIGHUP)
         sites.answer("308 http://new.example/", SHOP)
+
+
+def test_who_is_inside():
+    with Sites() as sites:
+        one, two = sites.hosts
+        intra, proxy = start_application("intra"), sites.proxies[0]
+        site = "intra", intra, "--vhost", INTRA
+        assert "--inside needs --vhost" in announce(one, "intra", intra, "--inside", code=2)
+        assert "needs a virtual host" in announce(one, "intra", intra, "--tag", "only=inside", code=2)
+        announce(one, "text", intra, "--tag", "only=europe")
+        for wrong in "", "office", "10.0.0.1,", "10.0.0.1:80", "203.0.113.7/2", "0.0.0.0/0", "10.0.0.0/33":
+            assert "is no list of networks" in announce(one, *site, f"--inside={wrong}", code=2)
+            assert "is no list of networks" in announce(one, *site, "--tag", f"only={wrong}", code=2)
+
+        announce(one, *site, f"--inside={OFFICE},192.168.7.0/24", "--inside=2001:db8:1::/48", "--redirect", f"www.{INTRA}")
+        for source in "127.0.0.1", "::1", "192.168.7.2", "fd07::2", "172.31.0.9", "100.64.0.9", OFFICE, OFFICE_6:
+            sites.answer("200 intra", INTRA, source=source)
+        for source in VISITOR, VISITOR_6, "172.32.0.9", GATEWAY, GATEWAY_6:
+            sites.answer("403", INTRA, source=source)
+        log = (proxy.dir / "log").read_text()
+        assert f'"{INTRA}" is not for {VISITOR};' in log and f"{GATEWAY}, the default gateway" in log, log
+        sites.answer("403", f"www.{INTRA}", source=VISITOR)
+        sites.answer(f"308 http://{INTRA}/", f"www.{INTRA}")
+        sites.answer("200 proof", INTRA, "/proof", VISITOR)
+        assert proxy.curl("--unix-socket", proxy.dir / "local", f"http://{INTRA}/") == "200"
+
+        # Behind proxies.
+        sites.answer("200 intra", INTRA, X_Forwarded_For=f"10.0.0.1, {OFFICE}:5000,[fd00::1]:5000,::ffff:10.0.0.1")
+        for visitor in VISITOR, f"10.0.0.1, {VISITOR}", f"{VISITOR},10.0.0.1", f"10.0.0.1 {VISITOR}", f"::ffff:{VISITOR}", "unknown", "1" * 200:
+            sites.answer("403", INTRA, X_Forwarded_For=visitor)
+        sites.answer("403", INTRA, X_Forwarded_For="10.0.0.1", x_forwarded_for=VISITOR)
+        sites.answer("403", INTRA, X_Real_IP=VISITOR)
+        sites.answer("403", INTRA, source=VISITOR, X_Forwarded_For="10.0.0.1")
+        for client, code in (VISITOR, 403), ("10.0.0.1", 200):
+            assert code_of(proxy.send(f"PROXY TCP4 {client} 10.0.0.2 1 2\r\nGET / HTTP/1.0\r\nHost: {INTRA}\r\n\r\n", "tls", "127.0.0.2", "127.0.0.1")) == code
+        sites.answer("403", INTRA, "/real", Client=VISITOR)
+        sites.answer("200 intra", INTRA, "/real", PROXY, Client="10.0.0.1")
+
+        # Each instance that says something has to allow the visitor.
+        announce(two, *site)
+        sites.answer("403", INTRA, source=VISITOR)
+        announce(two, *site, f"--inside={VISITOR},{OFFICE_6},{GATEWAY}")
+        for source, answer in (OFFICE, "403"), (VISITOR, "403"), (GATEWAY, "403"), (OFFICE_6, "200 intra"):
+            sites.answer(answer, INTRA, source=source)
+        said = announce(one, *site)
+        assert f"had --inside: to keep that, announce it with --inside=inside,{OFFICE}" in said, said
+        sites.answer("200 intra", INTRA, source=GATEWAY)
+        announce(two, *site)
+        sites.answer("200 intra", INTRA, source="172.32.0.9")
+
+
+def test_no_way_around():
+    with Sites() as sites:
+        one, two = sites.hosts
+        intra, shop, proxy = start_application("intra"), start_application("shop"), sites.proxies[0]
+        announce(one, "intra", intra, "--vhost", INTRA, "--vhost", "own.example", "--vhost", "*.lab.example", "--inside")
+        announce(two, "intra", shop, "--vhost", SHOP, "--vhost", "open.lab.example", "--vhost", "*.example")
+        for name in f"{INTRA}:80", f"{INTRA}.", f"{INTRA}.:80", INTRA.upper(), "a.lab.example", "a.b.lab.example":
+            sites.answer("200 intra", name)
+            sites.answer("403", name, source=VISITOR)
+        for name in SHOP, "open.lab.example", "any.example":  # the same service
+            sites.answer("200 shop", name, source=VISITOR)
+        for path in "/any", "/error", "/cached":
+            sites.answer("200 intra", INTRA, path)
+            assert proxy.get(INTRA, path, VISITOR) == "403", path
+        assert code_of(proxy.send(f"GET http://{INTRA}/ HTTP/1.1\r\nHost: {SHOP}\r\n\r\n")) == 403
+
+        # A server of one's own, by all that leads there.
+        for name in "own.example", "alias":
+            sites.answer("200 own", name)
+            sites.answer("403", name, source=VISITOR)
+        for version in "--http1.1", "--http2":
+            for name, host in (SHOP, INTRA), ("own.example", "alias"), (SHOP, "own.example"):
+                port = proxy.values["tls"]
+                request = version, "--resolve", f"{name}:{port}:127.0.0.1", "-H", f"Host: {host}", f"https://{name}:{port}/"
+                assert proxy.curl(*request, "--interface", VISITOR) == proxy.curl(*request, "-H", f"X-Forwarded-For: {VISITOR}") == "403", request
+                assert proxy.curl(*request) == "200", request
+
+        # Upstreams that do not go by the request's name.
+        for path in f"/named?site={INTRA}", "/app":
+            sites.answer("200 intra", SHOP, path)
+            assert proxy.get(SHOP, path, VISITOR) == "502", path
+
+
+def test_accidents():
+    """A visitor asks both nginx all the while, and gets no page."""
+    with Sites() as sites:
+        (one, two), (first, second) = sites.hosts, sites.proxies
+        intra, answers, ends = start_application("intra"), set(), threading.Event()
+        site = "intra", intra, "--vhost", INTRA
+
+        def visit():
+            while not ends.wait(0.002):
+                answers.update(proxy.get(INTRA, source=VISITOR) for proxy in sites.proxies)
+
+        visitor = threading.Thread(target=visit)
+        visitor.start()
+        sites.callback(ends.set)
+        announce(one, *site, "--inside")
+        sites.answer("200 intra", INTRA, "/cached")
+
+        # The last instance is gone. An nginx that has lost its state knows no rule until it returns.
+        one.kill()
+        sites.answer("502", INTRA)
+        for proxy in sites.proxies:
+            assert proxy.get(INTRA, "/cached", VISITOR) == "403"
+        second.stop()
+        shutil.rmtree(second.dir / "state")
+        second.start()
+        until("it has a table", lambda: INTRA in second.get("any", "/status"))
+        slow = second.send(f"GET / HTTP/1.1\r\nHost: {INTRA}\r\nContent-Length: 1\r\n\r\n")
+        second.get("any", "/proof")  # nginx has read that by now
+        one.start()
+        sites.answer("200 intra", INTRA)
+        slow.sendall(b"x")
+        assert code_of(slow) == 502
+
+        # A site is closed while requests wait for its instance.
+        announce(two, "shop", intra, "--vhost", SHOP)
+        sites.answer("200 intra", SHOP)
+        assert two.ask("drain", "shop").returncode == 0
+        waiting = [first.send(f"GET /patient HTTP/1.0\r\nHost: {SHOP}\r\n\r\n", source=source) for source in (VISITOR, "127.0.0.1")]
+        announce(two, "shop", intra, "--vhost", SHOP, "--inside")
+        assert two.ask("undrain", "shop").returncode == 0
+        assert [code_of(connection) for connection in waiting] == [502, 200]
+
+        ready = (first.dir / "log").read_text().count("reconfiguring")
+        first.process.send_signal(signal.SIGHUP)
+        until("it is reloaded", lambda: (first.dir / "log").read_text().count("reconfiguring") > ready)
+        sites.answer("200 intra", INTRA)
+
+        # Without a quorum tags of known sites count at once, and new names wait.
+        until("the host is ready", one.is_healthy)
+        announce(one, *site, "--inside")
+        sites.control.kill()
+        announce(one, *site, f"--inside={OFFICE}", "--redirect", WWW, "--timeout", "1s", code=5)
+        sites.answer("200 intra", INTRA, source=OFFICE)
+        sites.answer("404", WWW)
+
+        # nginx starts from its saved table, and hears from nobody.
+        until("the table is saved", lambda: any(OFFICE.encode() in file.read_bytes() for file in (first.dir / "state").glob("table")))
+        for node in one, two:
+            node.kill()
+        for proxy in sites.proxies:
+            proxy.stop()
+        first.start()
+        assert (first.get(INTRA, source=OFFICE), first.get(INTRA, source=VISITOR)) == ("200 intra", "403")
+        ends.set()
+        visitor.join()
+        assert "403" in answers and answers <= {"403", "404", "502", "closed"}, answers
 
 
 if __name__ == "__main__":

@@ -17,7 +17,7 @@ from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind,
 from dnsquery import A, NOERROR, NS, NXDOMAIN, SERVFAIL, SOA, SRV, ask, serial
 from rights import skip
 from test_lite import Lite
-from test_sites import SHOP, WWW, Proxy, start_application
+from test_sites import INTRA, SHOP, VISITOR, WWW, Proxy, start_application
 
 CONTROLS = ["c1", "c2", "c3"]
 NGINX = shutil.which("nginx", path=os.environ.get("PATH", "") + ":/usr/sbin")
@@ -155,7 +155,7 @@ def test_node_by_node():
 
 
 def test_sites_beside_an_older_nginx():
-    """It shows the site itself at a name that redirects."""
+    """It shows the site itself at a name that redirects, and gets no site that is for the inside."""
     module = LAST.parents[2] / "ngx_hivemind" / "ngx_hivemind.so"
     if not (NGINX and module.exists()):
         skip("nginx or its module is not here")
@@ -171,6 +171,28 @@ def test_sites_beside_an_older_nginx():
         shop = start_application("shop")
         committed(host, "shop", shop, "--vhost", SHOP, "--redirect", WWW)
         until("both have it", lambda: (old.get(WWW), new.get(WWW)) == ("200 shop", f"308 http://{SHOP}/"))
+
+        intra = start_application("intra")
+        site = "intra", intra, "--vhost", INTRA
+        for option in "--inside", "--tag=only=inside":
+            done = host.ask("announce", *site, option)
+            assert done.returncode == 1 and "upgrade all members first" in done.stderr, done
+        restart(host, LAST)  # it would take the tag like any other
+        until("the host is ready", host.is_healthy)
+        assert "upgrade all members first" in host.ask("announce", *site, "--inside").stderr
+
+        # A file cannot be refused.
+        host.file.write_text(host.text + f"services: [{{name: intra, port: {intra}, vhosts: [{INTRA}], tags: [only=inside]}}]\n")
+        restart(host, HIVEMIND)
+        until("nginx knows the site", lambda: old.get(INTRA) != "404" and '"name":"intra"' in old.get("any", "/status"))
+        assert old.get(INTRA) == "502" and "upgrade all members first" in host.ask("status").stdout
+        old.stop()
+        old.values["module"] = new.values["module"]
+        old.start()
+        for proxy in old, new:
+            until("the site is served", lambda proxy=proxy: proxy.get(INTRA) == "200 intra", 60)
+            assert proxy.get(INTRA, X_Forwarded_For=VISITOR) == "403"
+        committed(host, "shop", shop, "--vhost", SHOP, "--inside")
 
 
 def test_one_zone_of_two_releases():

@@ -1,8 +1,10 @@
 /* From the catalog to nginx's routing table: the endpoints and their states. */
 #include "core/base/memory.h"
 #include "ngx_hivemind/instances_to_routes.h"
+#include "ngx_hivemind/site_rules.h"
 #include "tests/unit/ngx_table.h"
 
+#include <stdio.h>
 #include <string.h>
 
 /* A view that is changed by hand, its catalog, and the table that follows. */
@@ -346,4 +348,100 @@ TEST(all_may_have_changed, set_up, tear_down)
     assert_int_equal(follow(fixture, "shop.example").counts[HM_TABLE_PASSING], 1);
     assert_false(find_route(&fixture->table, HM_ROUTE_SERVICE, "old", &route));
     assert_false(find_route(&fixture->table, HM_ROUTE_VHOST, "old.example", &route));
+}
+
+/* Joins a host whose service intra has the site intra.example, and this tag. */
+static void add_intra(struct fixture *fixture, uint8_t number, const char *tag)
+{
+    struct hm_label tags[HM_TAGS_MAX];
+    struct hm_domain site = {hm_bytes_of_text("intra.example")};
+    struct hm_service intra = {.name = hm_name_of("intra"),
+                               .port = 80,
+                               .weight = 1,
+                               .tags = tags,
+                               .vhosts = &site,
+                               .vhosts_count = 1};
+    char name[8];
+    snprintf(name, sizeof name, "h%u", number);
+    assert_true(hm_tags_add(tags, &intra.tags_count, tag));
+    add_host(fixture, number, name, &intra);
+}
+
+static bool allows_colleague(struct fixture *fixture)
+{
+    struct hm_site site = {0};
+    (void)follow(fixture, "intra.example");
+    hm_site_find(&fixture->table, HM_ROUTE_VHOST, hm_bytes_of_text("intra.example"), &site);
+    return hm_site_allows(&site, &(struct hm_addr){.family = 4, .ip = {10, 1, 1, 1}}, false);
+}
+
+TEST(rules_come_before_instances_and_are_counted, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    struct hm_route first;
+    add_vhost(fixture, "intra.example", "intra");
+    add_intra(fixture, 1, "other");
+    assert_true(allows_colleague(fixture));
+    assert_false(hm_table_facts(&fixture->table).has_rules);
+    hm_buf_clear(&fixture->writer.changes);
+    add_intra(fixture, 2, "only=inside");
+    assert_true(allows_colleague(fixture));
+    assert_true(hm_route_open(&first, hm_buf_view(&fixture->writer.changes)));
+    assert_int_equal(first.kind, HM_ROUTE_VHOST);
+    hm_writer_close(&fixture->writer);
+    assert_int_equal(hm_writer_open(&fixture->writer, &fixture->table), HM_OK);
+    struct hm_route_key key = key_of(HM_ROUTE_SERVICE, "intra");
+    hm_writer_remove(&fixture->writer, &key);
+    assert_true(hm_table_facts(&fixture->table).has_rules);
+    put_vhost(&fixture->writer, "intra.example", "intra");
+    assert_false(hm_table_facts(&fixture->table).has_rules);
+}
+
+TEST(an_invalid_list_closes_a_site, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    add_vhost(fixture, "intra.example", "intra");
+    add_intra(fixture, 1, "only=inside,office");
+    assert_false(allows_colleague(fixture));
+}
+
+TEST(too_many_lists_close_a_site, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    char tag[64];
+    add_vhost(fixture, "intra.example", "intra");
+    for (uint8_t i = 1; i <= 250; i++) { /* equal ones count once */
+        snprintf(tag, sizeof tag, "only=inside,2001:db8:1:1::/64,203.0.113.%u", i <= 130 ? 0 : i);
+        add_intra(fixture, i, tag);
+        assert_true(i > 130 || allows_colleague(fixture));
+    }
+    assert_false(allows_colleague(fixture));
+}
+
+TEST(a_full_table_drops_a_site_whose_rules_find_no_room, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    struct hm_name other = hm_name_of("other");
+    struct hm_route route;
+    HM_LOCAL(hm_buf, bytes);
+    add_vhost(fixture, "intra.example", "intra");
+    add_intra(fixture, 1, "other");
+    assert_true(allows_colleague(fixture));
+    size_t map_bytes = fixture->table.map_bytes, count = 0;
+    fixture->table.map_bytes = hm_table_facts(&fixture->table).bytes;
+    do {
+        char name[16];
+        snprintf(name, sizeof name, "s%zu", count++);
+        hm_buf_clear(&bytes);
+        hm_route_put_vhost(&bytes, hm_bytes_of_text(name), &other, (struct hm_bytes){0});
+    } while (hm_writer_put(&fixture->writer, hm_buf_view(&bytes)) == HM_OK);
+    add_intra(
+        fixture, 2,
+        "only=inside,2001:db8:1:1::/64,2001:db8:1:2::/64,2001:db8:1:3::/64,2001:db8:1:4::/64");
+    hm_follow_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view, NULL, 0);
+    assert_false(find_route(&fixture->table, HM_ROUTE_VHOST, "intra.example", &route));
+    assert_false(find_route(&fixture->table, HM_ROUTE_SERVICE, "intra", &route));
+    assert_false(hm_table_facts(&fixture->table).has_rules);
+    fixture->table.map_bytes = map_bytes;
+    assert_true(allows_colleague(fixture) && hm_table_facts(&fixture->table).has_rules);
 }
