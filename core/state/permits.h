@@ -12,6 +12,7 @@
 
 #include "core/state/state.h"
 #include "core/wire/node_key.h"
+#include "core/wire/role_records.h"
 
 #define HM_PERMITS_MAX      16384u
 #define HM_PERMIT_ROLES_MAX 64u

@@ -46,3 +46,6 @@ static inline struct hm_bytes hm_order_proof(struct hm_bytes value)
     const uint8_t *end = memchr(asks, ' ', left);
     return (struct hm_bytes){asks, end ? (size_t)(end - asks) : left};
 }
+
+/* Which keys may be members, and whose secrets are exposed: core/state/permits.h. */
+#define HM_SCOPE_PERMITS "permits"

@@ -383,7 +383,6 @@ bool hm_module_reaches(const struct hm_module_ctx *ctx, const struct hm_addr *ad
 #define HM_SCOPE_BRAKED       "braked"
 #define HM_SCOPE_RESERVED     "vhosts_reserved"
 #define HM_SCOPE_TOKENS       "tokens"
-#define HM_SCOPE_PERMITS      "permits"
 #define HM_SCOPE_PLACES       "host_places"
 #define HM_SCOPE_ZONES        "zones"
 
