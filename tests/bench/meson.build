@@ -5,6 +5,7 @@ benches = [
   executable('dns_load', 'dns_load.c', 'dns_services.c', dependencies: [dns_filters]),
   executable('dns_echo', 'dns_echo.c'),
   executable('raft_cost', 'raft_cost.c', dependencies: [engine]),
+  executable('handshake_cost', 'handshake_cost.c', dependencies: [io]),
   executable('names_cost', 'names_cost.c', dependencies: [modules]),
   executable('store_delay', 'store_delay.c', dependencies: [store]),
 ]

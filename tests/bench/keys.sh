@@ -1,0 +1,7 @@
+#!/usr/bin/env bash
+# keys.sh: what a secure cluster costs beside an open one: a handshake, events to seven DNS servers
+# with and without loss, and `revoke`; see keys.py. As root, for a network of its own.
+# packages: nftables
+set -euo pipefail
+cd "$(dirname "$0")/../.."
+HIVEMIND_BUILD=$PWD/build exec unshare --net sh -c 'ip link set lo up && exec python3 -B tests/bench/keys.py'
