@@ -16,6 +16,7 @@ import time
 from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from dnsquery import A, NOERROR, NS, NXDOMAIN, SERVFAIL, SOA, SRV, ask, serial
 from rights import skip
+from secure import Secure, allow_what_it_says, done, is_served, refused, said, voters
 from test_lite import Lite
 from test_sites import INTRA, SHOP, VISITOR, WWW, Proxy, start_application
 
@@ -152,6 +153,54 @@ def test_node_by_node():
         controls[2].program = HIVEMIND
         controls[2].start()
         works(len(steps) + 2)
+
+
+def test_becomes_secure():
+    """A cluster with random ids is upgraded, goes back once, and is made secure, while DNS is asked."""
+    with Secure() as cluster:
+        c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None)
+        web = "services: [{name: web, port: 8080}]\n"
+        c2, c3, d1, d2, h1, old = (cluster.node(*what) for what in (
+            ("c2", "control"), ("c3", "control"), ("d1", "dns"), ("d2", "dns"), ("h1", "host", web), ("h2", "host")))
+        for node in cluster.nodes.values():
+            node.program = LAST
+            until(f"{node.name} is ready", node.start().is_healthy)
+        until("three vote", lambda: voters(c1) == CONTROLS)
+        until("it is served", lambda: is_served(d1, "web"))
+
+        def ids():
+            return {m["name"]: m["id"] for m in c1.json("members", "--all")["members"] if m["name"] != "h2"}
+
+        def start_again(*steps):
+            for node, program in steps:
+                restart(node, program)
+                until(f"{node.name} is back", node.is_healthy)
+
+        before = ids()
+        with watched(d1.dns_port, "_web._tcp.home.arpa", 1):
+            start_again((c1, HIVEMIND), (c2, HIVEMIND), (h1, HIVEMIND), (c2, LAST), (h1, LAST))
+            assert re.search("upgrade all control nodes|c2 runs the earlier release", refused(c1, "control secure", "--now"))
+            start_again(*((node, HIVEMIND) for node in (c2, c3, d1, d2, h1)))
+            assert "1 of 7 members would be put out: h2 runs the earlier release" in done(c2, "control secure")
+            done(c2, "control secure", "--now")
+            until("all know", lambda: all(node.facts()["secure"] == "yes" for node in (c1, c2, c3, d1, d2, h1)))
+            until("the old one knows why", lambda: "upgrade this one" in said(old))
+            start_again(*((node, HIVEMIND) for node in (c1, d2, c2, h1, c3, d1)))
+            committed(h1, "shop", 8081)
+            assert is_served(d1, "shop") and is_served(d2, "shop")
+            assert ids() == before and voters(c1) == CONTROLS
+            restart(old, HIVEMIND)
+            allow_what_it_says(c1, old)
+            committed(old, "late", 8082)
+
+            # Without a control node the consumers know each other, and let a host in again.
+            for node in c1, c2, c3:
+                node.kill()
+            for node in h1, d2:
+                restart(node, HIVEMIND)
+                until(f"{node.name} is a member", lambda: node.facts().get("phase") in ("ready", "member, not ready"))
+            h1.ask("announce", "alone", "8083", "--timeout", "1s")
+            until("both serve it", lambda: is_served(d1, "alone") and is_served(d2, "alone"))
 
 
 def test_sites_beside_an_older_nginx():
