@@ -19,7 +19,7 @@ if get_option('prefix') == '/usr' and import('fs').exists('/etc/debian_version')
 endif
 install_data('completion/_hivemind', install_dir: get_option('datadir') / zsh_place)
 # What `hivemind help TOPIC` prints (core/cli/help_topics.c): found here, too, by a program that is not installed.
-foreach document : ['ARCHITECTURE', 'AUTOSCALER', 'CONSUL', 'CONTAINERS', 'DNS', 'DNSSEC', 'DOCTOR', 'EVENTS', 'FEDERATION', 'FOUNDING', 'HTTP', 'INSTALL', 'INTRUDERS', 'JOINING', 'LIMITS', 'LITE', 'LOG',
+foreach document : ['ARCHITECTURE', 'AUTOSCALER', 'CONSUL', 'CONTAINERS', 'DNS', 'DNSSEC', 'DOCTOR', 'EVENTS', 'FEDERATION', 'FOUNDING', 'HTTP', 'INSTALL', 'INTRUDERS', 'JOINING', 'KEYS', 'LIMITS', 'LITE', 'LOG',
     'MEMBERSHIP', 'METRICS', 'MODULES', 'NAMES', 'NGINX', 'NODES', 'PERFORMANCE', 'PROTOCOL', 'RECOVERY', 'STORE', 'TRANSFERS',
     'UPGRADE', 'VIP', 'WIRE']
   configure_file(input: document + '.md', output: document + '.md', copy: true, install: true,

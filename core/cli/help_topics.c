@@ -32,6 +32,7 @@ const struct hm_topic hm_topics[] = {
     {"containers", "CONTAINERS.md", NULL, "containers that announce themselves by a label"},
     {"devices", "LITE.md", NULL, "hivemind-lite"},
     {"upgrade", "UPGRADE.md", NULL, "upgrading a cluster while it runs"},
+    {"keys", "KEYS.md", NULL, "who may be a member; putting a machine out"},
     {"intruders", "INTRUDERS.md", NULL, "what a machine that was broken into can do"},
     {"recovery", "RECOVERY.md", NULL, "after the loss of a majority of the control nodes"},
     {"restore", "RECOVERY.md", "When every control node is lost", "one command, with a backup"},
