@@ -213,6 +213,34 @@ static bool choose_answered(struct choice *choice)
     return true;
 }
 
+uint64_t hm_balance_cookie(const struct hm_table_endpoint *endpoint)
+{
+    uint64_t place = hm_hash(endpoint->addr.port, hm_name_bytes(&endpoint->host));
+    return place << 16 | (uint16_t)hm_hash_addr(&endpoint->addr) | 1;
+}
+
+/* Chooses the endpoint that has the request's session, also while it drains or its host is
+ * suspected. Failures of other requests count only if it took no connection: one broken page must
+ * not end all sessions. Where no endpoint has the cookie's address, a passing one with its host and
+ * port does. */
+static bool choose_by_cookie(struct choice *choice)
+{
+    uint64_t cookie = choice->target->cookie;
+    struct hm_table_endpoint endpoint;
+    bool found = false, is_exact = false;
+    choice->worst = BROKE;
+    for (uint32_t i = 0; !is_exact && hm_route_endpoint(&choice->service, i, &endpoint); i++) {
+        uint64_t difference = hm_balance_cookie(&endpoint) ^ cookie;
+        is_exact = difference == 0;
+        if (is_exact || (difference >> 16 == 0 && endpoint.state == HM_TABLE_PASSING)) {
+            choice->endpoint = endpoint;
+            found = !endpoint.failing && !endpoint.removed && !is_out(choice, &endpoint);
+        }
+    }
+    choice->worst = ALIVE;
+    return found;
+}
+
 /* Probes a passing endpoint that took the connection of its last failure. The cause may have been
  * that request alone, and a suspect may answer everybody with errors for `fail_timeout`. */
 static bool choose_before_suspects(struct choice *choice)
@@ -227,7 +255,7 @@ static bool choose_before_suspects(struct choice *choice)
 /* True if the request may try another endpoint after the chosen one, and none that is worse. */
 static bool has_others(const struct choice *choice)
 {
-    if (first_of(&choice->service, HM_TABLE_DRAINING) == 1) {
+    if (choice->service.endpoint_count == 1) {
         return false;
     }
     struct hm_balance_tries tries = *choice->tries;
@@ -248,7 +276,7 @@ static bool choose_endpoint(struct choice *choice)
     choice->worst = ALIVE;
     choice->others = false;
     bool is_routed = choice->target->router.counts;
-    if (choose_answered(choice) ||
+    if ((choice->target->cookie && choose_by_cookie(choice)) || choose_answered(choice) ||
         (is_routed ? choose_by_score(choice, HM_TABLE_PASSING) : choose_by_draws(choice)) ||
         choose_in_turn(choice, HM_TABLE_PASSING) || choose_before_suspects(choice) ||
         (is_routed && choose_by_score(choice, HM_TABLE_SUSPECT)) ||
@@ -328,7 +356,7 @@ static enum hm_status find_choice(const struct hm_table *table, struct choice *c
     for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
         bool there =
             find_service(&reading, &choice->target->service, &choice->hash, &choice->service) &&
-            first_of(&choice->service, HM_TABLE_DRAINING) > 0;
+            (first_of(&choice->service, HM_TABLE_DRAINING) > 0 || choice->target->cookie);
         bool found = false;
         if (there) {
             struct hm_table_endpoint any;
@@ -344,7 +372,7 @@ static enum hm_status find_choice(const struct hm_table *table, struct choice *c
             }
             choice->known = known;
             found = choose_endpoint(choice);
-            there = found || !choice->site || draw_of_site(choice, 0, most) < most;
+            there = found || (choice->site ? draw_of_site(choice, 0, most) < most : most > 0);
         }
         if (hm_table_end(&reading)) {
             return found ? HM_OK : there ? HM_UNREACHABLE : HM_NOT_FOUND;

@@ -61,8 +61,15 @@ struct hm_balance_target {
     uint32_t max_fails; /* failures after which an endpoint is believed dead; 0: never */
     hm_ms fail_timeout; /* for how long; after that one request tries the endpoint again */
     hm_ms wait_ms;      /* how long after the loss of the last endpoint requests wait for one */
+    uint64_t cookie;    /* hm_balance_cookie of the endpoint that has its session; 0: none */
     struct hm_router router;
 };
+
+/* The number by which a visitor's cookie names an endpoint; never 0. It is the same in every nginx
+ * and release, and has no key: a new cluster key must not end sessions. The upper 48 bits come from
+ * the name of the host and the port, so they stay when the host gets another address. The others
+ * come from the address, since containers of one host may all have the same port. */
+uint64_t hm_balance_cookie(const struct hm_table_endpoint *endpoint);
 
 /* True if the cluster has removed an endpoint that was chosen before: the service does not have it
  * any more, or only because of the removal brake. */
@@ -84,11 +91,11 @@ struct hm_balance_tries {
     bool tests;       /* the request has waited, and may try dead endpoints now */
 };
 
-/* Chooses an endpoint that the request has not tried yet: one that is believed alive, passing
- * before suspect, else one to probe. A passing one that takes connections is probed before suspects
- * are asked. Counts the request as in flight there until hm_balance_ended.
- * HM_NOT_FOUND: the service has none. HM_UNREACHABLE: no endpoint is left. HM_BUSY: the
- * table cannot be read. */
+/* Chooses an endpoint that the request has not tried yet: that of its cookie, else one that is
+ * believed alive, passing before suspect, else one to probe. A passing one that takes connections
+ * is probed before suspects are asked. Counts the request as in flight there until
+ * hm_balance_ended. HM_NOT_FOUND: the service has none. HM_UNREACHABLE: no endpoint is left.
+ * HM_BUSY: the table cannot be read. */
 HM_MUST_USE enum hm_status hm_balance_choose(struct hm_balance *balance,
                                              const struct hm_table *table,
                                              const struct hm_balance_target *target,

@@ -144,6 +144,7 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
                  : instance->suspect || !instance->healthy ? HM_TABLE_SUSPECT
                                                            : HM_TABLE_PASSING,
         .removed = instance->host->braked,
+        .failing = !instance->healthy && instance->service->health != HM_HEALTH_UNKNOWN,
         .unseen = instance->service->health == HM_HEALTH_UNKNOWN,
         .host = instance->host->name,
     };

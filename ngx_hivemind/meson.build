@@ -11,7 +11,7 @@ if nginx_module
   # The node is compiled with our own warnings, and takes nothing of nginx.
   nginx_node_lib = static_library('hm_ngx_node', order_certificate, 'certificate_orders.c', 'certificate_records.c', 'certificate_state.c', 'node_feeder.c', shared_role_sources, dependencies: [ngx_table, io, jansson])
   nginx_sources = files('certificate.c', 'ngx_hivemind_directives.c', 'ngx_hivemind_control.c', 'ngx_hivemind_master.c',
-    'ngx_hivemind_saved_table.c', 'ngx_hivemind_start.c', 'ngx_hivemind_node.c', 'ngx_http_hivemind_certificates.c', 'ngx_http_hivemind_request_loops.c', 'ngx_http_hivemind_site_rules.c', 'ngx_http_hivemind_sites.c', 'ngx_http_hivemind_status.c', 'ngx_http_hivemind_upstream.c', 'ngx_http_hivemind_variables.c', 'ngx_modules.c')
+    'ngx_hivemind_saved_table.c', 'ngx_hivemind_start.c', 'ngx_hivemind_node.c', 'ngx_http_hivemind_certificates.c', 'ngx_http_hivemind_request_loops.c', 'ngx_http_hivemind_site_rules.c', 'ngx_http_hivemind_sites.c', 'ngx_http_hivemind_status.c', 'ngx_http_hivemind_sticky.c', 'ngx_http_hivemind_upstream.c', 'ngx_http_hivemind_variables.c', 'ngx_modules.c')
   # nginx's handlers have arguments that not every handler wants.
   nginx_module_args = ['-Wno-unused-parameter', '-Wno-conversion']
   # Nothing of ours is seen by nginx's other modules, and everything is found at the start.

@@ -52,25 +52,26 @@ static ngx_int_t mark_request(ngx_http_request_t *r, char *mark)
     return built;
 }
 
-ngx_int_t ngx_http_hivemind_add_header(ngx_http_request_t *r, const char *name, const char *value)
+ngx_table_elt_t *ngx_http_hivemind_add_header(ngx_http_request_t *r, const char *name,
+                                              const char *value)
 {
     ngx_table_elt_t *header = ngx_list_push(&r->headers_out.headers);
     if (header == NULL) {
-        return NGX_ERROR;
+        return NULL;
     }
     ngx_memzero(header, sizeof *header);
     header->hash = 1;
     header->key = (ngx_str_t){ngx_strlen(name), (u_char *)name};
     header->value = (ngx_str_t){ngx_strlen(value), (u_char *)value};
-    return NGX_OK;
+    return header;
 }
 
 /* Ends a request that comes back. The answer says so, which `hivemind announce` understands. */
 static ngx_int_t end_loop(ngx_http_request_t *r, const char *service)
 {
     r->upstream->cacheable = 0;
-    if (ngx_http_hivemind_add_header(r, HEADER, "hivemind") != NGX_OK ||
-        ngx_http_hivemind_add_header(r, "Cache-Control", "no-store") != NGX_OK) {
+    if (!ngx_http_hivemind_add_header(r, HEADER, "hivemind") ||
+        !ngx_http_hivemind_add_header(r, "Cache-Control", "no-store")) {
         return NGX_ERROR;
     }
     ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,

@@ -21,5 +21,7 @@ ngx_int_t ngx_http_hivemind_mark(ngx_http_request_t *r, const struct hm_name *se
 
 /* True if a header of the request, whose name is in lower case, has this text in its value. */
 bool ngx_http_hivemind_has_header(ngx_http_request_t *r, const char *name, const char *text);
-/* Adds a header to the answer. Both texts have to last as long as the request. */
-ngx_int_t ngx_http_hivemind_add_header(ngx_http_request_t *r, const char *name, const char *value);
+
+/* Adds a header to the answer; both texts have to last as long as the request. NULL: no memory. */
+ngx_table_elt_t *ngx_http_hivemind_add_header(ngx_http_request_t *r, const char *name,
+                                              const char *value);

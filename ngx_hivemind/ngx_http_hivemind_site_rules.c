@@ -119,8 +119,8 @@ static ngx_int_t redirect(ngx_http_request_t *r, struct hm_bytes target)
     }
     ngx_sprintf(url, "http%s://%*s%*s%V%Z", is_tls ? "s" : "", target.size, target.data, port_size,
                 port, &r->unparsed_uri);
-    bool added = ngx_http_hivemind_add_header(r, "Location", (char *)url) == NGX_OK &&
-                 ngx_http_hivemind_add_header(r, "Cache-Control", "max-age=3600") == NGX_OK;
+    bool added = ngx_http_hivemind_add_header(r, "Location", (char *)url) &&
+                 ngx_http_hivemind_add_header(r, "Cache-Control", "max-age=3600");
     return added ? NGX_HTTP_PERMANENT_REDIRECT : NGX_HTTP_INTERNAL_SERVER_ERROR;
 }
 

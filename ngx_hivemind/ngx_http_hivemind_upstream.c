@@ -7,6 +7,7 @@
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 #include "ngx_hivemind/ngx_http_hivemind_status.h"
+#include "ngx_hivemind/ngx_http_hivemind_sticky.h"
 #include "ngx_hivemind/table_json.h"
 
 #include <ngx_http.h>
@@ -61,6 +62,7 @@ struct upstream_conf {
     bool is_routed; /* by `router` */
     struct hm_router router;
     ngx_http_complex_value_t client; /* the location, if it has variables */
+    struct ngx_http_hivemind_sticky sticky;
 };
 
 /* State of one request: the endpoint is chosen anew from the table at every try. */
@@ -85,6 +87,7 @@ struct peer {
     ngx_http_request_t *request;
     const ngx_http_upstream_t *upstream; /* of the request */
     ngx_str_t *group;                    /* the name of the upstream { } block */
+    ngx_table_elt_t *set_cookie; /* the last one that the answer got; or NULL */
 };
 
 ngx_module_t ngx_http_hivemind_module;
@@ -273,6 +276,11 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
         end_try(peer, HM_BALANCE_UNTRIED);
         return NGX_ERROR;
     }
+    uint64_t cookie = peer->conf->sticky.name ? hm_balance_cookie(&endpoint) : 0;
+    if (cookie != peer->target.cookie) {
+        peer->set_cookie =
+            ngx_http_hivemind_write_cookie(peer->request, &peer->conf->sticky, cookie);
+    }
     /* While requests wait, one that finds an endpoint still dead is no news. */
     bool is_news = !peer->tries.probing || !hm_balance_waits(peer->http->balance, &peer->target,
                                                              &peer->tries, ngx_current_msec);
@@ -379,6 +387,9 @@ static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
     }
     if (!peer->under_way) {
         return;
+    }
+    if (state && peer->set_cookie) { /* the visitor gets no answer of this endpoint */
+        peer->set_cookie->hash = 0;
     }
     bool unsent = pc->connection == NULL || !peer->upstream->request_sent;
     if (state & NGX_PEER_FAILED) {
@@ -542,6 +553,9 @@ static ngx_int_t init_peer(ngx_http_request_t *r, ngx_http_upstream_srv_conf_t *
 
     peer->conf = upstream;
     bool may_exist = read_target(r, upstream, &peer->target, &peer->value);
+    if (upstream->sticky.name) {
+        peer->target.cookie = ngx_http_hivemind_read_cookie(r, &upstream->sticky);
+    }
 
     keep_sites_apart(r, upstream);
     ngx_int_t loop = may_exist ? ngx_http_hivemind_mark(r, &peer->target.service) : NGX_OK;
@@ -610,6 +624,17 @@ static struct upstream_conf *conf_of(const ngx_http_upstream_srv_conf_t *us)
     return us->srv_conf ? ngx_http_conf_upstream_srv_conf(us, ngx_http_hivemind_module) : NULL;
 }
 
+/* True if two upstreams would take each other's cookie away. Those for virtual hosts do not, since
+ * a browser keeps cookies by site, nor do those for one service. nginx ignores the case of names.
+ */
+static bool share_cookie(const struct upstream_conf *a, const struct upstream_conf *b)
+{
+    return a && b && a->sticky.name && b->sticky.name &&
+           strcasecmp(a->sticky.name, b->sticky.name) == 0 &&
+           (a->by_vhost != b->by_vhost ||
+            (!a->by_vhost && ngx_strcasecmp(a->value.value.data, b->value.value.data) != 0));
+}
+
 /* Refuses a balancing method that stands behind "hivemind". That method would replace ours, with
  * only a warning by nginx, and would know no server but the one that is down. "sticky" would do
  * nothing. */
@@ -624,9 +649,20 @@ static ngx_int_t check_upstreams(ngx_conf_t *cf)
             (!upstream->balances || is_sticky(cf, all[i]))) {
             ngx_log_error(NGX_LOG_EMERG, cf->log, 0,
                           "upstream \"%V\" balances by \"hivemind\": remove the other method "
-                          "(least_conn, ip_hash, hash, random, sticky) in %s:%ui",
+                          "(least_conn, ip_hash, hash, random, sticky); \"hivemind\" itself takes "
+                          "sticky=COOKIE in %s:%ui",
                           &all[i]->host, all[i]->file_name, all[i]->line);
             return NGX_ERROR;
+        }
+        for (ngx_uint_t before = 0; before < i; before++) {
+            if (share_cookie(conf_of(all[before]), upstream)) {
+                ngx_log_error(NGX_LOG_EMERG, cf->log, 0,
+                              "upstreams \"%V\" and \"%V\" would take each other's cookie away: "
+                              "give \"sticky=%s\" another name in %s:%ui",
+                              &all[before]->host, &all[i]->host, upstream->sticky.name,
+                              all[i]->file_name, all[i]->line);
+                return NGX_ERROR;
+            }
         }
     }
     return NGX_OK;
@@ -753,11 +789,14 @@ static char *set_upstream(ngx_conf_t *cf, ngx_command_t *command, void *data)
     upstream->router = (struct hm_router){.dataset = "", .factors = HM_ROUTER_FACTORS};
     for (ngx_uint_t i = 2; i < cf->args->nelts; i++) {
         ngx_str_t *parameter = (ngx_str_t *)cf->args->elts + i;
-        if (!set_parameter(upstream, *parameter) && !set_router(cf, upstream, *parameter)) {
+        if (!set_parameter(upstream, *parameter) &&
+            !ngx_http_hivemind_set_sticky(cf, &upstream->sticky, *parameter) &&
+            !set_router(cf, upstream, *parameter)) {
             ngx_conf_log_error(
                 NGX_LOG_EMERG, cf, 0,
                 "\"hivemind\" in an upstream takes wait=TIME, max_fails=NUMBER, fail_timeout=TIME, "
-                "dataset=NAME, client=LATITUDE,LONGITUDE and delay=, response=, distance= and "
+                "sticky=COOKIE, dataset=NAME, client=LATITUDE,LONGITUDE and delay=, response=, "
+                "distance= and "
                 "errors=NUMBER behind the name, not \"%V\"",
                 parameter);
             return NGX_CONF_ERROR;

@@ -26,7 +26,7 @@ enum endpoint_word {
     ENDPOINT_IP,       /* four words, network order */
     ENDPOINT_PORT = 4, /* port, family << 16, removed << 20, located << 21, unseen << 22,
                           sites << 23, state << 24 */
-    ENDPOINT_WEIGHT,
+    ENDPOINT_WEIGHT,   /* weight, failing << 16: release 0.6 refuses more bits in the word above */
     ENDPOINT_BEFORE,
     ENDPOINT_HOST, /* offset within the route; behind the name are the location, if any, and the
                       sites: their size << 1 | is_split, then their numbers */
@@ -156,7 +156,7 @@ static void put_endpoint(const struct pen *pen, size_t number,
                            (uint32_t)endpoint->removed << 20 |
                            (uint32_t)endpoint->is_located << 21 | (uint32_t)endpoint->unseen << 22 |
                            (uint32_t)(sites != 0) << 23 | (uint32_t)endpoint->state << 24;
-    words[ENDPOINT_WEIGHT] = endpoint->weight;
+    words[ENDPOINT_WEIGHT] = endpoint->weight | (uint32_t)endpoint->failing << 16;
     words[ENDPOINT_BEFORE] = before;
     words[ENDPOINT_HOST] = host;
     words[ENDPOINT_HOST_SIZE] = endpoint->host.size;
@@ -332,7 +332,7 @@ bool hm_route_endpoint(const struct hm_route *route, uint32_t number, struct hm_
         return false;
     }
     const uint8_t *at = route->data + (ROUTE_WORDS + (size_t)number * ENDPOINT_WORDS) * WORD;
-    uint32_t port = word_at(at, ENDPOINT_PORT);
+    uint32_t port = word_at(at, ENDPOINT_PORT), weight = word_at(at, ENDPOINT_WEIGHT);
     uint32_t family = port >> 16 & 0xf, state = port >> 24;
     uint32_t host = word_at(at, ENDPOINT_HOST), host_size = word_at(at, ENDPOINT_HOST_SIZE);
     uint32_t location_size = port >> 21 & 1 ? sizeof out->location : 0;
@@ -342,7 +342,8 @@ bool hm_route_endpoint(const struct hm_route *route, uint32_t number, struct hm_
     }
     struct hm_table_endpoint endpoint = {
         .addr = {.family = (uint8_t)family, .port = (uint16_t)port},
-        .weight = word_at(at, ENDPOINT_WEIGHT),
+        .weight = weight & HM_TABLE_WEIGHT_MAX,
+        .failing = weight >> 16 & 1,
         .state = (enum hm_table_state)state,
         .removed = port >> 20 & 1,
         .unseen = port >> 22 & 1,

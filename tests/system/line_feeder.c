@@ -1,9 +1,8 @@
 /* A feeder for tests of the nginx module: whoever connects to the node's TCP socket writes a table
  * as lines and reads an answer once it is shown.
  *
- *     endpoint SERVICE ADDRESS WEIGHT passing|suspect|draining HOST [LATITUDE,LONGITUDE]
- *     vhost NAME SERVICE
- *     commit                     answered by the status ("ok")
+ *     endpoint SERVICE ADDRESS WEIGHT passing|suspect|draining|failing|braked HOST
+ * [LATITUDE,LONGITUDE] vhost NAME SERVICE commit                     answered by the status ("ok")
  *
  * A datagram to the UDP socket comes back as it is. */
 #include "core/base/assert.h"
@@ -72,7 +71,10 @@ static enum hm_status add(struct client *client, char *line)
     endpoint.weight = weight;
     endpoint.host = hm_name_of(host);
     endpoint.is_located = hm_location_read(place, &endpoint.location);
-    while (strcmp(hm_table_state_name(endpoint.state), state) != 0) {
+    endpoint.failing = strcmp(state, "failing") == 0;
+    endpoint.removed = strcmp(state, "braked") == 0;
+    const char *shown = endpoint.failing || endpoint.removed ? "suspect" : state;
+    while (strcmp(hm_table_state_name(endpoint.state), shown) != 0) {
         if (++endpoint.state == HM_TABLE_STATES) {
             return HM_BAD_ARGUMENT;
         }

@@ -16,6 +16,7 @@ if nginx_module
   test('nginx', find_program('nginx.py'), args: [nginx_line_module], suite: 'plain',
     timeout: 120, depends: nginx_sticky)
   test('nginx_sites', find_program('nginx_sites.py'), args: [nginx_line_module], suite: 'plain')
+  test('nginx_sticky', find_program('nginx_sticky.py'), args: [nginx_line_module], suite: 'plain')
   test('nginx_silent', find_program('nginx_silent.py'), args: [nginx_line_module], suite: 'plain',
     timeout: 120)
   foreach name, file : {'example_nginx': 'conf.examples/nginx.conf', 'manual_nginx': 'docs/NGINX.md'}

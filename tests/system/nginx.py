@@ -45,9 +45,10 @@ def alive(pid):
 
 class Backend(http.server.BaseHTTPRequestHandler):
     """HTTP server whose answer is its port. For the path /bad/HOW/PORT the server on PORT fails as HOW
-    says: busy, slow, silent or stale. For /named the answer is the name in the TLS handshake, for
+    says: busy, missing, slow, silent or stale. For /named the answer is the name in the TLS handshake, for
     /cached/mark.. the header CDN-Loop."""
     protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
     kept = False
 
     def do_GET(self):
@@ -65,7 +66,7 @@ class Backend(http.server.BaseHTTPRequestHandler):
             return
         if how == "slow":
             time.sleep(0.3)
-        self.send_response(503 if how == "busy" else 200)
+        self.send_response({"busy": 503, "missing": 404}.get(how, 200))
         self.send_header("Content-Length", str(len(body)))
         self.end_headers()
         self.wfile.write(body)
@@ -77,6 +78,10 @@ class Backend(http.server.BaseHTTPRequestHandler):
 class BackendServer(http.server.ThreadingHTTPServer):
     request_queue_size = 128
     daemon_threads = True
+
+    def handle_error(self, *args):
+        if not isinstance(sys.exc_info()[1], ConnectionError):  # nginx hangs up as it likes
+            super().handle_error(*args)
 
 
 # Certificate for TLS on loopback, valid for a hundred years.
@@ -369,7 +374,10 @@ def test_bad_directives(nginx):
         *((block + http_head + f"upstream a {{\nhivemind service=x {rule};\n}}}}",
            f'behind the name, not "{rule}"', 8)
           for rule in ["max_fails=x", "max_fails=", "fail_timeout=soon", "wait=long", "backup", "delay=", "errors=-1",
-                       "distance=near", "dataset=a/b", "client=59.3", "client=north,east", "clients=$a"]),
+                       "distance=near", "dataset=a/b", "client=59.3", "client=north,east", "clients=$a",
+                       "sticky=", "sticky=a=b", "sticky=$name", "sticky=" + "x" * 64]),
+        *((block + http_head + f"upstream a {{ hivemind {first} sticky=srv; }}\nupstream b {{ hivemind service=y sticky=SRV; }}}}",
+           'upstreams "a" and "b" would take each other\'s cookie away', 8) for first in ["service=x", "vhost=$host"]),
         (block + http_head + "upstream a {\nhivemind vhost=no_name..x;\n}}", "write a domain name", 8),
         (block + http_head + "upstream a { keepalive 2;\nhivemind service=x;\n}}",
          'must stand before "keepalive"', 8),

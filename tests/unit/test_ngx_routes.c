@@ -139,6 +139,14 @@ TEST(states_follow_checks_and_drains, set_up, tear_down)
     assert_true(hm_route_endpoint(&service, 2, &endpoint));
     assert_true(hm_name_is(&endpoint.host, "failing"));
     assert_string_equal(hm_addr_format(&endpoint.addr, text), "10.0.0.3:8080");
+    web.draining = false;
+    web.health = HM_HEALTH_CLOSED;
+    add_host(fixture, 6, "closed", &web);
+    service = follow(fixture, "shop.example");
+    for (uint32_t i = 0; hm_route_endpoint(&service, i, &endpoint); i++) {
+        assert_int_equal(endpoint.failing, endpoint.addr.ip[3] == 3 || endpoint.addr.ip[3] == 6);
+        assert_int_equal(endpoint.weight, 10);
+    }
 }
 
 TEST(only_its_own_host_leads_to_a_network_of_this_machine, set_up, tear_down)
