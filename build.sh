@@ -17,7 +17,7 @@ tidy    |                      | check the house rules
 install | [PREFIX]             | install below PREFIX (/usr/local); $DESTDIR is put before it
 deb     | [--sign KEY]         | make packages for this release of Debian, and an apt repository of them, in build/deb
 tarball |                      | make a static program for any Linux, with its files, in build
-nginx   | SRC                  | build the nginx module against an nginx source tree
+nginx   | SRC                  | build the nginx modules against an nginx source tree
 help    |                      | this
 '
 
@@ -352,7 +352,7 @@ do_deb() {
     ls build/deb/*.deb
     echo "for many machines, build/deb is an apt repository: docs/recipes/packages.md"
     echo "to install a node, and nginx as one, on this machine, as root:"
-    echo "  apt install$(printf ' ./%s' build/deb/hivemind_*.deb build/deb/libnginx-mod-*.deb)"
+    echo "  apt install$(printf ' ./%s' build/deb/hivemind_*.deb build/deb/libnginx-mod-http-*.deb)"
 }
 
 do_tarball() {
@@ -379,8 +379,8 @@ do_nginx() {
     [ -e "$1/src/core/nginx.h" ] || usage_error "nginx: no nginx source tree in $1"
     need $compiler $libraries $nginx_headers
     CC=${CC:-gcc} configure build-nginx -Dtests=false -Dnginx_src="$(realpath "$1")"
-    compile build-nginx ngx_hivemind/ngx_hivemind.so
-    echo "built build-nginx/nginx/ngx_hivemind.so"
+    compile build-nginx ngx_hivemind/ngx_hivemind.so ngx_hivemind/ngx_stream_hivemind.so
+    echo "built build-nginx/nginx/ngx_hivemind.so, and ngx_stream_hivemind.so for TCP and UDP"
 }
 
 verb=${1:-build}

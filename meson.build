@@ -25,6 +25,7 @@ layout = [
   'modules/http.so=modules/http/http.so',
   'modules/store.so=modules/store/store.so',
   'nginx/ngx_hivemind.so=ngx_hivemind/ngx_hivemind.so',
+  'nginx/ngx_stream_hivemind.so=ngx_hivemind/ngx_stream_hivemind.so',
 ]
 
 subdir('ngx_hivemind/nginx')
@@ -53,6 +54,9 @@ endif
 product = [demo, store_so, lite, libhivemind, documents, abi]
 if get_option('b_sanitize') == 'none'
   product += libhivemind_a
+endif
+if nginx_module
+  product += ngx_stream_hivemind
 endif
 alias_target('demo', demo)
 alias_target('product', product)

@@ -332,8 +332,9 @@ static bool find_service(const struct hm_table_reading *reading, const struct hm
     return hm_table_find(reading, &key, route);
 }
 
-bool hm_balance_is_removed(const struct hm_table *table, const struct hm_balance_target *target,
-                           const struct hm_addr *addr)
+enum hm_balance_standing hm_balance_standing(const struct hm_table *table,
+                                             const struct hm_balance_target *target,
+                                             const struct hm_addr *addr)
 {
     struct hm_table_reading reading;
     for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
@@ -341,12 +342,15 @@ bool hm_balance_is_removed(const struct hm_table *table, const struct hm_balance
         struct hm_route route;
         struct hm_table_endpoint endpoint;
         bool there = find_service(&reading, &target->service, &hash, &route) &&
-                     hm_route_find(&route, addr, &endpoint) && !endpoint.removed;
+                     hm_route_find(&route, addr, &endpoint);
         if (hm_table_end(&reading)) {
-            return !there;
+            return !there             ? HM_BALANCE_GONE
+                   : endpoint.removed ? HM_BALANCE_BRAKED
+                   : endpoint.failing ? HM_BALANCE_FAILING
+                                      : HM_BALANCE_GOOD;
         }
     }
-    return false; /* what cannot be read says nothing against the endpoint */
+    return HM_BALANCE_GOOD; /* what cannot be read says nothing against the endpoint */
 }
 
 /* Makes a choice without counting it. */
@@ -420,6 +424,15 @@ bool hm_balance_has_more(struct hm_balance *balance, const struct hm_table *tabl
 {
     struct choice choice = {.balance = balance, .target = target, .tries = tries, .now = now};
     return find_choice(table, &choice) == HM_OK;
+}
+
+bool hm_balance_has_passing(struct hm_balance *balance, const struct hm_table *table,
+                            struct hm_balance_target target, hm_ms now)
+{
+    const struct hm_balance_tries none = {0};
+    struct choice choice = {.balance = balance, .target = &target, .tries = &none, .now = now};
+    target.cookie = 0;
+    return find_choice(table, &choice) == HM_OK && choice.endpoint.state == HM_TABLE_PASSING;
 }
 
 bool hm_balance_waits(const struct hm_balance *balance, const struct hm_balance_target *target,

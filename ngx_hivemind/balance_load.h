@@ -71,10 +71,17 @@ struct hm_balance_target {
  * come from the address, since containers of one host may all have the same port. */
 uint64_t hm_balance_cookie(const struct hm_table_endpoint *endpoint);
 
-/* True if the cluster has removed an endpoint that was chosen before: the service does not have it
- * any more, or only because of the removal brake. */
-bool hm_balance_is_removed(const struct hm_table *table, const struct hm_balance_target *target,
-                           const struct hm_addr *addr);
+/* What the cluster says of an endpoint that was chosen before; each is worse than the last. */
+enum hm_balance_standing {
+    HM_BALANCE_GOOD,    /* also while it drains, or its host is only suspected */
+    HM_BALANCE_FAILING, /* its check fails, or nothing listens on its port */
+    HM_BALANCE_BRAKED,  /* its host was removed, and only the removal brake keeps it */
+    HM_BALANCE_GONE,    /* the service does not have it any more */
+};
+
+enum hm_balance_standing hm_balance_standing(const struct hm_table *table,
+                                             const struct hm_balance_target *target,
+                                             const struct hm_addr *addr);
 
 /* The tries of one request. All zero at its start. */
 struct hm_balance_tries {
@@ -107,6 +114,10 @@ bool hm_balance_has_more(struct hm_balance *balance, const struct hm_table *tabl
                          const struct hm_balance_target *target,
                          const struct hm_balance_tries *tries, hm_ms now);
 
+/* True if a new request without a cookie would get a passing endpoint now. */
+bool hm_balance_has_passing(struct hm_balance *balance, const struct hm_table *table,
+                            struct hm_balance_target target, hm_ms now);
+
 /* True if a request for which there is no endpoint should wait for one. */
 bool hm_balance_waits(const struct hm_balance *balance, const struct hm_balance_target *target,
                       const struct hm_balance_tries *tries, hm_ms now);
@@ -124,6 +135,11 @@ void hm_balance_late(struct hm_balance *balance, const struct hm_balance_target 
 /* The answer has begun long ago: an open event stream is no work, and counts no more as a request
  * in flight. */
 void hm_balance_streams(struct hm_balance *balance, struct hm_balance_tries *tries);
+
+/* The endpoint in flight works: its failures count no more. hm_balance_ended calls this for an
+ * answer. A TCP session does when it is connected, since it may stay in flight for days. */
+void hm_balance_answered(struct hm_balance *balance, const struct hm_balance_tries *tries,
+                         hm_ms now);
 
 enum hm_balance_end {
     HM_BALANCE_ANSWERED,

@@ -72,35 +72,42 @@ void hm_balance_late(struct hm_balance *balance, const struct hm_balance_target 
     add_failures(balance, target, tries, target->max_fails, true, now);
 }
 
-void hm_balance_ended(struct hm_balance *balance, const struct hm_balance_target *target,
-                      struct hm_balance_tries *tries, enum hm_balance_end end, hm_ms now)
+void hm_balance_answered(struct hm_balance *balance, const struct hm_balance_tries *tries,
+                         hm_ms now)
 {
     const struct hm_addr *addr = &tries->tried[tries->count - 1];
     struct hm_balance_service *service = hm_known_service(balance->known, tries->service, true);
+    struct hm_balance_failures *failures = hm_known_failures(balance->known, addr, false);
+    if (failures) {
+        *failures = (struct hm_balance_failures){0};
+    }
+    if (hm_addr_is_none(&service->answered) ||
+        hm_known_elapsed(service->answered_at, now) >= HM_KNOWN_NOTE_MS) {
+        service->answered = *addr;
+        service->answered_at = now;
+    }
+    service->probe_answered_at = tries->probing ? now : service->probe_answered_at;
+    /* An endpoint that is being stopped may still finish older requests. */
+    if (service->lost_at && service->lost_at <= tries->since) {
+        service->lost_at = 0;
+    }
+}
+
+void hm_balance_ended(struct hm_balance *balance, const struct hm_balance_target *target,
+                      struct hm_balance_tries *tries, enum hm_balance_end end, hm_ms now)
+{
     hm_balance_streams(balance, tries);
     tries->streams = false;
     if (end == HM_BALANCE_UNTRIED) {
         tries->count--;
     } else if (end != HM_BALANCE_ANSWERED) {
         add_failures(balance, target, tries, 1, end == HM_BALANCE_REFUSED, now);
+        struct hm_balance_service *service = hm_known_service(balance->known, tries->service, true);
         if (end == HM_BALANCE_REFUSED && service->lost_at == 0) {
             service->lost_at = now;
         }
     } else {
-        struct hm_balance_failures *failures = hm_known_failures(balance->known, addr, false);
-        if (failures) {
-            *failures = (struct hm_balance_failures){0};
-        }
-        if (hm_addr_is_none(&service->answered) ||
-            hm_known_elapsed(service->answered_at, now) >= HM_KNOWN_NOTE_MS) {
-            service->answered = *addr;
-            service->answered_at = now;
-        }
-        service->probe_answered_at = tries->probing ? now : service->probe_answered_at;
-        /* An endpoint that is being stopped may still finish older requests. */
-        if (service->lost_at && service->lost_at <= tries->since) {
-            service->lost_at = 0;
-        }
+        hm_balance_answered(balance, tries, now);
     }
     tries->probing = false;
 }

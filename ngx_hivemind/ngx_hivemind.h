@@ -1,4 +1,4 @@
-/* Shared by the two nginx modules of the shared object, the core module and the HTTP module. */
+/* Shared by the nginx modules: the core module, and those for HTTP and stream. */
 #pragma once
 
 #include <ngx_channel.h>

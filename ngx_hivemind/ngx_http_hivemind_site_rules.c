@@ -8,7 +8,7 @@
 /* The last look-ups of this worker: of a request's site, of its server, and of any other name. */
 static struct hm_site asked, of_server, other;
 
-const struct hm_site *ngx_http_hivemind_find_site(ngx_str_t name)
+const struct hm_site *ngx_hivemind_find_site(ngx_str_t name)
 {
     struct hm_bytes host = {name.data, name.len};
     return hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, host, &asked);
@@ -29,7 +29,7 @@ static bool is_gateway(const struct hm_addr *addr)
 
 /* True if the site allows each address of a list with commas. The log names one that it does not.
  */
-static bool allows_all(ngx_http_request_t *r, const struct hm_site *site, ngx_str_t list)
+static bool allows_all(const ngx_connection_t *c, const struct hm_site *site, ngx_str_t list)
 {
     for (u_char *at = list.data, *end = at + list.len; at < end;) {
         char text[HM_ADDR_TEXT_BYTES];
@@ -41,7 +41,7 @@ static bool allows_all(ngx_http_request_t *r, const struct hm_site *site, ngx_st
             bool is_addr = hm_text_copy(word, text, sizeof text) && hm_addr_parse(text, 0, &addr);
             if (!is_addr || !hm_site_allows(site, &addr, is_gateway(&addr))) {
                 ngx_log_error(
-                    NGX_LOG_ERR, r->connection->log, 0,
+                    NGX_LOG_ERR, c->log, 0,
                     "hivemind: \"%*s\" is not for %s%s; `hivemind announce "
                     "--inside=NETWORK` lets others in",
                     site->name_size, site->name,
@@ -54,27 +54,45 @@ static bool allows_all(ngx_http_request_t *r, const struct hm_site *site, ngx_st
     return true;
 }
 
+/* True if the site allows the client, and the one that the PROXY protocol names. A local socket is
+ * as good as loopback. */
+static bool admits_connection(const ngx_connection_t *c, const struct hm_site *site)
+{
+    bool is_local = c->sockaddr->sa_family == AF_UNIX;
+    return allows_all(c, site, is_local ? (ngx_str_t)ngx_string("::1") : c->addr_text) &&
+           (!c->proxy_protocol || allows_all(c, site, c->proxy_protocol->src_addr));
+}
+
 /* True if the site allows the client, and each visitor for whom a proxy says that it asks. Who
- * forges such a header only shuts himself out. A local socket is as good as loopback. */
+ * forges such a header only shuts himself out. */
 static bool admits(ngx_http_request_t *r, const struct hm_site *site)
 {
     if (!hm_site_is_closed(site)) {
         return true;
     }
-    const ngx_connection_t *c = r->connection;
-    bool is_local = c->sockaddr->sa_family == AF_UNIX;
-    bool admitted = allows_all(r, site, is_local ? (ngx_str_t)ngx_string("::1") : c->addr_text) &&
-                    (!c->proxy_protocol || allows_all(r, site, c->proxy_protocol->src_addr));
+    bool admitted = admits_connection(r->connection, site);
     for (ngx_list_part_t *part = &r->headers_in.headers.part; part; part = part->next) {
         HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
             struct hm_bytes key = {header->lowcase_key, header->key.len};
             if (admitted && key.data &&
                 (hm_text_is(key, "x-forwarded-for") || hm_text_is(key, "x-real-ip"))) {
-                admitted = allows_all(r, site, header->value);
+                admitted = allows_all(r->connection, site, header->value);
             }
         }
     }
     return admitted;
+}
+
+/* What has the rules for a target. NULL: its site has gone to another service meanwhile. */
+static const struct hm_site *site_of_target(const struct hm_balance_target *target, ngx_str_t name)
+{
+    if (target->site == 0) {
+        return hm_site_find(&ngx_hivemind_table, HM_ROUTE_SERVICE, hm_name_bytes(&target->service),
+                            &other);
+    }
+    const struct hm_site *site = ngx_hivemind_find_site(name);
+    return site->number == target->site && hm_name_equal(&site->service, &target->service) ? site
+                                                                                           : NULL;
 }
 
 bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct hm_balance_target *target,
@@ -83,13 +101,15 @@ bool ngx_http_hivemind_may_reach(ngx_http_request_t *r, const struct hm_balance_
     if (!hm_table_facts(&ngx_hivemind_table).has_rules) {
         return true;
     }
-    if (target->site == 0) {
-        return admits(r, hm_site_find(&ngx_hivemind_table, HM_ROUTE_SERVICE,
-                                      hm_name_bytes(&target->service), &other));
-    }
-    const struct hm_site *site = ngx_http_hivemind_find_site(name);
-    return site->number == target->site && hm_name_equal(&site->service, &target->service) &&
-           admits(r, site);
+    const struct hm_site *site = site_of_target(target, name);
+    return site && admits(r, site);
+}
+
+bool ngx_hivemind_may_connect(const ngx_connection_t *c, const struct hm_balance_target *target,
+                              ngx_str_t name)
+{
+    const struct hm_site *site = site_of_target(target, name);
+    return site && (!hm_site_is_closed(site) || admits_connection(c, site));
 }
 
 /* The site whose name the request's `server` has first. Visitors get to that server by other names,
@@ -129,7 +149,7 @@ static ngx_int_t apply_rules(ngx_http_request_t *r)
     if (!hm_table_facts(&ngx_hivemind_table).has_rules) {
         return NGX_DECLINED;
     }
-    const struct hm_site *site = ngx_http_hivemind_find_site(r->headers_in.server);
+    const struct hm_site *site = ngx_hivemind_find_site(r->headers_in.server);
     if (!admits(r, site) || !admits(r, site_of_server(r, site))) {
         return NGX_HTTP_FORBIDDEN;
     }

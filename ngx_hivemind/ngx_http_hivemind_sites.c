@@ -25,7 +25,7 @@ static ngx_http_core_srv_conf_t *find_server(const ngx_http_connection_t *hc, ng
 static ngx_http_core_srv_conf_t *server_of_site(const ngx_http_connection_t *hc, ngx_str_t name)
 {
     ngx_http_core_srv_conf_t *server = find_server(hc, (ngx_str_t)ngx_string("hivemind.sites"));
-    bool is_site = server && ngx_http_hivemind_find_site(name)->status == HM_OK;
+    bool is_site = server && ngx_hivemind_find_site(name)->status == HM_OK;
     return is_site && find_server(hc, name) == NULL ? server : NULL;
 }
 

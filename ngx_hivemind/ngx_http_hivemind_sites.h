@@ -8,11 +8,8 @@
 #include <ngx_core.h>
 #include <ngx_http.h>
 
-#include "ngx_hivemind/balance_load.h"
-#include "ngx_hivemind/site_rules.h"
+#include "ngx_hivemind/ngx_hivemind_upstream.h"
 
-/* What the table has for a virtual host; valid until the next call. */
-const struct hm_site *ngx_http_hivemind_find_site(ngx_str_t name);
 /* True if the visitor may have what an upstream leads to; `name` is its virtual host, if it has
  * one. To be asked after an instance was chosen: the upstream may have another name than the
  * request, and the rules may have come with that instance, while the request waited or its body was

@@ -12,7 +12,7 @@
 static ngx_int_t get_vhost(ngx_http_request_t *r, ngx_http_variable_value_t *v, uintptr_t data)
 {
     bool shown = data == 0 && (!hm_table_facts(&ngx_hivemind_table).current ||
-                               ngx_http_hivemind_find_site(r->headers_in.server)->status == HM_OK);
+                               ngx_hivemind_find_site(r->headers_in.server)->status == HM_OK);
     *v = (ngx_http_variable_value_t){.len = shown ? r->headers_in.server.len & 0xfffffff : 0,
                                      .valid = 1,
                                      .data = r->headers_in.server.data};

@@ -19,7 +19,7 @@ else
   # As system headers: nginx's macros do not pass our warnings. Older releases lack some of the folders.
   nginx_args = ['-isystem', meson.current_build_dir()]
   foreach dir : ['core', 'event', 'event/modules', 'event/quic', 'os/unix', 'http', 'http/modules', 'http/v2',
-      'http/v3']
+      'http/v3', 'stream']
     nginx_args += ['-isystem', nginx_src / 'src' / dir]
   endforeach
   nginx = declare_dependency(compile_args: nginx_args, sources: nginx_configured)

@@ -1,9 +1,12 @@
 /* A feeder for tests of the nginx module: whoever connects to the node's TCP socket writes a table
  * as lines and reads an answer once it is shown.
  *
- *     endpoint SERVICE ADDRESS WEIGHT passing|suspect|draining|failing|braked HOST
- * [LATITUDE,LONGITUDE] vhost NAME SERVICE commit                     answered by the status ("ok")
+ *     endpoint SERVICE ADDRESS WEIGHT STATE HOST [LATITUDE,LONGITUDE]
+ *     vhost NAME SERVICE
+ *     closed NAME SERVICE        a virtual host that is for 127.0.0.2 alone, as its service is then
+ *     commit                     answered by the status ("ok")
  *
+ * STATE is passing, suspect or draining; failing and braked are suspects for these reasons.
  * A datagram to the UDP socket comes back as it is. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
@@ -60,9 +63,15 @@ static enum hm_status add(struct client *client, char *line)
     struct hm_table_endpoint endpoint = {0};
     sscanf(line, "%15s %255s %63s %u %15s %63s %63s", verb, name, second, &weight, state, host,
            place);
-    if (strcmp(verb, "vhost") == 0) {
+    if (strcmp(verb, "vhost") == 0 || strcmp(verb, "closed") == 0) {
+        struct hm_bytes rules = hm_bytes_of_text(*verb == 'c' ? "\nonly=127.0.0.2" : "");
         service = hm_name_of(second);
-        hm_route_put_vhost(&client->vhosts, hm_bytes_of_text(name), &service, (struct hm_bytes){0});
+        for (; slot < SERVICES_MAX && rules.size; slot++) {
+            if (hm_name_equal(&client->names[slot], &service)) {
+                client->services[slot].rules = rules;
+            }
+        }
+        hm_route_put_vhost(&client->vhosts, hm_bytes_of_text(name), &service, rules);
         return HM_OK;
     }
     if (!hm_name_set(&service, name, strlen(name)) || !hm_addr_parse(second, 0, &endpoint.addr)) {

@@ -17,7 +17,8 @@ if nginx_module
     timeout: 120, depends: nginx_sticky)
   test('nginx_sites', find_program('nginx_sites.py'), args: [nginx_line_module], suite: 'plain')
   test('nginx_sticky', find_program('nginx_sticky.py'), args: [nginx_line_module], suite: 'plain')
-  test('nginx_silent', find_program('nginx_silent.py'), args: [nginx_line_module], suite: 'plain',
+  test('nginx_stream', find_program('nginx_stream.py'), args: [nginx_line_module, ngx_stream_hivemind], suite: 'plain', timeout: 120)
+  test('nginx_silent', find_program('nginx_silent.py'), args: [nginx_line_module, ngx_stream_hivemind], suite: 'plain',
     timeout: 120)
   foreach name, file : {'example_nginx': 'conf.examples/nginx.conf', 'manual_nginx': 'docs/NGINX.md'}
     test(name, fewer_rights, suite: 'plain',

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""nginx and machines that fall silent: nginx_silent.py MODULE.so, the module with the line feeder, as in
-nginx.py. Each machine is a network namespace with a web server. Exit 77, skipped, where the kernel permits
+"""nginx and machines that fall silent: nginx_silent.py MODULE.so STREAM.so, the modules as in
+nginx_stream.py. Each machine is a network namespace with a web server. Exit 77, skipped, where the kernel permits
 none."""
 
 import contextlib
@@ -55,16 +55,22 @@ def serve(name):
     server.serve_forever()
 
 
-if len(sys.argv) == 3:
-    serve(sys.argv[2])
+if len(sys.argv) == 4:
+    serve(sys.argv[3])
 
 from nginx import CONFIG, Nginx, expect, start_backend, until  # noqa: E402  (takes the module from the arguments)
+from nginx_stream import LOAD, Session  # noqa: E402
+
+STREAM = """stream {
+    upstream well { hivemind service=well; } server { listen 127.0.0.1:%(well)d; proxy_pass well; }
+    upstream ill { hivemind service=ill; } server { listen 127.0.0.1:%(ill)d; proxy_pass ill; }
+}"""
 
 
 class Machine:
     def __init__(self, place, name):
         self.place, self.name = place, name
-        self.server = subprocess.Popen([*place.inside, sys.executable, __file__, sys.argv[1], name])
+        self.server = subprocess.Popen([*place.inside, sys.executable, __file__, *sys.argv[1:], name])
         until(f"{name} serves", lambda: self.ask("/count") == "0")
 
     def endpoint(self, service, state="passing"):
@@ -120,8 +126,10 @@ def test_removed(nginx, well, ill, port):
                Person(nginx, "/wait", "well.example", "POST", bytes(UPLOAD_BYTES))]
     working = Person(nginx, "/wait", "ill.example")
     order = Person(nginx, "/wait", "ill.example", "POST", b"once")
-    until("they are under way", lambda: (well.ask("/count"), ill.ask("/count")) == ("2", "10"))
+    sessions = [Session(nginx, door, b"GET /wait HTTP/1.0\r\n\r\n") for door in ("well", "ill")]
+    until("they are under way", lambda: (well.ask("/count"), ill.ask("/count")) == ("3", "11"))
     ill.cut()
+    late = Session(nginx, "ill", b"GET / HTTP/1.0\r\n\r\n")
     crowd = [Person(nginx, "/", "ill.example") for _ in range(20)]
     elsewhere = f"127.0.0.1:{port} 1 passing h"
     expect(nginx.feed(f"endpoint well {elsewhere}", f"endpoint ill {elsewhere}", *vhosts), "ok")
@@ -131,6 +139,9 @@ def test_removed(nginx, well, ill, port):
     assert max(person.seconds for person in [*crowd, working, order]) < 12, "nobody waits for a minute"
     expect(order.answer[0], 504, "an order is not sent twice")
     assert all(person.waits() for person in patient), [person.answer for person in patient]
+    until("a TCP session at the silent machine ends", lambda: not sessions[1].is_open())
+    until("one that was not connected yet goes elsewhere", lambda: not late.is_open())
+    assert sessions[0].is_open() and late.got.endswith(b"%d" % port), late.got
     well.ask("/go")
     until("the patient ones are answered", lambda: not any(person.waits() for person in patient))
     expect([person.answer for person in patient], [(200, "well"), (200, f"well {UPLOAD_BYTES}")])
@@ -168,7 +179,9 @@ def main():
     machines = [Machine(place, name) for place, name in zip(net.places, ("well", "ill"))]
     nginx = Nginx(directory)
     try:
-        nginx.write(CONFIG.replace("access_log off;", "access_log off; client_max_body_size 0;"))
+        nginx.values.update(well=5001, ill=5002)
+        nginx.write(CONFIG.replace("load_module %(module)s;", LOAD).replace(
+            "access_log off;", "access_log off; client_max_body_size 0;") + STREAM)
         nginx.start()
         test_removed(nginx, *machines, start_backend())
         print("ok removed", flush=True)

@@ -97,14 +97,15 @@ def installed(host):
 
 def with_version(host, name):
     """The same package with another version: a higher one."""
-    host.run(f"cd /root && dpkg-deb -R {name}.deb new && sed -i 's/^Version: .*/&+1/' new/DEBIAN/control && "
+    host.run(f"cd /root && dpkg-deb -R {name}.deb new && sed -i -E 's/^Version: .*/&+1/; s/-hivemind \\([<=]+ [^)]*/&+1/' new/DEBIAN/control && "
              f"dpkg-deb --root-owner-group -Znone -b new {name}-next.deb && rm -r new")
     return f"/root/{name}-next.deb"
 
 
 def test_life_of_a_package():
     with machine.Machine("one", "10.9.0.1") as one:
-        for name in ("hivemind", "libnginx-mod-http-hivemind"):
+        names = "hivemind", "libnginx-mod-http-hivemind", "libnginx-mod-stream-hivemind"
+        for name in names:
             one.put(package(name), f"/root/{name}.deb")
         before = installed(one)
         install(one, "/root/hivemind.deb")
@@ -125,7 +126,14 @@ def test_life_of_a_package():
         one.run("systemctl start hivemind-backup; test -s /var/backups/hivemind/control.backup")  # of the first node
         assert re.search("^host +one second$", one.run("hivemind role list").stdout, re.M)
 
-        files = [with_version(one, name) for name in ("hivemind", "libnginx-mod-http-hivemind")]
+        install(one, "/root/libnginx-mod-stream-hivemind.deb")
+        stream = "/etc/nginx/modules-enabled/90-stream.conf"
+        one.write(stream, "stream { upstream web { hivemind service=nginx-sites; } server { listen 81; proxy_pass web; } }\n")
+        one.run("systemctl reload nginx")
+        through_stream = lambda: one.run("bash -c 'exec 3<>/dev/tcp/127.0.0.1/81; echo ? >&3; grep -q nginx <&3'", check=False).returncode == 0
+        until("nginx hands on TCP", through_stream)
+
+        files = [with_version(one, name) for name in names]
         pids = "systemctl show -p MainPID hivemind hivemind@second; cat /run/nginx.pid"
         old = set(re.findall(r"\d+", one.run(pids).stdout))
         questions = Questions("10.9.0.1")
@@ -136,6 +144,8 @@ def test_life_of_a_package():
         assert not questions.waiting and not questions.wrong, (said, questions.wrong[:3], one.journal("hivemind"))
         now = set(re.findall(r"\d+", one.run(pids).stdout))
         assert len(now) == 3 and not old & now, ("all three run the new release", old, now)
+        until("the new nginx hands on TCP", through_stream)
+        one.run(f"rm {stream}")
 
         # What `init` wrote for nginx goes and comes with the module, also its service. (conf.d is for the second node, too.)
         services = lambda: one.run("hivemind services --socket /run/hivemind/one.sock", check=False).stdout
@@ -174,7 +184,7 @@ def test_life_of_a_package():
                 "cp -a $at/hivemind $at/hivemind.old2; done")  # as by `join --move`
         one.run("apt-get purge -y hivemind")
         one.run("systemctl restart nginx")
-        one.run("apt-get purge -y libnginx-mod-http-hivemind")
+        one.run("apt-get purge -y libnginx-mod-http-hivemind libnginx-mod-stream-hivemind")
         one.run("nginx -t && systemctl is-active nginx")
         left = one.run("find /etc /var/lib /run /usr -name '*hivemind*' -not -path '/var/lib/dpkg/*'").stdout
         assert left == "", left

@@ -377,8 +377,10 @@ TEST(knows_what_was_removed, set_up, tear_down)
     for (unsigned n = 0; n < 700; n++) {
         struct hm_addr addr = {
             .family = 4, .ip = {10, 0, (uint8_t)(n >> 8), (uint8_t)n}, .port = 80};
-        assert_int_equal(hm_balance_is_removed(&fixture->table, &fixture->target, &addr),
-                         n >= 600 || n % 10 == 1);
+        assert_int_equal(hm_balance_standing(&fixture->table, &fixture->target, &addr),
+                         n >= 600      ? HM_BALANCE_GONE
+                         : n % 10 == 1 ? HM_BALANCE_BRAKED
+                                       : HM_BALANCE_GOOD);
     }
 }
 

@@ -1,0 +1,298 @@
+#include "ngx_hivemind/ngx_hivemind_upstream.h"
+
+#include "core/base/socket_address.h"
+#include "core/conf/value.h"
+
+#include <netinet/tcp.h>
+
+/* A connection that takes longer marks its endpoint as late: other requests avoid it. One lost
+ * packet stays below this, since TCP sends it again after a second. */
+#define LATE_MS 1500
+
+/* How often a worker looks after the requests that have been under way for longer than this. */
+#define WATCH_MS 500
+/* .. or, while requests wait for an endpoint, whether they can go on. */
+#define WAKE_MS 50
+/* An endpoint is silent after so many attempts of TCP without an answer: to send the same data
+ * again (after 0.2, 0.6, 1.4 and 3 s), or to hear whether the other side lives (one a second). */
+#define SILENT_RETRANSMITS 4
+#define SILENT_PROBES      3
+
+static struct sockaddr_in nowhere = {.sin_family = AF_INET};
+ngx_addr_t ngx_hivemind_nobody = {(struct sockaddr *)&nowhere, sizeof nowhere,
+                                  ngx_string("hivemind")};
+
+struct hm_balance ngx_hivemind_balance;
+static ngx_queue_t under_way; /* of this worker's requests, by the time of their start */
+static ngx_event_t watch;
+
+/* ---- the directive ---- */
+
+/* False if nobody can announce the name. Names with variables are not checked. */
+static bool may_exist(ngx_str_t name, bool vhost)
+{
+    char text[256];
+    if (ngx_strlchr(name.data, name.data + name.len, '$')) {
+        return true;
+    }
+    if (name.len >= sizeof text) {
+        return false;
+    }
+    *ngx_cpymem(text, name.data, name.len) = '\0';
+    return hm_conf_name_fits(vhost ? HM_CONF_DOMAIN : HM_CONF_SERVICE, text);
+}
+
+static bool read_time(ngx_str_t argument, const char *name, ngx_msec_t *out)
+{
+    size_t size = ngx_strlen(name);
+    if (argument.len <= size || ngx_strncmp(argument.data, name, size) != 0) {
+        return false;
+    }
+    ngx_int_t time = ngx_parse_time(&(ngx_str_t){argument.len - size, argument.data + size}, 0);
+    *out = (ngx_msec_t)time;
+    return time != NGX_ERROR;
+}
+
+bool ngx_hivemind_set_parameter(struct ngx_hivemind_upstream *upstream, ngx_str_t argument)
+{
+    ngx_str_t value = {argument.len - 10, argument.data + 10};
+    if (argument.len > 10 && ngx_strncmp(argument.data, "max_fails=", 10) == 0) {
+        ngx_int_t fails = ngx_atoi(value.data, value.len);
+        upstream->max_fails = (ngx_uint_t)fails;
+        return fails != NGX_ERROR && fails <= INT32_MAX;
+    }
+    if (ngx_strcmp(argument.data, "close=failing") == 0) {
+        upstream->closes = true;
+        return true;
+    }
+    return read_time(argument, "fail_timeout=", &upstream->fail_timeout) ||
+           read_time(argument, "wait=", &upstream->wait);
+}
+
+char *ngx_hivemind_set_upstream(ngx_conf_t *cf, struct ngx_hivemind_upstream *upstream,
+                                bool has_method)
+{
+    ngx_str_t argument = ((ngx_str_t *)cf->args->elts)[1];
+    bool service = ngx_strncmp(argument.data, "service=", 8) == 0;
+    bool vhost = ngx_strncmp(argument.data, "vhost=", 6) == 0;
+    size_t prefix = vhost ? 6 : 8;
+    if (upstream->name.data) {
+        return "is duplicate";
+    }
+    if (has_method) {
+        return "must stand before \"keepalive\" and without another balancing method";
+    }
+    if ((!service && !vhost) || argument.len == prefix) {
+        ngx_conf_log_error(
+            NGX_LOG_EMERG, cf, 0,
+            "\"hivemind\" in an upstream takes service=NAME or vhost=$host, not \"%V\"", &argument);
+        return NGX_CONF_ERROR;
+    }
+    ngx_str_t name = {argument.len - prefix, argument.data + prefix};
+    if (!may_exist(name, vhost)) {
+        ngx_conf_log_error(NGX_LOG_EMERG, cf, 0, "nobody can announce \"%V\": %s", &argument,
+                           vhost ? "write a domain name, or one in variables"
+                                 : "a service has letters, digits, inner hyphens and underscores, "
+                                   "at most 63 characters, one letter at least");
+        return NGX_CONF_ERROR;
+    }
+    upstream->name = name;
+    upstream->by_vhost = vhost;
+    upstream->max_fails = HM_BALANCE_MAX_FAILS;
+    upstream->fail_timeout = HM_BALANCE_FAIL_TIMEOUT_MS;
+    ngx_hivemind_need_block(cf);
+    ngx_hivemind_conf_of(cf->cycle)->has_sites |= vhost;
+    return NGX_CONF_OK;
+}
+
+/* ---- tries ---- */
+
+bool ngx_hivemind_set_target(const struct ngx_hivemind_upstream *upstream, ngx_str_t value,
+                             struct hm_balance_target *target)
+{
+    ngx_uint_t least = upstream->wait > 0; /* who waits has to believe that others are dead */
+    *target = (struct hm_balance_target){.max_fails = (uint32_t)ngx_max(upstream->max_fails, least),
+                                         .fail_timeout = upstream->fail_timeout,
+                                         .wait_ms = upstream->wait};
+    if (upstream->by_vhost) {
+        const struct hm_site *site = ngx_hivemind_find_site(value);
+        target->service = site->service;
+        target->site = site->number;
+        return site->status == HM_OK;
+    }
+    return hm_name_set(&target->service, (char *)value.data, value.len);
+}
+
+/* Sets the address and name of the connection, in memory of the request's pool, because nginx keeps
+ * both. "keepalive" finds a connection by the bytes of its address, so those that the kernel
+ * ignores tell TLS connections apart. */
+static ngx_int_t show_endpoint(ngx_peer_connection_t *pc, struct ngx_hivemind_peer *peer,
+                               const struct hm_addr *addr)
+{
+    struct sockaddr_storage *storage = ngx_palloc(peer->pool, sizeof *storage);
+    ngx_str_t *name = ngx_palloc(peer->pool, sizeof *name);
+    char *text = ngx_pnalloc(peer->pool, HM_ADDR_TEXT_BYTES);
+    if (storage == NULL || name == NULL || text == NULL) {
+        return NGX_ERROR;
+    }
+    pc->socklen = hm_socket_address(addr, 0, storage);
+    if (addr->family == 4) {
+        ngx_memcpy(((struct sockaddr_in *)storage)->sin_zero, &peer->kind, sizeof peer->kind);
+    } else {
+        ((struct sockaddr_in6 *)storage)->sin6_flowinfo = (uint32_t)peer->kind;
+    }
+    pc->sockaddr = (struct sockaddr *)storage;
+    name->data = (u_char *)hm_addr_format(addr, text);
+    name->len = ngx_strlen(text);
+    pc->name = name;
+    return NGX_OK;
+}
+
+void ngx_hivemind_begin_try(struct ngx_hivemind_peer *peer)
+{
+    ngx_queue_insert_tail(&under_way, &peer->queue);
+    peer->under_way = true;
+    peer->since = ngx_current_msec;
+    peer->generation = 0;
+    peer->questioned = false;
+    if (watch.timer_set && watch.cancelable && peer->waits) {
+        ngx_del_timer(&watch); /* nginx ignores a change below 0.3 s */
+    }
+    if (!watch.timer_set) {
+        watch.cancelable = !peer->waits;
+        ngx_add_timer(&watch, peer->waits ? WAKE_MS : WATCH_MS);
+    }
+}
+
+void ngx_hivemind_end_try(struct ngx_hivemind_peer *peer, enum hm_balance_end end)
+{
+    ngx_queue_remove(&peer->queue);
+    peer->under_way = false;
+    hm_balance_ended(&ngx_hivemind_balance, &peer->target, &peer->tries, end, ngx_current_msec);
+}
+
+enum hm_status ngx_hivemind_choose(struct ngx_hivemind_peer *peer, struct hm_table_endpoint *out)
+{
+    enum hm_status status = hm_balance_choose(&ngx_hivemind_balance, &ngx_hivemind_table,
+                                              &peer->target, &peer->tries, ngx_current_msec, out);
+    peer->pc->name = peer->group; /* $upstream_addr without an endpoint, as with nginx's methods */
+    if (status != HM_OK) {
+        return status;
+    }
+    ngx_hivemind_begin_try(peer);
+    if (show_endpoint(peer->pc, peer, &out->addr) != NGX_OK) {
+        ngx_hivemind_end_try(peer, HM_BALANCE_UNTRIED);
+        return HM_IO;
+    }
+    return HM_OK;
+}
+
+void ngx_hivemind_log_nowhere(const struct ngx_hivemind_peer *peer, enum hm_status status)
+{
+    const struct hm_name *service = &peer->target.service;
+    const char *kind = peer->conf->by_vhost ? "virtual host" : "service";
+    bool is_known = hm_table_facts(&ngx_hivemind_table).current;
+    if (status == HM_BUSY) {
+        ngx_log_error(NGX_LOG_CRIT, peer->pc->log, 0,
+                      "hivemind: the routing table cannot be read (%s \"%V\")", kind, &peer->value);
+    } else if (status == HM_NOT_FOUND) {
+        ngx_log_error(
+            NGX_LOG_ERR, peer->pc->log, 0, "hivemind: %s%s%s has no endpoint (%s \"%V\")%s",
+            service->size ? "service \"" : "the cluster", service->text, service->size ? "\"" : "",
+            kind, &peer->value, is_known ? "" : " when this nginx last heard from the cluster");
+    }
+}
+
+/* ---- requests under way ---- */
+
+bool ngx_hivemind_is_late(const struct ngx_hivemind_peer *peer)
+{
+    return ngx_current_msec - peer->since >= LATE_MS;
+}
+
+/* True if the other side confirms nothing any more. An instance that works for long on a request,
+ * or reads a large one slowly, still does. */
+static bool is_silent(struct ngx_hivemind_peer *peer, ngx_connection_t *connection)
+{
+    struct tcp_info info;
+    socklen_t size = sizeof info;
+    const int on = 1, second = 1;
+    if (!peer->questioned) {
+        peer->questioned = true;
+        (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_KEEPIDLE, &second, sizeof second);
+        (void)setsockopt(connection->fd, IPPROTO_TCP, TCP_KEEPINTVL, &second, sizeof second);
+        (void)setsockopt(connection->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+        connection->requests = NGX_MAX_INT32_VALUE; /* so "keepalive" does not keep it */
+    }
+    return getsockopt(connection->fd, IPPROTO_TCP, TCP_INFO, &info, &size) == 0 &&
+           (info.tcpi_retransmits >= SILENT_RETRANSMITS || info.tcpi_probes >= SILENT_PROBES);
+}
+
+/* True if close=failing ends the try. New requests go to failing endpoints while none passes, as a
+ * check may be wrong everywhere: those under way stay there for as long. */
+static bool is_taken_out(const struct ngx_hivemind_peer *peer)
+{
+    return peer->standing == HM_BALANCE_GONE ||
+           (peer->standing != HM_BALANCE_GOOD &&
+            hm_balance_has_passing(&ngx_hivemind_balance, &ngx_hivemind_table, peer->target,
+                                   ngx_current_msec));
+}
+
+void ngx_hivemind_look_after(struct ngx_hivemind_peer *peer, bool is_connected, bool reads)
+{
+    const struct hm_table_facts table = hm_table_facts(&ngx_hivemind_table);
+    ngx_connection_t *connection = peer->pc->connection;
+    bool late = !is_connected && ngx_hivemind_is_late(peer);
+    if (late && !peer->tries.late) {
+        hm_balance_late(&ngx_hivemind_balance, &peer->target, &peer->tries, ngx_current_msec);
+    }
+    if (peer->generation != table.generation) {
+        peer->generation = table.generation;
+        peer->standing = hm_balance_standing(&ngx_hivemind_table, &peer->target,
+                                             &peer->tries.tried[peer->tries.count - 1]);
+    }
+    if (connection == NULL || !table.current) {
+        return;
+    }
+    if (peer->conf->closes && is_taken_out(peer)) {
+        ngx_log_error(NGX_LOG_WARN, peer->pool->log, 0,
+                      "hivemind: the cluster has taken %V out of service \"%s\": close=failing "
+                      "ends the connection",
+                      peer->pc->name, peer->target.service.text);
+    } else if (peer->standing < HM_BALANCE_BRAKED || !(late || is_silent(peer, connection))) {
+        return;
+    }
+    ngx_event_t *event = reads ? connection->read : connection->write;
+    event->delayed = 0; /* else nginx takes the time-out for the end of a pause by a rate limit */
+    if (event->timer_set) {
+        ngx_del_timer(event); /* nginx ignores a change below 0.3 s */
+    }
+    ngx_add_timer(event, 0);
+}
+
+static void watch_requests(ngx_event_t *event)
+{
+    ngx_queue_t *end = ngx_queue_sentinel(&under_way);
+    event->cancelable = 1; /* a worker that nginx replaces ends without it, unless requests wait */
+    for (ngx_queue_t *at = ngx_queue_head(&under_way); at != end; at = ngx_queue_next(at)) {
+        struct ngx_hivemind_peer *peer = ngx_queue_data(at, struct ngx_hivemind_peer, queue);
+        event->cancelable &= !peer->waits;
+        if (peer->waits || ngx_current_msec - peer->since >= WATCH_MS) {
+            peer->watch(peer);
+        }
+    }
+    if (!ngx_queue_empty(&under_way)) {
+        ngx_add_timer(event, event->cancelable ? WATCH_MS : WAKE_MS);
+    }
+}
+
+ngx_int_t ngx_hivemind_init_worker(ngx_cycle_t *cycle)
+{
+    static struct hm_balance_known own;                        /* if there was no memory to share */
+    static ngx_connection_t nobody = {.fd = (ngx_socket_t)-1}; /* nginx expects one at each event */
+    hm_balance_init(&ngx_hivemind_balance, ngx_hivemind_counts ? &ngx_hivemind_counts->known : &own,
+                    (uint64_t)ngx_random() << 32 ^ (uint64_t)ngx_pid);
+    ngx_queue_init(&under_way);
+    watch = (ngx_event_t){.handler = watch_requests, .data = &nobody, .log = cycle->log};
+    return NGX_OK;
+}

@@ -1,0 +1,206 @@
+/* The module for stream: upstreams of TCP and UDP whose servers are the endpoints of a service. It
+ * is a file of its own, as nginx's stream module may be, without which it cannot be loaded. It
+ * reads the routing table of ngx_hivemind.so. */
+#include "ngx_hivemind/ngx_hivemind_build.h"
+#include "ngx_hivemind/ngx_hivemind_upstream.h"
+
+#include <ngx_stream.h>
+
+struct upstream_conf {
+    struct ngx_hivemind_upstream common;
+    ngx_stream_complex_value_t value;
+};
+
+struct session {
+    struct ngx_hivemind_peer peer; /* first, so that a pointer to it is one to the session */
+    const ngx_stream_session_t *s;
+};
+
+ngx_module_t ngx_stream_hivemind_module;
+
+static void *create_srv_conf(ngx_conf_t *cf)
+{
+    return ngx_pcalloc(cf->pool, sizeof(struct upstream_conf));
+}
+
+static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
+{
+    const struct session *session = data;
+    struct ngx_hivemind_peer *peer = data;
+    struct hm_table_endpoint endpoint;
+    enum hm_status status = ngx_hivemind_choose(peer, &endpoint);
+    if (status == HM_OK &&
+        !ngx_hivemind_may_connect(session->s->connection, &peer->target, peer->value)) {
+        ngx_hivemind_end_try(peer, HM_BALANCE_UNTRIED);
+        pc->name = peer->group;
+        return NGX_BUSY;
+    }
+    ngx_hivemind_log_nowhere(peer, status);
+    return status == HM_OK ? NGX_OK : NGX_BUSY;
+}
+
+/* A TCP connection shows that the endpoint works. With UDP only an answer does. */
+static void notify_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t type)
+{
+    const struct ngx_hivemind_peer *peer = data;
+    if (type == NGX_STREAM_UPSTREAM_NOTIFY_CONNECT && pc->type == SOCK_STREAM) {
+        hm_balance_answered(&ngx_hivemind_balance, &peer->tries, ngx_current_msec);
+    }
+}
+
+static void free_peer(ngx_peer_connection_t *pc, void *data, ngx_uint_t state)
+{
+    const struct session *session = data;
+    struct ngx_hivemind_peer *peer = data;
+    if (!peer->under_way) {
+        return;
+    }
+    /* The end of a TCP session says nothing: the endpoint may have failed since it began. */
+    bool has_answered = pc->type == SOCK_DGRAM && session->s->upstream->received;
+    ngx_hivemind_end_try(peer, state & NGX_PEER_FAILED ? HM_BALANCE_REFUSED
+                               : has_answered          ? HM_BALANCE_ANSWERED
+                                                       : HM_BALANCE_UNTRIED);
+    pc->tries--;
+}
+
+static void watch_session(struct ngx_hivemind_peer *peer)
+{
+    bool is_connected = ((struct session *)peer)->s->upstream->connected;
+    /* nginx tells of an endpoint that refuses datagrams only at the end of the session. */
+    if (is_connected && peer->pc->type == SOCK_DGRAM && peer->pc->connection->read->error) {
+        ngx_add_timer(peer->pc->connection->read, 0);
+    }
+    ngx_hivemind_look_after(peer, is_connected, is_connected);
+}
+
+/* With `proxy_ssl` each connection has a TLS session of its own. */
+static ngx_int_t set_session(ngx_peer_connection_t *pc, void *data)
+{
+    return NGX_OK;
+}
+
+static void save_session(ngx_peer_connection_t *pc, void *data)
+{
+}
+
+static ngx_int_t init_peer(ngx_stream_session_t *s, ngx_stream_upstream_srv_conf_t *us)
+{
+    struct upstream_conf *upstream =
+        ngx_stream_conf_upstream_srv_conf(us, ngx_stream_hivemind_module);
+    struct session *session = ngx_palloc(s->connection->pool, sizeof *session);
+    ngx_peer_connection_t *pc = &s->upstream->peer;
+    ngx_str_t value;
+    if (session == NULL || ngx_stream_complex_value(s, &upstream->value, &value) != NGX_OK) {
+        return NGX_ERROR;
+    }
+    *session = (struct session){
+        .peer = {&upstream->common, pc, s->connection->pool, &us->host, watch_session, value},
+        .s = s};
+    (void)ngx_hivemind_set_target(&upstream->common, value, &session->peer.target);
+    pc->data = session;
+    pc->get = get_peer;
+    pc->notify = notify_peer;
+    pc->free = free_peer;
+    pc->tries = HM_BALANCE_TRIES;
+#if (NGX_SSL || NGX_COMPAT)
+    pc->set_session = set_session;
+    pc->save_session = save_session;
+#endif
+    return NGX_OK;
+}
+
+/* Its only server, which is down, is left to round robin: `zone` copies it. */
+static ngx_int_t init_upstream(ngx_conf_t *cf, ngx_stream_upstream_srv_conf_t *us)
+{
+    ngx_int_t result = ngx_stream_upstream_init_round_robin(cf, us);
+    us->peer.init = init_peer;
+    return result;
+}
+
+static char *set_upstream(ngx_conf_t *cf, ngx_command_t *command, void *data)
+{
+    struct upstream_conf *upstream = data;
+    ngx_stream_upstream_srv_conf_t *us =
+        ngx_stream_conf_get_module_srv_conf(cf, ngx_stream_upstream_module);
+    char *result = ngx_hivemind_set_upstream(cf, &upstream->common, us->peer.init_upstream);
+    if (result != NGX_CONF_OK) {
+        return result;
+    }
+    for (ngx_uint_t i = 2; i < cf->args->nelts; i++) {
+        ngx_str_t *parameter = (ngx_str_t *)cf->args->elts + i;
+        if (!ngx_hivemind_set_parameter(&upstream->common, *parameter) || upstream->common.wait) {
+            ngx_conf_log_error(NGX_LOG_EMERG, cf, 0,
+                               "\"hivemind\" in an upstream of \"stream\" takes close=failing, "
+                               "max_fails=NUMBER and fail_timeout=TIME behind the name, not \"%V\"",
+                               parameter);
+            return NGX_CONF_ERROR;
+        }
+    }
+    ngx_stream_compile_complex_value_t compile = {
+        .cf = cf, .value = &upstream->common.name, .complex_value = &upstream->value};
+    ngx_stream_upstream_server_t *server = ngx_array_push(us->servers);
+    if (ngx_stream_compile_complex_value(&compile) != NGX_OK || server == NULL) {
+        return NGX_CONF_ERROR;
+    }
+    *server = (ngx_stream_upstream_server_t){.name = ngx_hivemind_nobody.name,
+                                             .addrs = &ngx_hivemind_nobody,
+                                             .naddrs = 1,
+                                             .weight = 1,
+                                             .down = 1};
+    us->peer.init_upstream = init_upstream;
+    return NGX_CONF_OK;
+}
+
+/* Both files read the same memory. A reload keeps a file that nginx has loaded, also when another
+ * one has taken its place. */
+static ngx_int_t check_build(ngx_conf_t *cf)
+{
+    if (ngx_hivemind_build && strcmp(ngx_hivemind_build, NGX_HIVEMIND_BUILD) == 0) {
+        return NGX_OK;
+    }
+    ngx_conf_log_error(
+        NGX_LOG_EMERG, cf, 0,
+        "ngx_stream_hivemind.so is of build " NGX_HIVEMIND_BUILD
+        ", ngx_hivemind.so of %s: install both from the same source, and restart nginx",
+        ngx_hivemind_build ? ngx_hivemind_build : "an older release");
+    return NGX_ERROR;
+}
+
+/* Refuses servers, which nobody would ask, and a balancing method that has replaced ours. */
+static ngx_int_t check_upstreams(ngx_conf_t *cf)
+{
+    const ngx_stream_upstream_main_conf_t *main =
+        ngx_stream_conf_get_module_main_conf(cf, ngx_stream_upstream_module);
+    for (ngx_uint_t i = 0; i < main->upstreams.nelts; i++) {
+        const ngx_stream_upstream_srv_conf_t *us = ((void **)main->upstreams.elts)[i];
+        const struct upstream_conf *upstream =
+            us->srv_conf ? ngx_stream_conf_upstream_srv_conf(us, ngx_stream_hivemind_module) : NULL;
+        if (upstream && upstream->common.name.data &&
+            (us->peer.init != init_peer || us->servers->nelts != 1)) {
+            ngx_log_error(NGX_LOG_EMERG, cf->log, 0,
+                          "upstream \"%V\" takes its servers from the cluster: remove \"server\" "
+                          "and other methods (least_conn, hash, random) in %s:%ui",
+                          &us->host, us->file_name, us->line);
+            return NGX_ERROR;
+        }
+    }
+    return NGX_OK;
+}
+
+static ngx_command_t commands[] = {
+    {ngx_string("hivemind"), NGX_STREAM_UPS_CONF | NGX_CONF_1MORE, set_upstream,
+     NGX_STREAM_SRV_CONF_OFFSET, 0, NULL},
+    ngx_null_command,
+};
+
+static ngx_stream_module_t context = {
+    .preconfiguration = check_build,
+    .postconfiguration = check_upstreams,
+    .create_srv_conf = create_srv_conf,
+};
+
+ngx_module_t ngx_stream_hivemind_module = {NGX_MODULE_V1, &context, commands, NGX_STREAM_MODULE,
+                                           .init_process = ngx_hivemind_init_worker};
+
+ngx_module_t *ngx_modules[] = {&ngx_stream_hivemind_module, NULL};
+char *ngx_module_names[] = {"ngx_stream_hivemind_module", NULL};
