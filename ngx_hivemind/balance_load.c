@@ -366,7 +366,7 @@ static enum hm_status find_choice(const struct hm_table *table, struct choice *c
             struct hm_table_endpoint any;
             uint32_t site = choice->target->site;
             uint32_t most = first_of(&choice->service, HM_TABLE_DRAINING);
-            bool is_split = hm_route_endpoint(&choice->service, 0, &any) &&
+            bool is_split = site && hm_route_endpoint(&choice->service, 0, &any) &&
                             (any.is_split || !hm_endpoint_serves(&any, site));
             choice->site = is_split ? site : 0;
             struct hm_balance_service *known =
@@ -392,6 +392,7 @@ enum hm_status hm_balance_choose(struct hm_balance *balance, const struct hm_tab
 {
     struct choice choice = {.balance = balance, .target = target, .tries = tries, .now = now};
     enum hm_status status = find_choice(table, &choice);
+    tries->hash = choice.hash;
     tries->service = choice.hash ^ choice.site;
     if (status != HM_OK) {
         return status;

@@ -87,8 +87,8 @@ enum hm_balance_standing hm_balance_standing(const struct hm_table *table,
 struct hm_balance_tries {
     struct hm_addr tried[HM_BALANCE_TRIES]; /* the last one is in flight until hm_balance_ended */
     uint32_t count;
-    uint64_t service; /* hash of its name, as in the key of its route; of a site that not all of
-                         its endpoints serve: another one */
+    uint64_t hash;    /* of the service's name, as in the key of its route */
+    uint64_t service; /* the same; of a site that not all of its endpoints serve: another one */
     hm_ms since;      /* when the endpoint in flight was chosen */
     bool probing;     /* the endpoint in flight is believed dead */
     bool waited;      /* for an endpoint that was believed to be silent */

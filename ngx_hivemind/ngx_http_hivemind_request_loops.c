@@ -30,21 +30,44 @@ bool ngx_http_hivemind_has_header(ngx_http_request_t *r, const char *name, const
     return false;
 }
 
-/* Has nginx build the request once more, with the mark among the client's headers: it chooses the
- * upstream after it has built the first one. */
+/* Inserts the mark into an HTTP/1 request, at `place` in its first buffer: nginx expects all
+ * headers there. */
+static ngx_int_t insert_mark(ngx_pool_t *pool, ngx_buf_t *head, u_char *place, const char *mark)
+{
+    u_char *text =
+        ngx_pnalloc(pool, (size_t)(head->last - head->pos) + sizeof HEADER + 3 + MARK_BYTES);
+    if (text == NULL) {
+        return NGX_ERROR;
+    }
+    u_char *at = ngx_cpymem(text, head->pos, place - head->pos);
+    at = ngx_cpymem(at, "\r\n" HEADER ": ", sizeof HEADER + 3);
+    at = ngx_cpymem(at, mark, ngx_strlen(mark));
+    head->end = head->last = ngx_cpymem(at, place, head->last - place);
+    head->start = head->pos = text;
+    return NGX_OK;
+}
+
+/* nginx has built the request before it chooses the upstream. One of HTTP/2 is built once more,
+ * with the mark among the client's headers, which takes 2,000 instructions more than to insert it.
+ */
 static ngx_int_t mark_request(ngx_http_request_t *r, char *mark)
 {
     static u_char name[] = "cdn-loop";
     ngx_http_upstream_t *u = r->upstream;
+    bool is_proxy = ngx_strcmp(u->conf->module.data, "proxy") == 0;
+    if (!is_proxy && ngx_strcmp(u->conf->module.data, "grpc") != 0) {
+        return NGX_OK; /* nginx is no server of other protocols */
+    }
+    ngx_buf_t *head = u->request_bufs->buf;
+    u_char *end = is_proxy ? memchr(head->pos, '\r', head->last - head->pos) : NULL;
+    if (end && end - head->pos > 8 && memcmp(end - 8, "HTTP/1.", 7) == 0) {
+        return insert_mark(r->pool, head, end, mark);
+    }
     ngx_table_elt_t header = {.hash = ngx_hash_key(name, sizeof name - 1),
                               .key = ngx_string(HEADER),
                               .value = {ngx_strlen(mark), (u_char *)mark},
                               .lowcase_key = name};
     ngx_list_part_t *first = &r->headers_in.headers.part, others = *first;
-    if (ngx_strcmp(u->conf->module.data, "proxy") != 0 &&
-        ngx_strcmp(u->conf->module.data, "grpc") != 0) {
-        return NGX_OK; /* nginx is no server of other protocols */
-    }
     *first = (ngx_list_part_t){&header, 1, &others};
     u->request_bufs = r->request_body ? r->request_body->bufs : NULL;
     ngx_int_t built = u->create_request(r);
@@ -81,10 +104,16 @@ static ngx_int_t end_loop(ngx_http_request_t *r, const char *service)
     return NGX_DECLINED;
 }
 
-/* Writes what the header says in this round, which has one digit: "hivemind;round=1;code=" and 16
- * digits. Each request gets one, so without printf. */
-static void write_mark(char mark[MARK_BYTES], const struct hm_name *service, ngx_uint_t round)
+/* What the header says in this round, which has one digit: "hivemind;round=1;code=" and 16 digits.
+ * Valid until the next call. Each request gets one, so the worker keeps the last. */
+static char *mark_of(const struct hm_name *service, ngx_uint_t round)
 {
+    static char mark[MARK_BYTES];
+    static struct hm_name marked;
+    if (mark[sizeof MARK_START - 1] == (char)('0' + round) && hm_name_equal(service, &marked)) {
+        return mark;
+    }
+    marked = *service;
     const uint64_t *key = ngx_hivemind_conf_of((ngx_cycle_t *)ngx_cycle)->loop_key;
     struct hm_name text = hm_name_lower(service);
     text.text[text.size] = (char)round;
@@ -95,16 +124,15 @@ static void write_mark(char mark[MARK_BYTES], const struct hm_name *service, ngx
     *at++ = (u_char)('0' + round);
     at = ngx_cpymem(at, ";code=", 6);
     *ngx_hex_dump(at, (u_char *)&bytes, sizeof bytes) = '\0';
+    return mark;
 }
 
 ngx_int_t ngx_http_hivemind_mark(ngx_http_request_t *r, const struct hm_name *service)
 {
-    char mark[MARK_BYTES];
     ngx_uint_t rounds = 0;
     if (ngx_http_hivemind_has_header(r, "cdn-loop", MARK_START)) {
         for (rounds = ROUNDS_MAX - 1; rounds > 0; rounds--) {
-            write_mark(mark, service, rounds);
-            if (ngx_http_hivemind_has_header(r, "cdn-loop", mark)) {
+            if (ngx_http_hivemind_has_header(r, "cdn-loop", mark_of(service, rounds))) {
                 break;
             }
         }
@@ -112,6 +140,5 @@ ngx_int_t ngx_http_hivemind_mark(ngx_http_request_t *r, const struct hm_name *se
     if (rounds == ROUNDS_MAX - 1) {
         return end_loop(r, service->text);
     }
-    write_mark(mark, service, rounds + 1);
-    return mark_request(r, mark);
+    return mark_request(r, mark_of(service, rounds + 1));
 }

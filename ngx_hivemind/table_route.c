@@ -340,7 +340,7 @@ bool hm_route_endpoint(const struct hm_route *route, uint32_t number, struct hm_
         host > route->size || host_size + location_size > route->size - host) {
         return false;
     }
-    struct hm_table_endpoint endpoint = {
+    *out = (struct hm_table_endpoint){
         .addr = {.family = (uint8_t)family, .port = (uint16_t)port},
         .weight = weight & HM_TABLE_WEIGHT_MAX,
         .failing = weight >> 16 & 1,
@@ -350,18 +350,17 @@ bool hm_route_endpoint(const struct hm_route *route, uint32_t number, struct hm_
         .host = {.size = (uint8_t)host_size},
         .is_located = location_size > 0,
     };
-    memcpy(endpoint.addr.ip, at, hm_addr_ip_bytes(&endpoint.addr));
-    memcpy(endpoint.host.text, route->data + host, host_size);
-    memcpy(&endpoint.location, route->data + host + host_size, location_size);
+    memcpy(out->addr.ip, at, hm_addr_ip_bytes(&out->addr));
+    memcpy(out->host.text, route->data + host, host_size);
+    memcpy(&out->location, route->data + host + host_size, location_size);
     uint32_t rest = route->size - host - host_size - location_size, sites = 0;
     const uint8_t *text = route->data + route->size - rest;
     if (port >> 23 & 1 && rest >= sizeof sites) {
         memcpy(&sites, text, sizeof sites);
-        endpoint.is_split = sites & 1;
-        endpoint.sites = (struct hm_bytes){text + sizeof sites,
-                                           hm_min(sites >> 1, rest - (uint32_t)sizeof sites)};
+        out->is_split = sites & 1;
+        out->sites = (struct hm_bytes){text + sizeof sites,
+                                       hm_min(sites >> 1, rest - (uint32_t)sizeof sites)};
     }
-    *out = endpoint;
     return true;
 }
 

@@ -40,6 +40,7 @@ PROXY = "load_module %(module)s;" + HEAD + "".join(
     for name, servers in UPSTREAMS.items() for kind, keep in KINDS.items()) + """
     server {
         listen 127.0.0.1:%(http)d;
+        request_pool_size 12k;  # as `hivemind init` writes
         proxy_http_version 1.1;
         proxy_set_header Connection "";
         proxy_set_header Host $host;
@@ -71,6 +72,10 @@ def measure(nginx, ports):
     assert nginx.feed(*lines, "vhost shop.example web") == "ok"
     print(f"{'upstream':<12}{'instructions':>14}{'with keepalive':>16}")
     for name in UPSTREAMS:
+        print(f"{name:<12}{instructions(nginx, name):>14}{instructions(nginx, name + '_kept'):>16}", flush=True)
+    assert nginx.feed(*lines, "vhost shop.example web", "closed wiki.example wiki") == "ok"
+    print("while another site has a rule, as by --inside:")
+    for name in "service", "vhost":
         print(f"{name:<12}{instructions(nginx, name):>14}{instructions(nginx, name + '_kept'):>16}", flush=True)
 
 

@@ -478,6 +478,14 @@ def test_loop(nginx, ports):
     expect(nginx.get("/", "own.example")[0], 502)
     expect(nginx.log().count("is nginx itself") - before, 1, "it ends after some rounds")
     expect(nginx.get("/app", "own.example"), (200, str(ports[0])), "another service")
+    expect(nginx.feed(endpoint(ports[0]), endpoint(ports[0], "api"), "vhost a.example web", "vhost b.example api"), "ok")
+    marks = [{nginx.get("/cached/mark", host)[1] for _ in range(8)} for host in ("a.example", "b.example")]
+    assert len(marks[0]) == len(marks[1]) == 1 and marks[0] != marks[1], marks
+    port, = free_ports(1)  # gRPC gets its mark in another way
+    reload(nginx, CONFIG.replace("server {", f"server {{ listen 127.0.0.1:{port} http2; location / {{ grpc_pass grpc://app; }} }} server {{"))
+    expect(nginx.feed(endpoint(port)), "ok")
+    expect((nginx.get("/grpc")[0], nginx.log().count("is nginx itself") - before), (502, 2))
+    reload(nginx)
 
 
 def test_dead_endpoints(nginx, ports):

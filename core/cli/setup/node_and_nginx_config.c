@@ -266,6 +266,7 @@ void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf 
         "    client_max_body_size 0;  # no limit: nginx keeps an upload on its disk first\n"
         "    proxy_buffer_size 16k;  # for headers: single sign-on sends more than the usual 4k\n"
         "    proxy_buffers 8 16k;\n"
+        "    request_pool_size 12k;  # all that a usual request needs, in one block of memory\n"
         "    proxy_connect_timeout 3s;  # a machine that is silent\n"
         "    proxy_http_version 1.1;\n"
         "    proxy_cache_key $hivemind_scheme$host$request_uri;  # where you add proxy_cache\n"
