@@ -54,7 +54,7 @@ if nginx_module
     test(row[0] + (row[1] == 'plain' ? '' : '_full'), find_program('test_' + row[0] + '.py'), suite: row[1],
       args: row[2], timeout: row[1] == 'plain' ? 400 : 2400, is_parallel: row[1] == 'plain' and row[0] != 'packages',
       priority: {'join': 1, 'doctor_units': 1, 'packages': -1}.get(row[0], 0),
-      depends: modules_so + [dns_so, hivemind, ngx_hivemind, clock],
+      depends: modules_so + [dns_so, hivemind, ngx_hivemind, ngx_stream_hivemind, clock],
       env: ['HIVEMIND_BUILD=' + meson.project_build_root(), 'HIVEMIND_CLOCK_LIBRARY=' + clock.full_path()])
   endforeach
 endif

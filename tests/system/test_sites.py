@@ -351,6 +351,57 @@ def test_accidents():
         assert "403" in answers and answers <= {"403", "404", "502", "closed"}, answers
 
 
+def test_sessions():
+    """Cookies hold at both nginx over a drain and a reload. TCP sessions follow a primary as that of Patroni."""
+    with Sites() as sites:
+        ports = [start_application(name) for name in ("0", "1")]
+        doors, checks = free_ports(2), free_ports(2)
+
+        def reload():
+            for proxy, door in zip(sites.proxies, doors):
+                (proxy.dir / "conf").write_text(CONFIG.replace("vhost=$host;", "vhost=$host sticky=srv;").replace("user root;", f"""
+                    load_module /usr/lib/nginx/modules/ngx_stream_module.so; load_module {BUILD}/nginx/ngx_stream_hivemind.so; user root;
+                    stream {{ upstream db {{ hivemind service=db close=failing; }} server {{ listen 127.0.0.1:{door}; proxy_pass db; }} }}
+                    """) % proxy.values)
+                ended = (proxy.dir / "log").read_text().count("exited with")
+                proxy.process.send_signal(signal.SIGHUP)
+                until("the old worker and node are gone", lambda: (proxy.dir / "log").read_text().count("exited with") >= ended + 2)
+
+        def stay():
+            for proxy in sites.proxies * 5:
+                for page, cookie in cookies.items():
+                    assert (proxy.get(SHOP, Cookie=cookie), proxy.headers["Set-Cookie"]) == (page, None)
+
+        for host, port in zip(sites.hosts, ports):
+            announce(host, "shop", port, "--vhost", SHOP)
+        reload()
+        cookies, first = {}, sites.proxies[0]
+        until("both have a visitor", lambda: cookies.update({first.get(SHOP): first.headers["Set-Cookie"].split(";")[0]}) or len(cookies) == 2)
+        sites.hosts[0].ask("drain", "--timeout", "1s")  # a node that has just started again may not confirm it
+        for proxy in sites.proxies:
+            until("it gets no new visitors", lambda: {proxy.get(SHOP) for _ in range(20)} == {"200 1"})
+        stay()
+        reload()
+        stay()
+        sites.hosts[0].ask("undrain", "--timeout", "1s")
+
+        def ask(door):
+            with socket.create_connection(("127.0.0.1", door), DEADLINE_S) as session, contextlib.suppress(ConnectionError):
+                session.sendall(b"GET / HTTP/1.0\r\n\r\n")
+                return session.makefile().read()[-1:]
+            return None
+
+        for host, port, check in zip(sites.hosts, ports, checks):
+            host.ask("announce", "db", port, "--check", f"tcp:{check}", "--timeout", "1s")
+        sessions = []
+        for primary, check in enumerate(checks):
+            with socket.create_server(("127.0.0.1", check)):
+                for door in doors:
+                    until("sessions go to the primary", lambda: {ask(door) for _ in range(10)} == {str(primary)}, 40)
+                assert [session.recv(1) for session in sessions] == [b""] * len(sessions), "those at the last one have ended"
+                sessions = [sites.enter_context(socket.create_connection(("127.0.0.1", door), DEADLINE_S)) for door in doors]
+
+
 if __name__ == "__main__":
     os.environ["PATH"] += ":/usr/sbin"
     system.main()
