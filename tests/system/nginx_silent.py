@@ -112,7 +112,7 @@ class Person(threading.Thread):
         self.seconds = time.monotonic() - start
 
     def waits(self):
-        return self.answer is None
+        return self.seconds is None
 
 
 def test_removed(nginx, well, ill, port):
