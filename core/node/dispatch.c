@@ -230,6 +230,7 @@ const struct hm_call_hooks hm_node_call_hooks[HM_CALL_KIND_COUNT] = {
                         .expired = hm_outgoing_forward_expired},
     [HM_CALL_MEMBERS] = {.answered = hm_serving_report_members,
                          .expired = hm_serving_report_nobody},
+    [HM_CALL_VERSION] = {.send = hm_serving_report_ask},
     [HM_CALL_LOGS] = {.submitted = hm_log_admin_submitted},
     [HM_CALL_ADMIN] = {.send = hm_log_admin_again, .expired = hm_log_admin_expired},
     [HM_CALL_LOG] = {.send = hm_log_calls_send,

@@ -18,6 +18,7 @@ from cluster import DEADLINE_S, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hive
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "bench"))
 from commands import Control
 from rights import needs
+from secure import Secure
 
 CONTROLS = ["c1", "c2", "c3"]
 
@@ -641,6 +642,19 @@ def test_a_damaged_journal():
         node.start()
         until("it is back", node.is_healthy)
         assert len(node.json("services")) == 5
+
+
+def test_report_over_a_restart():
+    """A consumer that starts again, as nginx's node does at a reload, is asked once more whether it serves a change."""
+    with Secure() as cluster:
+        cluster.found()
+        dns, host = cluster.admit("d1", "dns"), cluster.admit("h1", "host")
+        dns.stop()
+        with subprocess.Popen([HIVEMIND, "announce", "web", "80", "--socket", host.socket, "--timeout", "10s"],
+                              env=ENVIRONMENT, stdout=subprocess.DEVNULL) as announce:
+            until("it is committed", lambda: "web" in cluster.nodes["c1"].ask("services").stdout)
+            dns.start()
+            assert announce.wait() == 0
 
 
 if __name__ == "__main__":

@@ -377,13 +377,13 @@ def test_sessions():
         reload()
         cookies, first = {}, sites.proxies[0]
         until("both have a visitor", lambda: cookies.update({first.get(SHOP): first.headers["Set-Cookie"].split(";")[0]}) or len(cookies) == 2)
-        sites.hosts[0].ask("drain", "--timeout", "1s")  # a node that has just started again may not confirm it
+        assert sites.hosts[0].ask("drain").returncode == 0
         for proxy in sites.proxies:
             until("it gets no new visitors", lambda: {proxy.get(SHOP) for _ in range(20)} == {"200 1"})
         stay()
         reload()
         stay()
-        sites.hosts[0].ask("undrain", "--timeout", "1s")
+        assert sites.hosts[0].ask("undrain").returncode == 0
 
         def ask(door):
             with socket.create_connection(("127.0.0.1", door), DEADLINE_S) as session, contextlib.suppress(ConnectionError):

@@ -19,6 +19,7 @@
 #define ROLES_MAX 16u
 /* If no control node has listed the consumers by then, those that this node knows are asked. */
 #define WHO_MS           500u
+#define AGAIN_MS         1000u
 #define CHANGE_WAITS_MAX 256u
 #define WAIT_MS          55000u /* less than the 60 s for which a request is remembered */
 #define NO_QUORUM_MS     2000u  /* longer than an election that is held twice */
@@ -135,6 +136,15 @@ void hm_serving_report_begin(struct hm_node *node, uint64_t token, struct hm_ver
     }
 }
 
+/* A consumer that starts again, as nginx's node does at a reload, forgets the question. So it is
+ * repeated, and held there only until the next one. */
+void hm_serving_report_ask(struct hm_node *node, struct hm_call *call)
+{
+    hm_act_send_bytes(node, &call->peer, hm_buf_view(&call->message));
+    call->attempt++;
+    hm_calls_try_at(&node->calls, call, node->now + AGAIN_MS);
+}
+
 static void ask_version(struct hm_node *node, struct hm_change_wait *wait, size_t role,
                         const struct hm_member *member)
 {
@@ -142,10 +152,9 @@ static void ask_version(struct hm_node *node, struct hm_change_wait *wait, size_
     HM_APPEND(wait->awaited, wait->awaited_count) =
         (struct awaited){.role = role, .name = member->name, .call = call->id};
     call->peer = (struct hm_peer){member->id, member->addr};
-    hm_ms left = wait->until > node->now ? wait->until - node->now : 0;
-    hm_act_send(node, &call->peer,
-                &HM_MSG(version_query, .call = call->id, .host = node->id, .version = wait->version,
-                        .timeout_ms = (uint32_t)left));
+    hm_message_encode(&call->message, &HM_MSG(version_query, .call = call->id, .host = node->id,
+                                              .version = wait->version, .timeout_ms = AGAIN_MS));
+    hm_serving_report_ask(node, call);
 }
 
 static void use_members(struct hm_node *node, struct hm_change_wait *wait, size_t role,
@@ -202,11 +211,12 @@ void hm_serving_report_on_version(struct hm_node *node, const struct hm_peer *fr
         return;
     }
     struct hm_change_wait *wait = find_wait(node, found->user);
+    if (wait && hm_version_is_newer(&wait->version, version)) {
+        return;
+    }
     hm_calls_remove(&node->calls, call);
     for (size_t i = 0; wait && i < wait->awaited_count; i++) {
-        if (wait->awaited[i].call == call) {
-            wait->awaited[i].serves = !hm_version_is_newer(&wait->version, version);
-        }
+        wait->awaited[i].serves |= wait->awaited[i].call == call;
     }
 }
 

@@ -18,4 +18,5 @@ void hm_serving_report_on_version(struct hm_node *node, const struct hm_peer *fr
 /* Hooks of HM_CALL_MEMBERS: the list of consumers, or that no node sent one. */
 void hm_serving_report_members(struct hm_node *node, struct hm_call *call,
                                const struct hm_message *answer);
+void hm_serving_report_ask(struct hm_node *node, struct hm_call *call);
 void hm_serving_report_nobody(struct hm_node *node, const struct hm_call *call);
