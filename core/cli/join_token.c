@@ -2,7 +2,11 @@
 #include "core/cli/join_token.h"
 
 #include "core/base/memory.h"
+#include "core/base/utf8.h"
+#include "core/base/words.h"
 #include "core/state/join_token_rules.h"
+#include "core/wire/check_tag.h"
+#include "core/wire/role_ask.h"
 
 #include <sodium.h>
 #include <stdio.h>
@@ -23,7 +27,8 @@ static const struct argp_option create_options[] = {
     {"uses", 'u', "N", 0, "Number of machines that may join with the token (1)"},
     {"expires", 'e', "TIME", 0, "Time until the token expires, up to 7d (24h)"},
     {"roles", 'r', "ROLES", 0, "Roles that its machines get: host,dns,nginx,control (any)"},
-    {"like", 'l', "NAME", 0, "Roles of this machine, or those that it had when it failed"},
+    {"like", 'l', "NAME", 0,
+     "Roles of this machine, also of one that has failed; prints what it announced"},
     {0},
 };
 
@@ -123,13 +128,45 @@ void hm_token_take_roles(struct hm_token_wish *wish, const char *name,
     if (strcasecmp(member->name.text, nginx) == 0) {
         wish->nginx = true;
     } else if (strcasecmp(member->name.text, name) == 0) {
+        wish->like = member->id;
         wish->role_count = hm_min(member->roles_count, HM_TOKEN_ROLES_MAX - 1);
         memcpy(wish->roles, member->roles, wish->role_count * sizeof *wish->roles);
     }
 }
 
-/* Finds the roles of a machine among the members and, if it is none any more, in the events that
- * the cluster keeps. */
+/* Reads the events that the cluster keeps. Without `config` it takes the roles of the machine
+ * `name` from them; else `config` gets the last host config of the member whose roles were taken.
+ */
+static int read_events(struct hm_given *given, const char *name, struct hm_buf *config)
+{
+    struct hm_token_wish *wish = given->own;
+    struct hm_message reply;
+    struct hm_message query = HM_MSG(events_query, .most = PAGE_EVENTS);
+    int code;
+    while ((code = hm_client_ask(&given->client, &query, 0, HM_MSG_events_reply, &reply)) ==
+               EXIT_OK &&
+           reply.events_reply.events_count > 0) {
+        HM_EACH(reply.events_reply.events, reply.events_reply.events_count, event) {
+            HM_LOCAL(hm_arena, arena);
+            struct hm_message body;
+            const struct hm_host_state *state = &body.host_changed.state;
+            if (hm_message_decode_first(event->body, &arena, &body) != HM_OK) {
+                continue;
+            }
+            if (!config && hm_event_member(&body)) {
+                hm_token_take_roles(wish, name, hm_event_member(&body));
+            } else if (config && body.kind == HM_MSG_host_changed &&
+                       hm_id_equal(&state->host, &wish->like)) {
+                hm_buf_clear(config);
+                hm_buf_append(config, state->config.data, state->config.size);
+            }
+        }
+        query.events_query.from = reply.events_reply.next;
+    }
+    return code;
+}
+
+/* Finds the roles of a machine among the members and, if it is none any more, in the events. */
 static int find_roles(struct hm_given *given, const char *name, struct hm_token_wish *wish)
 {
     struct hm_message reply;
@@ -138,22 +175,8 @@ static int find_roles(struct hm_given *given, const char *name, struct hm_token_
     for (uint32_t i = 0; code == EXIT_OK && i < reply.members_reply.members_count; i++) {
         hm_token_take_roles(wish, name, &reply.members_reply.members[i].member);
     }
-    query = HM_MSG(events_query, .most = PAGE_EVENTS);
-    bool more = wish->role_count == 0;
-    while (code == EXIT_OK && more) {
-        code = hm_client_ask(&given->client, &query, 0, HM_MSG_events_reply, &reply);
-        for (uint32_t i = 0; code == EXIT_OK && i < reply.events_reply.events_count; i++) {
-            HM_LOCAL(hm_arena, arena);
-            struct hm_message body;
-            struct hm_reader in = hm_reader_of(reply.events_reply.events[i].body);
-            const struct hm_member *member =
-                hm_message_decode(&in, &arena, &body) == HM_OK ? hm_event_member(&body) : NULL;
-            if (member) {
-                hm_token_take_roles(wish, name, member);
-            }
-        }
-        more = code == EXIT_OK && reply.events_reply.events_count > 0;
-        query.events_query.from = reply.events_reply.next;
+    if (code == EXIT_OK && wish->role_count == 0) {
+        code = read_events(given, name, NULL);
     }
     if (code == EXIT_OK && wish->role_count == 0) {
         hm_complain("the cluster does not know any more which roles %s had: name them by --roles",
@@ -166,9 +189,60 @@ static int find_roles(struct hm_given *given, const char *name, struct hm_token_
     return code;
 }
 
+/* Prints the command that announces a service, for a root shell, although another host wrote the
+ * service. A check stays a tag, since `--check` would take the path of a program for a command. */
+static void print_announce(const struct hm_service *service)
+{
+    HM_LOCAL(hm_buf, line);
+    char text[HM_TAG_BYTES_MAX + 1];
+    bool lacks_check = service->checked;
+    hm_buf_printf(&line, "  hivemind announce %s %u", service->name.text, service->port);
+    if (service->weight / HM_SHOW_WEIGHT_UNIT > 1) {
+        hm_buf_printf(&line, " --weight=%u", service->weight / HM_SHOW_WEIGHT_UNIT);
+    }
+    HM_EACH(service->vhosts, service->vhosts_count, vhost) {
+        (void)hm_text_copy(vhost->name, text, sizeof text);
+        hm_buf_append_text(&line, " --vhost=");
+        hm_text_put_word(&line, text);
+    }
+    for (uint32_t at = 0; hm_tags_next(service->tags, service->tags_count, &at, text);) {
+        if (hm_bytes_begin(hm_bytes_of_text(text), hm_bytes_of_text(HM_CHECK_TAG "told"))) {
+            return; /* a container or a program announces it, and reports its health */
+        }
+        lacks_check &= strncmp(text, HM_CHECK_TAG, strlen(HM_CHECK_TAG)) != 0;
+        hm_buf_append_text(&line, " --tag=");
+        hm_text_put_word(&line, text);
+    }
+    hm_utf8_make_plain(line.data, line.size);
+    fprintf(stderr, "%s%s\n", hm_buf_text(&line),
+            lacks_check ? "  # its check stood in a file: add --check" : "");
+}
+
+/* A successor has no programs yet, so people announce its services when those run. */
+static void tell_services(struct hm_given *given, const char *name)
+{
+    HM_LOCAL(hm_buf, bytes);
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message config;
+    if (read_events(given, name, &bytes) != EXIT_OK ||
+        hm_message_decode_only(hm_buf_view(&bytes), HM_MSG_host_config, &arena, &config) != HM_OK) {
+        hm_complain("the cluster's events do not tell any more what %s announced", name);
+        return;
+    }
+    hm_complain("on the new machine, once its programs run, announce what %s did, if anything:",
+                name);
+    HM_EACH(config.host_config.services, config.host_config.services_count, service) {
+        /* `join` writes the service of nginx. */
+        if (hm_name_is_service(&service->name) && !hm_name_is(&service->name, HM_SITES_SERVICE)) {
+            print_announce(service);
+        }
+    }
+}
+
 static int run_create(struct hm_given *given)
 {
     struct hm_made_token made;
+    const struct hm_token_wish *wish = given->own;
     const char *like = hm_given_option(given, 'l');
     int code = like ? find_roles(given, like, given->own) : EXIT_OK;
     code = code ? code : hm_token_make(&given->client, given->own, &made);
@@ -187,6 +261,9 @@ static int run_create(struct hm_given *given)
                     "`advertise: IP` into its configuration, then restart it");
     }
     hm_wipe(&made, sizeof made);
+    if (like && HM_FIND(wish->roles, wish->role_count, role, hm_name_is(&role->name, "host"))) {
+        tell_services(given, like);
+    }
     return EXIT_OK;
 }
 

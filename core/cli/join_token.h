@@ -13,7 +13,8 @@ struct hm_token_wish {
     uint32_t lasts_ms;
     struct hm_label roles[HM_TOKEN_ROLES_MAX];
     uint32_t role_count;
-    bool nginx; /* found beside the roles of a machine */
+    bool nginx;        /* found beside the roles of a machine */
+    struct hm_id like; /* of the member whose roles were taken */
 };
 
 struct hm_made_token {

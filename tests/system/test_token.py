@@ -7,13 +7,14 @@ import json
 import os
 import pty
 import select
+import shlex
 import socket
 import subprocess
 import termios
 import threading
 
 import places
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, main, until
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, main, until
 from rights import needs
 
 PORT = 9610
@@ -224,6 +225,35 @@ def test_nobody_answers():
         cluster.nodes["c1"].kill()
         assert refused(machine, f"{code}@{net.places[1].address}", "new-2",
                        "the control plane has no quorum") == 5
+
+
+def test_like_tells_the_services():
+    """The lines for the successor of a dead machine announce the same, whatever that one wrote into its tags."""
+    with Cluster() as cluster:
+        ports = free_ports(3)
+        control = cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n")
+        join_line = f"join: ['127.0.0.1:{ports[0]}']\n"
+        dead = cluster.add("h1", ports[1], "host", join_line + "services: [{name: nginx-sites, port: 80}, {name: db, port: 5432, check: {tcp: true}}]\n")
+        successor = cluster.add("h2", ports[2], "host", join_line)
+        for node in control, dead, successor:
+            node.start()
+            until(f"{node.name} is ready", node.is_healthy)
+        tags = ["a'; echo $(id) `id` #", "--help", "check=/bin/sh", "long " * 30 + "tag", "turned \u202e round"]
+        dead.ask("announce", "shop", 8080, "--weight", 3, "--vhost", "*.shop.example", *(f"--tag={tag}" for tag in tags))
+        dead.ask("announce", "told", 8081, "--tag", "check=told every=60000")
+        dead.kill()
+        until("it is removed", lambda: "h1" not in control.ask("members", "--all").stdout)
+        done = control.ask("token create", "--like", "h1")
+        assert done.returncode == 0 and done.stdout.count("\n") == 1, done
+        lines = [line.strip() for line in done.stderr.splitlines() if line.startswith("  hivemind ")]
+        assert len(lines) == 2 and lines[0].startswith("hivemind announce db 5432  # its check"), done.stderr
+        words = subprocess.run(["sh", "-c", "printf '%s\\n' " + lines[1]], capture_output=True, text=True, check=True).stdout.splitlines()
+        tags[-1] = "turned ??? round"
+        assert words == ["hivemind", "announce", "shop", "8080", "--weight=3", "--vhost=*.shop.example", *(f"--tag={tag}" for tag in tags)], words
+        assert "do not tell" not in control.ask("token create", "--like", "h2").stderr, "it is known to have nothing"
+        successor.ask(*shlex.split(lines[1])[1:])
+        until("the successor has the same", lambda: lines[1] in control.ask("token create", "--like", "h2").stderr)
+        assert "announce" not in control.ask("token create", "--like", "c1").stderr, "it has no role host"
 
 
 if __name__ == "__main__":
