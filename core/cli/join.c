@@ -404,7 +404,7 @@ static int run_join(struct hm_given *given)
             code = check_roles(&own->setup, moves);
         }
         if (code == EXIT_OK && moves) { /* only after the new cluster has accepted the machine */
-            code = hm_setup_move_out();
+            code = hm_setup_move_out(standing == RENAMED ? own->name.text : NULL);
         }
         hm_token_wipe(&token);
     }

@@ -102,8 +102,9 @@ bool hm_setup_is_outside(void);
 
 /* Removes this machine from its cluster: its nodes leave and stop, and their files are renamed to
  * *.old. Needs root. Returns the exit code, after printing the reason of a failure; it can be
- * repeated then. */
-int hm_setup_move_out(void);
+ * repeated then. With `new_name`, under which the machine joins the same cluster again, its
+ * announcements and drains go to the data directory of that name. */
+int hm_setup_move_out(const char *new_name);
 
 /* Sets the machine up, and prints a line per step. Existing files and settings are kept: a second
  * run changes nothing, and an interrupted run is completed by the next one. Returns the exit code,

@@ -286,10 +286,15 @@ def test_renamed():
         token = first.run("hivemind token create --uses 2 --roles dns,host,nginx").stdout.strip()  # nginx's return counts as its use
 
         # As after Ctrl-C: both nodes have left, and nginx runs on.
+        second.run("hivemind announce shop 8080 --vhost shop.home.arpa; hivemind announce mended 8080; hivemind drain mended")
         second.run("hivemind leave --socket /run/hivemind/m2-nginx.sock; hivemind leave")
         for name in "between", "m2":
-            second.run(f"hivemind join --move --name {name} " + first.run("hivemind token create --roles dns,host,nginx").stdout)
+            said = second.run(f"hivemind join --move --name {name} " + first.run("hivemind token create --roles dns,host,nginx").stdout).stdout
+            until("its services have followed it", lambda name=name: re.search(rf"\b{name}\b", first.run("hivemind services shop", check=False).stdout))
+            assert "announce again" not in said, said
         assert names() == ["m1", "m2", "m2-nginx"]
+        until("its site is served", lambda: fetch("shop.home.arpa", second.address)[0] == 200)
+        assert "drain" in second.run("hivemind services mended").stdout
 
         # It dies, and returns when its successor has its name.
         second.cut_power()

@@ -4,9 +4,13 @@
 #include "core/cli/setup.h"
 #include "core/cli/setup/services_ready.h"
 #include "core/cli/setup/steps.h"
+#include "core/io/disk.h"
 #include "core/io/interface_addresses.h"
+#include "core/io/process.h"
+#include "core/io/text_file.h"
 #include "core/machine/program.h"
 #include "core/machine/systemd.h"
+#include "core/node/control/restore.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -14,6 +18,8 @@
 #define ASK_MS     5000
 #define ASIDES_MAX 100
 #define MOVE_MS    600000
+#define DATA       "/var/lib/hivemind"
+#define DRAINED    "host-drained" /* in a data directory, beside the announcements */
 
 /* ---- leaving ---- */
 
@@ -176,12 +182,26 @@ int hm_setup_put_aside(const char *directory)
     return EXIT_OK;
 }
 
-int hm_setup_move_out(void)
+/* Writes a file into the data directory that the node `name` will have. False after a complaint. */
+static bool hand_over(const char *name, const char *file, const struct hm_buf *content)
+{
+    struct hm_file_owner owner = {.mode = 0600};
+    struct hm_buf error = {0};
+    char path[PATH_MAX];
+    int size = snprintf(path, sizeof path, DATA "/%s", name);
+    enum hm_status status = hm_process_find_user(HM_SETUP_USER, &owner.uid, &owner.gid, &error);
+    status = status == HM_OK ? hm_disk_give(path, owner.uid, owner.gid, &error) : status;
+    snprintf(path + size, sizeof path - (size_t)size, "/%s", file);
+    return hm_went_well(
+        status == HM_OK ? hm_file_write(path, hm_buf_view(content), &owner, true, &error) : status,
+        &error);
+}
+
+int hm_setup_move_out(const char *new_name)
 {
     /* The directory with the key is last: while it exists, the next run knows that there is work
      * left. */
-    static const char *const directories[] = {HM_SETUP_NGINX_DATA, "/var/lib/hivemind",
-                                              HM_SETUP_DIRECTORY};
+    static const char *const directories[] = {HM_SETUP_NGINX_DATA, DATA, HM_SETUP_DIRECTORY};
     int code = check_nginx();
     code = code == EXIT_OK ? leave_all() : code;
     if (code == EXIT_OK && hm_systemd_runs()) {
@@ -193,14 +213,27 @@ int hm_setup_move_out(void)
         }
     }
     code = code == EXIT_OK ? check_ended() : code;
+    HM_LOCAL(hm_buf, old);
+    HM_LOCAL(hm_buf, drained);
+    HM_LOCAL(hm_buf, announced);
+    hm_buf_append_text(&old, DATA "/");
+    bool keeps = new_name && hm_setup_is_member(&old);
+    if (keeps) {
+        (void)hm_text_read_in(hm_buf_text(&old), DRAINED, &drained);
+        (void)hm_text_read_in(hm_buf_text(&old), HM_RESTORE_ANNOUNCEMENTS, &announced);
+    }
     for (size_t i = 0; i < HM_COUNT(directories) && code == EXIT_OK; i++) {
         code = hm_setup_put_aside(directories[i]);
     }
     if (code == EXIT_OK) {
-        puts("  left to you:     announce again what this machine served by `hivemind announce`, "
-             "and\n"
-             "                   take your services, zones, roles and backup.conf from the old "
-             "files");
+        /* The drains are first: what somebody works on must not return to service. */
+        keeps = keeps && hand_over(new_name, DRAINED, &drained) &&
+                hand_over(new_name, HM_RESTORE_ANNOUNCEMENTS, &announced);
+        printf("  left to you:     %stake your services, zones, roles and backup.conf from the old "
+               "files\n",
+               keeps ? ""
+                     : "announce again what this machine served by `hivemind announce`, and\n"
+                       "                   ");
     }
     return code;
 }
