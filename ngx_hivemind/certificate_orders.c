@@ -352,14 +352,22 @@ void hm_orders_renew(struct hm_https *https, const struct hm_question *question)
                         "replaces one, and `hivemind https list` shows all");
         return;
     }
-    bool runs = is_running(hm_https_find(https, HM_HTTPS_ORDER, site)); /* two would both fail */
+    const struct hm_module_record *record = hm_https_find(https, HM_HTTPS_ORDER, site);
+    bool runs = is_running(record); /* two would both fail */
+    if (runs && record->value.data[0] != '+' && hm_https_find(https, HM_HTTPS_SITE, site)) {
+        /* That may be only the question whether the certificate is due, which orders none. */
+        hm_https_refuse(https, question->token, HM_BUSY,
+                        "the authority is being asked about this certificate: try again");
+        return;
+    }
     hm_buf_printf(&https->told, "another certificate for %.*s is ordered%s", HM_TEXT(site),
                   runs ? " already" : "");
     if (runs) {
         hm_module_reply(https->ctx, question->token,
                         &(struct hm_reply){.reason = hm_buf_view(&https->told)});
-    } else {
-        hm_https_write(https, question->token, &change, 1);
+    } else { /* an order that has just been taken would write over the wish at its end */
+        https->token = question->token;
+        https->write = hm_https_write_if_same(https, change.key, &change, 1);
     }
 }
 
