@@ -673,6 +673,10 @@ static void take_order(struct hm_https *https)
 void hm_orders_tick(struct hm_https *https)
 {
     /* A pause would last for as long as the clock has been set back. */
+    if (hm_wall_ms() < https->order.ticked_at) {
+        https->order.next = 0;
+    }
+    https->order.ticked_at = hm_wall_ms();
     for (size_t i = 0; i < HM_COUNT(https->order.silent_until); i++) {
         if (https->order.silent_until[i] > hm_wall_ms() + ORDER_MS) {
             https->order.silent_until[i] = https->order.next = 0;

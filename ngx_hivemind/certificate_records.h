@@ -18,6 +18,7 @@ struct hm_order {
     char directory[40]; /* of uacme, in memory; empty: nothing is ordered */
     char site[HM_TABLE_VHOST_MAX + 1];
     hm_ms next;       /* Unix time at which the next one is due, unless records change before */
+    hm_ms ticked_at;  /* Unix time of the last tick */
     unsigned count;   /* of orders for this site since it had a certificate, with this one */
     uint64_t write;   /* by which this node takes the order; 0: none */
     hm_ms look_at;    /* when this node gives up */

@@ -1,6 +1,7 @@
 """Certificates that the cluster orders by itself (`hivemind https on`), for the cluster of nginx_cluster.py: by
 Debian's uacme from pebble, Let's Encrypt's authority for tests."""
 
+import concurrent.futures
 import contextlib
 import itertools
 import json
@@ -158,10 +159,17 @@ def cpu_time(nginx):
 
 def check_pauses(nginx, https, clock, pass_time):
     """An authority whose orders fail is asked again while the certificate is valid, also when that is for some days."""
-    clock.write_text("0")
     fails = pathlib.Path("/dev/shm/fails")
     fails.touch()
-    https("renew", "shop.example")
+    nginx.authority.processes[0].send_signal(signal.SIGSTOP)
+    clock.write_text("0")
+    until("the pause of a clock that was ahead has ended", lambda: re.search(r"^shop\.example .* asks the authority", https("list"), re.M))
+    # That is only the question whether the certificate is due, which orders none.
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        said = pool.submit(https, "renew", "shop.example")
+        concurrent.futures.wait([said], timeout=1)
+        nginx.authority.processes[0].send_signal(signal.SIGCONT)
+    assert "is ordered, committed" in said.result(), said.result()
     for count in range(1, 6):
         def pause(count=count):
             tries = re.findall(rf"order shop\.example is \+(\d+) {count} \S+: ", events(nginx))
