@@ -167,3 +167,10 @@ bool hm_nginx_accepts(const struct hm_nginx_install *nginx, struct hm_buf *why)
     }
     return good;
 }
+
+bool hm_nginx_has(const struct hm_nginx_install *nginx, const char *pattern)
+{
+    static const char script[] = "\"$0\" -T | sed 's/#.*//' | grep -zEq \"$1\"";
+    const char *const argv[] = {"sh", "-c", script, nginx->binary, pattern, NULL};
+    return hm_program_succeeds(argv, TEST_MS);
+}

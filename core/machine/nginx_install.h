@@ -29,6 +29,9 @@ bool hm_nginx_loads_module(struct hm_bytes conf);
 /* Has nginx test its configuration, for which it must be root. False: nginx does not start with it,
  * and `why` gets the reason. */
 bool hm_nginx_accepts(const struct hm_nginx_install *nginx, struct hm_buf *why);
+/* Does nginx's whole configuration, without comments, match this extended regular expression? False
+ * also if nginx does not accept it. */
+bool hm_nginx_has(const struct hm_nginx_install *nginx, const char *pattern);
 /* Finds the reason in nginx's output: the text after "[emerg]", and in its log after "PID#TID:".
  * Warnings may come first. */
 struct hm_bytes hm_nginx_find_reason(const struct hm_buf *said);

@@ -13,13 +13,15 @@
 #include <string.h>
 #include <unistd.h>
 
-#define TEST_MS    10000u
 #define HTTPS_PORT 443
 #define TLS_MS     30000u
 #define ASKED_MAX  16u /* nginx, and sites for whose certificates each is asked */
 #define PID_FILE   "/run/nginx.pid"
 #define AVAILABLE  "/usr/share/nginx/modules-available/mod-http-hivemind.conf"
 #define ENABLED    "/etc/nginx/modules-enabled/50-mod-http-hivemind.conf"
+
+/* The block `hivemind {`, which makes nginx a member of the cluster. */
+#define MEMBER_BLOCK "(^|[;{}])\\s*hivemind\\s*\\{"
 
 /* False: no nginx, or no module of hivemind. */
 static bool find_nginx(struct hm_nginx_install *out)
@@ -100,25 +102,6 @@ static int find_master(void)
     return pid > 0 && access(path, F_OK) == 0 ? pid : 0;
 }
 
-/* Is there a line `hivemind {` in nginx's configuration, which makes it a member of the cluster? */
-static bool is_member(const struct hm_nginx_install *nginx)
-{
-    const char *const print[] = {nginx->binary, "-T", NULL};
-    HM_LOCAL(hm_program_result, told);
-    bool found = false;
-    if (hm_program_run(print, TEST_MS, &told) == HM_OK && told.exit_code == 0) {
-        struct hm_bytes rest = hm_buf_view(&told.output);
-        struct hm_bytes line;
-        while (!found && hm_text_line(&rest, &line)) {
-            char text[64];
-            char brace = 0;
-            snprintf(text, sizeof text, "%.*s", HM_TEXT(line));
-            found = sscanf(text, " hivemind %c", &brace) == 1 && brace == '{';
-        }
-    }
-    return found;
-}
-
 /* Reports an nginx whose node stays outside the cluster, unless other findings may be the cause. */
 static void check_nginx_node(struct hm_doctor *doctor)
 {
@@ -155,7 +138,7 @@ void hm_check_nginx_running(struct hm_doctor *doctor)
     check_nginx_node(doctor);
     if (geteuid() == 0 && !hm_doctor_has_found(doctor, "nginx-module") &&
         !hm_doctor_has_found(doctor, "nginx-configuration") && find_nginx(&nginx) &&
-        find_master() == 0 && !hm_control_find_nginx(NULL) && is_member(&nginx)) {
+        find_master() == 0 && !hm_control_find_nginx(NULL) && hm_nginx_has(&nginx, MEMBER_BLOCK)) {
         hm_doctor_find(doctor, "nginx does not run, and this machine's sites do not answer");
         hm_doctor_fix(doctor, strcmp(doctor->file, HM_SETUP_FILE) == 0
                                   ? "hivemind init  # starts it, or names what keeps it from that"

@@ -337,8 +337,6 @@ static enum hm_status decide(struct hm_setup_plan *plan, struct hm_buf *error)
 
 /* ---- nginx ---- */
 
-#define SEARCH_MS 10000
-
 /* The port that an earlier run chose. A person, or certbot, may have put one for TLS before it. */
 static uint16_t find_http_port(void)
 {
@@ -366,9 +364,6 @@ static uint16_t find_http_port(void)
  * so nginx is asked for its configuration. If it cannot read that, the earlier choice stays. */
 static bool may_have_https(const struct hm_setup_plan *plan)
 {
-    static const char script[] =
-        "\"$0\" -T | sed 's/#.*//' | grep -zEq '\\<listen\\s+\\S*\\<443\\>'";
-    const char *const has_server[] = {"sh", "-c", script, plan->nginx.binary, NULL};
     struct hm_port_owner owner;
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, why);
@@ -382,7 +377,7 @@ static bool may_have_https(const struct hm_setup_plan *plan)
     bool is_running = hm_port_owners(find_http_port(), &owner, 1) > 0;
     return hm_port_owners(443, &owner, 1) == 0 &&
            (is_running || ((text.size == 0 || hm_nginx_accepts(&plan->nginx, &why)) &&
-                           !hm_program_succeeds(has_server, SEARCH_MS)));
+                           !hm_nginx_has(&plan->nginx, "\\<listen\\s+\\S*\\<443\\>")));
 }
 
 /* True if a node on this machine uses the port, including nginx's node. */
