@@ -40,7 +40,6 @@ bool hm_dns_response_read(struct hm_bytes reply, struct hm_bytes question,
     }
     *out = (struct hm_dns_response){
         .code = reply.data[3] & 0x0f,
-        .authoritative = reply.data[2] & 0x04,
         .answers = (uint16_t)ns_get16(reply.data + 6),
         .size = (uint16_t)reply.size,
     };

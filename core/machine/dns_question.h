@@ -17,10 +17,9 @@ enum { HM_DNS_NO_ERROR = 0, HM_DNS_SERVER_FAILED = 2, HM_DNS_NO_NAME = 3, HM_DNS
 #define HM_DNS_RESPONSE_BYTES_MAX 1500u
 
 struct hm_dns_response {
-    uint8_t code;       /* response code, as above (RFC 1035, section 4.1.1) */
-    bool authoritative; /* the server is authoritative for the zone */
-    uint16_t answers;   /* records in the answer section */
-    uint16_t size;      /* of the whole reply */
+    uint8_t code;     /* response code, as above (RFC 1035, section 4.1.1) */
+    uint16_t answers; /* records in the answer section */
+    uint16_t size;    /* of the whole reply */
     uint8_t bytes[HM_DNS_RESPONSE_BYTES_MAX];
 };
 

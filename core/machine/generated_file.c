@@ -13,7 +13,6 @@
 
 #define MARK       "# Written by `"
 #define BEFORE_SUM "` ("
-#define SUM_DIGITS 8
 
 /* ---- content ---- */
 
@@ -28,23 +27,9 @@ void hm_made_file_seal(const char *command, struct hm_bytes text, struct hm_buf 
 /* Reads the checksum from a file's first line. False: it has none. */
 static bool read_sum(struct hm_bytes line, uint32_t *sum)
 {
-    size_t before = sizeof BEFORE_SUM - 1;
-    unsigned value;
-    char digits[SUM_DIGITS + 1];
-    if (!hm_bytes_begin(line, hm_bytes_of_text(MARK))) {
-        return false;
-    }
-    const uint8_t *at = memmem(line.data, line.size, BEFORE_SUM, before);
-    if (!at || (size_t)(line.data + line.size - at) < before + SUM_DIGITS) {
-        return false;
-    }
-    memcpy(digits, at + before, SUM_DIGITS);
-    digits[SUM_DIGITS] = 0;
-    if (sscanf(digits, "%8x", &value) != 1) {
-        return false;
-    }
-    *sum = value;
-    return true;
+    char text[256];
+    return hm_text_copy(line, text, sizeof text) &&
+           sscanf(text, MARK "%*[^`]" BEFORE_SUM "%8x", sum) == 1;
 }
 
 enum hm_made_file hm_made_file_compare(struct hm_bytes there, struct hm_bytes sealed)

@@ -13,17 +13,12 @@
 /* ---- output of nginx -V ---- */
 
 /* Finds the value of a configure argument "--NAME=VALUE". Without one `out` is unchanged. */
-static void find_argument(struct hm_bytes printed, const char *name,
-                          char out[HM_PROGRAM_PATH_BYTES])
+static void find_argument(const char *printed, const char *name, char out[HM_PROGRAM_PATH_BYTES])
 {
-    size_t size = strlen(name);
-    const uint8_t *at = memmem(printed.data, printed.size, name, size);
+    const char *at = strstr(printed, name);
     if (at) {
-        struct hm_bytes rest = {at + size, printed.size - (size_t)(at - printed.data) - size};
-        struct hm_bytes line;
-        if (hm_text_line(&rest, &line)) {
-            (void)hm_text_copy(hm_text_word(&line), out, HM_PROGRAM_PATH_BYTES);
-        }
+        at += strlen(name);
+        snprintf(out, HM_PROGRAM_PATH_BYTES, "%.*s", (int)strcspn(at, " \t\r\n"), at);
     }
 }
 
@@ -37,24 +32,11 @@ static void complete(const char *prefix, char path[HM_PROGRAM_PATH_BYTES])
     }
 }
 
-bool hm_nginx_parse(struct hm_bytes printed, struct hm_nginx_install *out)
+bool hm_nginx_parse(const char *printed, struct hm_nginx_install *out)
 {
-    static const char head[] = "nginx version: ";
-    const uint8_t *at = memmem(printed.data, printed.size, head, sizeof head - 1);
-    if (at == NULL) {
-        return false;
-    }
-    struct hm_bytes rest = {at + sizeof head - 1,
-                            printed.size - (size_t)(at - printed.data) - (sizeof head - 1)};
-    struct hm_bytes line;
-    if (!hm_text_line(&rest, &line)) {
-        return false;
-    }
-    struct hm_bytes word = hm_text_word(&line); /* "nginx/1.22.1", or the name of a variant */
-    const uint8_t *slash = word.size ? memchr(word.data, '/', word.size) : NULL;
-    size_t before = slash ? (size_t)(slash - word.data) + 1 : 0;
-    if (!slash || !hm_text_copy((struct hm_bytes){word.data + before, word.size - before},
-                                out->version, sizeof out->version)) {
+    const char *at =
+        strstr(printed, "nginx version: "); /* "nginx/1.22.1", or the name of a variant */
+    if (!at || sscanf(at, "nginx version: %*[^/ \n]/%31s", out->version) != 1) {
         return false;
     }
     strncpy(out->prefix, "/usr/local/nginx", sizeof out->prefix);
@@ -120,7 +102,7 @@ bool hm_nginx_find(struct hm_nginx_install *out)
     }
     const char *const argv[] = {out->binary, "-V", NULL};
     bool good = hm_program_run(argv, ANSWER_MS, &said) == HM_OK && said.exit_code == 0 &&
-                hm_nginx_parse(hm_buf_view(&said.output), out);
+                hm_nginx_parse(hm_buf_text(&said.output), out);
     if (!good) {
         return false;
     }

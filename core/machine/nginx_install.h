@@ -22,7 +22,7 @@ bool hm_nginx_find(struct hm_nginx_install *out);
 
 /* Reads version, prefix, conf and modules from the output of `nginx -V`, with nginx's defaults for
  * missing ones. False: this is other output. */
-bool hm_nginx_parse(struct hm_bytes printed, struct hm_nginx_install *out);
+bool hm_nginx_parse(const char *printed, struct hm_nginx_install *out);
 /* True if this configuration loads hivemind's module. */
 bool hm_nginx_loads_module(struct hm_bytes conf);
 

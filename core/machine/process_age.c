@@ -5,33 +5,21 @@
 
 #include <ctype.h>
 #include <glob.h>
+#include <inttypes.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-/* Words of /proc/PID/stat after the program's name, which may contain blanks and brackets. */
-enum { STAT_PARENT = 1, STAT_START = 19 };
+/* What /proc/PID/stat has after the program's name, which may contain blanks and brackets: the
+ * state, the parent, 17 other numbers, and the start. */
+#define STAT_FIELDS \
+    ") %*c %d %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %*s %" SCNu64
 
-bool hm_process_parse_stat(struct hm_bytes text, int *parent, uint64_t *start_ticks)
+bool hm_process_parse_stat(const char *text, int *parent, uint64_t *start_ticks)
 {
-    const uint8_t *bracket = text.size ? memrchr(text.data, ')', text.size) : NULL;
-    char word[24];
-    if (!bracket) {
-        return false;
-    }
-    struct hm_bytes rest = {bracket + 1, (size_t)(text.data + text.size - bracket) - 1};
-    for (int i = 0; i <= STAT_START; i++) {
-        if (!hm_text_copy(hm_text_word(&rest), word, sizeof word) || !*word) {
-            return false;
-        }
-        if (i == STAT_PARENT) {
-            *parent = atoi(word);
-        }
-    }
-    *start_ticks = strtoull(word, NULL, 10);
-    return true;
+    const char *bracket = strrchr(text, ')');
+    return bracket && sscanf(bracket, STAT_FIELDS, parent, start_ticks) == 2;
 }
 
 static bool read_stat(const char *pid, int *parent, uint64_t *start_ticks)
@@ -40,7 +28,7 @@ static bool read_stat(const char *pid, int *parent, uint64_t *start_ticks)
     HM_LOCAL(hm_buf, text);
     snprintf(path, sizeof path, "/proc/%.20s/stat", pid);
     return hm_text_read(path, &text) &&
-           hm_process_parse_stat(hm_buf_view(&text), parent, start_ticks);
+           hm_process_parse_stat(hm_buf_text(&text), parent, start_ticks);
 }
 
 static uint64_t find_youngest_child(int pid, uint64_t start_ticks)

@@ -10,4 +10,4 @@
 bool hm_process_is_older(int pid, bool workers, const char *const *paths);
 
 /* Reads the parent, and the start in clock ticks since boot, from the text of /proc/PID/stat. */
-bool hm_process_parse_stat(struct hm_bytes text, int *parent, uint64_t *start_ticks);
+bool hm_process_parse_stat(const char *text, int *parent, uint64_t *start_ticks);
