@@ -214,7 +214,7 @@ static void try_servers(struct hm_doctor *doctor)
 
 void hm_check_zones(struct hm_doctor *doctor)
 {
-    json_t *zones = hm_doctor_ask_role(doctor, "dns", HM_ROLE_ASK_UNEVEN);
+    json_auto_t *zones = hm_doctor_ask_role(doctor, "dns", HM_ROLE_ASK_UNEVEN);
     const json_t *zone = json_array_get(zones, 0);
     char more[32] = "";
     if (zone) {
@@ -232,7 +232,6 @@ void hm_check_zones(struct hm_doctor *doctor)
                                                     "was given up"
                                                   : "");
     }
-    json_decref(zones);
     try_servers(doctor);
     /* A start takes what is committed, also when the file was changed before it. */
     static const char way_out[] = "`hivemind dns commit ";

@@ -265,9 +265,8 @@ static void find_user(struct hm_doctor *doctor)
 
 const char *hm_doctor_fact(struct hm_doctor *doctor, const char *key)
 {
-    struct hm_bytes wanted = hm_bytes_of_text(key);
-    const struct hm_pair *fact = HM_FIND(doctor->status.facts, doctor->status.facts_count, one,
-                                         hm_bytes_equal(one->key, wanted));
+    const struct hm_pair *fact =
+        HM_FIND(doctor->status.facts, doctor->status.facts_count, one, hm_text_is(one->key, key));
     return fact ? hm_arena_text(&doctor->arena, (const char *)fact->value.data, fact->value.size)
                 : NULL;
 }
@@ -386,20 +385,18 @@ json_t *hm_doctor_ask_role(struct hm_doctor *doctor, const char *role, uint32_t 
 static void ask_all(struct hm_doctor *doctor)
 {
     struct hm_message reply;
-    struct hm_message control = HM_MSG(control_query);
-    struct hm_message paths = HM_MSG(paths);
-    struct hm_message services = HM_MSG(services_query);
     hm_doctor_ask_status(doctor);
-    doctor->has_control = hm_doctor_ask(doctor, &control, HM_MSG_control_reply, &reply);
+    doctor->has_control =
+        hm_doctor_ask(doctor, &HM_MSG(control_query), HM_MSG_control_reply, &reply);
     if (doctor->has_control) {
         doctor->control = reply.control_reply;
     }
-    /* Releases that do not report their number do not know this question. */
-    if (hm_doctor_fact(doctor, "release") && hm_doctor_ask(doctor, &paths, HM_MSG_paths, &reply)) {
+    if (hm_doctor_fact(doctor, "release") &&
+        hm_doctor_ask(doctor, &HM_MSG(paths), HM_MSG_paths, &reply)) {
         doctor->paths = reply.paths;
     }
     if (hm_doctor_fact(doctor, "services") &&
-        hm_doctor_ask(doctor, &services, HM_MSG_services_reply, &reply)) {
+        hm_doctor_ask(doctor, &HM_MSG(services_query), HM_MSG_services_reply, &reply)) {
         doctor->services = reply.services_reply;
     }
 }

@@ -16,18 +16,18 @@ static void look_at_event(struct hm_doctor *doctor, struct others *others,
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message body;
-    struct hm_reader in = hm_reader_of(event->body);
-    const struct hm_member *member =
-        hm_message_decode(&in, &arena, &body) == HM_OK ? hm_event_member(&body) : NULL;
-    size_t at = 0;
-    while (member && at < others->count &&
-           !hm_name_equal_nocase(&others->names[at], &member->name)) {
-        at++;
+    const struct hm_member *member = hm_message_decode_first(event->body, &arena, &body) == HM_OK
+                                         ? hm_event_member(&body)
+                                         : NULL;
+    if (!member) {
+        return;
     }
-    if (member && !hm_member_has_role(member, "control") && at == others->count) {
+    struct hm_name *known =
+        HM_FIND(others->names, others->count, name, hm_name_equal_nocase(name, &member->name));
+    if (!hm_member_has_role(member, "control") && !known) {
         HM_APPEND(others->names, others->count) = member->name;
-    } else if (member && hm_member_has_role(member, "control") && at < others->count) {
-        others->names[at] = others->names[--others->count];
+    } else if (hm_member_has_role(member, "control") && known) {
+        *known = others->names[--others->count];
         hm_doctor_note(
             doctor,
             "%s has role control since %s, and was a member without it before. If nobody "

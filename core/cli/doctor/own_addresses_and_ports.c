@@ -32,12 +32,11 @@ static void check_tunnel(struct hm_doctor *doctor)
     }
     if (is_tunnel && beside && hm_route_default_source(own.family, &route) &&
         hm_addr_same_ip(&route, &own)) {
-        char other[HM_ADDR_TEXT_BYTES];
         hm_doctor_note(doctor,
                        "others reach this node at %s, the address of a tunnel to which the default "
                        "route leads; if they are in the network of %s, write `advertise: %s` into "
                        "%s, and restart the node",
-                       HM_IP_TEXT(&own), hm_addr_format_ip(&beside->addr, other), other,
+                       HM_IP_TEXT(&own), HM_IP_TEXT(&beside->addr), HM_IP_TEXT(&beside->addr),
                        doctor->file);
     }
 }
@@ -127,8 +126,7 @@ void hm_check_port(struct hm_doctor *doctor)
  * for all other names. */
 static bool is_resolver(const struct hm_port_owner *owner)
 {
-    enum hm_resolver_kind kind = hm_resolver_kind_of(owner->program, owner->unit);
-    return kind >= HM_RESOLVER_RESOLVED;
+    return hm_resolver_kind_of(owner->program, owner->unit) >= HM_RESOLVER_RESOLVED;
 }
 
 static void fix_dns_port(struct hm_doctor *doctor, const struct hm_conf_node *line,

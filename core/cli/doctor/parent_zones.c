@@ -19,17 +19,6 @@ struct parent {
     bool has_before; /* that of the key before */
 };
 
-static struct hm_bytes find_fact(const struct hm_doctor *doctor, const char *kind,
-                                 struct hm_bytes zone)
-{
-    struct hm_bytes head = hm_bytes_of_text(kind);
-    const struct hm_pair *fact =
-        HM_FIND(doctor->status.facts, doctor->status.facts_count, one,
-                hm_bytes_begin(one->key, head) && one->key.size == head.size + zone.size &&
-                    memcmp(one->key.data + head.size, zone.data, zone.size) == 0);
-    return fact ? fact->value : (struct hm_bytes){0};
-}
-
 /* Is this the DS record of a fact? Of one with another kind of digest only the key's tag and
  * algorithm are compared. */
 static bool is_record(struct hm_bytes wanted, const struct hm_bytes *data, const char *text)
@@ -101,16 +90,15 @@ static void fix_record(struct hm_doctor *doctor, const char *zone, struct hm_byt
 
 /* `before` ends with a time when the zone's old key goes by itself. */
 static void judge_records(struct hm_doctor *doctor, const char *zone, struct hm_bytes wanted,
-                          struct hm_bytes before, const struct parent *parent)
+                          const char *before, const struct parent *parent)
 {
-    const char *until = before.size ? memmem(before.data, before.size, "until ", 6) : NULL;
-    int until_size = until ? (int)((const char *)before.data + before.size - until) - 6 : 0;
+    const char *until = strstr(before, "until ");
     if (parent->count == 0) {
         hm_doctor_note(doctor,
                        "zone %s is signed, but its parent zone has no DS record of it, so nobody "
                        "checks the signatures. It is to have: %s. IN DS %.*s",
                        zone, zone, HM_TEXT(wanted));
-    } else if (parent->has_wanted && before.size && !until) {
+    } else if (parent->has_wanted && *before && !until) {
         hm_doctor_note(doctor,
                        "the parent zone of %s has the DS record of the new key: `hivemind dns roll "
                        "%s` ends the replacement",
@@ -118,8 +106,8 @@ static void judge_records(struct hm_doctor *doctor, const char *zone, struct hm_
     } else if (!parent->has_wanted && parent->has_before && until) {
         hm_doctor_find(doctor,
                        "the parent zone of %s has the DS record of the old key only, which goes at "
-                       "%.*s: from then on resolvers take all answers for forged",
-                       zone, until_size, until + 6);
+                       "%s: from then on resolvers take all answers for forged",
+                       zone, until + strlen("until "));
         fix_record(doctor, zone, wanted);
     } else if (!parent->has_wanted && parent->has_before) {
         hm_doctor_note(doctor,
@@ -135,37 +123,30 @@ static void judge_records(struct hm_doctor *doctor, const char *zone, struct hm_
     }
 }
 
-/* The server to ask; false: this machine has none. */
-static bool find_resolver(const struct hm_doctor *doctor, struct hm_addr *out)
-{
-    struct hm_local_resolver resolver;
-    if (!hm_addr_is_none(&doctor->resolver)) {
-        *out = doctor->resolver;
-        return true;
-    }
-    hm_resolver_find(&resolver);
-    *out = resolver.server;
-    return !hm_addr_is_none(out);
-}
-
 void hm_check_parent_zones(struct hm_doctor *doctor)
 {
     struct hm_bytes head = hm_bytes_of_text("dns.ds.");
-    struct hm_addr server;
-    enum answer answer = find_resolver(doctor, &server) ? ANSWERED : NO_ANSWER;
+    struct hm_local_resolver resolver = {.server = doctor->resolver};
+    if (hm_addr_is_none(&resolver.server)) {
+        hm_resolver_find(&resolver);
+    }
+    enum answer answer = hm_addr_is_none(&resolver.server) ? NO_ANSWER : ANSWERED;
     bool is_signed = false;
     HM_EACH(doctor->status.facts, doctor->status.facts_count, fact) {
         if (!hm_bytes_begin(fact->key, head)) {
             continue;
         }
-        char zone[256];
+        char zone[256], key[300];
         struct parent parent = {0};
         struct hm_bytes name = {fact->key.data + head.size, fact->key.size - head.size};
-        struct hm_bytes before = find_fact(doctor, "dns.ds-before.", name);
         snprintf(zone, sizeof zone, "%.*s", HM_TEXT(name));
+        snprintf(key, sizeof key, "dns.ds-before.%s", zone);
+        const char *told = hm_doctor_fact(doctor, key);
+        const char *before = told ? told : "";
         is_signed = true;
-        answer =
-            answer == NO_ANSWER ? answer : ask_parent(&server, zone, fact->value, before, &parent);
+        answer = answer == NO_ANSWER ? answer
+                                     : ask_parent(&resolver.server, zone, fact->value,
+                                                  hm_bytes_of_text(before), &parent);
         if (answer == ANSWERED) {
             judge_records(doctor, zone, fact->value, before, &parent);
         } else if (answer == OWN_ANSWER) {
@@ -173,7 +154,7 @@ void hm_check_parent_zones(struct hm_doctor *doctor)
                 doctor,
                 "%s, whom this machine asks for names, asks the zone %s itself for its DS record. "
                 "One that knows the parent zone can be named: `hivemind doctor --resolver ADDRESS`",
-                HM_ADDR_TEXT(&server), zone);
+                HM_ADDR_TEXT(&resolver.server), zone);
         }
         hm_buf_fini(&parent.records);
     }
