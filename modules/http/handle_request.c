@@ -462,14 +462,26 @@ static bool find_route(struct hm_http_call *call, const struct hm_http_target *t
     return call->route != NULL;
 }
 
+/* Reads the target, finds its route, and checks the client's right. False: the request was
+ * answered. */
+static bool admit(struct hm_http_call *call, struct hm_http_target *target)
+{
+    const char *text = call->request->target;
+    const char *last = hm_http_routes_last_part(call->api->routes, text);
+    HM_LOCAL(hm_buf, why);
+    if (!hm_http_target_read(text, last, &call->arena, target, &why)) {
+        hm_http_refuse(call, 400, "%.*s", HM_TEXT(why));
+        return false;
+    }
+    return find_route(call, target) && hm_http_is_allowed(call, call->route->right);
+}
+
 static void dispatch(struct hm_http_call *call, bool shares)
 {
     struct hm_http_request *request = call->request;
     struct hm_http_target target;
     HM_LOCAL(hm_buf, why);
-    if (!hm_http_target_read(request->target, &call->arena, &target, &why)) {
-        hm_http_refuse(call, 400, "%.*s", HM_TEXT(why));
-    } else if (find_route(call, &target) && hm_http_is_allowed(call, call->route->right)) {
+    if (admit(call, &target)) {
         struct hm_bytes body = hm_http_reads(request->method) || call->route->raw
                                    ? (struct hm_bytes){0}
                                    : hm_buf_view(&request->body);
@@ -509,14 +521,9 @@ void hm_http_api_check_head(void *context, struct hm_http_request *request)
     struct hm_http_grant grant;
     bool by_cookie;
     struct hm_http_target target;
-    HM_LOCAL(hm_buf, why);
     hm_http_identify(context, request, &grant, &by_cookie);
     struct hm_http_call *call = begin_call(context, request, &grant, by_cookie);
-    if (!hm_http_target_read(request->target, &call->arena, &target, &why)) {
-        hm_http_refuse(call, 400, "%.*s", HM_TEXT(why));
-    } else if (find_route(call, &target)) {
-        (void)hm_http_is_allowed(call, call->route->right);
-    }
+    (void)admit(call, &target);
     if (!request->replied) {
         hm_http_api_end(context, request);
         request->user = NULL;

@@ -38,6 +38,10 @@ struct hm_http_route {
 /* The routes of this folder; NULL-terminated. */
 extern const struct hm_http_route *const hm_http_routes_own[];
 
+/* Where the last part of a path of Consul's API begins, if it is a key or the ID of a service or a
+ * check: clients do not encode the slashes in these. NULL: the path has no such part. */
+const char *hm_http_routes_last_part(const struct hm_http_route *const *routes, const char *target);
+
 /* Finds the route of a request in `routes`, which is NULL-terminated. NULL: there is none, and a
  * status and a sentence say why; for status 405 `allow` gets the allowed methods as a C string. */
 const struct hm_http_route *hm_http_routes_find(const struct hm_http_route *const *routes,

@@ -63,33 +63,10 @@ static bool read_argument(const char *text, size_t size, struct hm_arena *arena,
     return argument->value != NULL;
 }
 
-/* Where the last part of a path of Consul's API begins, if it is a key or the ID of a service or a
- * check: clients do not encode the slashes in these. NULL: the path has no such part. */
-static const char *find_last_part(const char *target)
-{
-    static const char *const heads[] = {"/v1/kv/",
-                                        "/v1/agent/service/deregister/",
-                                        "/v1/agent/service/maintenance/",
-                                        "/v1/agent/service/",
-                                        "/v1/agent/check/deregister/",
-                                        "/v1/agent/check/pass/",
-                                        "/v1/agent/check/warn/",
-                                        "/v1/agent/check/fail/",
-                                        "/v1/agent/check/update/",
-                                        NULL};
-    for (const char *const *head = heads; *head; head++) {
-        if (strncmp(target, *head, strlen(*head)) == 0) {
-            return target + strlen(*head);
-        }
-    }
-    return NULL;
-}
-
-bool hm_http_target_read(const char *target, struct hm_arena *arena, struct hm_http_target *out,
-                         struct hm_buf *why)
+bool hm_http_target_read(const char *target, const char *last, struct hm_arena *arena,
+                         struct hm_http_target *out, struct hm_buf *why)
 {
     const char *at = target;
-    const char *last = find_last_part(target);
     *out = (struct hm_http_target){0};
     if (*at != '/') {
         hm_buf_append_text(why, "the path of a URL begins with /");

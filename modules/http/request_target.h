@@ -22,9 +22,10 @@ struct hm_http_target {
 
 /* Parses a target; the texts are in `arena`. False, with a sentence in `why`: it has too many
  * parts, or text that is no UTF-8 or has control characters. In `note` and `reason` of
- * Consul's API such bytes become question marks. */
-bool hm_http_target_read(const char *target, struct hm_arena *arena, struct hm_http_target *out,
-                         struct hm_buf *why);
+ * Consul's API such bytes become question marks. From `last` on, unless that is NULL, the path is
+ * one part, with its slashes. */
+bool hm_http_target_read(const char *target, const char *last, struct hm_arena *arena,
+                         struct hm_http_target *out, struct hm_buf *why);
 
 /* Cuts a parameter out of a target, and returns its decoded value, for hm_free. NULL: it is not
  * there, or its text is invalid. */

@@ -22,7 +22,8 @@ static void read_request(const char *method, const char *target_text, struct hm_
     struct hm_buf why = {0};
     struct hm_buf allow = {0};
     unsigned http_status = 0;
-    if (!hm_http_target_read(target_text, &arena, &target, &why)) {
+    const char *last = hm_http_routes_last_part(all_routes(), target_text);
+    if (!hm_http_target_read(target_text, last, &arena, &target, &why)) {
         assert_told(&why);
     } else {
         const struct hm_http_route *route =

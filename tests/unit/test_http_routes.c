@@ -2,6 +2,7 @@
 #include "core/base/memory.h"
 #include "core/conf/value.h"
 #include "modules/http/consul_blocking.h"
+#include "modules/http/consul_catalog.h"
 #include "modules/http/describe_routes.h"
 #include "modules/http/match_route.h"
 #include "tests/unit/test.h"
@@ -19,31 +20,49 @@ static void assert_said(struct hm_buf *why, const char *said)
 
 /* ---- targets ---- */
 
+static bool read_consul(const char *text, struct hm_arena *arena, struct hm_http_target *target,
+                        struct hm_buf *why)
+{
+    const struct hm_http_route *routes[64] = {0};
+    const struct hm_http_route *const tables[] = {hm_http_consul_agent, hm_http_consul_checks,
+                                                  hm_http_consul_keys};
+    for (size_t i = 0, count = 0; i < HM_COUNT(tables); i++) {
+        for (const struct hm_http_route *route = tables[i]; route->method; route++) {
+            routes[count++] = route;
+        }
+    }
+    return hm_http_target_read(text, hm_http_routes_last_part(routes, text), arena, target, why);
+}
+
 TEST(test_target)
 {
     struct hm_arena arena = {0};
     struct hm_http_target target;
     struct hm_buf why = {0};
     assert_true(
-        hm_http_target_read("/names/a%2Fb%20c+d?owner=x+y%26z&all&=", &arena, &target, &why));
+        hm_http_target_read("/names/a%2Fb%20c+d?owner=x+y%26z&all&=", NULL, &arena, &target, &why));
     assert_int_equal(target.segment_count, 2);
     assert_string_equal(target.segments[1], "a/b c+d");
     assert_int_equal(target.argument_count, 3);
     assert_string_equal(target.arguments[0].value, "x y&z");
     assert_string_equal(target.arguments[1].name, "all");
     assert_string_equal(target.arguments[1].value, "");
-    assert_true(hm_http_target_read("/", &arena, &target, &why));
+    assert_true(hm_http_target_read("/", NULL, &arena, &target, &why));
     assert_int_equal(target.segment_count, 0);
-    assert_true(hm_http_target_read("/services/", &arena, &target, &why));
+    assert_true(hm_http_target_read("/services/", NULL, &arena, &target, &why));
     assert_int_equal(target.segment_count, 1);
     /* The key of Consul's API is one part, with its slashes. */
-    assert_true(hm_http_target_read("/v1/kv/a/b%20c/?keys", &arena, &target, &why));
+    assert_true(read_consul("/v1/kv/a/b%20c/?keys", &arena, &target, &why));
     assert_int_equal(target.segment_count, 3);
     assert_string_equal(target.segments[2], "a/b c/");
-    assert_true(hm_http_target_read("/v1/kv/?keys", &arena, &target, &why));
+    assert_true(read_consul("/v1/kv/?keys", &arena, &target, &why));
     assert_int_equal(target.segment_count, 3);
     assert_string_equal(target.segments[2], "");
-    assert_true(hm_http_target_read("/v1/kv", &arena, &target, &why));
+    assert_true(read_consul("/v1/agent/service/deregister/a/b", &arena, &target, &why));
+    assert_string_equal(target.segments[4], "a/b");
+    assert_true(read_consul("/v1/agent/service/a/b", &arena, &target, &why));
+    assert_string_equal(target.segments[3], "a/b");
+    assert_true(read_consul("/v1/kv", &arena, &target, &why));
     assert_int_equal(target.segment_count, 2);
     hm_arena_fini(&arena);
 }
@@ -101,7 +120,7 @@ TEST(test_wrong_targets)
         struct hm_arena arena = {0};
         struct hm_http_target target;
         struct hm_buf why = {0};
-        assert_false(hm_http_target_read(cases[i].target, &arena, &target, &why));
+        assert_false(hm_http_target_read(cases[i].target, NULL, &arena, &target, &why));
         assert_said(&why, cases[i].said);
         hm_arena_fini(&arena);
     }
@@ -132,7 +151,7 @@ static const struct hm_http_route *find(const char *method, const char *path, un
 {
     struct hm_arena arena = {0};
     struct hm_http_target target;
-    assert_true(hm_http_target_read(path, &arena, &target, why));
+    assert_true(hm_http_target_read(path, NULL, &arena, &target, why));
     const struct hm_http_route *route =
         hm_http_routes_find(routes, method, &target, http_status, allow, why);
     hm_arena_fini(&arena);
@@ -168,7 +187,7 @@ static struct hm_conf *read_parameters(const struct hm_http_route *route, const 
 {
     struct hm_arena arena = {0};
     struct hm_http_target target;
-    assert_true(hm_http_target_read(path, &arena, &target, why));
+    assert_true(hm_http_target_read(path, NULL, &arena, &target, why));
     struct hm_conf *conf = hm_http_routes_read(route, &target, hm_bytes_of_text(body), why);
     hm_arena_fini(&arena);
     return conf;
