@@ -60,12 +60,6 @@ static void post_service(struct hm_http_call *call, const struct hm_message *rep
     }
 }
 
-#define WAIT_KEY                                                                            \
-    {                                                                                       \
-        .name = "wait", .type = HM_CONF_DURATION, .fallback = "5s", .min = 1, .max = 50000, \
-        .help = "how long to wait for those who serve it"                                   \
-    }
-
 static const struct hm_conf_key announce_keys[] = {
     {"name", HM_CONF_SERVICE, .required = true,
      .help = "what it is called; machines that serve the same use the same name"},
@@ -79,7 +73,8 @@ static const struct hm_conf_key announce_keys[] = {
      .help = "free words, at most 32"},
     {"vhosts", HM_CONF_DOMAIN, HM_CONF_LIST, .unit = "or wildcard",
      .help = "virtual hosts that it answers for, at most 64"},
-    WAIT_KEY,
+    {"wait", HM_CONF_DURATION, .fallback = "5s", .min = 1, .max = 50000,
+     .help = "how long to wait for those who serve it"},
 };
 
 const struct hm_http_route hm_http_post_service = {

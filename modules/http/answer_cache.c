@@ -15,11 +15,6 @@ static uint64_t hash_key(const char *key)
     return hm_hash(0, hm_bytes_of_text(key));
 }
 
-void hm_http_shared_hold(struct hm_http_answer_shared *answer)
-{
-    answer->users++;
-}
-
 void hm_http_shared_drop(struct hm_http_answer_shared *answer)
 {
     if (--answer->users == 0) {

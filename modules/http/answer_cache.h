@@ -48,6 +48,5 @@ void hm_http_shared_fill(struct hm_http_shared *shared, struct hm_http_answer_sh
                          struct MHD_Response *response, const char *tag, size_t bytes);
 /* The request for the answer has failed: removes it, so that the next client asks the node. */
 void hm_http_shared_forget(struct hm_http_shared *shared, struct hm_http_answer_shared *answer);
-void hm_http_shared_hold(struct hm_http_answer_shared *answer);
 void hm_http_shared_drop(struct hm_http_answer_shared *answer);
 void hm_http_shared_fini(struct hm_http_shared *shared);

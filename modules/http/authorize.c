@@ -131,8 +131,7 @@ bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_right right)
 bool hm_http_covers(struct hm_http_call *call, const char *subject)
 {
     if (hm_http_grant_covers(call->grant, subject)) {
-        size_t size = subject ? strlen(subject) + 1 : 0;
-        call->subject = size ? memcpy(hm_arena_alloc(&call->arena, size, 1), subject, size) : NULL;
+        call->subject = subject ? hm_arena_text(&call->arena, subject, strlen(subject)) : NULL;
         return true;
     }
     hm_http_refuse(call, 403, "this token may change %s alone, not %s", call->grant->scope,

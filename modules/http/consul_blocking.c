@@ -19,8 +19,7 @@ static _Atomic uint64_t *index_of(struct hm_http_indexes *indexes, const struct 
 void hm_http_indexes_raise(struct hm_http_indexes *indexes, const struct hm_name *service,
                            uint64_t unix_ms)
 {
-    uint64_t latest = atomic_load(&indexes->latest) + 1;
-    latest = latest > unix_ms ? latest : unix_ms;
+    uint64_t latest = hm_max(atomic_load(&indexes->latest) + 1, unix_ms);
     if (service) {
         atomic_store(index_of(indexes, service), latest);
     }

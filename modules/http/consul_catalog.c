@@ -34,6 +34,7 @@ bool hm_http_consul_tagged_id(const struct hm_label *tags, uint32_t count, char 
     return size > 0;
 }
 
+/* `further`: an earlier service of the host has the same name and another port. */
 static void read_id(const struct hm_instance_view *instance, bool further, char *out)
 {
     bool tagged = hm_http_consul_tagged_id(instance->tags, instance->tags_count, out);
@@ -58,9 +59,8 @@ bool hm_http_consul_next(struct hm_http_consul_walk *walk, struct hm_http_consul
             memcmp(at[-1].tags, at->tags, at->tags_count * sizeof *at->tags) == 0) {
             continue; /* another address of the same host */
         }
-        walk->further = same;
         out->instance = at;
-        read_id(at, walk->further, out->id);
+        read_id(at, same, out->id);
         return true;
     }
     return false;
@@ -156,14 +156,13 @@ static void add_catalog(const struct hm_http_call *, const struct hm_http_consul
     const struct hm_instance_view *instance = service->instance;
     json_t *json = node_json(&instance->host_id, &instance->host, &instance->addr);
     json_object_del(json, "Meta");
-    json_t *more = json_pack("{s:{}, s:s, s:s, s:o, s:o, s:o, s:i, s:o, s:b}", "NodeMeta",
-                             "ServiceID", service->id, "ServiceName", instance->service.text,
-                             "ServiceTags", hm_http_consul_tags_json(instance), "ServiceMeta",
-                             meta_json(instance), "ServiceAddress", ip_json(&instance->addr),
-                             "ServicePort", (int)instance->addr.port, "ServiceWeights",
-                             weights_json(instance), "ServiceEnableTagOverride", 0);
+    json_auto_t *more = json_pack("{s:{}, s:s, s:s, s:o, s:o, s:o, s:i, s:o, s:b}", "NodeMeta",
+                                  "ServiceID", service->id, "ServiceName", instance->service.text,
+                                  "ServiceTags", hm_http_consul_tags_json(instance), "ServiceMeta",
+                                  meta_json(instance), "ServiceAddress", ip_json(&instance->addr),
+                                  "ServicePort", (int)instance->addr.port, "ServiceWeights",
+                                  weights_json(instance), "ServiceEnableTagOverride", 0);
     json_object_update(json, more);
-    json_decref(more);
     json_array_append_new(list, json);
 }
 
@@ -390,16 +389,9 @@ static const char *const states[] = {"any", "passing", "warning", "critical", NU
     {"index", HM_CONF_INTEGER, .help = "X-Consul-Index of the answer before"},       \
     {"wait", HM_CONF_DURATION, .help = "how long to wait for another one"},          \
     HM_HTTP_CONSUL_DC, HINT("stale"), HINT("consistent"), HINT("cached"), HINT("near"), HINT("pretty")
+#define SERVICE_KEY {"service", HM_CONF_TEXT, .min = 1, .max = HM_NAME_MAX, .help = "its name"}
+#define TAG_KEY {"tag", HM_CONF_TEXT, HM_CONF_LIST, .help = "only with all of these"}
 /* clang-format on */
-#define SERVICE_KEY                                                                               \
-    {                                                                                             \
-        .name = "service", .type = HM_CONF_TEXT, .min = 1, .max = HM_NAME_MAX, .help = "its name" \
-    }
-#define TAG_KEY                                                     \
-    {                                                               \
-        .name = "tag", .type = HM_CONF_TEXT, .shape = HM_CONF_LIST, \
-        .help = "only with all of these"                            \
-    }
 
 static const struct hm_conf_key common_keys[] = {COMMON_KEYS};
 static const struct hm_conf_key members_keys[] = {HINT("segment"), HINT("wan"), COMMON_KEYS};

@@ -9,10 +9,9 @@
 
 /* The parameter `dc`. A request that is meant for another data centre is refused. */
 extern const char *const hm_http_consul_datacenters[];
-#define HM_HTTP_CONSUL_DC                                                                   \
-    {                                                                                       \
-        "dc", HM_CONF_CHOICE, .choices = hm_http_consul_datacenters, .help = "there is one" \
-    }
+/* clang-format off */
+#define HM_HTTP_CONSUL_DC {"dc", HM_CONF_CHOICE, .choices = hm_http_consul_datacenters, .help = "there is one"}
+/* clang-format on */
 
 /* Tables of routes; each ends with a route without a method. */
 extern const struct hm_http_route hm_http_consul_reads[];
@@ -43,7 +42,6 @@ struct hm_http_consul_service {
 struct hm_http_consul_walk {
     const struct hm_instances_reply *reply;
     size_t next;
-    bool further; /* an earlier service of the host has the same name and another port */
 };
 bool hm_http_consul_next(struct hm_http_consul_walk *walk, struct hm_http_consul_service *out);
 /* The ID that tags give, into HM_HTTP_CONSUL_ID_MAX + 1 bytes. False: they give none. */

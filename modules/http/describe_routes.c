@@ -4,6 +4,7 @@
 #include "core/conf/print.h"
 #include "core/show/column_printer.h"
 #include "core/show/show.h"
+#include "modules/http/api.h"
 #include "modules/http/route_table.h"
 
 #include <ctype.h>
@@ -190,7 +191,7 @@ json_t *hm_http_openapi(const struct hm_http_route *const *routes)
 
 static void get_openapi(struct hm_http_call *call, const struct hm_message *)
 {
-    hm_http_tell(call, 200, hm_http_openapi(hm_http_routes_of(call)));
+    hm_http_tell(call, 200, hm_http_openapi(call->api->routes));
 }
 
 const struct hm_http_route hm_http_get_openapi = {

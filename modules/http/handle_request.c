@@ -139,19 +139,18 @@ static void await(struct hm_http_call *call, const struct hm_http_wait *asked)
     wait->take = take_reply;
     wait->user = call;
     call->asked = true;
+    call->wants_data = true;
     post(call->api, call->api->node->await, wait);
 }
 
 void hm_http_await_own(struct hm_http_call *call, uint64_t index)
 {
-    call->wants_data = true;
     await(call, &(struct hm_http_wait){.index = index, .timeout_ms = OWN_MS});
 }
 
 void hm_http_await(struct hm_http_call *call, const _Atomic uint64_t *watched, uint64_t index,
                    uint32_t wait_ms)
 {
-    call->wants_data = true;
     await(call,
           &(struct hm_http_wait){
               .watched = watched, .index = index, .timeout_ms = wait_ms, .request = call->request});
@@ -197,11 +196,6 @@ static void shrink(struct hm_http_call *call)
     call->grant = NULL;
     hm_arena_fini(&call->arena);
     hm_buf_fini(&call->reason);
-}
-
-const struct hm_http_route *const *hm_http_routes_of(const struct hm_http_call *call)
-{
-    return call->api->routes;
 }
 
 /* ---- answering ---- */
@@ -342,11 +336,10 @@ void hm_http_tell(struct hm_http_call *call, unsigned http_status, json_t *json)
 static void refuse(struct hm_http_call *call, unsigned http_status, struct hm_bytes sentence)
 {
     struct hm_buf body = {0};
-    json_t *json = json_object();
+    json_auto_t *json = json_object();
     json_object_set_new(json, "error", json_stringn((const char *)sentence.data, sentence.size));
     hm_json_append(json, JSON_COMPACT, &body);
     hm_buf_append_text(&body, "\n");
-    json_decref(json);
     struct MHD_Response *response = hm_http_response(&body, media_type(call));
     if (call->challenge) {
         hm_http_response_header(response, "WWW-Authenticate", call->challenge);
@@ -416,7 +409,7 @@ static void send_shared(struct hm_http_request *request, struct hm_http_answer_s
 static void follow(struct hm_http_call *call, struct hm_http_answer_shared *answer)
 {
     call->follows = answer;
-    hm_http_shared_hold(answer);
+    answer->users++;
     call->next = answer->followers;
     answer->followers = call;
 }

@@ -138,9 +138,6 @@ void hm_http_await(struct hm_http_call *call, const _Atomic uint64_t *watched, u
 /* Stores `body` over restarts (hm_http_node.keep). Takes the bytes of `body`. */
 void hm_http_keep(struct hm_http_call *call, struct hm_buf *body);
 
-/* All routes, NULL-terminated. */
-const struct hm_http_route *const *hm_http_routes_of(const struct hm_http_call *call);
-
 /* ---- answering ---- */
 
 /* Answers with JSON. Takes `json` over. */

@@ -1,5 +1,6 @@
 /* Role `http`: passes the questions of the HTTP thread to the node. */
 #include "core/base/memory.h"
+#include "core/base/words.h"
 #include "core/io/clock.h"
 #include "core/state/consul_records.h"
 #include "modules/http/all_routes.h"
@@ -300,9 +301,7 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
 static uint64_t next_index(struct hm_module_ctx *ctx)
 {
     struct http *http = hm_module_state(ctx);
-    uint64_t now = hm_wall_ms();
-    uint64_t next = atomic_load(&http->api.indexes.latest) + 1;
-    next = next > now ? next : now;
+    uint64_t next = hm_max(atomic_load(&http->api.indexes.latest) + 1, hm_wall_ms());
     if (next > http->index_kept) {
         HM_LOCAL(hm_buf, text);
         http->index_kept = next + INDEX_AHEAD;
@@ -316,10 +315,8 @@ static uint64_t next_index(struct hm_module_ctx *ctx)
 static void begin_indexes(struct hm_module_ctx *ctx)
 {
     struct http *http = hm_module_state(ctx);
-    struct hm_bytes kept = hm_module_kept(ctx, INDEX);
-    char text[24] = "";
-    memcpy(text, kept.data ? kept.data : (const uint8_t *)"",
-           kept.size < sizeof text ? kept.size : 0);
+    char text[24];
+    (void)hm_text_copy(hm_module_kept(ctx, INDEX), text, sizeof text);
     http->index_kept = strtoull(text, NULL, 10);
     atomic_store(&http->api.indexes.latest, http->index_kept);
     hm_http_indexes_raise_all(&http->api.indexes, next_index(ctx));

@@ -207,9 +207,8 @@ struct hm_conf *hm_http_routes_read(const struct hm_http_route *route,
 {
     HM_LOCAL(hm_conf_errors, errors);
     struct hm_conf *conf = hm_conf_new(&route->parameters, HM_CONF_WHOLE);
-    json_t *values = read_url(route, target);
+    json_auto_t *values = read_url(route, target);
     add_json(conf, URL, values, &errors);
-    json_decref(values);
     if ((body.size == 0 || add_body(conf, body, &errors, why)) &&
         hm_conf_finish(conf, &errors) != HM_OK) {
         tell_errors(&errors, why);
