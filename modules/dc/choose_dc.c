@@ -65,10 +65,10 @@ static uint64_t answer_with(struct hm_module_ctx *ctx, const char *gip, const ch
         hm_dns_stored_sets_write(&(struct hm_dns_stored_sets){sets + (four == 0), types}, &value);
     }
     snprintf(key, sizeof key, "%s %s gip", zone ? zone : "", within);
-    struct hm_name scope = hm_name_of(HM_GIP_SCOPE);
     const struct hm_module_record *record =
-        hm_module_find_record(hm_module_records(ctx), &scope, hm_bytes_of_text(gip));
-    struct hm_module_condition same = {scope, hm_bytes_of_text(gip), record ? record->index : 0};
+        hm_role_record(ctx, HM_GIP_SCOPE, hm_bytes_of_text(gip));
+    struct hm_module_condition same = {hm_name_of(HM_GIP_SCOPE), hm_bytes_of_text(gip),
+                                       record ? record->index : 0};
     struct hm_module_change change = {hm_name_of("zone_records"), hm_bytes_of_text(key),
                                       value.size > 0, hm_buf_view(&value)};
     if (!zone || hm_bytes_equal(hm_gip_record(ctx, "zone_records", key), change.value)) {

@@ -48,8 +48,6 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
     char word[HM_GIP_NAME_MAX + 1] = "";
     struct hm_gip gip;
     struct hm_gip zone_service = {.count = 0};
-    struct hm_name scope = hm_name_of(HM_GIP_SCOPE);
-    size_t first = hm_module_records_after(hm_module_records(ctx), &scope, (struct hm_bytes){0});
     if (number == HM_DC_DRAIN) {
         hm_buf_append_text(why, *text == '1' ? "the other DCs answer for this one"
                                              : "this DC answers for itself");
@@ -82,7 +80,7 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
                hm_gip_own_addrs(ctx, "", &zone_service, false).is_healthy) {
         hm_buf_printf(why, "%s is the name of service %s", name, word);
     } else if (hm_gip_check_zone(ctx, name, why) && !hm_gip_record(ctx, HM_GIP_SCOPE, name).size &&
-               hm_module_record_at(hm_module_records(ctx), &scope, first + HM_DC_GIPS_MAX - 1)) {
+               hm_role_next_record(ctx, HM_GIP_SCOPE, &(size_t){HM_DC_GIPS_MAX - 1})) {
         hm_buf_printf(why, "there are %u GIPs, which is the limit", HM_DC_GIPS_MAX);
     } else if (!why->size) {
         hm_buf_printf(why, "%s is a GIP", name);

@@ -112,12 +112,11 @@ static void lead_sites(struct hm_module_ctx *ctx, uint64_t token, const struct h
                        const char *zone)
 {
     struct hm_vips *vips = hm_module_state(ctx);
-    struct hm_name scope = hm_name_of(HM_SCOPE_ZONES);
     char key[HM_ADDR_TEXT_BYTES + 1] = " ";
     hm_addr_format_ip(addr, key + 1);
     struct hm_module_change change = {hm_name_of(HM_SITE_VIP_SCOPE), hm_bytes_of_text(key), true,
                                       hm_bytes_of_text(zone)};
-    if (*zone && !hm_module_find_record(hm_module_records(ctx), &scope, change.value)) {
+    if (*zone && !hm_role_record(ctx, HM_SCOPE_ZONES, change.value)) {
         hm_vip_tell(ctx, &token, HM_NOT_FOUND, "", "no zone %s: `hivemind dns zones`", zone);
     } else if (vips->lead_token) {
         hm_vip_tell(ctx, &token, HM_BUSY, "", "another VIP is being changed: try again");

@@ -45,8 +45,7 @@ void hm_vip_write_record(struct hm_module_ctx *ctx, struct hm_vip *vip, const ch
     struct hm_name site_scope = hm_name_of(HM_SITE_VIP_SCOPE);
     struct hm_module_change changes[] = {{scope, key, holder && *holder, hm_buf_view(&value)},
                                          {site_scope, hm_bytes_of_text(site_key), false, {0}}};
-    bool leads_sites =
-        hm_module_find_record(hm_module_records(ctx), &site_scope, changes[1].key) != NULL;
+    bool leads_sites = hm_role_record(ctx, HM_SITE_VIP_SCOPE, changes[1].key);
     uint32_t count = !holder ? 0 : !*holder && leads_sites ? 2 : 1;
     struct hm_module_write write = {&unchanged, !holder || *holder, changes, count};
     vip->write =

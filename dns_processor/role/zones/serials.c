@@ -49,12 +49,10 @@ static void look_at_zones(struct hm_dns *dns, hm_ms now)
     const struct hm_records *records = hm_module_records(dns->ctx);
     serials->look_at = HM_NEVER;
     for (size_t i = 0; i < dns->zones.count && !serials->write; i++) {
-        HM_LOCAL(hm_arena, arena);
         const struct hm_dns_named *zone = &dns->zones.items[i];
-        const struct hm_module_record *base = hm_dns_record_find(
-            records, HM_DNS_SCOPE_OPTIONS,
-            hm_dns_zone_key(&arena, zone->name, hm_bytes_of_text(HM_DNS_OPTION_SERIAL)));
-        if (base || !hm_dns_committed_is_needed(dns, zone)) {
+        struct hm_bytes base = {0};
+        if (hm_dns_zone_option(records, zone->name, HM_DNS_OPTION_SERIAL, &base) ||
+            !hm_dns_committed_is_needed(dns, zone)) {
             continue;
         }
         serials->look_at = now + HM_DNS_WRITE_AGAIN_MS;
