@@ -68,9 +68,8 @@ static void add_change(struct hm_conf_diff *diff, const char *prefix,
     const struct hm_conf_node *either = after ? after : before;
     struct hm_buf path = {0};
     hm_buf_printf(&path, "%s%s", prefix, either->name);
-    hm_put_u8(&path, 0);
     HM_APPEND(diff->items, diff->count) = (struct hm_conf_change){
-        .path = (char *)path.data,
+        .path = hm_buf_text(&path),
         .live = either->key->live,
         .map = map,
         .before = before,
@@ -112,9 +111,8 @@ static void compare_maps(const struct hm_conf_node *before, const struct hm_conf
 void hm_conf_diff(const struct hm_conf_node *before, const struct hm_conf_node *after,
                   struct hm_conf_diff *out)
 {
-    struct hm_conf_diff diff = {0};
-    compare_maps(before, after, "", &diff);
-    *out = diff;
+    *out = (struct hm_conf_diff){0};
+    compare_maps(before, after, "", out);
 }
 
 void hm_conf_diff_fini(struct hm_conf_diff *diff)

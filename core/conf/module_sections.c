@@ -3,11 +3,6 @@
 
 #include <string.h>
 
-static bool has_key(const struct hm_conf_key *keys, size_t count, const char *name)
-{
-    return HM_FIND(keys, count, key, strcmp(key->name, name) == 0) != NULL;
-}
-
 static size_t add_part(struct hm_conf_key *keys, size_t count, const struct hm_conf_part *part)
 {
     const struct hm_conf_key section = {
@@ -19,12 +14,10 @@ static size_t add_part(struct hm_conf_key *keys, size_t count, const struct hm_c
     const struct hm_conf_key *rows = part->section ? &section : part->schema->keys;
     size_t row_count = part->section ? 1 : part->schema->count;
     for (size_t i = 0; i < row_count; i++) {
-        if (has_key(keys, count, rows[i].name)) {
-            continue;
+        if (!hm_conf_row(&(struct hm_conf_schema){keys, count, NULL}, rows[i].name)) {
+            keys[count] = rows[i];
+            keys[count++].needs = part->loaded ? NULL : part->module;
         }
-        keys[count] = rows[i];
-        keys[count].needs = part->loaded ? NULL : part->module;
-        count++;
     }
     return count;
 }

@@ -72,12 +72,11 @@ static void manual_section(const struct hm_conf_schema *schema, const char *titl
         static const char *const marks[] = {"", "[]", ".NAME", ".NAME[]"};
         HM_LOCAL(hm_buf, child);
         hm_buf_printf(&child, "%s%s%s%s", path, *path ? "." : "", key->name, marks[key->shape]);
-        hm_put_u8(&child, 0);
         HM_LOCAL(hm_buf, heading);
-        hm_buf_printf(&heading, "`%s`", (const char *)child.data);
+        hm_buf_printf(&heading, "`%s`", hm_buf_text(&child));
         /* A live list or table of maps changes as a whole. */
         bool child_live = live || (key->live && key->shape != HM_CONF_ONE);
-        manual_section(key->child, hm_buf_text(&heading), (const char *)child.data, level + 1,
+        manual_section(key->child, hm_buf_text(&heading), hm_buf_text(&child), level + 1,
                        child_live, out);
     }
 }

@@ -1,6 +1,7 @@
 #include "core/conf/value.h"
 
 #include "core/base/assert.h"
+#include "core/base/words.h"
 #include "core/conf/similar_words.h"
 
 #include <stdlib.h>
@@ -62,9 +63,7 @@ static bool read_with_unit(const char *text, const struct unit *units, size_t co
     if (!read_digits(text, &number, &rest)) {
         return false;
     }
-    while (*rest == ' ') {
-        rest++;
-    }
+    rest += strspn(rest, " ");
     const struct unit *unit = HM_FIND(units, count, one, strcmp(rest, one->word) == 0);
     return unit && !__builtin_mul_overflow(number, unit->factor, out);
 }
@@ -147,12 +146,9 @@ bool hm_conf_read_prefix(const char *text, struct hm_addr *out, int64_t *bits_ou
     const char *slash = strchr(text, '/');
     struct hm_addr addr;
     int64_t bits;
-    if (!slash || (size_t)(slash - text) >= sizeof ip) {
-        return false;
-    }
-    memcpy(ip, text, (size_t)(slash - text));
-    ip[slash - text] = '\0';
-    if (!read_ip(ip, &addr) || !read_integer(slash + 1, &bits)) {
+    struct hm_bytes before = {(const uint8_t *)text, strcspn(text, "/")};
+    if (!slash || !hm_text_copy(before, ip, sizeof ip) || !read_ip(ip, &addr) ||
+        !read_integer(slash + 1, &bits)) {
         return false;
     }
     int64_t bits_max = (int64_t)hm_addr_ip_bytes(&addr) * 8;
@@ -203,21 +199,12 @@ const struct hm_conf_type_words *hm_conf_type_words(enum hm_conf_type type)
     return &type_words[type];
 }
 
-static bool is_host(const char *text, size_t size)
-{
-    char copy[HM_DOMAIN_MAX + sizeof ".:65535"];
-    struct hm_addr host;
-    if (size >= sizeof copy) {
-        return false;
-    }
-    memcpy(copy, text, size + 1);
-    return read_host(copy, &host);
-}
-
 bool hm_conf_name_fits(enum hm_conf_type type, const char *text)
 {
     size_t size = strlen(text);
     struct hm_name name;
+    struct hm_addr host;
+    char copy[HM_DOMAIN_MAX + sizeof ".:65535"];
     switch (type) {
     case HM_CONF_LABEL:
         return hm_name_set(&name, text, size) && hm_name_is_label(&name);
@@ -227,7 +214,7 @@ bool hm_conf_name_fits(enum hm_conf_type type, const char *text)
     case HM_CONF_DOMAIN:
         return hm_name_is_domain(hm_bytes_of_text(text));
     case HM_CONF_HOST:
-        return is_host(text, size);
+        return hm_text_copy(hm_bytes_of_text(text), copy, sizeof copy) && read_host(copy, &host);
     default:
         return size > 0;
     }
