@@ -90,9 +90,7 @@ json_t *hm_schema_of_types(const char *types)
         json_array_append_new(list, json_stringn(at, size));
         at += size + (at[size] == '|');
     }
-    json_t *type =
-        json_array_size(list) > 1 ? json_incref(list) : json_incref(json_array_get(list, 0));
-    return json_pack("{s:o}", "type", type);
+    return json_pack("{s:O}", "type", json_array_size(list) > 1 ? list : json_array_get(list, 0));
 }
 
 static json_t *value_schema(const struct hm_column *column)

@@ -97,19 +97,14 @@ static void put_value(const struct hm_event_hosts *hosts, struct hm_buf *out, st
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     struct hm_reader in = hm_reader_of(value);
-    if (hm_message_decode(&in, &arena, &message) == HM_OK && hm_reader_left(&in) == 0) {
-        switch (message.kind) {
-        case HM_MSG_consumer:
-            put_consumer(out, &message.consumer);
-            break;
-        case HM_MSG_host_place:
-            put_place(out, &message.host_place);
-            break;
-        default:
-            hm_buf_append_text(out, " is ");
-            put_message(hosts, out, &message);
-            break;
-        }
+    bool is_message = hm_message_decode(&in, &arena, &message) == HM_OK && hm_reader_left(&in) == 0;
+    if (is_message && message.kind == HM_MSG_consumer) {
+        put_consumer(out, &message.consumer);
+    } else if (is_message && message.kind == HM_MSG_host_place) {
+        put_place(out, &message.host_place);
+    } else if (is_message) {
+        hm_buf_append_text(out, " is ");
+        put_message(hosts, out, &message);
     } else if (value.size && hm_utf8_is_plain(value)) {
         hm_buf_printf(out, " is %.*s", HM_TEXT(value));
     } else if (value.size) {
@@ -195,7 +190,7 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
     } else if (hm_name_is(&change->scope, "dc") || is_of_consul) {
         /* `hivemind dc list` shows it; values of Consul's keys may be long, and secret. */
         hm_buf_append_text(out, " changed");
-    } else if (hm_bytes_equal(hm_bytes_of_text("vhosts"), hm_bytes_of_text(change->scope.text))) {
+    } else if (hm_name_is(&change->scope, "vhosts")) {
         hm_buf_printf(out, " is of service %.*s", HM_TEXT(change->value));
     } else if (hm_name_is(&change->scope, "vhosts_allow")) {
         hm_buf_printf(out, " allows %.*s", HM_TEXT(change->value));

@@ -75,7 +75,7 @@ static json_t *shape_schema(const struct hm_conf_key *key)
  * NULL: an earlier key of the group has it, or the key is in none. */
 static json_t *group_schema(const struct hm_conf_schema *schema, const struct hm_conf_key *first)
 {
-    json_t *any = json_array();
+    json_auto_t *any = json_array();
     for (size_t i = 0; i < schema->count && first->one_of; i++) {
         const struct hm_conf_key *key = &schema->keys[i];
         if (!key->one_of || strcmp(key->one_of, first->one_of) != 0) {
@@ -87,14 +87,12 @@ static json_t *group_schema(const struct hm_conf_schema *schema, const struct hm
         json_array_append_new(any, json_pack("{s:[s]}", "required", key->name));
     }
     if (json_array_size(any) == 0) {
-        json_decref(any);
         return NULL;
     }
     json_t *one = json_copy(any);
     if (!first->required) {
         json_array_append_new(one, json_pack("{s:{s:O}}", "not", "anyOf", any));
     }
-    json_decref(any);
     return json_pack("{s:o}", "oneOf", one);
 }
 
