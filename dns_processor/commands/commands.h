@@ -29,8 +29,8 @@ extern const struct hm_cli_command hm_dns_command_serial;
 extern const struct hm_cli_command hm_dns_command_transfer;
 extern const struct hm_cli_command hm_dns_command_notify;
 
-/* Prints the zone that was changed, and the index of the event, as JSON. */
-void hm_dns_command_changed(struct hm_cli *cli, const char *zone, uint64_t index);
+/* Prints the zone that was changed, how it is now, and the index of the event. */
+void hm_dns_command_changed(struct hm_cli *cli, const char *zone, const char *how, uint64_t index);
 /* Reads an argument as the name of a zone: in lower case, without the final dot; also into `name`,
  * unless that is NULL. False: it is no domain name; the error was printed, and the exit code is
  * EXIT_USAGE. */

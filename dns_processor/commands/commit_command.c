@@ -10,9 +10,7 @@ static int run_commit(struct hm_cli *cli)
                                   (struct hm_dns_forget_ask){.timeout_ms = hm_cli_timeout_ms(cli)},
                                   zone, &answer);
     if (code == EXIT_OK) {
-        hm_cli_say(cli, "%s is as in this node's file, committed at %llu", zone,
-                   (unsigned long long)answer.index);
-        hm_dns_command_changed(cli, zone, answer.index);
+        hm_dns_command_changed(cli, zone, "as in this node's file", answer.index);
     }
     return code;
 }

@@ -241,9 +241,8 @@ static bool raise_serial(struct import *import)
     HM_LOCAL(hm_buf, body);
     struct hm_cli_answer answer;
     hm_dns_serial_ask_write(&ask, &body);
-    int code =
-        hm_cli_ask(import->cli, HM_DNS_ASK_SERIAL, body.data, body.size, ask.timeout_ms, &answer);
-    return code == EXIT_OK;
+    return hm_cli_ask(import->cli, HM_DNS_ASK_SERIAL, body.data, body.size, ask.timeout_ms,
+                      &answer) == EXIT_OK;
 }
 
 /* ---- what other records take away ---- */

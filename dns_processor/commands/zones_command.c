@@ -1,6 +1,7 @@
 /* The group `hivemind dns`, with `zones` and `forget`. Runs in the command line, and sends requests
  * to a dns node (zone_requests.c). */
 #include "core/base/json_text.h"
+#include "core/base/words.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/wire/messages.h"
 
@@ -96,18 +97,16 @@ static void table_transfers(struct hm_cli *cli, const json_t *transfers)
 static bool is_of(const json_t *entry, const struct hm_dns_list_zone *zone)
 {
     const char *of = hm_json_text_at(entry, "of");
-    bool named = false;
-    for (uint32_t i = 0; i < zone->zone_servers_count && !*of; i++) {
-        named = named ||
-                strcasecmp(zone->zone_servers[i].node.text, hm_json_text_at(entry, "node")) == 0;
-    }
-    return *of ? hm_bytes_equal(hm_bytes_of_text(of), zone->zone) : named;
+    const char *node = hm_json_text_at(entry, "node");
+    return *of ? hm_text_is(zone->zone, of)
+               : HM_FIND(zone->zone_servers, zone->zone_servers_count, one,
+                         strcasecmp(one->node.text, node) == 0) != NULL;
 }
 
 /* The entries about a zone; NULL: there are none. */
 static json_t *transfers_of(const struct hm_dns_list_zone *zone, const json_t *transfers)
 {
-    json_t *all = json_array();
+    json_auto_t *all = json_array();
     size_t i;
     json_t *entry;
     json_array_foreach(transfers, i, entry) {
@@ -117,11 +116,7 @@ static json_t *transfers_of(const struct hm_dns_list_zone *zone, const json_t *t
             json_array_append_new(all, told);
         }
     }
-    if (json_array_size(all) == 0) {
-        json_decref(all);
-        return NULL;
-    }
-    return all;
+    return json_array_size(all) ? json_incref(all) : NULL;
 }
 
 /* ---- the command ---- */
@@ -243,8 +238,9 @@ bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MA
     return true;
 }
 
-void hm_dns_command_changed(struct hm_cli *cli, const char *zone, uint64_t index)
+void hm_dns_command_changed(struct hm_cli *cli, const char *zone, const char *how, uint64_t index)
 {
+    hm_cli_say(cli, "%s is %s, committed at %llu", zone, how, (unsigned long long)index);
     hm_dns_command_json(cli, NULL,
                         json_pack("{s:s, s:I}", "zone", zone, "index", (json_int_t)index));
 }
@@ -283,9 +279,7 @@ static int run_forget(struct hm_cli *cli)
     }
     code = hm_dns_command_ask(cli, HM_DNS_ASK_FORGET, now, zone, &answer);
     if (code == EXIT_OK) {
-        hm_cli_say(cli, "%s is forgotten, committed at %llu", zone,
-                   (unsigned long long)answer.index);
-        hm_dns_command_changed(cli, zone, answer.index);
+        hm_dns_command_changed(cli, zone, "forgotten", answer.index);
     }
     return code;
 }

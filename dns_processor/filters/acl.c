@@ -2,6 +2,7 @@
 #include "core/base/memory.h"
 #include "dns_processor/filters/filters.h"
 #include "dns_processor/filters/prefixes.h"
+#include "dns_processor/wire/name.h"
 
 #include <arpa/nameser.h>
 
@@ -22,15 +23,10 @@ const struct hm_conf_schema hm_dns_acl_schema = {
     "Answers clients by their address. Secondaries that `transfer` of a zone permits can take it "
     "in any case."};
 
-struct zone {
-    uint8_t size;
-    uint8_t wire[HM_DNS_WIRE_NAME_MAX];
-};
-
 struct acl {
     struct hm_dns_prefixes allow;
     struct hm_dns_prefixes deny;
-    struct zone *zones;
+    struct hm_dns_name *zones;
     size_t zone_count;
     enum hm_dns_next otherwise;
 };
@@ -46,7 +42,7 @@ static void init_acl(void *state, const struct hm_conf_node *settings,
     acl->otherwise = drops ? HM_DNS_DROP : HM_DNS_REPLY;
     acl->zones = hm_alloc(zones->count + 1, sizeof *acl->zones);
     for (const struct hm_conf_node *at = zones->first; at; at = at->next) {
-        struct zone *zone = &acl->zones[acl->zone_count++];
+        struct hm_dns_name *zone = &acl->zones[acl->zone_count++];
         zone->size = (uint8_t)hm_dns_wire_name(at->text, zone->wire);
         if (zone->size < 2) {
             hm_conf_error(errors, &at->origin,
@@ -69,11 +65,8 @@ static void fini_acl(void *state)
 
 static bool is_name_meant(const struct acl *acl, struct hm_bytes name)
 {
-    bool meant = acl->zone_count == 0;
-    for (size_t i = 0; i < acl->zone_count && !meant; i++) {
-        meant = hm_dns_is_within(name, (struct hm_bytes){acl->zones[i].wire, acl->zones[i].size});
-    }
-    return meant;
+    return acl->zone_count == 0 || HM_FIND(acl->zones, acl->zone_count, zone,
+                                           hm_dns_is_within(name, hm_dns_name_bytes(zone)));
 }
 
 static enum hm_dns_next check_client(void *state, struct hm_dns_exchange *exchange)

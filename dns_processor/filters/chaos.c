@@ -40,13 +40,9 @@ static void init_chaos(void *state, const struct hm_conf_node *settings,
     set_text(&chaos->name, name ? name : place->node->text);
 }
 
-static bool is_name(struct hm_bytes name, const char *wire, size_t size)
-{
-    return name.size == size && memcmp(name.data, wire, size) == 0;
-}
-
 /* The 0 at the end of a string literal is the root label. */
-#define IS(name, wire) is_name(name, wire, sizeof(wire))
+#define IS(name, wire) \
+    hm_bytes_equal(name, (struct hm_bytes){(const uint8_t *)(wire), sizeof(wire)})
 
 static enum hm_dns_next answer_chaos(void *state, struct hm_dns_exchange *exchange)
 {

@@ -111,9 +111,7 @@ static void note_answer(void *state, const struct hm_dns_exchange *exchange)
 
 static void write_line(struct hm_module_ctx *ctx, const struct entry *entry)
 {
-    char client[HM_ADDR_TEXT_BYTES];
     char name[HM_DNS_NAME_TEXT_BYTES] = "-";
-    char type[HM_DNS_TYPE_TEXT_BYTES];
     char code[16];
     if (entry->name.size) {
         (void)hm_dns_name_format(&entry->name, name);
@@ -122,8 +120,8 @@ static void write_line(struct hm_module_ctx *ctx, const struct entry *entry)
     bool known = entry->rcode < HM_DNS_COUNTED_CODES - 1 && hm_dns_counted_code(entry->rcode);
     hm_module_log(ctx, HM_LOG_INFO, "dns query",
                   "client=%s over=%s name=\"%s\" type=%s answer=%s records=%u bytes=%u",
-                  hm_addr_format(&entry->client, client), entry->tcp ? "tcp" : "udp", name,
-                  hm_dns_type_text(entry->type, type),
+                  HM_ADDR_TEXT(&entry->client), entry->tcp ? "tcp" : "udp", name,
+                  HM_DNS_TYPE_TEXT(entry->type),
                   entry->next == HM_DNS_DROP       ? "none"
                   : entry->next == HM_DNS_TRUNCATE ? "truncated"
                   : known                          ? hm_dns_counted_code(entry->rcode)

@@ -15,9 +15,8 @@ static void on_check(const struct hm_conf_node *section, const struct hm_conf_no
                      struct hm_conf_errors *errors)
 {
     static const struct hm_name nobody;
-    struct hm_dns_settings settings;
+    HM_LOCAL(hm_dns_settings, settings);
     hm_dns_settings_read(section, root, &settings, errors);
-    hm_dns_settings_fini(&settings);
     if (section) {
         hm_dns_file_sources_check(section, errors);
         hm_dns_filters_free(

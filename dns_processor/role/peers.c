@@ -31,7 +31,9 @@ static bool is_peer(const struct hm_dns *dns, const struct hm_module_member *mem
     return hm_module_member_has(member, HM_DNS_ROLE) && !hm_id_equal(&member->id, &self);
 }
 
-const struct hm_module_member *hm_dns_ask_next_peer(struct hm_dns *dns, size_t *cursor,
+/* Asks the next other dns node, and advances `cursor`, which begins at 0; `ask` has no role and
+ * node. Returns that node, and the number of the question; NULL: all were asked. */
+static const struct hm_module_member *ask_next_peer(struct hm_dns *dns, size_t *cursor,
                                                     struct hm_ask ask, uint64_t *number)
 {
     const struct hm_module_member *member;
@@ -57,7 +59,7 @@ void hm_dns_tell_peers(struct hm_dns *dns, const struct hm_question *question)
         .number = question->number, .body = question->body, .timeout_ms = PEER_WAIT_MS};
     bool is_over = hm_dns_is_from_peer(dns, question);
     while (!is_over) { /* who is not told does it by itself, only later */
-        is_over = !hm_dns_ask_next_peer(dns, &cursor, ask, &number);
+        is_over = !ask_next_peer(dns, &cursor, ask, &number);
     }
 }
 
@@ -92,7 +94,7 @@ void hm_dns_ask_peers(struct hm_dns *dns, const struct hm_question *question,
     }
     struct asking *asking = &peers->asking[peers->count++];
     *asking = (struct asking){.survey = survey, .token = question->token, .found = found};
-    for (size_t cursor = 0; (member = hm_dns_ask_next_peer(dns, &cursor, ask, &number));) {
+    for (size_t cursor = 0; (member = ask_next_peer(dns, &cursor, ask, &number));) {
         HM_APPEND(asking->asked, asking->asked_count).ask = number;
         asking->asked[asking->missing++].node = member->name;
     }

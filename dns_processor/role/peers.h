@@ -6,10 +6,6 @@
 
 struct hm_dns;
 
-/* Asks the next other dns node, and advances `cursor`, which begins at 0; `ask` has no role and
- * node. Returns that node, and the number of the question; NULL: all were asked. */
-const struct hm_module_member *hm_dns_ask_next_peer(struct hm_dns *dns, size_t *cursor,
-                                                    struct hm_ask ask, uint64_t *number);
 /* True if another dns node has sent this question: it must not be passed on again. */
 bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_question *question);
 /* Passes a command's question on to all other dns nodes, whose answers do not matter. Does nothing

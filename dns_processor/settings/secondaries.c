@@ -140,7 +140,7 @@ void hm_dns_secondaries_option(const struct hm_conf_node *zone, struct hm_buf *v
 {
     const struct hm_conf_node *transfer = hm_conf_get(zone, "transfer");
     HM_LOCAL(hm_arena, arena);
-    struct hm_dns_prefixes prefixes;
+    HM_LOCAL(hm_dns_prefixes, prefixes);
     struct hm_dns_name key = {0};
     struct hm_addr *notify;
     if (!hm_conf_is_set(zone, "transfer")) {
@@ -164,7 +164,6 @@ void hm_dns_secondaries_option(const struct hm_conf_node *zone, struct hm_buf *v
     for (size_t i = 0; i < notify_count; i++) {
         hm_wire_put_addr(value, notify[i]);
     }
-    hm_dns_prefixes_fini(&prefixes);
 }
 
 /* ---- the committed value ---- */

@@ -16,8 +16,7 @@
 /* Makes a text from a record, which is not trusted, safe for a message. */
 static struct hm_bytes shown(struct hm_bytes text)
 {
-    size_t size = hm_min(text.size, HM_WIRE_TEXT_BYTES_MAX);
-    return (struct hm_bytes){text.data, size};
+    return (struct hm_bytes){text.data, hm_min(text.size, HM_WIRE_TEXT_BYTES_MAX)};
 }
 
 /* Limits the length of a zone's name in a sentence, because the key of a record may be longer. */
