@@ -279,8 +279,7 @@ static void see_host(void *context, const struct hm_module_committed_host *host)
     struct hm_module_ctx *ctx = context;
     struct autoscaler *all = hm_module_state(ctx);
     all->is_braked |= host->braked;
-    for (size_t i = 0; i < all->pool_count; i++) {
-        struct pool *pool = &all->pools[i];
+    HM_EACH(all->pools, all->pool_count, pool) {
         unsigned number = 0;
         size_t size = pool->service.size;
         if (strncasecmp(host->name->text, pool->service.text, size) == 0 &&
@@ -407,8 +406,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         }
     }
     hm_module_committed_hosts(ctx, see_host, ctx);
-    for (size_t i = 0; i < all->pool_count; i++) {
-        struct pool *pool = &all->pools[i];
+    HM_EACH(all->pools, all->pool_count, pool) {
         /* Others have left, or failed. */
         HM_KEEP(pool->known, pool->known_count, known, known->seen_at == now);
         if (!all->is_braked) {
@@ -428,8 +426,7 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
 static void on_status(struct hm_module_ctx *ctx)
 {
     const struct autoscaler *all = hm_module_state(ctx);
-    for (size_t i = 0; i < all->pool_count; i++) {
-        const struct pool *pool = &all->pools[i];
+    HM_EACH(all->pools, all->pool_count, pool) {
         char key[HM_NAME_MAX + 16];
         snprintf(key, sizeof key, "pool %s", pool->service.text);
         hm_module_fact(ctx, key, "hosts=%zu order=%u %s", pool->seen.live, pool->order.number,

@@ -654,8 +654,7 @@ static struct hm_name *labels_of(struct hm_dns_build *build, const struct hm_nam
     }
     hm_dns_targets_clear(targets);
     (void)build->view.service(build->view.context, service, targets);
-    for (size_t i = 0; i < targets->instance_count; i++) {
-        const struct hm_dns_instance *instance = &targets->instances[i];
+    HM_EACH(targets->instances, targets->instance_count, instance) {
         for (size_t z = 0; z < build->cluster_count && is_of_address(&instance->host); z++) {
             const struct hm_dns_shown_tags *shown = &build->cluster[z]->config.shown;
             label = shown_host(build, build->cluster[z], &instance->host);

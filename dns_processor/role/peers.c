@@ -105,8 +105,7 @@ void hm_dns_ask_peers(struct hm_dns *dns, const struct hm_question *question,
 
 static bool take_answer(struct hm_dns *dns, uint64_t ask, const struct hm_reply *reply)
 {
-    for (size_t i = 0; i < dns->peers->count; i++) {
-        struct asking *asking = &dns->peers->asking[i];
+    HM_EACH(dns->peers->asking, dns->peers->count, asking) {
         for (size_t j = 0; j < asking->asked_count; j++) {
             if (asking->asked[j].ask == ask) {
                 asking->asked[j].ask = 0;

@@ -102,8 +102,7 @@ void hm_dc_ask_for_plan(struct hm_module_ctx *ctx, const struct hm_dc_record *ow
 void hm_dc_ask_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own, uint8_t what)
 {
     struct hm_dc *dc = hm_module_state(ctx);
-    for (uint32_t i = 0; i < own->list.sites_count; i++) {
-        const struct hm_dc_site *site = &own->list.sites[i];
+    HM_EACH(own->list.sites, own->list.sites_count, site) {
         if (!hm_name_equal(&site->name, &own->name)) {
             struct hm_dc_seen *seen = hm_dc_find_seen(dc, &site->name);
             seen->since = seen->since ? seen->since : hm_module_now(ctx);

@@ -47,8 +47,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     for (size_t i = 0; i < vips->count && !has_state; i++) {
         next = hm_min(next, hold_kept(ctx, &vips->items[i], now));
     }
-    for (size_t i = 0; i < vips->count; i++) {
-        struct hm_vip *vip = &vips->items[i];
+    HM_EACH(vips->items, vips->count, vip) {
         bool is_own = hm_name_equal(&vip->holder, &vips->own);
         next = hm_min(next, is_own ? hm_vip_hold(ctx, vip, now) : hm_vip_stand_by(ctx, vip, now));
         next = hm_min(next, is_own ? HM_NEVER : hm_vip_await_command(ctx, vip, now));

@@ -543,8 +543,7 @@ static void expire(struct hm_dns *dns, struct zone *zone)
 static void look_at_zones(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_refresh_secondary_zones *secondary = dns->refresh_secondary_zones;
-    for (size_t i = 0; i < secondary->count; i++) {
-        struct zone *zone = &secondary->zones[i];
+    HM_EACH(secondary->zones, secondary->count, zone) {
         struct running **slot;
         if (now >= zone->expire_at) {
             expire(dns, zone);
@@ -563,8 +562,7 @@ static hm_ms zones_deadline(const struct hm_dns *dns)
     struct hm_dns_refresh_secondary_zones *secondary = dns->refresh_secondary_zones;
     hm_ms next = HM_NEVER;
     bool has_slot = free_slot(secondary) != NULL;
-    for (size_t i = 0; i < secondary->count; i++) {
-        const struct zone *zone = &secondary->zones[i];
+    HM_EACH(secondary->zones, secondary->count, zone) {
         next = hm_min(next, hm_min(zone->expire_at, zone->keep_at));
         if (!zone->running && has_slot) {
             next = hm_min(next, zone->refresh_at);
@@ -799,8 +797,7 @@ static void tell_metrics(struct hm_dns *dns)
         count += served(&secondary->zones[i]) == NULL;
     }
     hm_module_metric(dns->ctx, &silent, NULL, 0, count);
-    for (size_t i = 0; i < secondary->count; i++) {
-        const struct zone *zone = &secondary->zones[i];
+    HM_EACH(secondary->zones, secondary->count, zone) {
         const struct hm_metric_label label = {"zone", zone->name};
         hm_ms now = hm_module_now(dns->ctx);
         if (secondary->count > HM_DNS_CLUSTER_ZONES_MAX && served(zone) && !zone->failures) {

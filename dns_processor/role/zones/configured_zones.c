@@ -92,8 +92,7 @@ static const struct hm_dns_file_part *find_part(const struct hm_dns_record *file
 static void note_parts(struct hm_dns_file_edits *edits, const struct hm_dns_record *file,
                        const struct hm_dns_record *other)
 {
-    for (size_t i = 0; i < file->part_count; i++) {
-        const struct hm_dns_file_part *part = &file->parts[i];
+    HM_EACH(file->parts, file->part_count, part) {
         const struct hm_dns_file_part *same = find_part(other, part->scope, part->key);
         if (!same || !hm_bytes_equal(same->value, part->value)) {
             HM_APPEND(edits->items, edits->count) =

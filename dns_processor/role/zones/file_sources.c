@@ -403,8 +403,7 @@ static void configure(struct hm_dns *dns, const struct hm_conf_node *section,
     struct hm_dns_file_sources *sources = read_sources(section, !before, before ? errors : &found);
     tell_errors(dns, &found);
     sources->read_at = before ? hm_module_now(dns->ctx) + 1 : HM_NEVER;
-    for (size_t i = 0; i < sources->count; i++) {
-        struct source *source = &sources->items[i];
+    HM_EACH(sources->items, sources->count, source) {
         const struct source *old = find_source(before, source->zone);
         tell_outside(dns, source);
         if (old) {
