@@ -171,8 +171,8 @@ static bool serve(struct hm_dns_udp *udp, struct batch *batch, int fd)
 void *hm_dns_udp_run(void *argument)
 {
     struct hm_dns_udp *udp = argument;
-    struct batch *batch = hm_alloc(1, sizeof *batch);
-    struct pollfd *polled = hm_alloc(udp->fd_count + 1, sizeof *polled);
+    HM_AUTO_FREE struct batch *batch = hm_alloc(1, sizeof *batch);
+    HM_AUTO_FREE struct pollfd *polled = hm_alloc(udp->fd_count + 1, sizeof *polled);
     batch_init(batch);
     for (size_t i = 0; i < udp->fd_count; i++) {
         polled[i] = (struct pollfd){udp->fds[i], POLLIN, 0};
@@ -199,7 +199,5 @@ void *hm_dns_udp_run(void *argument)
         (void)close(udp->fds[i]);
     }
     urcu_qsbr_unregister_thread();
-    hm_free(polled);
-    hm_free(batch);
     return NULL;
 }

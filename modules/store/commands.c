@@ -219,10 +219,7 @@ static json_t *read_file(struct hm_cli *cli, const char *path)
         hm_cli_failed(cli, HM_IO, file ? "%s is larger than %u KiB" : "%s cannot be read", path,
                       HM_ROW_FILE_BYTES_MAX >> 10);
     } else {
-        size_t text_size = sodium_base64_encoded_len(size, sodium_base64_VARIANT_ORIGINAL);
-        char *text = hm_arena_alloc(&arena, text_size, 1);
-        sodium_bin2base64(text, text_size, bytes, size, sodium_base64_VARIANT_ORIGINAL);
-        value = json_pack("{s:s}", "base64", text);
+        value = json_pack("{s:o}", "base64", hm_json_base64((struct hm_bytes){bytes, size}));
     }
     if (file) {
         fclose(file);

@@ -34,7 +34,8 @@ size_t hm_store_place_of(const struct hm_dataset *dataset, const struct hm_id *n
 
 /* ---- following the records ---- */
 
-struct hm_store_dataset *hm_store_find(const struct hm_store *store, const struct hm_name *name)
+static struct hm_store_dataset *find_dataset(const struct hm_store *store,
+                                             const struct hm_name *name)
 {
     struct hm_store_dataset *dataset = store->datasets;
     while (dataset && !hm_name_equal(&dataset->name, name)) {
@@ -246,17 +247,14 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
 void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_anew)
 {
     struct hm_store *store = hm_module_state(ctx);
-    const struct hm_records *records = hm_module_records(ctx);
     const struct hm_module_record *record;
-    struct hm_name scope = hm_name_of(HM_STORE_SCOPE);
-    size_t place = hm_module_records_after(records, &scope, (struct hm_bytes){0});
-    for (; (record = hm_module_record_at(records, &scope, place)); place++) {
+    for (size_t place = 0; (record = hm_role_next_record(ctx, HM_STORE_SCOPE, &place));) {
         struct hm_name name;
         if (!hm_name_set(&name, (const char *)record->key.data, record->key.size) ||
             !hm_name_is_label(&name)) {
             continue; /* forged: the name becomes part of paths and of commands */
         }
-        struct hm_store_dataset *dataset = hm_store_find(store, &name);
+        struct hm_store_dataset *dataset = find_dataset(store, &name);
         if (!dataset) {
             dataset = hm_alloc(1, sizeof *dataset);
             dataset->name = name;
@@ -415,7 +413,7 @@ static uint64_t write_draft(struct hm_module_ctx *ctx, const struct hm_name *nam
 struct hm_store_dataset *hm_store_look_up(const struct hm_store *store, const struct hm_name *name,
                                           struct hm_store_job *job)
 {
-    struct hm_store_dataset *dataset = hm_store_find(store, name);
+    struct hm_store_dataset *dataset = find_dataset(store, name);
     const char *near = NULL;
     if (dataset && dataset->record.dataset.id) {
         return dataset;
@@ -553,7 +551,7 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
         hm_store_end(ctx, job);
         return;
     }
-    const struct hm_store_dataset *dataset = hm_store_find(store, &asked->dataset);
+    const struct hm_store_dataset *dataset = find_dataset(store, &asked->dataset);
     begin_draft(&draft, dataset);
     if (!hm_name_is_label(&asked->dataset)) {
         job->status = HM_BAD_ARGUMENT;
@@ -567,7 +565,7 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
         return;
     }
     if (asked->what == HM_STORE_REMOVE && !may_remove(dataset, &asked->node)) {
-        job->dataset = hm_store_find(store, &asked->dataset);
+        job->dataset = find_dataset(store, &asked->dataset);
         hm_store_pass_on(ctx, job);
         return;
     }
