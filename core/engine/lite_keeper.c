@@ -5,6 +5,7 @@
 #include "core/base/memory.h"
 #include "core/engine/lite_keepalive.h"
 #include "core/wire/host_config.h"
+#include "core/wire/node_key.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -17,6 +18,10 @@
 #define LAPSED_TOGETHER_MS 10000u
 #define KEEPERS_TOLD       3u
 #define CLAIMS_MAX         1024u
+#define CHECKS_MS          100u /* the period in which checks of signatures are counted */
+#define CHECKS_MAX         400u /* in a period: some 25 ms of work */
+#define CHECKS_ANYBODY_MAX 100u /* so many of these are for anybody, */
+#define CHECK_AGAIN_MS     300u /* the others for hosts in the log, one each in this time */
 
 void hm_lite_keeper_init(struct hm_lite_keeper *keeper, const struct hm_id *self, uint64_t seed,
                          hm_lite_keeper_version *version_of, void *context)
@@ -568,8 +573,43 @@ static struct hm_addr address_of(const struct hm_lite_keeper *keeper,
     return has_ended ? (struct hm_addr){0} : lease ? lease->lite.addr : entry->record.addr;
 }
 
+/* HM_DENIED: the key that the id is made of has not signed this keepalive. HM_BUSY: there is no
+ * time to check that. A flood thus starves neither the node nor the lite hosts that it has. */
+static enum hm_status check_signature(struct hm_lite_keeper *keeper, hm_ms now,
+                                      const struct hm_id *id, const struct hm_message *message,
+                                      const struct hm_letter *letter)
+{
+    struct hm_lite_keeper_entry *entry = find_entry(keeper, id);
+    bool is_due = entry && entry->recorded && now >= entry->check_at;
+    if (now >= keeper->checks_until) {
+        keeper->checks_until = now + CHECKS_MS;
+        keeper->checks = 0;
+    }
+    if (keeper->checks >= (is_due ? CHECKS_MAX : CHECKS_ANYBODY_MAX)) {
+        return HM_BUSY;
+    }
+    keeper->checks++;
+    if (is_due) {
+        entry->check_at = now + CHECK_AGAIN_MS;
+    }
+    struct hm_letter wanted = hm_letter_of_keepalive(message);
+    wanted.signer = letter ? letter->signer : wanted.signer;
+    wanted.signature = letter ? letter->signature : wanted.signature;
+    struct hm_id signer = hm_letter_signer(&wanted);
+    return hm_id_fits(id, &signer) && hm_letter_is_signed(&wanted) ? HM_OK : HM_DENIED;
+}
+
+/* Was this keepalive, or a later one, heard before? Anybody could send it again from elsewhere. */
+static bool is_repeated(const struct hm_lease *lease, const struct hm_keepalive *alive)
+{
+    return lease &&
+           (hm_version_is_newer(&lease->version, &alive->version) ||
+            (hm_version_is_same(&lease->version, &alive->version) && alive->call <= lease->call));
+}
+
 enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
-                                    const struct hm_peer *from, const struct hm_message *message)
+                                    const struct hm_peer *from, const struct hm_message *message,
+                                    const struct hm_letter *letter)
 {
     if (message->kind != HM_MSG_keepalive) {
         return HM_BAD_ARGUMENT;
@@ -598,16 +638,21 @@ enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
         told.status = HM_NOT_LEADER;
     } else if (is_elsewhere && !entry->lease && candidate(keeper, &entry->record.keeper)) {
         told.status = HM_NOT_READY; /* it asks the next one, until that is its keeper */
+    } else if (has_moved && is_repeated(entry->lease, alive)) {
+        return HM_REPLAYED; /* without an answer the device itself goes on to its next call */
     } else if (!has_moved && alive->challenge != challenge_of(keeper, &from->id, &from->addr)) {
         told.status = HM_REPLAYED;
     } else if (is_elsewhere && !has_moved) {
         refuse_second(keeper, from, alive->call, &alive->name, &at);
         return HM_NAME_TAKEN;
+    } else if (hm_lite_id_has_key(&from->id)) {
+        told.status = check_signature(keeper, now, &from->id, message, letter);
+        told.reason = hm_bytes_of_text("the keepalive is not signed by the key of this device");
     }
     enum hm_status status = told.status;
     if (status == HM_OK) {
         status = keep_lite_host(keeper, now, from, alive, hm_buf_view(&config));
-    } else {
+    } else if (status != HM_BUSY) {
         tell_lite_host(keeper, &from->id, &from->addr, &told);
     }
     check_entries(keeper, now);

@@ -16,6 +16,9 @@
  * The log's record tells all members who the keeper is. When that node is no candidate any more,
  * the next in rank takes over the lease, for its full time.
  *
+ * A lite host whose id is made of a key (hm_lite_id_of) signs its keepalives, and with them the
+ * challenge, which is good for one keeper and one address.
+ *
  * SEND: kept. APPLY: `message` is a push (for the other consumers), or a request_keep or
  * request_lapse (for the log, answered by hm_lite_keeper_submitted). NOTIFY: enum
  * hm_lite_keeper_notice. */
@@ -68,6 +71,7 @@ struct hm_lite_keeper_entry {
     bool braked;
     struct hm_lease *lease; /* NULL: this node does not keep the lite host */
     bool wanted;            /* HM_KEEPER_ADOPT was notified */
+    hm_ms check_at;         /* from then on its signature is checked before those of strangers */
 };
 
 /* The newest version that consumers have of a host, committed or pushed; zero: none. */
@@ -87,6 +91,8 @@ struct hm_lite_keeper {
     size_t count;
     struct hm_index by_id; /* hm_hash_id(0, id) -> slot in `entries` */
     size_t leases;
+    hm_ms checks_until; /* end of the period in which `checks` signatures were checked */
+    uint32_t checks;
     hm_ms next_at; /* next tick that is useful; <= all times of all leases */
 };
 
@@ -108,10 +114,12 @@ void hm_lite_keeper_set_candidates(struct hm_lite_keeper *keeper, hm_ms now,
 void hm_lite_keeper_set_doubts(struct hm_lite_keeper *keeper, const struct hm_id *ids,
                                size_t count);
 
-/* Takes a keepalive. HM_OK: this node keeps the lite host. Else the lite host was told the reason.
+/* Takes a keepalive, with the letter behind it or NULL. HM_OK: this node keeps the lite host.
+ * HM_BUSY: dropped, as too many signatures came. Else the lite host was told the reason.
  * HM_BAD_ARGUMENT: another message, or an invalid one. */
 enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
-                                    const struct hm_peer *from, const struct hm_message *message);
+                                    const struct hm_peer *from, const struct hm_message *message,
+                                    const struct hm_letter *letter);
 
 /* The log has recorded a lite host. `version_of` tells the version already. */
 void hm_lite_keeper_recorded(struct hm_lite_keeper *keeper, hm_ms now, const struct hm_lite *lite,

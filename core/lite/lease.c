@@ -140,13 +140,20 @@ static bool next_target(struct lite_lease *lease, hm_ms now)
 
 static void put_keepalive(struct lite_lease *lease, struct hm_buf *payload)
 {
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message message =
+        HM_MSG(keepalive, .call = lease->call, .cluster = lease->cluster,
+               .challenge = lease->challenge, .name = lease->name, .version = lease->version,
+               .lease_ms = lease->interval_ms * LEASE_INTERVALS, .withdraw = lease->withdrawing,
+               .config = lease->config);
     hm_buf_append(payload, lease->id.bytes, sizeof lease->id.bytes);
     hm_put_u8(payload, 0);
-    hm_message_encode(payload, &HM_MSG(keepalive, .call = lease->call, .cluster = lease->cluster,
-                                       .challenge = lease->challenge, .name = lease->name,
-                                       .version = lease->version,
-                                       .lease_ms = lease->interval_ms * LEASE_INTERVALS,
-                                       .withdraw = lease->withdrawing, .config = lease->config));
+    hm_message_encode(payload, &message);
+    if (hm_id_fits(&lease->id, &lease->key.id)) {
+        struct hm_letter letter = hm_letter_of_keepalive(&message);
+        hm_letter_sign(&lease->key, &letter, &arena);
+        hm_message_encode(payload, &HM_MSG(signed_letter, letter));
+    }
 }
 
 static bool is_lost(const struct lite_lease *lease, hm_ms now)

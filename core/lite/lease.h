@@ -4,7 +4,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
-#include "core/wire/message.h"
+#include "core/wire/node_key.h"
 
 #define LITE_TARGETS_MAX 16
 #define LITE_KEEPERS_MAX 3
@@ -34,6 +34,7 @@ struct lite_target {
 
 struct lite_lease {
     struct hm_id id;
+    struct hm_node_key key; /* signs the keepalives if `id` is made of it (hm_lite_id_of) */
     struct hm_name name;
     struct hm_version version; /* its `seq` is even */
     struct hm_bytes config;    /* message host_config, at most LITE_CONFIG_BYTES_MAX; borrowed */

@@ -21,6 +21,7 @@
 
 #define FRAME_BYTES_MAX 2048
 #define SENDERS_MAX     16 /* keepers and members whose frames it can check at a time */
+#define SECRET_DIGITS   32 /* as /etc/machine-id has */
 #define EXIT_FAILED     1
 #define EXIT_SILENT     4
 
@@ -56,27 +57,26 @@ static size_t read_machine_id(char *out, size_t size)
     return read;
 }
 
-/* Derives the id from the device and the name. It is the same after a restart, so a device gets its
- * name back at once. It differs between devices, so a second device with the same name is
- * refused. */
-static struct hm_id make_id(const struct lite_options *options)
+/* Derives the key, and with it the id, from the device and the name. It is the same after a
+ * restart, so a device gets its name back at once. It differs between devices, so a second device
+ * with the same name is refused. The cluster key is no part of it, as that may change. */
+static void make_key(const struct lite_options *options, struct hm_node_key *key)
 {
-    struct hm_id id;
-    char device[256];
-    crypto_generichash_state state;
-    size_t size = read_machine_id(device, sizeof device);
-    if (options->device) {
-        size = (size_t)snprintf(device, sizeof device, "%s", options->device);
-        size = size < sizeof device ? size : sizeof device - 1;
-    } else if (size == 0) {
-        gethostname(device, sizeof device - 1);
-        size = strnlen(device, sizeof device - 1);
+    HM_LOCAL(hm_buf, text);
+    uint8_t seed[HM_KEY_BYTES];
+    char machine[256] = "";
+    if (read_machine_id(machine, sizeof machine - 1) == 0) {
+        gethostname(machine, sizeof machine - 1);
     }
-    crypto_generichash_init(&state, NULL, 0, sizeof id.bytes);
-    crypto_generichash_update(&state, (const uint8_t *)&options->name, sizeof options->name);
-    crypto_generichash_update(&state, (const uint8_t *)device, size);
-    crypto_generichash_final(&state, id.bytes, sizeof id.bytes);
-    return id;
+    const char *device = options->device ? options->device : machine;
+    if (strspn(device, "0123456789abcdefABCDEF-") < SECRET_DIGITS) {
+        lite_say("whoever has the cluster key may guess the key of this device: it needs %d random "
+                 "hexadecimal digits in %s",
+                 SECRET_DIGITS, options->device ? "--device" : "/etc/machine-id, or in --device");
+    }
+    hm_buf_printf(&text, "key of hivemind-lite %s %s", options->name.text, device);
+    crypto_generichash(seed, sizeof seed, text.data, text.size, NULL, 0);
+    hm_node_key_init(key, seed);
 }
 
 /* ---- the socket ---- */
@@ -304,11 +304,13 @@ int main(int argc, char **argv)
     hm_key_wipe(&key);
     hm_message_encode(&lite.config, &(struct hm_message){.kind = HM_MSG_host_config,
                                                          .host_config = lite.options.config});
-    lite.lease = (struct lite_lease){.id = make_id(&lite.options),
-                                     .name = lite.options.name,
+    lite.lease = (struct lite_lease){.name = lite.options.name,
                                      .version = {hm_wall_ms(), 2},
                                      .config = hm_buf_view(&lite.config),
                                      .interval_ms = lite.options.interval_ms};
+    make_key(&lite.options, &lite.lease.key);
+    lite.lease.id = hm_lite_id_of(&lite.lease.key.id);
+    lite.lease.call = salt >> 2; /* answers are not signed: a forger must not guess their number */
     lite.socket.watch_fd = hm_route_watch();
     lite.opener.self = (struct hm_seal_start){lite.lease.id, salt};
     lite_lookup_init();

@@ -657,23 +657,23 @@ static bool lacks_signature(const struct hm_node *node, const struct hm_id *from
 }
 
 /* Reads what belongs to the message that `in` stands behind, into `extra`: who asks a role's
- * question, if a control node says so, or the letter of a joiner. */
+ * question, if a control node says so, or the letter of a joiner or of a lite host. */
 static void read_extra(struct hm_node *node, const struct hm_peer *from,
                        const struct hm_message *message, struct hm_reader *in,
                        struct hm_message *extra)
 {
     struct hm_reader next = *in;
     struct hm_role_ask ask;
-    bool joins = message->kind == HM_MSG_join;
+    bool signs = message->kind == HM_MSG_join || message->kind == HM_MSG_keepalive;
     node->asker = (struct hm_id){{0}};
     node->letter = NULL;
-    if (hm_reader_left(in) == 0 || !(joins || hm_role_ask_unwrap(message, &ask)) ||
+    if (hm_reader_left(in) == 0 || !(signs || hm_role_ask_unwrap(message, &ask)) ||
         hm_message_decode(&next, &node->arena, extra) != HM_OK ||
-        extra->kind != (joins ? HM_MSG_signed_letter : HM_MSG_asked_by)) {
+        extra->kind != (signs ? HM_MSG_signed_letter : HM_MSG_asked_by)) {
         return;
     }
     *in = next;
-    if (joins) {
+    if (signs) {
         node->letter = &extra->signed_letter.letter;
     } else if (hm_permissions_is_control(node, &from->id) || hm_peers_is_control(node, &from->id)) {
         node->asker = extra->asked_by.asker;

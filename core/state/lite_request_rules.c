@@ -2,6 +2,7 @@
 #include "core/state/state_internal.h"
 
 #include "core/wire/host_config.h"
+#include "core/wire/node_key.h"
 
 static bool same_lite(const struct hm_lite *a, const struct hm_lite *b)
 {
@@ -18,6 +19,28 @@ static bool is_old(const struct hm_host_state *committed, const struct hm_host_s
     return hm_version_is_newer(&committed->version, &said->version) ||
            (!hm_version_is_newer(&said->version, &committed->version) &&
             !hm_bytes_equal(committed->config, said->config));
+}
+
+bool hm_lite_is_upgrade(const struct hm_lite *asker, const struct hm_id *id,
+                        const struct hm_addr *addr)
+{
+    return hm_lite_id_has_key(&asker->id) && !hm_lite_id_has_key(id) &&
+           hm_addr_same_ip(&asker->addr, addr);
+}
+
+void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bool expired,
+                          struct hm_outcome *out)
+{
+    if (!expired) {
+        hm_state_forget_fallen(state, &lite->id);
+    }
+    hm_state_unbrake_lite(state, &lite->id, out);
+    hm_state_emit(state, &HM_MSG(lite_gone, .id = lite->id, .name = lite->name, .expired = expired),
+                  out);
+    uint64_t index = out->index;
+    hm_state_change_claims(state, (struct hm_claims_change){.host = &lite->id, .failed = expired},
+                           out);
+    out->index = index;
 }
 
 /* Does another host have the name or the id? The reason names that host. */
@@ -53,7 +76,10 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
     struct hm_host_state committed = {0};
     const struct hm_claim *claims = request->claims;
     uint32_t count = hm_state_limit_claims(state, &claims, request->claims_count, &arena);
-    bool have_known = hm_view_lite(&state->view, &asker->name, &known);
+    bool has_holder = hm_view_lite(&state->view, &asker->name, &known);
+    bool upgrades = has_holder && state->feature >= HM_FEATURE_PERMITS &&
+                    hm_lite_is_upgrade(asker, &known.id, &known.addr);
+    bool have_known = has_holder && !upgrades;
     if (!hm_members_find(&state->view.members, &asker->keeper) ||
         !hm_id_equal(&asker->keeper, &state->origin)) {
         hm_state_refuse(out, HM_DENIED, "a lite host is kept by the member that asks");
@@ -75,6 +101,9 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
         hm_state_unbrake_lite(state, &asker->id, out);
         out->index = state->view.index;
     } else {
+        if (upgrades) {
+            hm_state_remove_lite(state, &known, false, out);
+        }
         struct hm_message kept = HM_MSG(lite_kept, .lite = *asker, .state = request->state);
         kept.lite_kept.lite.joined = have_known ? known.joined : state->view.index + 1;
         struct hm_bytes before = hm_arena_keep(&arena, committed.config); /* the record changes */
@@ -121,16 +150,6 @@ void hm_decide_lapse(struct hm_state *state, const struct hm_request_lapse *requ
                hm_version_is_newer(&committed.version, &request->version)) {
         hm_state_refuse(out, HM_STALE, "%s has announced itself again", known.name.text);
     } else if (!request->expired || !hm_state_brake_lapse(state, &known, request->brake_ms, out)) {
-        if (!request->expired) {
-            hm_state_forget_fallen(state, &id);
-        }
-        hm_state_unbrake_lite(state, &id, out);
-        hm_state_emit(state,
-                      &HM_MSG(lite_gone, .id = id, .name = known.name, .expired = request->expired),
-                      out);
-        uint64_t index = out->index;
-        hm_state_change_claims(
-            state, (struct hm_claims_change){.host = &id, .failed = request->expired}, out);
-        out->index = index;
+        hm_state_remove_lite(state, &known, request->expired, out);
     }
 }

@@ -322,7 +322,7 @@ static bool refuses_letter(const struct hm_state *state, const struct hm_request
         }
         *permit = (struct hm_permit){.name = nginx_of(&other.name), .by = signer};
         hm_role_set_add(roles, &nginx, 1);
-    } else if (letter->kind == HM_LETTER_CONTROL) {
+    } else if (letter->kind >= HM_LETTER_CONTROL) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "its letter is not for joining");
     } else if (!hm_state_refuses_token(state, request, time_ms, roles, out)) {
         char word[16];

@@ -127,6 +127,15 @@ bool hm_state_refuses_token(const struct hm_state *state, const struct hm_reques
 void hm_state_use_token(struct hm_state *state, const struct hm_request_admit *request,
                         struct hm_outcome *out);
 
+/* ---- lite_request_rules.c ---- */
+
+/* Is `asker` the device that had this id at this address, now with a release that signs? */
+bool hm_lite_is_upgrade(const struct hm_lite *asker, const struct hm_id *id,
+                        const struct hm_addr *addr);
+/* Removes a lite host that is in the log. */
+void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bool expired,
+                          struct hm_outcome *out);
+
 /* ---- permit_rules.c ---- */
 
 /* Removes the records of scope permits, which modules could write before feature level 6. */

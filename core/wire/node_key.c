@@ -83,3 +83,29 @@ bool hm_letter_is_signed(const struct hm_letter *letter)
            crypto_sign_verify_detached(letter->signature.data, text.data, text.size,
                                        letter->signer.data) == 0;
 }
+
+/* ---- lite hosts ---- */
+
+struct hm_id hm_lite_id_of(const struct hm_id *key_id)
+{
+    struct hm_id id = *key_id;
+    for (size_t i = 0; i < NUMBER_BYTES; i++) {
+        id.bytes[i] = (uint8_t)~id.bytes[sizeof id.bytes - NUMBER_BYTES + i];
+    }
+    return id;
+}
+
+bool hm_lite_id_has_key(const struct hm_id *id)
+{
+    struct hm_id marked = hm_lite_id_of(id);
+    return hm_id_equal(id, &marked);
+}
+
+struct hm_letter hm_letter_of_keepalive(const struct hm_message *keepalive)
+{
+    HM_LOCAL(hm_buf, bytes);
+    struct hm_letter letter = {.kind = HM_LETTER_KEEPALIVE};
+    hm_message_encode(&bytes, keepalive);
+    crypto_generichash(letter.key.bytes, sizeof letter.key.bytes, bytes.data, bytes.size, NULL, 0);
+    return letter;
+}

@@ -36,6 +36,7 @@ enum hm_letter_kind {
     HM_LETTER_JOINS_WITH_NGINX, /* the same, and its machine has an nginx */
     HM_LETTER_NGINX,            /* a node: it is that of the nginx on my machine */
     HM_LETTER_CONTROL,          /* a control node: it may be a control node, too */
+    HM_LETTER_KEEPALIVE,        /* a lite host: `key` is the hash of a keepalive of mine */
 };
 
 /* Signs `kind`, `key` and `date` of the letter. Its signer and signature are put into `arena`. */
@@ -45,3 +46,11 @@ void hm_letter_sign(const struct hm_node_key *signer, struct hm_letter *letter,
 struct hm_id hm_letter_signer(const struct hm_letter *letter);
 /* Has that signer signed it? Some 60 us of work. */
 HM_MUST_USE bool hm_letter_is_signed(const struct hm_letter *letter);
+
+/* The id of a lite host with this key: the key id, with the complement of its last 4 bytes in the
+ * first 4. So the id alone tells each keeper that keepalives have to be signed, and by whom. Of the
+ * ids of earlier releases one in 4 billion looks like that. */
+struct hm_id hm_lite_id_of(const struct hm_id *key_id);
+bool hm_lite_id_has_key(const struct hm_id *id);
+/* The letter that follows this keepalive in its datagram, not yet signed. */
+struct hm_letter hm_letter_of_keepalive(const struct hm_message *keepalive);

@@ -13,6 +13,7 @@ import subprocess
 import threading
 import time
 
+import secure
 from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
 from dnsquery import A, NOERROR, NS, NXDOMAIN, SERVFAIL, SOA, SRV, ask, serial
 from rights import skip
@@ -390,6 +391,31 @@ def test_all_hear_each_other():
         events = cluster.nodes["c3"].ask("events").stdout
         assert "h1-is-back" in events, events
         assert "member_failed" not in events and "member_left" not in events, events
+
+
+def test_devices_get_keys():
+    """The earlier hivemind-lite does not sign, and has another id."""
+    last = LAST.parents[2]
+    with secure.Secure() as cluster:
+        c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
+        dns = cluster.node("d1", "dns").start()
+        until("it is there", dns.is_healthy)
+
+        def device(build, name, service, *more):
+            lite = Lite(cluster, name, "--join", f"127.0.0.1:{c1.port}", "--service",
+                        f"{service}:80", *more, interval="600")
+            lite.command[0] = build / "bin" / "hivemind-lite"
+            lite.log = cluster.dir / f"{service}.log"
+            return lite
+
+        with device(last, "cam", "old") as old:
+            until("it is served", lambda: old.said("and served"))
+        with device(BUILD, "cam", "new") as new:  # the lease of the one that was killed goes on
+            until("it has taken over", lambda: secure.is_served(dns, "new"))
+            assert not secure.is_served(dns, "old") and not new.said("refused")
+            assert new.said("may guess the key of this device")
+            with device(last, "cam", "older", "--once") as older:
+                assert older.process.wait(20) == 1 and older.said("name cam is held by the lite host")
 
 
 def open_release(archive):

@@ -1,5 +1,6 @@
 /* Which keepalives of lite hosts a keeper accepts. */
 #include "core/engine/lite_keeper.h"
+#include "core/wire/node_key.h"
 #include "tests/unit/net.h"
 #include "tests/unit/test.h"
 
@@ -12,8 +13,9 @@ static enum hm_status say_at(struct hm_lite_keeper *keeper, hm_ms now,
                              const struct hm_keepalive *alive)
 {
     struct hm_peer lite = net_peer(LITE);
-    return hm_lite_keeper_input(
-        keeper, now, &lite, &(struct hm_message){.kind = HM_MSG_keepalive, .keepalive = *alive});
+    return hm_lite_keeper_input(keeper, now, &lite,
+                                &(struct hm_message){.kind = HM_MSG_keepalive, .keepalive = *alive},
+                                NULL);
 }
 
 /* No consumer has heard of any host, unless the test says of which version. */
@@ -212,10 +214,10 @@ static const char *served_at(const char *from, const char *said, char text[HM_AD
                                              .version = {1, 2},
                                              .lease_ms = 3000,
                                              .config = hm_buf_view(&config)}};
-    enum hm_status status = hm_lite_keeper_input(&keeper, 1, &device, &alive);
+    enum hm_status status = hm_lite_keeper_input(&keeper, 1, &device, &alive, NULL);
     alive.keepalive.challenge = challenge_of(&keeper);
     if (status == HM_REPLAYED) {
-        status = hm_lite_keeper_input(&keeper, 2, &device, &alive);
+        status = hm_lite_keeper_input(&keeper, 2, &device, &alive, NULL);
     }
     snprintf(text, HM_ADDR_TEXT_BYTES, "no");
     while (status == HM_OK && hm_outbox_pop(&keeper.outbox, &effect)) {
@@ -244,4 +246,112 @@ TEST(test_a_device_is_served_where_others_reach_it)
     assert_string_equal(served_at("127.0.0.1", NULL, text),
                         "10.0.0.1"); /* on the keeper's machine */
     assert_string_equal(served_at("127.0.0.1", "127.0.0.1", text), "no");
+}
+
+/* ---- signatures ---- */
+
+/* A keeper, and a lite host with a key that it keeps and that the log has. */
+struct signing {
+    struct hm_lite_keeper keeper;
+    struct hm_node_key key;
+    struct hm_peer from;
+    struct hm_buf config;
+    struct hm_message alive;
+    struct hm_letter letter;
+    struct hm_arena arena;
+};
+
+static void sign_next(struct signing *host, const struct hm_node_key *key)
+{
+    host->alive.keepalive.call++;
+    host->letter = hm_letter_of_keepalive(&host->alive);
+    hm_letter_sign(key, &host->letter, &host->arena);
+}
+
+static enum hm_status say_signed(struct signing *host, hm_ms now)
+{
+    return hm_lite_keeper_input(&host->keeper, now, &host->from, &host->alive, &host->letter);
+}
+
+static void start_signing(struct signing *host)
+{
+    struct hm_peer self = net_peer(0);
+    *host = (struct signing){.from.addr = {4, {10, 0, 0, 7}, 4000}};
+    hm_node_key_init(&host->key, (const uint8_t[HM_KEY_BYTES]){1});
+    host->from.id = hm_lite_id_of(&host->key.id);
+    hm_message_encode(&host->config, &(struct hm_message){.kind = HM_MSG_host_config});
+    host->alive = HM_MSG(keepalive, .name = hm_name_of("cam"), .version = {1, 2}, .lease_ms = 3000,
+                         .config = hm_buf_view(&host->config));
+    hm_lite_keeper_init(&host->keeper, &self.id, 1, version_of, NULL);
+    hm_lite_keeper_set_candidates(&host->keeper, 0, &self, 1);
+    assert_int_equal(say_signed(host, 1), HM_REPLAYED);
+    host->alive.keepalive.challenge = challenge_of(&host->keeper);
+    sign_next(host, &host->key);
+    assert_int_equal(say_signed(host, 1), HM_OK);
+    struct hm_lite lite = host->keeper.entries[0].lease->lite;
+    hm_lite_keeper_recorded(&host->keeper, 1, &lite, &host->alive.keepalive.version);
+}
+
+static void end_signing(struct signing *host)
+{
+    hm_lite_keeper_fini(&host->keeper);
+    hm_buf_fini(&host->config);
+    hm_arena_fini(&host->arena);
+}
+
+/* The forger has the device's address, and has heard all that it has sent. */
+TEST(test_only_the_key_of_a_device_withdraws_it)
+{
+    struct signing host;
+    struct hm_node_key other;
+    start_signing(&host);
+    hm_node_key_init(&other, (const uint8_t[HM_KEY_BYTES]){2});
+    host.alive.keepalive.withdraw = true;
+    assert_int_equal(say_signed(&host, 2), HM_DENIED); /* the letter of another keepalive */
+    assert_int_equal(hm_lite_keeper_input(&host.keeper, 2, &host.from, &host.alive, NULL),
+                     HM_DENIED);
+    sign_next(&host, &other);
+    assert_int_equal(say_signed(&host, 2), HM_DENIED);
+    host.letter.signer = (struct hm_bytes){host.key.public_key, HM_PUBLIC_KEY_BYTES};
+    assert_int_equal(say_signed(&host, 2), HM_DENIED);
+    assert_false(host.keeper.entries[0].lease->withdrawn);
+    sign_next(&host, &host.key);
+    assert_int_equal(say_signed(&host, 2), HM_OK);
+    assert_true(host.keeper.entries[0].lease->withdrawn);
+    end_signing(&host);
+}
+
+TEST(test_a_recorded_keepalive_moves_no_device)
+{
+    struct signing host;
+    start_signing(&host);
+    host.from.addr.ip[3] = 66;
+    assert_int_not_equal(say_signed(&host, 2), HM_OK);
+    assert_int_equal(host.keeper.entries[0].lease->lite.addr.ip[3], 7);
+    sign_next(&host, &host.key); /* the device itself has moved */
+    assert_int_equal(say_signed(&host, 3), HM_STALE);
+    assert_int_equal(host.keeper.entries[0].lease->lite.addr.ip[3], 66);
+    end_signing(&host);
+}
+
+TEST(test_a_flood_of_signatures_starves_no_device)
+{
+    struct signing host;
+    start_signing(&host);
+    struct hm_peer stranger = {hm_lite_id_of(&(struct hm_id){{[8] = 1}}), net_peer(LITE).addr};
+    struct hm_message forged = host.alive;
+    assert_int_equal(hm_lite_keeper_input(&host.keeper, 1000, &stranger, &forged, NULL),
+                     HM_REPLAYED);
+    forged.keepalive.challenge = challenge_of(&host.keeper);
+    size_t checked = 0;
+    for (size_t i = 0; i < 1000; i++) {
+        checked +=
+            hm_lite_keeper_input(&host.keeper, 1000, &stranger, &forged, &host.letter) != HM_BUSY;
+    }
+    assert_int_equal(checked, 100);
+    sign_next(&host, &host.key);
+    assert_int_equal(say_signed(&host, 1000), HM_OK);
+    assert_int_equal(say_signed(&host, 1001), HM_BUSY); /* nor does one in the log take all */
+    assert_int_equal(say_signed(&host, 1100), HM_OK);
+    end_signing(&host);
 }

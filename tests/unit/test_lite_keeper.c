@@ -368,7 +368,8 @@ static void step(struct world *world)
             lite_receives(world, to - KEEPERS, &message);
         } else if (to < KEEPERS && !world->keepers[to].dead) {
             struct hm_peer peer = net_peer(from);
-            (void)hm_lite_keeper_input(&world->keepers[to].engine, world->net.now, &peer, &message);
+            (void)hm_lite_keeper_input(&world->keepers[to].engine, world->net.now, &peer, &message,
+                                       NULL);
         } else if (to < KEEPERS && !world->lites[from - KEEPERS].dead) {
             lite_lease_unreachable(&world->lites[from - KEEPERS].lease, world->net.now);
         }
@@ -728,10 +729,10 @@ static size_t pushes_when_gone(const struct hm_version *recorded, bool withdrew)
                                              .version = {2, 2},
                                              .lease_ms = LEASE_MS,
                                              .config = hm_buf_view(&config)}};
-    assert_int_equal(hm_lite_keeper_input(&keeper, 1, &from, &alive), HM_REPLAYED);
+    assert_int_equal(hm_lite_keeper_input(&keeper, 1, &from, &alive, NULL), HM_REPLAYED);
     assert_int_equal(pushes_of(&keeper, &told), 0);
     alive.keepalive.challenge = told.challenge;
-    assert_int_equal(hm_lite_keeper_input(&keeper, 2, &from, &alive), HM_OK);
+    assert_int_equal(hm_lite_keeper_input(&keeper, 2, &from, &alive, NULL), HM_OK);
     assert_int_equal(pushes_of(&keeper, &told), 1);
     known = (struct hm_version){2, 2};
     hm_lite_keeper_recorded(&keeper, 3, &record, recorded);
@@ -783,10 +784,10 @@ TEST(test_what_was_pushed_before_a_fall_ends)
                                              .version = state.version,
                                              .lease_ms = LEASE_MS,
                                              .config = hm_buf_view(&config)}};
-    assert_int_equal(hm_lite_keeper_input(&keeper, 3, &from, &alive), HM_REPLAYED);
+    assert_int_equal(hm_lite_keeper_input(&keeper, 3, &from, &alive, NULL), HM_REPLAYED);
     (void)pushes_of(&keeper, &told);
     alive.keepalive.challenge = told.challenge;
-    assert_int_equal(hm_lite_keeper_input(&keeper, 3, &from, &alive), HM_STALE);
+    assert_int_equal(hm_lite_keeper_input(&keeper, 3, &from, &alive, NULL), HM_STALE);
     (void)pushes_of(&keeper, &told);
     hm_lite_keeper_tick(&keeper, LEASE_MS + 1);
     struct hm_effect effect;

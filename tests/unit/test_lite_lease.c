@@ -152,7 +152,7 @@ static void say(struct device *device, size_t run)
             hm_message_decode_first((struct hm_bytes){payload.data + 17, payload.size - 17}, &arena,
                                     &message),
             HM_OK);
-        (void)hm_lite_keeper_input(&device->keeper, device->now, &from, &message);
+        (void)hm_lite_keeper_input(&device->keeper, device->now, &from, &message, NULL);
     }
     hm_buf_fini(&payload);
     hm_arena_fini(&arena);
@@ -279,11 +279,11 @@ TEST(test_nobody_else_takes_a_lease)
                                        .lease_ms = 3000, .config = hm_buf_view(&device.config));
     hm_lite_keeper_set_candidates(&device.keeper, device.now, (struct hm_peer[]){self, other}, 2);
     hm_lite_keeper_recorded(&device.keeper, device.now, &cam, &(struct hm_version){1, 2});
-    assert_int_equal(hm_lite_keeper_input(&device.keeper, device.now, &thief, &message),
+    assert_int_equal(hm_lite_keeper_input(&device.keeper, device.now, &thief, &message, NULL),
                      HM_NOT_READY);
     /* What the removal brake has brought back is nowhere. */
     hm_lite_keeper_braked(&device.keeper, &cam.id, true);
-    assert_int_equal(hm_lite_keeper_input(&device.keeper, device.now, &thief, &message),
+    assert_int_equal(hm_lite_keeper_input(&device.keeper, device.now, &thief, &message, NULL),
                      HM_REPLAYED);
     hm_lite_keeper_fini(&device.keeper);
     hm_buf_fini(&device.config);

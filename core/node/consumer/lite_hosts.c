@@ -51,7 +51,7 @@ void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *r
                             .reason = hm_bytes_of_text("this node is no member itself")));
     } else {
         refresh_doubts(node);
-        (void)hm_lite_keeper_input(&node->keeper, node->now, &from, request->message);
+        (void)hm_lite_keeper_input(&node->keeper, node->now, &from, request->message, node->letter);
     }
 }
 

@@ -125,7 +125,7 @@ struct hm_node {
     struct hm_id signer;   /* id of the key that has signed its stream; none: no key has */
     bool is_proved;        /* that is the key of its sender, and this cluster is secure */
     bool is_revoked;       /* that key was revoked */
-    const struct hm_letter *letter; /* which has come with a join; NULL: none */
+    const struct hm_letter *letter; /* of a join or a keepalive; NULL: none */
     struct hm_id asker; /* who asks, if a control node passes the message on; none: its sender */
     bool fed;           /* something came in since the last pump */
     struct hm_act_queue acts;
