@@ -1,8 +1,8 @@
 /* The rules for lite hosts, which are no members: a member, their keeper, holds their lease. */
+#include "core/state/permits.h"
 #include "core/state/state_internal.h"
 
 #include "core/wire/host_config.h"
-#include "core/wire/node_key.h"
 
 static bool same_lite(const struct hm_lite *a, const struct hm_lite *b)
 {
@@ -41,6 +41,24 @@ void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bo
     hm_state_change_claims(state, (struct hm_claims_change){.host = &lite->id, .failed = expired},
                            out);
     out->index = index;
+}
+
+bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *lite,
+                           struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit all = {0};
+    struct hm_lite known;
+    (void)hm_permits_find(&state->view, "secure", NULL, &arena, &all);
+    if (!hm_state_is_secure(state) || hm_roles_have(all.roles, all.roles_count, HM_ROLE_LITE) ||
+        (hm_view_lite(&state->view, &lite->name, &known) &&
+         (hm_id_equal(&known.id, &lite->id) || hm_lite_is_upgrade(lite, &known.id, &known.addr)))) {
+        return false;
+    }
+    hm_state_refuse(out, HM_DENIED,
+                    "the cluster is secure, and takes devices when this is run on a control node: "
+                    "`hivemind allow --all lite`");
+    return true;
 }
 
 /* Does another host have the name or the id? The reason names that host. */
@@ -87,7 +105,8 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
                !hm_id_equal(&asker->id, &request->state.host) || hm_addr_is_none(&asker->addr)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT,
                         "a lite host needs an id, an address, and a DNS label as name");
-    } else if (is_taken(state, asker, &known, have_known, out)) {
+    } else if (is_taken(state, asker, &known, have_known, out) ||
+               hm_state_refuses_lite(state, asker, out)) {
         /* The reason is in `out` already. */
     } else if (have_known && hm_view_host(&state->view, &asker->id, &arena, &committed) &&
                is_old(&committed, &request->state)) {

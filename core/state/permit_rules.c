@@ -248,7 +248,14 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
             }
         }
     }
-    put(state, NULL, "secure", NULL, &(struct hm_permit){0}, out);
+    /* A device that restarts is a new one, so a cluster that has devices goes on taking them. */
+    struct hm_label lite = {hm_name_of(HM_ROLE_LITE)};
+    bool has_lites = hm_view_next_lite(&state->view, &(struct hm_name){0}, &(struct hm_lite){0});
+    put(state, NULL, "secure", NULL, &(struct hm_permit){.roles = &lite, .roles_count = has_lites},
+        out);
+    hm_buf_append_text(text, has_lites ? "Whoever has the cluster key can add devices, until "
+                                         "`hivemind allow --all --undo lite`\n"
+                                       : "");
     tell_all(state, &(struct hm_name){.text = "the cluster"}, "is secure", out);
     hm_buf_printf(text, "The cluster is secure, with %zu of its %zu members\n", members->count,
                   before);

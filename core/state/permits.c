@@ -117,7 +117,9 @@ bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *ask
     hm_role_set_add(&allowed, all.roles, all.roles_count);
     roles->count = 0;
     HM_EACH(asker->roles, asker->roles_count, role) {
-        hm_role_set_add(roles, role, hm_roles_have(allowed.items, allowed.count, role->name.text));
+        hm_role_set_add(roles, role,
+                        hm_roles_have(allowed.items, allowed.count, role->name.text) &&
+                            !hm_name_is(&role->name, HM_ROLE_LITE));
     }
     *out = *asker;
     out->roles = roles->items;

@@ -14,6 +14,7 @@
 #include "core/wire/node_key.h"
 #include "core/wire/role_records.h"
 
+#define HM_ROLE_LITE        "lite" /* the word of `hivemind allow` for lite hosts; no member has it */
 #define HM_PERMITS_MAX      16384u
 #define HM_PERMIT_ROLES_MAX 64u
 #define HM_LETTERS_MAX      256u
@@ -53,6 +54,9 @@ struct hm_id hm_permits_key_of(const struct hm_view *view, const struct hm_id *i
  * allow`, which are in `roles`. False: its key has no permit, or was revoked. */
 bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *asker,
                          struct hm_role_set *roles, struct hm_member *out);
+/* Does this lite host have to wait for `hivemind allow`? Then `out` says so. */
+bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *lite,
+                           struct hm_outcome *out);
 /* Would this admission be refused at that log time? Then `out` says why, and the request need not
  * go into the log. */
 bool hm_state_refuses_admit(const struct hm_state *state, const struct hm_request_admit *request,

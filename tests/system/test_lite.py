@@ -6,6 +6,7 @@ import signal
 import subprocess
 import time
 
+import secure
 from cluster import BUILD, ENVIRONMENT, Cluster, free_ports, hivemind, main, until
 from demo import dns_query
 from rights import needs
@@ -276,6 +277,27 @@ def test_it_says_which_virtual_host_is_refused():
             until("it says so",
                   lambda: lite.said(f"cam.example is outside vhosts_allow ({ZONE})"))
             cluster.answers("video", HERE)
+
+
+def test_a_secure_cluster_lets_devices_wait():
+    with secure.Secure() as cluster:
+        c1 = cluster.found()
+        dns = cluster.admit("d1", "dns")
+
+        def device(name, service):
+            return Lite(cluster, name, "--join", f"127.0.0.1:{c1.port}", "--service",
+                        f"{service}:80", device="1" * 32)
+
+        with device("cam", "video") as cam:
+            until("it says what it waits for", lambda: cam.said("`hivemind allow --all lite`"))
+            assert not secure.is_served(dns, "video") and not cam.said("may guess")
+            secure.done(c1, "allow", "--all", "lite")
+            until("it is served", lambda: secure.is_served(dns, "video"))
+            secure.done(c1, "allow", "--all", "--undo", "lite")
+        cam.log.unlink()
+        with device("cam", "again") as cam, device("fan", "wind") as fan:
+            until("one whose lease goes on stays", lambda: cam.said("and served"))
+            until("a new one waits", lambda: fan.said("`hivemind allow --all lite`"))
 
 
 def test_names_are_looked_up():

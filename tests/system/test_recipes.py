@@ -390,6 +390,7 @@ def test_container():
         until("the shop is answered", lambda: is_answered(one, "shop.home.arpa"))
         three.run("umask 077; mkdir /etc/hivemind; cat >/etc/hivemind/cluster.key",
                   text=one.read("/etc/hivemind/cluster.key"))
+        one.run("podman exec hivemind hivemind allow --all lite")
         recipe.run(three)
         until("films are answered", lambda: is_answered(two, "films.home.arpa"))
         three.run("podman stop announce-films")

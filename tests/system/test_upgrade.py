@@ -416,6 +416,10 @@ def test_devices_get_keys():
             assert new.said("may guess the key of this device")
             with device(last, "cam", "older", "--once") as older:
                 assert older.process.wait(20) == 1 and older.said("name cam is held by the lite host")
+            assert "can add devices" in secure.done(c1, "control secure", "--now")
+            assert new.stop() == 0
+        with device(last, "cam", "back") as back:
+            until("it has gone back", lambda: back.said("and served"))
 
 
 def open_release(archive):

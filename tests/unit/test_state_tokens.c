@@ -2,6 +2,7 @@
  * node, and limits. */
 #include "core/base/memory.h"
 #include "core/state/join_token_rules.h"
+#include "core/state/permits.h"
 #include "tests/unit/state_fixture.h"
 #include "tests/unit/test.h"
 
@@ -404,5 +405,27 @@ TEST(test_a_recovery_ends_them)
     assert_int_equal(count_records(other), 0);
     hm_buf_fini(&snapshot);
     free_state(other);
+    free_state(state);
+}
+
+/* With any role but host a member may carry the state, and so keep and change devices. */
+TEST(test_allowing_all_devices_gives_no_member_a_role)
+{
+    struct hm_state *state = founded();
+    struct hm_node_with_key founder = {.id = id_of(1), .key = {{[8] = 1}}};
+    struct hm_label lite = {hm_name_of(HM_ROLE_LITE)};
+    struct hm_member asker = member_of(1, "c1");
+    struct hm_member allowed;
+    struct hm_role_set roles;
+    asker.roles = &lite;
+    asker.roles_count = 1;
+    asker.feeds = HM_MEMBER_CARRIES_STATE;
+    assert_int_equal(
+        apply(state, 1, 0, &HM_MSG(request_secure, .nodes = &founder, .nodes_count = 1)).status,
+        HM_OK);
+    assert_int_equal(
+        apply(state, 1, 0, &HM_MSG(request_allow, .roles = &lite, .roles_count = 1)).status, HM_OK);
+    assert_true(hm_permits_restrict(hm_state_view(state), &asker, &roles, &allowed));
+    assert_int_equal(allowed.roles_count + allowed.feeds, 0);
     free_state(state);
 }

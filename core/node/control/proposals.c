@@ -7,6 +7,7 @@
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/peers.h"
 #include "core/state/join_token_rules.h"
+#include "core/state/permits.h"
 
 #include <stdio.h>
 
@@ -84,9 +85,10 @@ static struct hm_bytes complete(const struct hm_node *node, struct hm_bytes requ
     return request;
 }
 
-/* Refuses a machine with an unknown or expired join token before its request gets into the log.
- * Anybody could send such requests again and again, and fill the log. And no plain host takes the
- * sites of machines that are away: an intruder's would wait for each restart. */
+/* Refuses a machine with an unknown or expired join token, or a lite host without a permit, before
+ * its request gets into the log. Anybody could send such requests again and again, and fill the
+ * log. And no plain host takes the sites of machines that are away: an intruder's would wait for
+ * each restart. */
 static bool is_refused_early(struct hm_node *node, const struct hm_submit *submit,
                              struct hm_outcome *out)
 {
@@ -106,6 +108,10 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
         !hm_permissions_command(node, &submit->session, "control", &why)) {
         out->status = HM_DENIED;
         snprintf(out->reason, sizeof out->reason, "%s; there with PORT 0", hm_buf_text(&why));
+        return true;
+    }
+    if (message.kind == HM_MSG_request_keep &&
+        hm_state_refuses_lite(node->control.state, &message.request_keep.lite, out)) {
         return true;
     }
     return message.kind == HM_MSG_request_enroll &&
