@@ -82,6 +82,8 @@ static void look_at(struct world *world, const struct hm_act *act)
         } else if (message.kind == HM_MSG_config_pull) {
             world->hosts_asked++;
             world->asked_seq = message.config_pull.version.seq;
+        } else if (message.kind == HM_MSG_keepalive_reply) {
+            world->challenge = message.keepalive_reply.challenge;
         } else if (message.kind == HM_MSG_pushed) {
             world->acked++;
         } else if (message.kind == HM_MSG_records_page) {

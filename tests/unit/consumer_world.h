@@ -30,6 +30,7 @@ struct world {
     uint64_t mark;               /* of its clear header */
     uint64_t join_call;          /* of its last join */
     uint64_t pull_call;          /* of its last records_pull */
+    uint64_t challenge;          /* of its last keepalive_reply */
     uint8_t pulled_of;           /* whom it asked */
     uint8_t fed_by;              /* whom it asked for events */
     uint64_t epoch;              /* of what it is told */

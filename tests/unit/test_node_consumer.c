@@ -633,3 +633,24 @@ TEST(test_frames_that_name_nobody)
     assert_int_equal(hm_catalog_host(hm_node_catalog(world.node), &target)->suspect_until, 0);
     finish(&world);
 }
+
+/* Whoever has the cluster key can send a keepalive with any id. */
+TEST(test_no_keepalive_changes_the_services_of_a_member)
+{
+    struct world world;
+    HM_LOCAL(hm_buf, config);
+    struct hm_addr addr = addr_at(LITE);
+    start_serving(&world);
+    config_of(&config, 666);
+    for (uint64_t call = 1; call <= 2; call++) {
+        HM_LOCAL(hm_buf, payload);
+        hm_buf_append(&payload, (const uint8_t[17]){HOST_1}, 17);
+        hm_message_encode(&payload, &HM_MSG(keepalive, .call = call, .challenge = world.challenge,
+                                            .name = hm_name_of("cam"), .version = {9, 66},
+                                            .lease_ms = 3000, .config = hm_buf_view(&config)));
+        hm_node_receive_unbound(world.node, world.now, &addr, 0, hm_buf_view(&payload));
+        drain(&world);
+    }
+    assert_int_equal(served(&world, HOST_1), 5);
+    finish(&world);
+}

@@ -42,7 +42,10 @@ void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *r
     const struct hm_origin *origin = hm_incoming_origin(node, request->token);
     struct hm_peer from = origin ? origin->peer : (struct hm_peer){{{0}}, {0}};
     hm_incoming_close(node, request->token);
-    if (hm_addr_is_none(&from.addr) || hm_id_is_none(&from.id)) {
+    /* A keeper pushes a config before the log has judged it, and consumers take that of a member.
+     */
+    if (hm_addr_is_none(&from.addr) || hm_id_is_none(&from.id) ||
+        hm_members_find(&node->view->members, &from.id)) {
         node->dropped++;
     } else if (node->phase != HM_PHASE_MEMBER) {
         hm_act_send(node, &from,
