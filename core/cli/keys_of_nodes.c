@@ -89,7 +89,7 @@ const struct hm_command hm_command_allow = {
            "list who waits. In a secure cluster a node gets a further role only by this command, "
            "and joins only by it or by a join token. Run it on a control node.\vNAME may also be "
            "the first 8 or more digits of the node's id. Nothing has to be done on that node. "
-           "`--all lite` lets devices with hivemind-lite in.",
+           "A device with hivemind-lite waits for role `lite`.",
     .example = "db-2 store",
     .options =
         (const struct argp_option[]){
@@ -111,7 +111,7 @@ const struct hm_command hm_command_revoke = {
         "Put the machine NAME and its nginx out of a secure cluster. Its services are withdrawn, "
         "its join tokens end, and nothing that its key signs counts any more. Run it on a "
         "control node.\vThe command says what else the machine knew. Switch a control node off "
-        "before you revoke it.",
+        "before you revoke it. NAME may also be that of a device with hivemind-lite.",
     .example = "web-7",
     .options = (const struct argp_option[]){{"undo", KEY_UNDO, NULL, 0,
                                              "It was a mistake: the machine joins again by itself"},

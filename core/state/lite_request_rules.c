@@ -43,24 +43,6 @@ void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bo
     out->index = index;
 }
 
-bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *lite,
-                           struct hm_outcome *out)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_permit all = {0};
-    struct hm_lite known;
-    (void)hm_permits_find(&state->view, "secure", NULL, &arena, &all);
-    if (!hm_state_is_secure(state) || hm_roles_have(all.roles, all.roles_count, HM_ROLE_LITE) ||
-        (hm_view_lite(&state->view, &lite->name, &known) &&
-         (hm_id_equal(&known.id, &lite->id) || hm_lite_is_upgrade(lite, &known.id, &known.addr)))) {
-        return false;
-    }
-    hm_state_refuse(out, HM_DENIED,
-                    "the cluster is secure, and takes devices when this is run on a control node: "
-                    "`hivemind allow --all lite`");
-    return true;
-}
-
 /* Does another host have the name or the id? The reason names that host. */
 static bool is_taken(const struct hm_state *state, const struct hm_lite *asker,
                      const struct hm_lite *known, bool have_known, struct hm_outcome *out)
@@ -123,6 +105,7 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
         if (upgrades) {
             hm_state_remove_lite(state, &known, false, out);
         }
+        hm_state_note_lite(state, asker, out);
         struct hm_message kept = HM_MSG(lite_kept, .lite = *asker, .state = request->state);
         kept.lite_kept.lite.joined = have_known ? known.joined : state->view.index + 1;
         struct hm_bytes before = hm_arena_keep(&arena, committed.config); /* the record changes */

@@ -185,6 +185,92 @@ void hm_state_note_permit(struct hm_state *state, const struct hm_member *member
     out->index = index;
 }
 
+/* ---- lite hosts ---- */
+
+struct lite_word {
+    char text[sizeof "lite/" + HM_NAME_MAX];
+};
+
+static struct lite_word lite_word(const struct hm_name *name)
+{
+    struct lite_word word;
+    snprintf(word.text, sizeof word.text, "lite/%s", hm_name_lower(name).text);
+    return word;
+}
+
+static const struct hm_record *find_lite(const struct hm_state *state, const struct hm_name *name)
+{
+    return hm_records_of(&state->view.records, HM_SCOPE_PERMITS,
+                         hm_bytes_of_text(lite_word(name).text));
+}
+
+static void permit_lite(struct hm_state *state, struct batch *batch, const struct hm_lite *lite,
+                        struct hm_outcome *out)
+{
+    struct hm_permit permit = {.addr = lite->addr, .by = lite->id};
+    permit.addr.port = 0; /* it differs at each start */
+    put(state, batch, lite_word(&lite->name).text, NULL, &permit, out);
+}
+
+/* The lite hosts that are there stay when new ones begin to wait. */
+static void permit_all_lites(struct hm_state *state, struct hm_outcome *out)
+{
+    HM_AUTO_FREE struct batch *batch = hm_alloc(1, sizeof *batch);
+    struct hm_name name = {0};
+    for (struct hm_lite lite; hm_view_next_lite(&state->view, &name, &lite);) {
+        permit_lite(state, batch, &lite, out);
+    }
+    flush(state, batch, out);
+}
+
+void hm_state_note_lite(struct hm_state *state, const struct hm_lite *lite, struct hm_outcome *out)
+{
+    if (hm_state_is_secure(state) && find_lite(state, &lite->name)) {
+        permit_lite(state, NULL, lite, out);
+    }
+}
+
+static bool takes_any_lite(const struct hm_state *state)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit all;
+    return !hm_state_is_secure(state) ||
+           (hm_permits_find(&state->view, "secure", NULL, &arena, &all) &&
+            hm_roles_have(all.roles, all.roles_count, HM_ROLE_LITE));
+}
+
+bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *lite,
+                           struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit own;
+    if (takes_any_lite(state) ||
+        (hm_permits_read(find_lite(state, &lite->name), &arena, &own, NULL) &&
+         (hm_id_equal(&own.by, &lite->id) || hm_lite_is_upgrade(lite, &own.by, &own.addr)))) {
+        return false;
+    }
+    hm_state_refuse(out, HM_DENIED,
+                    "this device, id %.8s, waits until this is run on a control node: `hivemind "
+                    "allow %s lite`",
+                    HM_ID_TEXT(&lite->id), lite->name.text);
+    return true;
+}
+
+/* False: no lite host has this name, or a permit for it. */
+static bool revoke_lite(struct hm_state *state, const struct hm_name *name, struct hm_outcome *out)
+{
+    struct hm_lite lite;
+    const struct hm_record *permit = find_lite(state, name);
+    bool is_there = hm_view_lite(&state->view, name, &lite);
+    if (permit) {
+        drop_record(state, permit, out);
+    }
+    if (is_there) {
+        hm_state_remove_lite(state, &lite, false, out);
+    }
+    return permit || is_there;
+}
+
 /* ---- secure ---- */
 
 static int compare_ids(const void *a, const void *b)
@@ -248,14 +334,8 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
             }
         }
     }
-    /* A device that restarts is a new one, so a cluster that has devices goes on taking them. */
-    struct hm_label lite = {hm_name_of(HM_ROLE_LITE)};
-    bool has_lites = hm_view_next_lite(&state->view, &(struct hm_name){0}, &(struct hm_lite){0});
-    put(state, NULL, "secure", NULL, &(struct hm_permit){.roles = &lite, .roles_count = has_lites},
-        out);
-    hm_buf_append_text(text, has_lites ? "Whoever has the cluster key can add devices, until "
-                                         "`hivemind allow --all --undo lite`\n"
-                                       : "");
+    permit_all_lites(state, out);
+    put(state, NULL, "secure", NULL, &(struct hm_permit){0}, out);
     tell_all(state, &(struct hm_name){.text = "the cluster"}, "is secure", out);
     hm_buf_printf(text, "The cluster is secure, with %zu of its %zu members\n", members->count,
                   before);
@@ -378,10 +458,14 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
     struct hm_permit permit = {.name = request->name,
                                .by = hm_permits_key_of(&state->view, &state->origin)};
     const struct hm_id *key = &request->node.key;
+    bool is_lite = hm_roles_have(request->roles, request->roles_count, HM_ROLE_LITE);
     hm_role_set_add(&roles, request->roles, request->undo ? 0 : request->roles_count);
     if (!hm_state_is_secure(state)) {
         hm_state_refuse(out, HM_NOT_READY, "the cluster is open");
     } else if (hm_id_is_none(key)) {
+        if (is_lite && request->undo) {
+            permit_all_lites(state, out);
+        }
         (void)hm_permits_find(&state->view, "secure", NULL, &arena, &permit);
         HM_EACH(permit.roles, permit.roles_count, role) {
             hm_role_set_add(&roles, role,
@@ -389,6 +473,9 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
         }
         put(state, NULL, "secure", NULL,
             &(struct hm_permit){.roles = roles.items, .roles_count = roles.count}, out);
+    } else if (is_lite) {
+        permit_lite(state, NULL,
+                    &(struct hm_lite){request->node.id, request->name, request->node.addr}, out);
     } else if (hm_permits_find(&state->view, "key", key, &arena, &permit) && permit.revoked) {
         hm_state_refuse(out, HM_DENIED,
                         "%s was revoked: `hivemind revoke --undo %s` takes that back",
@@ -642,6 +729,17 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
     struct hm_buf *text = begin_text(state);
     if (hm_state_is_secure(state)) {
         find_machine(state, &request->name, request->undo, &machine);
+    }
+    if (hm_state_is_secure(state) && !request->undo && revoke_lite(state, &request->name, out)) {
+        hm_buf_printf(
+            text, "The device %s is out, %s\n", name,
+            takes_any_lite(state)
+                ? "but comes back: run `hivemind allow --all --undo lite`, then this again"
+                : "and waits for `hivemind allow` as a new one does");
+        out->data = hm_buf_view(text);
+    }
+    if (machine.count == 0 && text->size) {
+        return;
     }
     if (machine.count == 0) {
         hm_state_refuse(out, HM_NOT_FOUND,

@@ -5,6 +5,7 @@
  *   secure             the cluster is secure; `roles` are allowed to all members
  *   key/KEY            the permit of a key
  *   id/ID              `by` is the key of a node whose id is random
+ *   lite/NAME          `by` is the id of the lite host that may have this name, in lower case
  *   token/TOKEN        `by` is the key that has made this join token
  *   letter/KEY/SIGNER  one control node has introduced another one
  *   exposed/ROLE       `name` was revoked, and could read the secrets of role dns or nginx */

@@ -144,6 +144,8 @@ void hm_state_clear_permits(struct hm_state *state, struct hm_outcome *out);
  * allowed any more, nor is role control after a leave. The outcome's index stays. */
 void hm_state_note_permit(struct hm_state *state, const struct hm_member *member, bool is_in,
                           bool has_left, struct hm_outcome *out);
+/* Updates the permit for the name of a lite host that is kept, if the name has one. */
+void hm_state_note_lite(struct hm_state *state, const struct hm_lite *lite, struct hm_outcome *out);
 /* A new token of a node that may not be a control node allows no more than that node has. Without
  * roles it gets those, in `roles`. False: it is refused. */
 bool hm_state_limit_token(struct hm_state *state, struct hm_request_token *request,

@@ -10,6 +10,7 @@ import secure
 from cluster import BUILD, ENVIRONMENT, Cluster, free_ports, hivemind, main, until
 from demo import dns_query
 from rights import needs
+from secure import Secure, is_served
 
 LITE = BUILD / "bin" / "hivemind-lite"
 ZONE = "lite.test"
@@ -280,24 +281,42 @@ def test_it_says_which_virtual_host_is_refused():
 
 
 def test_a_secure_cluster_lets_devices_wait():
-    with secure.Secure() as cluster:
+    with Secure() as cluster:
         c1 = cluster.found()
         dns = cluster.admit("d1", "dns")
 
-        def device(name, service):
+        def device(name, secret, service):
             return Lite(cluster, name, "--join", f"127.0.0.1:{c1.port}", "--service",
-                        f"{service}:80", device="1" * 32)
+                        f"{service}:80", device=secret * 32)
 
-        with device("cam", "video") as cam:
-            until("it says what it waits for", lambda: cam.said("`hivemind allow --all lite`"))
-            assert not secure.is_served(dns, "video") and not cam.said("may guess")
-            secure.done(c1, "allow", "--all", "lite")
-            until("it is served", lambda: secure.is_served(dns, "video"))
+        def waits(lite, name, service):
+            until("it says what it waits for", lambda: lite.said(f"`hivemind allow {name} lite`"))
+            assert f"hivemind allow {name} lite " in secure.done(c1, "allow")
+            assert not is_served(dns, service)
+
+        with device("Cam", "1", "video") as first:
+            waits(first, "Cam", "video")
+            assert "no node cam" in secure.refused(c1, "allow", "cam", "host")
+            secure.done(c1, "allow", "cam", "lite")
+            until("it is served", lambda: is_served(dns, "video"))
+            assert first.stop() == 0 and not first.said("may guess")
+        with device("Cam", "2", "other") as other:  # the name is free, but not for another key
+            waits(other, "Cam", "other")
+        with device("Cam", "1", "again") as first:
+            until("the permit has lasted", lambda: is_served(dns, "again"))
+            first.log.write_text("")
+            assert "The device cam is out, and waits" in secure.done(c1, "revoke", "cam")
+            until("it is out", lambda: not is_served(dns, "again"))
+            waits(first, "Cam", "again")
+
+        secure.done(c1, "allow", "--all", "lite")
+        with device("lamp", "3", "light") as lamp:
+            until("any device is served", lambda: is_served(dns, "light"))
             secure.done(c1, "allow", "--all", "--undo", "lite")
-        cam.log.unlink()
-        with device("cam", "again") as cam, device("fan", "wind") as fan:
-            until("one whose lease goes on stays", lambda: cam.said("and served"))
-            until("a new one waits", lambda: fan.said("`hivemind allow --all lite`"))
+            assert lamp.stop() == 0
+        with device("lamp", "3", "glow"), device("fan", "4", "wind") as fan:
+            until("it has got a permit", lambda: is_served(dns, "glow"))
+            waits(fan, "fan", "wind")
 
 
 def test_names_are_looked_up():

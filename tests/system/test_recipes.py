@@ -390,8 +390,9 @@ def test_container():
         until("the shop is answered", lambda: is_answered(one, "shop.home.arpa"))
         three.run("umask 077; mkdir /etc/hivemind; cat >/etc/hivemind/cluster.key",
                   text=one.read("/etc/hivemind/cluster.key"))
-        one.run("podman exec hivemind hivemind allow --all lite")
         recipe.run(three)
+        until("it is allowed", lambda: one.run("podman exec hivemind hivemind allow films-1 lite",
+                                               check=False).returncode == 0)
         until("films are answered", lambda: is_answered(two, "films.home.arpa"))
         three.run("podman stop announce-films")
         until("films are withdrawn", lambda: not is_answered(two, "films.home.arpa"))

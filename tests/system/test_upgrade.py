@@ -416,10 +416,21 @@ def test_devices_get_keys():
             assert new.said("may guess the key of this device")
             with device(last, "cam", "older", "--once") as older:
                 assert older.process.wait(20) == 1 and older.said("name cam is held by the lite host")
-            assert "can add devices" in secure.done(c1, "control secure", "--now")
-            assert new.stop() == 0
-        with device(last, "cam", "back") as back:
-            until("it has gone back", lambda: back.said("and served"))
+
+        # One that is there at `control secure` stays, also when it is upgraded; but not the other way.
+        with device(last, "lamp", "light") as lamp:
+            until("it is served", lambda: lamp.said("and served"))
+            secure.done(c1, "control secure", "--now")
+            assert lamp.stop() == 0
+        for build, service in ((last, "glow"), (BUILD, "shine")):
+            with device(build, "lamp", service) as lamp:
+                until("it is served", lambda: lamp.said("and served"))
+                assert lamp.stop() == 0
+        with device(last, "lamp", "dark", "--once") as lamp:
+            assert lamp.process.wait(20) == 1 and lamp.said("`hivemind allow lamp lite`")
+        secure.done(c1, "allow", "lamp", "lite")
+        with device(last, "lamp", "dim") as lamp:
+            until("it is served", lambda: lamp.said("and served"))
 
 
 def open_release(archive):

@@ -1,7 +1,6 @@
 #include "core/node/control/key_commands.h"
 
 #include "core/base/hash.h"
-#include "core/node/control/proposals.h"
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/peers.h"
@@ -14,6 +13,7 @@
 
 #define WAITING_MAX 256u
 #define WAITING_MS  15000u /* a joiner asks again within 4 s, a member within 10 s */
+#define LITE_MS     60000u /* and a lite host within this time */
 #define ID_DIGITS   8      /* of an id that people type */
 #define PROBES_MAX  500u   /* at once */
 #define PROBE_MS    3000u
@@ -27,7 +27,8 @@ struct waiting {
     struct hm_node_with_key node;
     struct hm_name name;
     struct hm_buf roles; /* each behind a space */
-    hm_ms asked_at;
+    hm_ms asked_at;      /* for a lite host LITE_MS later */
+    bool is_lite;
 };
 
 /* The key that a member has shown for `control secure`. */
@@ -58,7 +59,8 @@ static void forget_silent(struct hm_node *node, const struct hm_id *id)
                 (hm_buf_fini(&one->roles), false));
 }
 
-static void note_waiting(struct hm_node *node, const struct hm_member *joiner, struct hm_buf *roles)
+static struct waiting *note_waiting(struct hm_node *node, const struct hm_member *joiner,
+                                    struct hm_buf *roles)
 {
     struct hm_key_commands *commands = node->key_commands;
     if (commands->waiting_count == WAITING_MAX) {
@@ -68,14 +70,30 @@ static void note_waiting(struct hm_node *node, const struct hm_member *joiner, s
     struct waiting *new = &HM_APPEND(commands->waiting, commands->waiting_count);
     *new = (struct waiting){{joiner->id, node->signer, joiner->addr}, joiner->name, {0}, node->now};
     hm_buf_set(&new->roles, hm_buf_view(roles));
+    return new;
+}
+
+void hm_key_commands_note_lite(struct hm_node *node, const struct hm_lite *lite)
+{
+    HM_LOCAL(hm_buf, roles);
+    struct hm_member device = {.id = lite->id, .name = lite->name, .addr = lite->addr};
+    hm_buf_append_text(&roles, " " HM_ROLE_LITE);
+    if (hm_name_is_label(&lite->name) && !hm_members_find(&node->view->members, &lite->id)) {
+        forget_silent(node, &lite->id);
+        struct waiting *new = note_waiting(node, &device, &roles);
+        new->node.key = lite->id;
+        new->asked_at += LITE_MS;
+        new->is_lite = true;
+    }
 }
 
 static bool propose(struct hm_node *node, const struct hm_message *request)
 {
     HM_LOCAL(hm_buf, body);
     hm_message_encode(&body, request);
-    return hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &(struct hm_pending){0}) ==
-           HM_OK;
+    struct hm_submission own = {.session = node->id, .request = hm_buf_view(&body)};
+    return node->phase != HM_PHASE_FENCED &&
+           hm_participant_propose(node->control.log, node->now, &own) == HM_OK;
 }
 
 /* Proposes a permit for a joiner that has a good letter. */
@@ -149,7 +167,8 @@ static void list_waiting(struct hm_node *node, const struct hm_request *request)
     hm_buf_append_text(&text, text.size ? "" : "No node waits\n");
     (void)hm_permits_find(node->view, "secure", NULL, &arena, &all);
     HM_EACH(all.roles, all.roles_count, role) {
-        hm_buf_printf(&text, "Any member may take role %s\n", role->name.text);
+        hm_buf_printf(&text, "Any %s may take role %s\n",
+                      hm_name_is(&role->name, HM_ROLE_LITE) ? "device" : "member", role->name.text);
     }
     answer_text(node, request, &text);
 }
@@ -174,6 +193,7 @@ static size_t find_named(const struct hm_node *node, const struct hm_name *word,
             member ? (struct waiting){{member->id, .addr = member->addr}, member->name}
                    : commands->waiting[i - members->count];
         if (is_named(word, &one.name, &one.node.id) &&
+            one.is_lite == hm_roles_have(allow->roles, allow->roles_count, HM_ROLE_LITE) &&
             (member || !hm_members_find(members, &one.node.id))) {
             one.node.key = member ? hm_permits_key_of(node->view, &member->id) : one.node.key;
             allow->node = one.node;

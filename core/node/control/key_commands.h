@@ -8,6 +8,8 @@
 void hm_key_commands_on_command(struct hm_node *node, const struct hm_request *request);
 void hm_key_commands_on_probe(struct hm_node *node, const struct hm_peer *from,
                               const struct hm_message *message);
+/* Notes that a lite host waits for `hivemind allow`. */
+void hm_key_commands_note_lite(struct hm_node *node, const struct hm_lite *lite);
 /* Judges a join that the leader of a secure cluster has from the joiner itself, and notes what the
  * joiner waits for. True: its key has a permit, or one was proposed for its letter. Otherwise `why`
  * gets a sentence for the joiner. */

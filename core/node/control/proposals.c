@@ -1,6 +1,7 @@
 /* Requests to the event log: the leader proposes them, other nodes forward them to it. */
 #include "core/node/control/proposals.h"
 
+#include "core/node/control/key_commands.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/generation.h"
 #include "core/node/shared/incoming_requests.h"
@@ -112,6 +113,7 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
     }
     if (message.kind == HM_MSG_request_keep &&
         hm_state_refuses_lite(node->control.state, &message.request_keep.lite, out)) {
+        hm_key_commands_note_lite(node, &message.request_keep.lite);
         return true;
     }
     return message.kind == HM_MSG_request_enroll &&
