@@ -107,22 +107,27 @@ static void take_vip(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
     }
 }
 
-/* Has DNS lead the sites of a zone to an address, or all sites. */
+/* Has DNS lead the sites of a zone to an address, or all sites. A `zone` of NULL ends that for an
+ * address that is no VIP, as an intruder may have left one. */
 static void lead_sites(struct hm_module_ctx *ctx, uint64_t token, const struct hm_addr *addr,
                        const char *zone)
 {
     struct hm_vips *vips = hm_module_state(ctx);
     char key[HM_ADDR_TEXT_BYTES + 1] = " ";
     hm_addr_format_ip(addr, key + 1);
-    struct hm_module_change change = {hm_name_of(HM_SITE_VIP_SCOPE), hm_bytes_of_text(key), true,
-                                      hm_bytes_of_text(zone)};
-    if (*zone && !hm_role_record(ctx, HM_SCOPE_ZONES, change.value)) {
+    struct hm_module_change change = {hm_name_of(HM_SITE_VIP_SCOPE), hm_bytes_of_text(key),
+                                      zone != NULL, hm_bytes_of_text(zone ? zone : "")};
+    if (!zone && !hm_role_record(ctx, HM_SITE_VIP_SCOPE, change.key)) {
+        hm_vip_tell(ctx, &token, HM_NOT_FOUND, "", "%s is no VIP: `hivemind vip list` shows them",
+                    key + 1);
+    } else if (change.value.size && !hm_role_record(ctx, HM_SCOPE_ZONES, change.value)) {
         hm_vip_tell(ctx, &token, HM_NOT_FOUND, "", "no zone %s: `hivemind dns zones`", zone);
     } else if (vips->lead_token) {
         hm_vip_tell(ctx, &token, HM_BUSY, "", "another VIP is being changed: try again");
     } else {
         struct hm_module_write write = {NULL, 0, &change, 1};
         vips->lead_token = token;
+        vips->lead_ends = !zone;
         vips->lead_write = hm_module_write(ctx, &write, hm_module_now(ctx) + WRITE_MS);
     }
 }
@@ -201,6 +206,8 @@ void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
         hm_vip_tell(ctx, &token, is_same ? HM_OK : HM_EXISTS, is_same ? "{}" : "",
                     "%s is a VIP of service %s already, on %s", vip->text, vip->service.text,
                     vip->holder.text);
+    } else if (question->number == HM_VIP_REMOVE && !vip) {
+        lead_sites(ctx, token, &addr, NULL);
     } else if (question->number != HM_VIP_ADD && !vip) {
         hm_vip_tell(ctx, &token, HM_NOT_FOUND, "", "%s is no VIP: `hivemind vip list` shows them",
                     text);

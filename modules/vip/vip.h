@@ -132,6 +132,7 @@ struct hm_vips {
     struct hm_vip_request passed;
     uint64_t lead_token; /* of a request HM_VIP_LEAD; 0: none waits */
     uint64_t lead_write;
+    bool lead_ends; /* the write removes a record that has no VIP */
 };
 
 /* Answers a request with a sentence for people, and with JSON. */

@@ -63,6 +63,8 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
                     result->status == HM_DENIED
                         ? "run this on a machine that has role vip and also dns or control: "
                           "`sudo hivemind role add vip` on a DNS server makes one"
+                    : result->status == HM_OK && vips->lead_ends
+                        ? "sites are no longer led to that address, which was no VIP"
                         : hm_status_text(result->status));
     }
     for (struct hm_vip *vip = vips->items; vip < vips->items + vips->count; vip++) {

@@ -1,5 +1,6 @@
 /* For test_modules.py: a machine that was broken into writes records with names that no command
  * takes. It begins when there is a dataset `first`, and goes on when there is one called `second`.
+ * On node vip-1 it leads all sites to an address that is no VIP.
  */
 #include "core/roles/records.h"
 
@@ -26,6 +27,10 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         hm_module_has_state(ctx) && *step < 2
             ? hm_role_record(ctx, "datasets", hm_bytes_of_text(*step ? "second" : "first"))
             : NULL;
+    if (hm_name_is(hm_module_name(ctx), "vip-1") && hm_module_has_state(ctx)) {
+        put_record(ctx, "zone_options", " 10.9.0.100", (struct hm_bytes){0});
+        return;
+    }
     if (dataset && *step == 0) {
         put_record(ctx, "datasets", "../evil", dataset->value);
         put_record(ctx, "gips", "a.b; evil #", hm_bytes_of_text("web"));

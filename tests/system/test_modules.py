@@ -330,7 +330,7 @@ def test_a_role_that_forges_records():
     with Cluster() as cluster:
         subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", f"-I{ROOT}", f"-I{ROOT}/core/include", f"-I{BUILD}/core/include",
                         ROOT / "tests" / "system" / "role_forger.c", "-o", cluster.dir / "forger.so"], check=True)
-        ports = free_ports(2)
+        ports = free_ports(3)
         dc = f"dc: {{key: {cluster.dir}/federation.key}}\n"
         assert hivemind("keygen", "-o", cluster.dir / "federation.key").returncode == 0
         node = cluster.add("n1", ports[0], "control, store, dc", "control: {bootstrap: true}\n" + dc).start()
@@ -342,6 +342,12 @@ def test_a_role_that_forges_records():
             said = node.ask("status", "--all").stdout + node.ask("dc list").stdout
             assert "evil" not in said, said
         assert not list(cluster.dir.rglob("evil*"))
+
+        # An address of all sites that is no VIP can be removed.
+        alone = cluster.add("vip-1", ports[2], "control, host, vip, forger",
+                            f"control: {{bootstrap: true}}\nmodules: [{cluster.dir}/forger.so]\n").start()
+        assert "no longer" in until("it is removed", lambda: alone.ask("vip remove", "10.9.0.100").stdout)
+        assert "is no VIP" in alone.ask("vip remove", "10.9.0.100").stderr
 
 
 def test_a_dns_filter():
