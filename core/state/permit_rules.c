@@ -95,11 +95,27 @@ static bool may_control(const struct hm_permit *permit)
     return hm_roles_have(permit->roles, permit->roles_count, "control");
 }
 
+/* The roles whose machines know secrets, as bits. */
+enum { HAD_DNS = 1, HAD_NGINX = 2, HAD_DC = 4, HAD_HTTP = 8 };
+
+/* Roles that were given up count, too: or an intruder would give his up before he is revoked. A
+ * control node can allow itself a role, and gets the secret of that from the other nodes. */
+static uint8_t roles_had(const struct hm_permit *permit)
+{
+    static const char *const by_bit[] = {"dns", "nginx", "dc", "http"};
+    unsigned had = permit->had | (may_control(permit) ? HAD_DNS | HAD_NGINX : 0);
+    for (unsigned i = 0; i < HM_COUNT(by_bit); i++) {
+        had |= (unsigned)hm_roles_have(permit->roles, permit->roles_count, by_bit[i]) << i;
+    }
+    return (uint8_t)had;
+}
+
 /* Writes a permit with these roles. `permit` must not point into the records. */
 static void put_permit(struct hm_state *state, const struct hm_id *key, struct hm_permit permit,
                        struct hm_role_set *roles, struct hm_outcome *out)
 {
     bool controlled = may_control(&permit);
+    permit.had = roles_had(&permit);
     permit.roles = roles->items;
     permit.roles_count = roles->count;
     put(state, NULL, "key", key, &permit, out);
@@ -673,11 +689,74 @@ static void end_its_tokens(struct hm_state *state, const struct machine *machine
     }
 }
 
+/* Appends a line with the first word of each record whose key begins with `kind`, unless there is a
+ * record with the word `unless` in its place. */
+static void tell_exposed(const struct hm_records *records, const char *scope, const char *kind,
+                         const char *unless, const char *line, struct hm_buf *text)
+{
+    struct hm_range all = hm_records_range(records, scope);
+    struct hm_bytes last = {0};
+    size_t count = 0;
+    for (size_t i = all.first; i < all.end; i++) {
+        HM_LOCAL(hm_buf, other);
+        struct hm_bytes rest = records->items[i]->key, first = hm_text_word(&rest);
+        struct hm_bytes name = hm_text_word(&rest);
+        hm_buf_printf(&other, "%s %.*s", unless, HM_TEXT(name));
+        if (hm_text_is(first, kind) && !hm_bytes_equal(name, last) &&
+            !hm_records_of(records, scope, hm_buf_view(&other))) {
+            if (count++ < NAMED_MAX) {
+                hm_buf_printf(text, "%s %.*s", count == 1 ? line : "", HM_TEXT(name));
+            }
+            last = name;
+        }
+    }
+    if (count > NAMED_MAX) {
+        hm_buf_printf(text, " and %zu more", count - NAMED_MAX);
+    }
+    hm_buf_append_text(text, count ? "\n" : "");
+}
+
+/* Has the nodes of roles nginx and dns replace their secrets (core/roles/shared_secret.h), and says
+ * what people have to replace. */
+static void expose_secrets(struct hm_state *state, const struct hm_name *name, unsigned had,
+                           struct hm_buf *text, struct hm_outcome *out)
+{
+    const struct hm_records *records = &state->view.records;
+    const struct hm_permit exposure = {.name = *name, .away_ms = state->time_ms};
+    if (had & HAD_NGINX) {
+        put(state, NULL, "exposed/nginx", NULL, &exposure, out);
+        tell_exposed(records, "https", "order", "",
+                     "It could read certificates that are renewed now, by a new account:", text);
+        tell_exposed(records, "https", "site", "order",
+                     "It could read added certificates; get others with new private keys, and "
+                     "`hivemind https add` them:",
+                     text);
+    }
+    if (had & HAD_DNS) {
+        put(state, NULL, "exposed/dns", NULL, &exposure, out);
+        tell_exposed(records, "dns_keys", "tsig", "",
+                     "It could read TSIG keys; make others with `hivemind dns key`, also for "
+                     "their partners:",
+                     text);
+        tell_exposed(records, "dns_keys", "dnssec", "",
+                     "It could read the keys of signed zones, which get others; in two hours "
+                     "`hivemind dns roll ZONE` prints the DS record for the parent zone:",
+                     text);
+    }
+    if (had & HAD_DC) {
+        hm_buf_append_text(text, "It had the federation key: change that in all data centres\n");
+    }
+    if (had & HAD_HTTP) {
+        hm_buf_append_text(text, "If its role http had a file with tokens, replace them\n");
+    }
+}
+
 static void revoke_machine(struct hm_state *state, const struct hm_name *name,
                            struct machine *machine, struct hm_buf *text, struct hm_outcome *out)
 {
-    static const char *const with_secrets[] = {"dns", "nginx"};
+    unsigned had = 0;
     HM_EACH(machine->keys, machine->count, key) {
+        had |= roles_had(&key->permit);
         key->permit.revoked = true;
         key->permit.away_ms = state->time_ms;
         put(state, NULL, "key", &key->id, &key->permit, out);
@@ -688,16 +767,7 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
                       HM_IP_TEXT(&machine->keys[0].permit.addr));
     }
     end_its_tokens(state, machine, text, out);
-    HM_EACH(with_secrets, HM_COUNT(with_secrets), role) {
-        char word[16];
-        snprintf(word, sizeof word, "exposed/%s", *role);
-        if (HM_FIND(machine->keys, machine->count, key,
-                    may_control(&key->permit) ||
-                        hm_roles_have(key->permit.roles, key->permit.roles_count, *role))) {
-            put(state, NULL, word, NULL,
-                &(struct hm_permit){.name = *name, .away_ms = state->time_ms}, out);
-        }
-    }
+    expose_secrets(state, name, had, text, out);
     hm_buf_append_text(text, "It can still read and send datagrams until you change the cluster "
                              "key, which has time: `hivemind help cluster-key`\n");
 }
