@@ -32,6 +32,7 @@
 #define ZONES_MAX    256u         /* changes in a write */
 #define NAMES_BYTES  (512u << 10) /* about, of all sites in an answer */
 #define RESULT_BYTES (64u << 10)
+#define FORMER_MAX   3u /* exposed accounts that are kept, as in order_certificate.sh */
 
 static const char script[] = {
 #include "order_certificate.h"
@@ -131,7 +132,8 @@ static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsi
     /* A reload has cut off the order. One that is cut off again waits for its time. */
     bool is_cut = *count == 1 && !hm_text_is(site, https->order.site) &&
                   hm_bytes_begin(hm_buf_view(&words), own) && words.data[own.size] == ' ';
-    bool is_lost = !has && sealed && !hm_https_open(https, sealed->value, &text);
+    bool is_lost = hm_https_is_exposed(https, site) ||
+                   (!has && sealed && !hm_https_open(https, sealed->value, &text));
     /* `hivemind https on` has failed orders tried again. */
     bool is_told = words.size && !is_running(record) &&
                    record->index < hm_orders_authority(https, site)->index;
@@ -205,17 +207,19 @@ bool hm_orders_miss_program(const struct hm_https *https, struct hm_bytes site)
 
 /* ---- the account ---- */
 
-/* Appends the private key of the cluster's account, as PEM text. False: there is none, or none that
- * can be read. */
+/* Appends the private key of the cluster's account, as PEM text, and the former ones. False: there
+ * is none, none that can be read, or a revoked machine knows it. */
 static bool read_account(const struct hm_https *https, struct hm_buf *pem)
 {
     const struct hm_module_record *record =
         hm_https_find(https, HM_HTTPS_ACCOUNT, (struct hm_bytes){0});
-    return record && hm_https_open(https, record->value, pem);
+    return record && hm_https_open(https, record->value, pem) &&
+           !hm_shared_secret_is_exposed(&https->secret, record);
 }
 
-static void make_account(const struct hm_https *https)
+static void make_account(const struct hm_https *https, struct hm_bytes former)
 {
+    HM_LOCAL_KEY(keys);
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, sealed);
     char *text;
@@ -224,7 +228,10 @@ static void make_account(const struct hm_https *https)
     bool made = key && file && PEM_write_bio_PrivateKey(file, key, NULL, NULL, 0, NULL, NULL);
     HM_ASSERT(made);
     size_t size = (size_t)BIO_get_mem_data(file, &text);
-    hm_https_seal(https, (struct hm_bytes){(const uint8_t *)text, size}, &sealed);
+    hm_buf_reserve(&keys, (1 + FORMER_MAX) * size); /* no copy is left; all have one size */
+    hm_buf_append(&keys, text, size);
+    hm_buf_append(&keys, former.data, hm_min(former.size, FORMER_MAX * size));
+    hm_https_seal(https, hm_buf_view(&keys), &sealed);
     BIO_free(file);
     EVP_PKEY_free(key);
     struct hm_module_change change =
@@ -237,7 +244,7 @@ void hm_orders_export_account(const struct hm_https *https, struct hm_buf *out)
     HM_LOCAL_KEY(key);
     const struct hm_module_record *record;
     struct hm_bytes zone;
-    if (!read_account(https, &key)) {
+    if (!read_account(https, &key) && key.size == 0) {
         return;
     }
     for (size_t place = 0; (record = hm_https_next(https, ON, &place, &zone));) {
@@ -382,7 +389,8 @@ static hm_ms read_current(const struct hm_https *https, struct hm_buf *certifica
     struct hm_certificate_facts facts;
     const struct hm_module_record *sealed =
         hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(https->order.site));
-    if (!sealed || https->order.is_renewal || !hm_https_open(https, sealed->value, &text) ||
+    if (!sealed || https->order.is_renewal || hm_shared_secret_is_exposed(&https->secret, sealed) ||
+        !hm_https_open(https, sealed->value, &text) ||
         !hm_https_read_sealed(https, sealed->value, &facts)) {
         return 0;
     }
@@ -395,16 +403,15 @@ static hm_ms read_current(const struct hm_https *https, struct hm_buf *certifica
     return next;
 }
 
-/* What the authority wants of a new account is sealed behind the `#` of its URL. */
-static void read_binding(const struct hm_https *https, struct hm_bytes url, struct hm_buf *out)
+bool hm_orders_read_binding(const struct hm_https *https, struct hm_bytes url, struct hm_buf *out)
 {
     uint8_t sealed[SWITCH_MAX / 2];
     size_t size = 0;
     const uint8_t *mark = memchr(url.data, '#', url.size);
-    if (mark && sodium_hex2bin(sealed, sizeof sealed, (const char *)mark + 1,
-                               (size_t)(url.data + url.size - mark) - 1, NULL, &size, NULL) == 0) {
-        (void)!hm_https_open(https, (struct hm_bytes){sealed, size}, out);
-    }
+    return !mark ||
+           (sodium_hex2bin(sealed, sizeof sealed, (const char *)mark + 1,
+                           (size_t)(url.data + url.size - mark) - 1, NULL, &size, NULL) == 0 &&
+            hm_https_open(https, (struct hm_bytes){sealed, size}, out));
 }
 
 /* Goes on when this node has the order. */
@@ -432,12 +439,13 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
     order->is_by_dns = hm_bytes_begin(authority->key, hm_bytes_of_text(ON "*."));
     order->was_cut = order->was_cut && order->is_by_dns;
     order->next_look = read_current(https, &current);
-    read_binding(https, authority->value, &binding);
+    (void)hm_orders_read_binding(https, authority->value, &binding);
     struct hm_module_variable variables[] = {
         {"SCRIPT", hm_bytes_of_text(script)},
         {"DIR", hm_bytes_of_text(order->directory)},
         {"SITE", site},
         {"HAS", hm_buf_view(&current)},
+        {"EXPOSED", hm_bytes_of_text(hm_https_is_exposed(https, site) ? "yes" : "")},
         {"URL", authority->value},
         {"EAB", hm_buf_view(&binding)},
         {"PROOF", hm_bytes_of_text(order->is_by_dns ? "dns-01" : "http-01")}};
@@ -628,7 +636,7 @@ static void take_order(struct hm_https *https)
     if (!read_account(https, &key)) {
         /* An authority that has refused the former account counted as one that is not reached. */
         memset(order->silent_until, 0, sizeof order->silent_until);
-        make_account(https);
+        make_account(https, hm_buf_view(&key));
         return;
     }
     const char *kind = HM_HTTPS_VHOST;
@@ -688,7 +696,7 @@ void hm_orders_tick(struct hm_https *https)
     if (https->order.directory[0]) {
         end_order(https);
     } else if (!https->order.write && hm_wall_ms() >= https->order.next &&
-               access(PROGRAM, X_OK) == 0 &&
+               hm_module_now(https->ctx) >= https->secret.spread_at && access(PROGRAM, X_OK) == 0 &&
                hm_clock_compare(&https->clock, https->ctx) >= HM_CLOCK_UNDECIDED) {
         take_order(https);
     }

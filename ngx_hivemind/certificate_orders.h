@@ -7,7 +7,7 @@
  * record is as it was: so one node orders, and another one takes over after five minutes. While an
  * order runs, its record also has what the authority is to see (http-01), which every nginx
  * answers, also those of other data centres. The record "account " has the private key of the
- * account, sealed.
+ * account, sealed, and behind it those of up to three exposed accounts, which orders end.
  *
  * A record "on *.ZONE" has *.ZONE ordered, and ZONE, whose DNS servers the cluster has: they show
  * the authority a record (dns-01), which role dns adds. Sites below get no certificate of their
@@ -27,6 +27,9 @@ bool hm_orders_answered(struct hm_https *https, uint64_t ask, const struct hm_re
 /* Appends the URLs of all authorities, and in the next line the private key of the account there;
  * nothing if there is no account. */
 void hm_orders_export_account(const struct hm_https *https, struct hm_buf *out);
+/* Appends what an authority wants of a new account, which is sealed behind the `#` of its URL.
+ * False: there is something, and it cannot be read. */
+bool hm_orders_read_binding(const struct hm_https *https, struct hm_bytes url, struct hm_buf *out);
 /* Is a certificate for this site ordered by the cluster, but not here, as there is no uacme? */
 bool hm_orders_miss_program(const struct hm_https *https, struct hm_bytes site);
 /* The record that names the authority for a site, that of the longest zone; NULL: there is none. */

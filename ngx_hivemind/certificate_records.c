@@ -65,10 +65,11 @@ uint64_t hm_https_write_if_same(const struct hm_https *https, struct hm_bytes ke
                                 struct hm_module_change *changes, size_t count)
 {
     const struct hm_module_record *record = hm_role_record(https->ctx, SCOPE, key);
-    struct hm_module_condition same = {hm_name_of(SCOPE), key, record ? record->index : 0};
-    return hm_module_write(https->ctx,
-                           &(struct hm_module_write){&same, 1, changes, (uint32_t)count},
-                           hm_module_now(https->ctx) + WRITE_MS);
+    struct hm_module_condition same[] = {{hm_name_of(SCOPE), key, record ? record->index : 0},
+                                         hm_shared_secret_unexposed(&https->secret)};
+    return hm_module_write(
+        https->ctx, &(struct hm_module_write){same, HM_COUNT(same), changes, (uint32_t)count},
+        hm_module_now(https->ctx) + WRITE_MS);
 }
 
 /* The public half of the pair of keys. */
@@ -81,21 +82,30 @@ static void make_public_half(const uint8_t secret[HM_SHARED_SECRET_BYTES],
 bool hm_https_open(const struct hm_https *https, struct hm_bytes sealed, struct hm_buf *out)
 {
     uint8_t public_half[HM_SHARED_SECRET_BYTES];
-    size_t before = out->size;
-    make_public_half(https->secret.bytes, public_half);
-    bool is_open =
-        https->secret.is_ready && sealed.size > crypto_box_SEALBYTES &&
-        sealed.size <= TEXT_BYTES_MAX + crypto_box_SEALBYTES &&
-        crypto_box_seal_open(hm_buf_extend(out, sealed.size - crypto_box_SEALBYTES), sealed.data,
-                             sealed.size, public_half, https->secret.bytes) == 0;
-    out->size = is_open ? out->size : before;
-    return is_open;
+    if (sealed.size <= crypto_box_SEALBYTES ||
+        sealed.size > TEXT_BYTES_MAX + crypto_box_SEALBYTES) {
+        return false;
+    }
+    uint8_t *text = hm_buf_extend(out, sealed.size - crypto_box_SEALBYTES);
+    HM_EACH(https->secret.bytes, https->secret.count, secret) {
+        make_public_half(*secret, public_half);
+        if (crypto_box_seal_open(text, sealed.data, sealed.size, public_half, *secret) == 0) {
+            return true;
+        }
+    }
+    out->size -= sealed.size - crypto_box_SEALBYTES;
+    return false;
+}
+
+bool hm_https_is_exposed(const struct hm_https *https, struct hm_bytes site)
+{
+    return hm_shared_secret_is_exposed(&https->secret, hm_https_find(https, HM_HTTPS_SITE, site));
 }
 
 void hm_https_seal(const struct hm_https *https, struct hm_bytes text, struct hm_buf *out)
 {
     uint8_t public_half[HM_SHARED_SECRET_BYTES];
-    make_public_half(https->secret.bytes, public_half);
+    make_public_half(https->secret.bytes[0], public_half);
     (void)!crypto_box_seal(hm_buf_extend(out, text.size + crypto_box_SEALBYTES), text.data,
                            text.size, public_half);
 }
@@ -134,7 +144,7 @@ static void show_proofs(const struct hm_https *https)
 }
 
 /* The secret was replaced while this node was away, the only one that had it: seals the certificate
- * anew that it still shows. */
+ * anew that it still shows. A revoked machine may know its key, so then another one is ordered. */
 static void keep_shown(const struct hm_https *https, struct hm_bytes site)
 {
     HM_LOCAL(hm_arena, arena);
@@ -142,9 +152,11 @@ static void keep_shown(const struct hm_https *https, struct hm_bytes site)
     HM_LOCAL(hm_buf, sealed);
     if (hm_certificate_choose(https->writer->table, site, &text) > hm_wall_ms()) {
         hm_https_seal(https, hm_buf_view(&text), &sealed);
-        struct hm_module_change change =
-            hm_https_change(HM_HTTPS_SITE, site, hm_buf_view(&sealed), &arena);
-        (void)hm_https_write_if_same(https, change.key, &change, 1);
+        struct hm_module_change changes[] = {
+            hm_https_change(HM_HTTPS_SITE, site, hm_buf_view(&sealed), &arena),
+            hm_https_change(HM_HTTPS_ORDER, site, hm_bytes_of_text("+0 0"), &arena)};
+        bool renews = https->secret.exposed && hm_https_find(https, HM_HTTPS_ORDER, site);
+        (void)hm_https_write_if_same(https, changes[0].key, changes, 1u + renews);
     }
 }
 
@@ -302,6 +314,7 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, next);
+    HM_LOCAL(hm_buf, anew); /* the secret may have been replaced since the command has sealed it */
     HM_LOCAL_KEY(text);
     HM_LOCAL(hm_certificate, certificate);
     struct hm_module_change changes[2 * HM_CERTIFICATE_NAMES_MAX];
@@ -309,10 +322,11 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     struct hm_certificate_facts facts;
     struct hm_certificate_names names = {0};
     char until[HM_TIME_TEXT_BYTES];
-    if (!hm_https_open(https, sealed, &text)) {
+    if (!https->secret.is_ready || !hm_https_open(https, sealed, &text)) {
         hm_buf_append_text(told, HM_HTTPS_NOT_READABLE);
     } else if (hm_certificate_read(hm_buf_view(&text), &certificate, told) == HM_OK) {
         hm_certificate_names(&certificate, &names);
+        hm_https_seal(https, hm_buf_view(&text), &anew);
     }
     if (ordered) {
         keep_ordered(https, &names);
@@ -360,7 +374,7 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     for (size_t i = 0; i < names.count; i++) {
         struct hm_bytes name = hm_bytes_of_text(names.names[i]);
         hm_buf_printf(told, "%s %s", i ? "," : "", names.names[i]);
-        changes[i] = hm_https_change(HM_HTTPS_SITE, name, sealed, &arena);
+        changes[i] = hm_https_change(HM_HTTPS_SITE, name, hm_buf_view(&anew), &arena);
         changes[names.count + i] =
             hm_https_change(HM_HTTPS_ORDER, name, hm_buf_view(&next), &arena);
     }
@@ -460,7 +474,7 @@ void hm_https_asked(struct hm_https *https, const struct hm_question *question)
     } else if (changes) {
         hm_orders_switch(https, question);
     } else if (hm_https_is_ready(https, question->token)) {
-        make_public_half(https->secret.bytes, public_half);
+        make_public_half(https->secret.bytes[0], public_half);
         hm_module_reply(https->ctx, question->token,
                         &(struct hm_reply){.body = {public_half, sizeof public_half}});
     }
@@ -477,30 +491,36 @@ void hm_https_written(struct hm_https *https, uint64_t write, const struct hm_re
     }
 }
 
-/* Is there a certificate that the cluster has not ordered, and cannot order again, or the account
- * that an authority wants? */
-static bool has_added(const struct hm_module_ctx *ctx)
+/* Is a certificate not readable that the cluster has not ordered, and cannot order again, or the
+ * account that an authority wants? */
+static bool misses_added(const struct hm_shared_secret *has, const struct hm_module_ctx *ctx)
 {
-    const struct hm_https https = {.ctx = (struct hm_module_ctx *)ctx};
+    struct hm_https https = {.ctx = (struct hm_module_ctx *)ctx, .secret = *has};
     const struct hm_module_record *record;
     struct hm_bytes site;
-    bool is_ordered = true;
-    for (size_t place = 0; is_ordered && hm_https_next(&https, HM_HTTPS_SITE, &place, &site);) {
-        is_ordered = hm_https_find(&https, HM_HTTPS_ORDER, site);
+    bool misses = false;
+    for (size_t place = 0;
+         !misses && (record = hm_https_next(&https, HM_HTTPS_SITE, &place, &site));) {
+        HM_LOCAL_KEY(text);
+        misses = !hm_https_find(&https, HM_HTTPS_ORDER, site) &&
+                 !hm_https_open(&https, record->value, &text);
     }
     for (size_t place = 0; (record = hm_https_next(&https, HM_HTTPS_ON, &place, &site));) {
-        is_ordered = is_ordered && !memchr(record->value.data, '#', record->value.size);
+        HM_LOCAL_KEY(binding);
+        misses = misses || !hm_orders_read_binding(&https, record->value, &binding);
     }
-    return !is_ordered;
+    sodium_memzero(&https, sizeof https);
+    return misses;
 }
 
 void hm_https_start(struct hm_https *https, struct hm_module_ctx *ctx)
 {
     static const struct hm_shared_secret_kind kind = {.role = HM_NGINX_ROLE,
                                                       .scope = SCOPE,
+                                                      .exposure = "exposed/" HM_NGINX_ROLE,
                                                       .number = HM_NGINX_ASK_SECRET,
                                                       .fingerprint = make_public_half,
-                                                      .is_used = has_added};
+                                                      .misses = misses_added};
     *https = (struct hm_https){.ctx = ctx,
                                .secret = {.kind = &kind, .wanted = https->are_shown},
                                .writer = https->writer,

@@ -84,6 +84,8 @@ uint64_t hm_https_write_if_same(const struct hm_https *https, struct hm_bytes ke
 HM_MUST_USE bool hm_https_open(const struct hm_https *https, struct hm_bytes sealed,
                                struct hm_buf *out);
 void hm_https_seal(const struct hm_https *https, struct hm_bytes text, struct hm_buf *out);
+/* Does a revoked machine know the private key of the site's certificate? */
+bool hm_https_is_exposed(const struct hm_https *https, struct hm_bytes site);
 /* Opens a certificate, of which only the facts are kept. False: HM_HTTPS_NOT_READABLE. */
 bool hm_https_read_sealed(const struct hm_https *https, struct hm_bytes sealed,
                           struct hm_certificate_facts *facts);

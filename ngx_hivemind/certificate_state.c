@@ -65,6 +65,11 @@ void hm_https_tell_states(const struct hm_https *https, uint64_t token)
         bool read = hm_https_read_sealed(https, record->value, &facts);
         hm_buf_append_text(&state, read ? "" : HM_HTTPS_NOT_READABLE);
         bool good = read && tell_state(https, site, &facts, &state);
+        if (hm_https_is_exposed(https, site)) {
+            hm_buf_append_text(&state, "; a revoked machine knows its key");
+            good = good && hm_https_find(https, HM_HTTPS_ORDER, site) &&
+                   hm_orders_authority(https, site);
+        }
         list_site(list, site, facts.issuer, facts.until_ms, &state,
                   good                                  ? ""
                   : hm_orders_miss_program(https, site) ? install

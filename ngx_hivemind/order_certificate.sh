@@ -4,8 +4,11 @@
 # authority. uacme itself would wait for ever for a silent one. A machine's restart leaves directories behind.
 #
 # With a certificate uacme orders another one only if the authority wants that (RFC 9773), and `result` stays empty otherwise.
+#
+# Behind the account's key, which takes five lines, KEY may have those of former accounts that a revoked machine knows. An order that replaces
+# an EXPOSED certificate ends them, as the authority would go on giving them certificates for names that they have proved.
 umask 077
-cd "$DIR" && mkdir private && printf '%s\n' "$KEY" >private/key.pem || exit 1
+cd "$DIR" && mkdir private && printf '%s\n' "$KEY" | sed 5q >private/key.pem || exit 1
 find "${DIR%/*}" -maxdepth 1 -name 'hivemind-acme-*' -mmin +9 -exec rm -rf {} +
 
 # uacme's hook is the shell, as no file here may be executable. It gets METHOD TYPE NAME TOKEN TEXT, and runs the file of that method, which
@@ -23,10 +26,12 @@ END
 act() { timeout --foreground "$1" "${UACME:-/usr/bin/uacme}" -y -t EC -d 1 -h /bin/sh -c . -a "$URL" "$2" ${3:+"$3"} ${4:+"$4"} 2>said; }
 ask() { act 30 "$@" new || grep -q 'already exists' said; }
 register() { ask "$@" || { grep -q 'failed to create account' said && ask "$@"; }; } # another nginx may do the same just now
+end_account() { printf '%s\n' "$KEY" | sed -n "$1p" >private/key.pem && grep -q BEGIN private/key.pem && act 10 deactivate; }
 name=${SITE#[*].}
 to=result
 # All users of this machine can read what uacme has as an argument: only an authority that asks for EAB just now gets it.
 if register || { [ "$EAB" ] && grep -qi external said && register -e "$EAB"; }; then
+    [ ! "$EXPOSED" ] || (mkdir -p _former/private && cd _former && for lines in 6,10 11,15 16,20; do end_account $lines; done)
     [ ! "$HAS" ] || { mkdir "$name" && echo "$HAS" >"$name/cert.pem"; }
     act 120 -- issue "$SITE" && cat "$name/cert.pem" "private/$name/key.pem" >said
     [ $? = 1 ] && [ "$HAS" ] && : >said # it is not due

@@ -102,7 +102,7 @@ static int run_account(struct hm_cli *cli)
         "urls=$(echo \"$ACCOUNT\" | sed -n 1p)\n"
         "[ \"$urls\" ] || { echo 'an authority: first name it by `hivemind https on`'; exit 1; }\n"
         "umask 077; cd \"$(mktemp -d /dev/shm/hivemind-acme-XXXXXX)\" || exit 1\n"
-        "trap 'rm -rf \"$PWD\"' EXIT PIPE; mkdir private; echo \"$ACCOUNT\" | sed 1d "
+        "trap 'rm -rf \"$PWD\"' EXIT PIPE; mkdir private; echo \"$ACCOUNT\" | sed '1d;6q' "
         ">private/key.pem\n"
         "for url in $urls; do url=${url%%#*}; echo 'no answer' >said\n"
         "  timeout 30 uacme -n -c . -a \"$url\" deactivate >>said 2>&1 ||\n"

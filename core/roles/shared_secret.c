@@ -2,19 +2,22 @@
 
 #include "core/base/memory.h"
 #include "core/base/minmax.h"
+#include "core/base/words.h"
 #include "core/roles/records.h"
 #include "core/wire/role_ask.h"
+#include "core/wire/role_records.h"
 
 #include <sodium.h>
 #include <string.h>
 
-#define KEPT         "keys" /* name of the file with the secret */
-#define BYTES        HM_SHARED_SECRET_BYTES
-#define ANSWER_BYTES (BYTES + crypto_box_SEALBYTES)
-#define ASK_MS       2000
-#define AGAIN_MS     2000  /* interval between rounds of questions */
-#define SILENT_MS    30000 /* after which a node that does not answer counts as one without it */
-#define WRITE_MS     5000
+#define KEPT      "keys" /* name of the file with the secret */
+#define BYTES     HM_SHARED_SECRET_BYTES
+#define ALL_BYTES (BYTES * HM_SHARED_SECRETS_MAX)
+#define ASK_MS    2000
+#define AGAIN_MS  2000  /* interval between rounds of questions */
+#define SILENT_MS 30000 /* after which a node that does not answer counts as one without it */
+#define WRITE_MS  5000
+#define SPREAD_MS 5000 /* more than two rounds of questions */
 
 _Static_assert(BYTES == crypto_box_SECRETKEYBYTES && BYTES == crypto_box_PUBLICKEYBYTES,
                "one size");
@@ -25,34 +28,73 @@ static const struct hm_module_record *find_fingerprint(const struct hm_shared_se
     return hm_role_record(ctx, secret->kind->scope, hm_bytes_of_text(HM_SHARED_SECRET_RECORD));
 }
 
-static bool is_committed(const struct hm_shared_secret *secret,
+static bool is_committed(const struct hm_shared_secret *secret, const uint8_t bytes[BYTES],
                          const struct hm_module_record *record)
 {
     uint8_t print[BYTES];
-    secret->kind->fingerprint(secret->bytes, print);
-    return secret->has_bytes && record &&
-           hm_bytes_equal(record->value, (struct hm_bytes){print, sizeof print});
+    secret->kind->fingerprint(bytes, print);
+    return record && hm_bytes_equal(record->value, (struct hm_bytes){print, sizeof print});
 }
 
-static void keep_secret(struct hm_shared_secret *secret, struct hm_module_ctx *ctx)
+static bool has_committed(const struct hm_shared_secret *secret,
+                          const struct hm_module_record *record)
 {
-    secret->has_bytes = true;
-    hm_module_keep(ctx, KEPT, (struct hm_bytes){secret->bytes, BYTES});
+    return secret->count && is_committed(secret, secret->bytes[0], record);
 }
 
-/* Commits the fingerprint of this node's secret, unless the record has changed since `record`. */
+bool hm_shared_secret_is_exposed(const struct hm_shared_secret *secret,
+                                 const struct hm_module_record *record)
+{
+    return record && record->index < secret->exposed;
+}
+
+struct hm_module_condition hm_shared_secret_unexposed(const struct hm_shared_secret *secret)
+{
+    return (struct hm_module_condition){hm_name_of(HM_SCOPE_PERMITS),
+                                        hm_bytes_of_text(secret->kind->exposure), secret->exposed};
+}
+
+/* Takes secrets, the latest one first. Those of this node stay behind them, but only after an
+ * exposure: release 0.6, which cannot be in a secure cluster, knows of a single one. */
+static void keep_secrets(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
+                         const uint8_t *bytes, size_t size)
+{
+    uint8_t all[ALL_BYTES];
+    memcpy(all, bytes, size);
+    for (size_t i = 0; secret->exposed && i < secret->count && size < sizeof all; i++) {
+        if (!memmem(all, size, secret->bytes[i], BYTES)) {
+            memcpy(all + size, secret->bytes[i], BYTES);
+            size += BYTES;
+        }
+    }
+    memcpy(secret->bytes, all, size);
+    secret->count = size / BYTES;
+    secret->has_drawn = false;
+    secret->spread_at = secret->exposed ? hm_module_now(ctx) + SPREAD_MS : 0;
+    hm_module_keep(ctx, KEPT, (struct hm_bytes){all, size});
+    sodium_memzero(all, size);
+}
+
+/* Commits the fingerprint of a secret, unless the record has changed since `record`. After an
+ * exposure that is always a new secret, as a revoked machine may know that of this node. */
 static void write_fingerprint(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
                               const struct hm_module_record *record)
 {
     uint8_t print[BYTES];
-    if (!secret->has_bytes) {
-        randombytes_buf(secret->bytes, BYTES);
-        keep_secret(secret, ctx);
+    randombytes_buf(secret->drawn, BYTES);
+    secret->has_drawn = secret->exposed > 0;
+    if (!secret->has_drawn && secret->count == 0) {
+        keep_secrets(secret, ctx, secret->drawn, BYTES);
     }
-    secret->kind->fingerprint(secret->bytes, print);
+    secret->kind->fingerprint(secret->has_drawn ? secret->drawn : secret->bytes[0], print);
+    struct hm_module_change change = {hm_name_of(secret->kind->scope),
+                                      hm_bytes_of_text(HM_SHARED_SECRET_RECORD), true,
+                                      (struct hm_bytes){print, sizeof print}};
+    struct hm_module_condition same[] = {{change.scope, change.key, record ? record->index : 0},
+                                         hm_shared_secret_unexposed(secret)};
     secret->write =
-        hm_role_write(ctx, secret->kind->scope, hm_bytes_of_text(HM_SHARED_SECRET_RECORD),
-                      record ? record->index : 0, (struct hm_bytes){print, sizeof print}, WRITE_MS);
+        hm_module_write(ctx, &(struct hm_module_write){same, HM_COUNT(same), &change, 1},
+                        hm_module_now(ctx) + WRITE_MS);
 }
 
 /* Asks the next node of the role. The answer may be forwarded by control nodes, so it is encrypted
@@ -77,37 +119,35 @@ static bool ask_next(struct hm_shared_secret *secret, struct hm_module_ctx *ctx)
     return false;
 }
 
-/* Is anything encrypted with the secret? */
-static bool is_used(const struct hm_shared_secret *secret, const struct hm_module_ctx *ctx)
-{
-    const struct hm_records *records = hm_module_records(ctx);
-    struct hm_name scope = hm_name_of(secret->kind->scope);
-    size_t first = hm_module_records_after(records, &scope, (struct hm_bytes){0});
-    return secret->kind->is_used ? secret->kind->is_used(ctx)
-                                 : hm_module_record_at(records, &scope, first) &&
-                                       hm_module_record_at(records, &scope, first + 1);
-}
-
 bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
                            bool complete, hm_ms now)
 {
     const struct hm_module_record *record = find_fingerprint(secret, ctx);
+    const struct hm_module_record *exposure =
+        hm_role_record(ctx, HM_SCOPE_PERMITS, hm_bytes_of_text(secret->kind->exposure));
     bool was_ready = secret->is_ready;
     secret->look_at = HM_NEVER;
-    secret->is_ready = is_committed(secret, record);
-    if (secret->is_ready) {
-        secret->missing_at = 0;
-        secret->wanted = false;
-    } else if (!secret->write && !secret->ask && !(record && complete && ask_next(secret, ctx))) {
-        /* The secret may be replaced only while no record is encrypted with it, and after a delay:
-         * the node that created it may not know yet that it was committed. */
+    /* Also if the node that has drawn the next secret is gone with it. */
+    secret->wanted |= record && exposure && exposure->index != secret->exposed;
+    secret->exposed = exposure ? exposure->index : 0;
+    if (secret->has_drawn && is_committed(secret, secret->drawn, record)) {
+        keep_secrets(secret, ctx, secret->drawn, BYTES);
+    }
+    bool has = has_committed(secret, record), lacks = record && !has;
+    secret->is_ready = has && !hm_shared_secret_is_exposed(secret, record);
+    secret->missing_at = has ? 0 : secret->missing_at;
+    secret->wanted = has ? !secret->is_ready : secret->wanted;
+    if (!secret->is_ready && !secret->write && !secret->ask &&
+        !(lacks && complete && ask_next(secret, ctx))) {
+        /* A secret that this node lacks may be replaced only while no record needs it, and after a
+         * delay: the node that created it may not know yet that it was committed. */
         hm_ms wait_ms = secret->is_unsure ? SILENT_MS : AGAIN_MS;
-        bool replaces =
-            secret->missing_at && now >= secret->missing_at + wait_ms && !is_used(secret, ctx);
+        bool replaces = secret->missing_at && now >= secret->missing_at + wait_ms &&
+                        !secret->kind->misses(secret, ctx);
         secret->is_unsure = false;
-        secret->missing_at = record && !secret->missing_at ? now : secret->missing_at;
+        secret->missing_at = lacks && !secret->missing_at ? now : secret->missing_at;
         /* A write may be committed before its record is known here. */
-        if (complete && secret->wanted && (!record || replaces) &&
+        if (complete && secret->wanted && (!lacks || replaces) &&
             (!secret->written_at || now >= secret->written_at + AGAIN_MS)) {
             secret->written_at = now;
             write_fingerprint(secret, ctx, record);
@@ -142,7 +182,8 @@ void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_mo
     while ((consumer = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &place))) {
         count += hm_role_is_of(consumer, role);
     }
-    if (count < 2 && secret->is_ready && is_used(secret, ctx)) {
+    if (count < 2 && secret->is_ready &&
+        secret->kind->misses(&(struct hm_shared_secret){.count = 0}, ctx)) {
         hm_module_fact(ctx, HM_FACT_ONLY_HERE,
                        "the secret of role %s is on no other machine, and what it has sealed would "
                        "be lost: another machine that gets role %s takes a copy",
@@ -153,9 +194,9 @@ void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_mo
 void hm_shared_secret_start(struct hm_shared_secret *secret, struct hm_module_ctx *ctx)
 {
     struct hm_bytes kept = hm_module_kept(ctx, KEPT);
-    if (kept.size == BYTES) {
-        memcpy(secret->bytes, kept.data, BYTES);
-        secret->has_bytes = true;
+    if (kept.size && kept.size % BYTES == 0 && kept.size <= ALL_BYTES) {
+        memcpy(secret->bytes, kept.data, kept.size);
+        secret->count = kept.size / BYTES;
     }
 }
 
@@ -163,6 +204,7 @@ void hm_shared_secret_change(struct hm_shared_secret *secret, const struct hm_ch
 {
     if (note->kind == HM_CHANGE_ALL ||
         (note->kind == HM_CHANGE_RECORD && hm_name_is(&note->scope, secret->kind->scope)) ||
+        (note->kind == HM_CHANGE_RECORD && hm_text_is(note->key, secret->kind->exposure)) ||
         (note->kind == HM_CHANGE_MEMBERS && hm_name_is(&note->name, secret->kind->role))) {
         secret->look_at = 0;
     }
@@ -175,18 +217,19 @@ bool hm_shared_secret_asked(const struct hm_shared_secret *secret, struct hm_mod
         return false;
     }
     const struct hm_module_member *member = hm_module_find_member(ctx, &question->from);
-    uint8_t sealed[ANSWER_BYTES];
+    uint8_t sealed[ALL_BYTES + crypto_box_SEALBYTES];
+    size_t size = secret->count * BYTES;
     HM_LOCAL(hm_buf, why);
-    struct hm_reply reply = {.status = HM_OK, .body = {sealed, sizeof sealed}};
+    struct hm_reply reply = {.status = HM_OK, .body = {sealed, size + crypto_box_SEALBYTES}};
     if (!member || !hm_module_member_has(member, secret->kind->role)) {
         hm_buf_printf(&why, "the secret that seals keys is for nodes with role %s",
                       secret->kind->role);
         reply = (struct hm_reply){.status = HM_DENIED, .reason = hm_buf_view(&why)};
-    } else if (!secret->is_ready) {
+    } else if (!has_committed(secret, find_fingerprint(secret, ctx))) {
         bool may_have = secret->write || secret->look_at == 0 || !hm_module_has_state(ctx);
         reply = (struct hm_reply){.status = may_have ? HM_NOT_READY : HM_NOT_FOUND};
     } else if (question->body.size != BYTES ||
-               crypto_box_seal(sealed, secret->bytes, BYTES, question->body.data)) {
+               crypto_box_seal(sealed, (const uint8_t *)secret->bytes, size, question->body.data)) {
         reply = (struct hm_reply){.status = HM_BAD_BYTES};
     }
     hm_module_reply(ctx, question->token, &reply);
@@ -196,18 +239,18 @@ bool hm_shared_secret_asked(const struct hm_shared_secret *secret, struct hm_mod
 bool hm_shared_secret_answered(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
                                uint64_t ask, const struct hm_reply *reply)
 {
-    struct hm_shared_secret came = {.kind = secret->kind, .has_bytes = true};
+    uint8_t came[ALL_BYTES];
+    size_t size = reply->body.size - hm_min(reply->body.size, crypto_box_SEALBYTES);
     if (ask != secret->ask) {
         return false;
     }
-    if (reply->status == HM_OK && reply->body.size == ANSWER_BYTES &&
-        crypto_box_seal_open(came.bytes, reply->body.data, reply->body.size, secret->answer_lock,
+    if (reply->status == HM_OK && size && size % BYTES == 0 && size <= sizeof came &&
+        crypto_box_seal_open(came, reply->body.data, reply->body.size, secret->answer_lock,
                              secret->answer_key) == 0 &&
-        is_committed(&came, find_fingerprint(secret, ctx))) {
-        memcpy(secret->bytes, came.bytes, BYTES);
-        keep_secret(secret, ctx);
+        is_committed(secret, came, find_fingerprint(secret, ctx))) {
+        keep_secrets(secret, ctx, came, size);
     }
-    sodium_memzero(&came, sizeof came);
+    sodium_memzero(came, sizeof came);
     secret->is_unsure |= reply->status != HM_OK && reply->status != HM_NOT_FOUND;
     secret->ask = 0;
     secret->look_at = 0;

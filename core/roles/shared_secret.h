@@ -4,33 +4,49 @@
  * The first node that needs the secret creates it, and writes its fingerprint to the record
  * "secret" of a scope; if two nodes do so at the same time, the record decides. The other nodes of
  * the role ask for the secret, and each keeps it in its data directory. If no node has it any more,
- * what was encrypted is lost. */
+ * what was encrypted is lost.
+ *
+ * When a machine that could have the role is revoked, the log writes the record "exposed/ROLE" of
+ * scope permits. All that was written before counts as exposed, also the fingerprint: a node that
+ * has the secret then draws another one, and nothing is encrypted until that is committed. The
+ * former secrets stay with the new one, so records need not be written again, and a node that
+ * lacks the new one still reads the old records. Each role replaces its exposed keys itself. */
 #pragma once
 
 #include <hivemind/module.h>
 
 #define HM_SHARED_SECRET_BYTES 32u
+#define HM_SHARED_SECRETS_MAX  64u /* with the former ones; the oldest goes first */
 /* Key of the record with the fingerprint; the keys of other records contain a space. */
 #define HM_SHARED_SECRET_RECORD "secret"
+
+struct hm_shared_secret;
 
 /* Which secret it is. */
 struct hm_shared_secret_kind {
     const char *role;
-    const char *scope; /* of the fingerprint, and of all records that are encrypted */
-    uint32_t number;   /* of the question by which nodes of the role ask each other */
+    const char *scope;    /* of the fingerprint, and of all records that are encrypted */
+    const char *exposure; /* "exposed/ROLE" */
+    uint32_t number;      /* of the question by which nodes of the role ask each other */
     /* Tells the secret from others without giving it away. */
     void (*fingerprint)(const uint8_t secret[HM_SHARED_SECRET_BYTES],
                         uint8_t out[HM_SHARED_SECRET_BYTES]);
-    /* Would something be lost without the secret? NULL: if there is any other record. */
-    bool (*is_used)(const struct hm_module_ctx *ctx);
+    /* Is there a record that `has` does not decrypt, and that nobody could make again? */
+    bool (*misses)(const struct hm_shared_secret *has, const struct hm_module_ctx *ctx);
 };
 
 /* All zero but for `kind` is a secret that is looked for at once. */
 struct hm_shared_secret {
     const struct hm_shared_secret_kind *kind;
-    uint8_t bytes[HM_SHARED_SECRET_BYTES];
-    bool has_bytes;
-    bool is_ready;    /* `bytes` have the committed fingerprint */
+    uint8_t bytes[HM_SHARED_SECRETS_MAX][HM_SHARED_SECRET_BYTES]; /* the latest one first */
+    size_t count;
+    /* The secret that is to follow an exposed one. It is kept only when it is committed: if the
+     * node ends before, nothing is encrypted with it, and another one is drawn. */
+    uint8_t drawn[HM_SHARED_SECRET_BYTES];
+    bool has_drawn;
+    uint64_t exposed; /* index of the record of the last exposure; 0: there was none */
+    hm_ms spread_at;  /* when all running nodes have had the time to fetch a new secret */
+    bool is_ready;    /* bytes[0] has the committed fingerprint, and is not exposed */
     bool is_unsure;   /* a node that was asked in this round may have the secret */
     bool wanted;      /* something is to be encrypted: a secret must be created if there is none */
     hm_ms written_at; /* the last write of the fingerprint; 0: none */
@@ -54,6 +70,12 @@ bool hm_shared_secret_want(struct hm_shared_secret *secret, const struct hm_modu
 /* Has this node just started, so that it may lack records, or a secret which there is? */
 bool hm_shared_secret_is_sought(const struct hm_shared_secret *secret,
                                 const struct hm_module_ctx *ctx);
+
+/* Could a revoked machine read this record? `record` may be NULL. */
+bool hm_shared_secret_is_exposed(const struct hm_shared_secret *secret,
+                                 const struct hm_module_record *record);
+/* The condition of each write that encrypts: no revocation has come that this node has missed. */
+struct hm_module_condition hm_shared_secret_unexposed(const struct hm_shared_secret *secret);
 
 /* Has `leave` refused where the last node with the secret would go, and something needs it. */
 void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_module_ctx *ctx);

@@ -229,7 +229,7 @@ static uint32_t sign_set(struct signing *signing, struct hm_bytes name,
     const struct hm_dnssec_signer *signer = signing->signer;
     uint32_t inception = hm_dnssec_inception(name, set->type, signer->time);
     uint32_t count = 0;
-    for (uint32_t i = 0; i < signer->key_count; i++) {
+    for (uint32_t i = 0; i < signer->key_count - signer->lacks_second; i++) {
         if (i != signer->active && !is_made_here(set->type)) {
             continue;
         }
@@ -340,7 +340,7 @@ static void touch_all(struct signing *signing)
 uint64_t hm_dnssec_signer_hash(const struct hm_dnssec_signer *signer)
 {
     uint64_t hash = (uint64_t)signer->time << 16 | (uint64_t)signer->compact << 15 |
-                    signer->active << 8 | signer->parent;
+                    (uint64_t)signer->lacks_second << 14 | signer->active << 8 | signer->parent;
     for (uint32_t i = 0; i < signer->key_count; i++) {
         hash = hm_hash(hash, hm_dnssec_key_rdata(&signer->keys[i]));
     }

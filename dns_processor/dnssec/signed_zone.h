@@ -13,6 +13,7 @@
 struct hm_dnssec_signer {
     struct hm_dnssec_key keys[HM_DNSSEC_KEYS_MAX];
     uint32_t key_count; /* at least 1; all keys sign the DNSKEY records */
+    bool lacks_second;  /* but this node has only the public part of keys[1] */
     uint32_t active;    /* index of the key that signs all other records */
     /* Index of the key for the parent zone's DS record, which is in CDS and CDNSKEY. */
     uint32_t parent;

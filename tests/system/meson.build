@@ -30,6 +30,8 @@ if nginx_module
     test(name, find_program('nginx_cluster.py'), args: [ngx_hivemind, one_node, hivemind] + more,
       suite: 'plain', timeout: 180, priority: 1, depends: clock, env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
   endforeach
+  test('nginx_revoked', find_program('nginx_revoked.py'), args: [ngx_hivemind], suite: 'plain_full',
+    timeout: 180, env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
   # On several machines: network namespaces, or bare Debians with systemd. Exit 77, skipped, where the
   # kernel permits none. What takes minutes is in `plain_full`; the rest shows that each of them works.
   foreach row : [
@@ -151,6 +153,8 @@ test('autoscaler', find_program('test_autoscaler.py'), args: ['test_least'], sui
   env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
 test('autoscaler_load', find_program('test_autoscaler.py'), args: ['test_load'], suite: 'full', timeout: 300, depends: clock,
   env: ['HIVEMIND_BUILD=' + meson.project_build_root()]) # the load must be high, then low, for a minute
+test('new_secrets', find_program('test_new_secrets.py'), suite: 'full', timeout: 240, depends: clock,
+  env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
 test('certificates', find_program('test_certificates.py'), suite: 'plain_full', timeout: 240,
   env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
 # With the nginx module, which a build with sanitizers has not.

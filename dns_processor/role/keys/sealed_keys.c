@@ -1,6 +1,7 @@
 #include "dns_processor/role/keys/sealed_keys.h"
 
 #include "core/base/assert.h"
+#include "core/base/words.h"
 #include "core/roles/shared_secret.h"
 #include "dns_processor/role/parts.h"
 #include "dns_processor/wire/messages.h"
@@ -29,19 +30,36 @@ const struct hm_module_record *hm_dns_keys_find(const struct hm_dns *dns, const 
                               hm_dns_zone_key(&arena, kind, name));
 }
 
-size_t hm_dns_keys_open(const struct hm_dns *dns, const struct hm_module_record *record,
-                        uint8_t *out)
+static size_t open_record(const struct hm_shared_secret *secret,
+                          const struct hm_module_record *record, uint8_t *out)
 {
     struct hm_bytes value = record->value;
     unsigned long long size = 0;
-    if (!dns->sealed_keys->secret.is_ready || value.size <= HEAD_BYTES + MAC_BYTES ||
-        value.data[0] != SEALED || value.size - HEAD_BYTES - MAC_BYTES > HM_DNS_KEY_BYTES_MAX ||
-        crypto_aead_xchacha20poly1305_ietf_decrypt(
-            out, &size, NULL, value.data + HEAD_BYTES, value.size - HEAD_BYTES, record->key.data,
-            record->key.size, value.data + 1, dns->sealed_keys->secret.bytes) != 0) {
+    if (value.size <= HEAD_BYTES + MAC_BYTES || value.data[0] != SEALED ||
+        value.size - HEAD_BYTES - MAC_BYTES > HM_DNS_KEY_BYTES_MAX) {
         return 0;
     }
-    return (size_t)size;
+    for (size_t i = 0; i < secret->count; i++) {
+        if (crypto_aead_xchacha20poly1305_ietf_decrypt(
+                out, &size, NULL, value.data + HEAD_BYTES, value.size - HEAD_BYTES,
+                record->key.data, record->key.size, value.data + 1, secret->bytes[i]) == 0) {
+            return (size_t)size;
+        }
+    }
+    return 0;
+}
+
+size_t hm_dns_keys_open(const struct hm_dns *dns, const struct hm_module_record *record,
+                        uint8_t *out)
+{
+    return open_record(&dns->sealed_keys->secret, record, out);
+}
+
+bool hm_dns_keys_replaces(const struct hm_dns *dns, const struct hm_module_record *record)
+{
+    const struct hm_shared_secret *secret = &dns->sealed_keys->secret;
+    return hm_shared_secret_is_exposed(secret, record) &&
+           hm_module_now(dns->ctx) >= secret->spread_at;
 }
 
 /* Encrypts a value. The key of the record is authenticated with it, so that a member that can write
@@ -56,7 +74,7 @@ static struct hm_bytes seal(const struct hm_dns *dns, struct hm_bytes key, struc
     randombytes_buf(value + 1, NONCE_BYTES);
     crypto_aead_xchacha20poly1305_ietf_encrypt(value + HEAD_BYTES, &size, bytes.data, bytes.size,
                                                key.data, key.size, NULL, value + 1,
-                                               dns->sealed_keys->secret.bytes);
+                                               dns->sealed_keys->secret.bytes[0]);
     return (struct hm_bytes){value, HEAD_BYTES + (size_t)size};
 }
 
@@ -68,6 +86,8 @@ void hm_dns_keys_change(const struct hm_dns *dns, const char *kind, struct hm_by
     struct hm_bytes value = bytes.size ? seal(dns, key, bytes, arena) : bytes;
     hm_dns_write_if_same(write, hm_module_records(dns->ctx), HM_DNS_SCOPE_KEYS,
                          hm_bytes_of_text(HM_SHARED_SECRET_RECORD));
+    write->conditions[write->conditions_count++] =
+        hm_shared_secret_unexposed(&dns->sealed_keys->secret);
     hm_dns_write_change(write, HM_DNS_SCOPE_KEYS, key, bytes.size > 0, value);
 }
 
@@ -77,6 +97,18 @@ static void hash_secret(const uint8_t secret[HM_SHARED_SECRET_BYTES],
                         uint8_t out[HM_SHARED_SECRET_BYTES])
 {
     crypto_generichash(out, HM_SHARED_SECRET_BYTES, secret, HM_SHARED_SECRET_BYTES, NULL, 0);
+}
+
+static bool misses_key(const struct hm_shared_secret *has, const struct hm_module_ctx *ctx)
+{
+    uint8_t key[HM_DNS_KEY_BYTES_MAX];
+    const struct hm_module_record *record;
+    struct hm_dns_walk walk = hm_dns_walk(hm_module_records(ctx), HM_DNS_SCOPE_KEYS, NULL);
+    while ((record = hm_dns_walk_next(&walk, NULL)) &&
+           (hm_text_is(record->key, HM_SHARED_SECRET_RECORD) || open_record(has, record, key))) {
+    }
+    sodium_memzero(key, sizeof key);
+    return record;
 }
 
 bool hm_dns_keys_ready(struct hm_dns *dns)
@@ -95,8 +127,10 @@ static void init_keys(struct hm_dns *dns)
 {
     static const struct hm_shared_secret_kind kind = {.role = HM_DNS_ROLE,
                                                       .scope = HM_DNS_SCOPE_KEYS,
+                                                      .exposure = "exposed/" HM_DNS_ROLE,
                                                       .number = HM_DNS_ASK_SECRET,
-                                                      .fingerprint = hash_secret};
+                                                      .fingerprint = hash_secret,
+                                                      .misses = misses_key};
     dns->sealed_keys->secret.kind = &kind;
 }
 
@@ -148,6 +182,18 @@ static void tell_status(struct hm_dns *dns)
                        dns->sealed_keys->secret.is_ready
                            ? "readable"
                            : "not readable: no dns node has answered that has their secret");
+    }
+    HM_LOCAL(hm_buf, names);
+    struct hm_bytes name;
+    walk = hm_dns_walk(hm_module_records(dns->ctx), HM_DNS_SCOPE_KEYS, HM_DNS_KEY_KIND_TSIG);
+    for (const struct hm_module_record *key; (key = hm_dns_walk_next(&walk, &name));) {
+        if (hm_shared_secret_is_exposed(&dns->sealed_keys->secret, key)) {
+            hm_buf_printf(&names, " %.*s", HM_TEXT(name));
+        }
+    }
+    if (names.size) {
+        hm_module_fact(dns->ctx, "dns.keys.exposed", "a revoked machine knows the TSIG keys%s",
+                       hm_buf_text(&names));
     }
     hm_shared_secret_status(&dns->sealed_keys->secret, dns->ctx);
 }

@@ -32,7 +32,11 @@ const struct hm_module_record *hm_dns_keys_find(const struct hm_dns *dns, const 
 size_t hm_dns_keys_open(const struct hm_dns *dns, const struct hm_module_record *record,
                         uint8_t *out);
 
-/* Adds the change of a key to a write, which needs room for one condition more: that of the secret.
+/* True if a revoked machine knows the key, and the other dns nodes have had the time to fetch the
+ * secret that its successor needs. `record` may be NULL. */
+bool hm_dns_keys_replaces(const struct hm_dns *dns, const struct hm_module_record *record);
+
+/* Adds the change of a key to a write, which needs room for two more conditions, of the secret.
  * Empty `bytes` remove the key; otherwise hm_dns_keys_ready must be true. */
 void hm_dns_keys_change(const struct hm_dns *dns, const char *kind, struct hm_bytes name,
                         struct hm_bytes bytes, struct hm_arena *arena,

@@ -151,7 +151,7 @@ static bool write_change(struct hm_dns *dns, const struct hm_question *question,
     if (status == HM_OK) {
         uint8_t stored[STORED_MAX];
         HM_LOCAL(hm_arena, arena);
-        struct hm_module_write write = hm_dns_write_new(&arena, 2);
+        struct hm_module_write write = hm_dns_write_new(&arena, 3);
         size_t size = ask.action == HM_DNS_KEY_ADD ? store_key(&ask, stored) : 0;
         hm_dns_keys_change(dns, HM_DNS_KEY_KIND_TSIG, ask.name, (struct hm_bytes){stored, size},
                            &arena, &write);

@@ -120,11 +120,12 @@ static enum hm_status find_state(const struct hm_dns *dns, const char *zone,
     return hm_dnssec_state_read(value, out) ? HM_OK : HM_BAD_BYTES;
 }
 
-/* Makes the signer of a zone. False: this node does not have all its keys. */
+/* Makes the signer of a zone. False: this node does not have the keys that it needs. One that was
+ * away while the secret was replaced may lack the new key: it signs with the old one, which
+ * resolvers believe until the parent zone has the new DS record. */
 static bool read_signer(const struct hm_dns *dns, const char *zone,
                         const struct hm_dnssec_state *state, struct hm_dnssec_signer *out)
 {
-    bool found = true;
     *out = (struct hm_dnssec_signer){
         .key_count = state->key_count,
         .active = hm_dnssec_active(state),
@@ -132,10 +133,14 @@ static bool read_signer(const struct hm_dns *dns, const char *zone,
         .time = state->time,
         .compact = find_wish(dns, zone).compact,
     };
-    for (uint32_t i = 0; i < state->key_count && found; i++) {
-        found = read_key(dns, zone, hm_dnssec_state_key(state, i), &out->keys[i]);
+    if (state->key_count > 1 &&
+        !read_key(dns, zone, hm_dnssec_state_key(state, 1), &out->keys[1])) {
+        hm_dnssec_key_show(state->algorithm, state->keys[1], &out->keys[1]);
+        out->lacks_second = true;
+        out->active = 0;
     }
-    return found;
+    return read_key(dns, zone, hm_dnssec_state_key(state, 0), &out->keys[0]) &&
+           !(out->lacks_second && state->stage == HM_DNSSEC_RETIRING);
 }
 
 static void wipe_signers(struct hm_dns_signing_keys *signing)
@@ -207,7 +212,7 @@ static void write_state(struct hm_dns *dns, const char *zone, const struct hm_dn
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, value);
     struct hm_bytes name = hm_dns_zone_key(&arena, zone, hm_bytes_of_text(HM_DNS_OPTION_SIGNING));
-    struct hm_module_write write = hm_dns_write_new(&arena, 2);
+    struct hm_module_write write = hm_dns_write_new(&arena, 3);
     if (state) {
         hm_dnssec_state_write(state, &value);
         dns->signing_keys->writes = *state;
@@ -244,7 +249,7 @@ static void remove_unused(struct hm_dns *dns)
     for (struct hm_bytes name; hm_dns_walk_next(&walk, &name);) {
         if (!is_used(dns, name)) {
             HM_LOCAL(hm_arena, arena);
-            struct hm_module_write write = hm_dns_write_new(&arena, 1);
+            struct hm_module_write write = hm_dns_write_new(&arena, 2);
             hm_dns_keys_change(dns, KEY_KIND, name, (struct hm_bytes){0}, &arena, &write);
             dns->signing_keys->write =
                 hm_module_write(dns->ctx, &write, hm_module_now(dns->ctx) + WRITE_MS);
@@ -304,6 +309,17 @@ static bool is_old(const struct hm_dns *dns, const char *zone, const struct hm_d
            (now - state->since) / HM_DNSSEC_DAY_S >= most;
 }
 
+/* True if a revoked machine knows the latest key, and another one can follow now. A second key that
+ * does not sign yet is dropped for that; a later stage has to end first. */
+static bool is_exposed(const struct hm_dns *dns, const char *zone,
+                       const struct hm_dnssec_state *state)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_bytes name = name_key(&arena, zone, hm_dnssec_state_key(state, state->key_count - 1));
+    return state->stage <= HM_DNSSEC_PUBLISHED &&
+           hm_dns_keys_replaces(dns, hm_dns_keys_find(dns, KEY_KIND, name));
+}
+
 /* Advances the signing time, or the stage of a rollover. */
 static void advance(const struct hm_dns *dns, const char *zone, struct hm_dnssec_state *state,
                     uint32_t now)
@@ -328,11 +344,14 @@ static void write_due(struct hm_dns *dns, const char *zone)
     bool known = status == HM_OK;
     bool advances = known && hm_dnssec_is_due(&state, now);
     bool confirms = known && state.stage == HM_DNSSEC_PENDING && has_own_parent(dns, zone);
-    bool adds = status == HM_NOT_FOUND || (known && !advances && is_old(dns, zone, &state, now));
+    bool adds =
+        status == HM_NOT_FOUND ||
+        (known && !advances && (is_old(dns, zone, &state, now) || is_exposed(dns, zone, &state)));
     if (!is_wanted(dns, zone) || !(advances || confirms || adds) || !hm_dns_keys_ready(dns)) {
         return;
     }
     if (adds) {
+        state.stage = HM_DNSSEC_STEADY;
         (void)add_key(dns, zone, known ? &state : NULL);
         return;
     }
@@ -431,7 +450,7 @@ static const char *find_lost_key(struct hm_dns *dns, const char *zone,
     if (find_wish(dns, zone).algorithm != state->algorithm) {
         return NULL;
     }
-    bool readable = read_signer(dns, zone, state, &signer);
+    bool readable = read_signer(dns, zone, state, &signer) && !signer.lacks_second;
     hm_wipe(&signer, sizeof signer);
     if (readable) {
         return "its key is not lost, this dns node can read it: to give the zone another one, run "
@@ -665,6 +684,11 @@ static void tell_facts(struct hm_dns *dns)
                            zone);
         } else if (!signer) {
             hm_module_fact(dns->ctx, key, "not yet: it gets a key");
+        } else if (signer->lacks_second) {
+            hm_module_fact(dns->ctx, key,
+                           "by the old key %u alone, as this node cannot read the new one: start a "
+                           "DNS server that can, before the parent zone gets its DS record",
+                           signer->keys[0].tag);
         } else if (known && state.algorithm != wanted) {
             hm_module_fact(dns->ctx, key,
                            "by key %u of another algorithm than the settings name: `hivemind dns "

@@ -1,0 +1,118 @@
+#!/usr/bin/env python3
+"""What follows when a machine with nginx is revoked: a new secret, a new account, and new certificates.
+
+    nginx_revoked.py ngx_hivemind.so"""
+
+import contextlib
+import os
+import re
+import subprocess
+import sys
+
+import nginx_https
+import rights
+from cluster import hivemind, until
+from nginx import CONFIG, Nginx, free_ports, start_backend
+from nginx_acme import PROOF, Authority
+from nginx_https import SERVERS, visit
+from secure import Secure, done
+
+SITES = "shop.example", "own.example"
+
+
+def https(nginx, *words):
+    result = hivemind("https", *words, "--socket", nginx.dir / "node.sock")
+    return result.stdout + result.stderr
+
+
+def secrets(nginx):
+    """The latest one first."""
+    return re.findall(".{64}", next((nginx.dir / "state").rglob("nginx-keys")).read_bytes().hex())
+
+
+def add_nginx(cluster, stack, name):
+    (cluster.dir / name).mkdir()
+    nginx, control = Nginx(cluster.dir / name), cluster.nodes["c1"]
+    (nginx.dir / "key").write_text(cluster.key.read_text())
+    nginx.values["join"] = f"127.0.0.1:{control.port}"
+    nginx.values["https"], nginx.values["proof"] = free_ports(2)
+    nginx.write(CONFIG.replace("test-nginx", name).rstrip()[:-1] + SERVERS + PROOF + "}\n")
+    nginx.start()
+    stack.callback(nginx.stop)
+    until("it is allowed", lambda: control.ask("allow", name, "nginx").returncode == 0)
+    return nginx
+
+
+def test_nginx_is_revoked(cluster, stack):
+    cluster.dir.chmod(0o755)
+    control, port = cluster.found("control, host"), start_backend()
+    first, away, thief = everyone = [add_nginx(cluster, stack, name) for name in ("first", "away", "thief")]
+    authority = Authority(cluster.dir / "acme", first.values["proof"])
+    stack.callback(authority.stop)
+    own = nginx_https.Authority(cluster.dir / "own")
+    with (authority.dir / "root.pem").open("a") as roots:
+        roots.write((own.dir / "root.pem").read_text())
+    done(control, "announce", "web", str(port), "--vhost", SITES[0], "--vhost", SITES[1])
+    added = own.make("own", "own.example")
+    until("it is added", lambda: "certificate until" in https(first, "add", added))
+    assert "are ordered" in https(first, "on", "--yes", "--directory", authority.url)
+
+    def serves(nginx):
+        nginx.authority = authority
+        return all(visit(nginx, site) == str(port) for site in SITES)
+
+    def key_of(nginx, site="shop.example"):
+        assert serves(nginx), "all is served meanwhile"
+        return re.search("BEGIN[A-Z ]*PRIVATE KEY-*\n([^-]*)", https(nginx, "export", site))[1]
+
+    def accounts():
+        return re.findall(r"There are now (\d+) accounts", (authority.dir / "log").read_text())
+    for nginx in everyone:
+        until("it serves", lambda: serves(nginx))
+    stolen, old = secrets(thief), key_of(thief)
+
+    # The thief keeps the key of the account: `https account --new` hands it to uacme.
+    loot = cluster.dir / "loot"
+    (loot / "private").mkdir(parents=True)
+    (loot / "uacme").write_text(f"#!/bin/sh\ncp private/key.pem {loot}/private; exit 2\n")
+    (loot / "uacme").chmod(0o755)
+    subprocess.run([control.program, "https", "account", "--new", "--socket", thief.dir / "node.sock"], capture_output=True,
+                   check=False, env={**os.environ, "PATH": f"{loot}:{os.environ['PATH']}"})
+
+    def has_account():
+        return subprocess.run(["/usr/bin/uacme", "-y", "-c", loot, "-a", authority.url, "update"], capture_output=True, check=False).returncode == 0
+    assert has_account()
+
+    away.stop()
+    told = done(control, "revoke", "thief")
+    assert re.search("renewed now.*: shop.example\n", told) and re.search("https add.*: own.example\n", told), told
+    until("it has a new private key", lambda: key_of(first) != old)
+    assert secrets(first)[1:] == stolen == secrets(thief) and key_of(thief) == old
+    assert not has_account() and accounts() == ["1", "2"]
+    assert re.findall(r"(\S+) .*revoked machine knows", https(first, "list")) == ["own.example"]
+
+    away.start()
+    until("it has the new certificate", lambda: key_of(away) == key_of(first))
+    assert "certificate until" in https(away, "add", own.make("next", "own.example"))
+    until("nothing is exposed", lambda: "revoked" not in https(first, "list"))
+    assert (authority.dir / "log").read_text().count("Issued certificate") == 2
+    assert "by a new account" in https(first, "account", "--new")
+
+
+def main():
+    if "HIVEMIND_TEST_PRIVATE_MOUNTS" not in os.environ and not rights.why_not("mounts"):
+        os.environ["HIVEMIND_TEST_PRIVATE_MOUNTS"] = "yes"
+        os.execvp("unshare", ["unshare", "-m", sys.executable, *sys.argv])
+    try:
+        rights.needs("mounts", "pebble", "uacme")
+    except rights.Skipped:
+        sys.exit(77)
+    for private in "/run", "/dev/shm":
+        subprocess.run(["mount", "-t", "tmpfs", "none", private], check=True)
+    with Secure() as cluster, contextlib.ExitStack() as stack:
+        test_nginx_is_revoked(cluster, stack)
+    print("ok nginx_is_revoked")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,131 @@
+#!/usr/bin/env python3
+"""What follows when a DNS server is revoked: a new secret, and new keys for signed zones. nginx_revoked.py has the same for nginx."""
+
+import pathlib
+import re
+import tempfile
+
+from cluster import free_ports, main, until
+from rights import needs
+from secure import Secure, done, roles_of, set_roles
+from test_dnssec import CLOCK_LIBRARY, ZONE, check, dig, unbound
+
+
+class Servers(Secure):
+    """A control node and DNS servers with a signed zone and a TSIG key. All go by one clock, which is a day behind."""
+
+    def begin(self, count):
+        self.clock = self.dir / "clock"
+        self.clock.write_text("-86400")
+        self.env = {"LD_PRELOAD": CLOCK_LIBRARY, "HIVEMIND_CLOCK": str(self.clock), "ASAN_OPTIONS": "verify_asan_link_order=0"}
+        self.control = self.found()
+        done(self.control, "allow", "--all", "dns", "host")
+        servers = [self.admit(f"d{n}", "dns") for n in range(1, count + 1)]
+        self.ds = until("the zone has a key", lambda: self.control.ask("dns ds", ZONE).stdout.strip())
+        self.add_key(servers[0], "office")
+        for server in servers:
+            until("it has the keys", lambda: self.knows(server, "office") and keys(server))
+        return servers
+
+    def add(self, name, port, roles, text="", **where):
+        text = text.replace("{name: home.arpa}", f"{{name: {ZONE}, nameservers: {{ns1: 127.0.0.1}}, dnssec: {{}}}}")
+        node = super().add(name, port, roles, text, **where)
+        node.inside = ["env", *(f"{name}={value}" for name, value in self.env.items())]
+        return node
+
+    def add_key(self, server, name):
+        done(server, "dns key add", name)
+        (self.dir / name).write_text(until("it is there", lambda: server.ask("dns key export", name).stdout))
+
+    def knows(self, server, name):
+        return server.ask("dns key export", name).stdout == (self.dir / name).read_text()
+
+    def pass_time(self, seconds):
+        self.clock.write_text(str(int(self.clock.read_text()) + seconds))
+
+
+def keys(server):
+    return set(dig(server.dns_port, "@", "DNSKEY")[2])
+
+
+def secrets(server):
+    """The latest one first."""
+    return re.findall(".{64}", (server.data / "dns-keys").read_bytes().hex())
+
+
+def test_dns_server_is_revoked():
+    needs("unbound")
+    with Servers() as cluster, tempfile.TemporaryDirectory(prefix="hm-unbound-") as directory:
+        first, away, thief = cluster.begin(3)
+        control, stolen, old = cluster.control, secrets(thief), keys(first)
+        away.stop()
+        section = re.search("^dns:.*\n", thief.text, re.MULTILINE)[0]
+        thief.text = thief.text.replace(section, "")
+        set_roles(thief, "host")  # which does not make it forget
+        until("it has given its role up", lambda: roles_of(control, "d3") == ["host"])
+        told = done(control, "revoke", "d3")
+        assert re.search("TSIG keys.*: office\n", told) and re.search(f"DS record.*: {ZONE}\n", told), told
+
+        def second_key(before):
+            now = keys(first)
+            assert old <= now, "the zone is signed meanwhile"
+            assert cluster.knows(first, "office")
+            return now - before
+        exposed = until("the zone has a second key", lambda: second_key(old))
+        assert secrets(first)[1:] == stolen == secrets(thief)
+        cluster.add_key(first, "later")
+        assert first.facts()["dns.keys.exposed"].endswith("keys office")
+
+        # After another revocation a second key that does not sign yet is replaced.
+        done(control, "revoke", "--undo", "d3")
+        set_roles(thief, "dns", section)
+        until("it has the new secret", lambda: cluster.knows(thief, "later"))
+        done(control, "revoke", "d3")
+        until("it is drawn anew", lambda: len(secrets(first)) == 3)
+        first.kill()
+        first.start()
+        until("it answers", lambda: keys(first) and cluster.knows(first, "later"))
+        until("the zone has another second key", lambda: second_key(old | exposed))
+        assert len(keys(first)) == 2 and secrets(first)[0] not in secrets(thief)
+        cluster.add_key(first, "last")
+        cluster.pass_time(3 * 3600)
+        until("the new key signs", lambda: "parent zone is to get" in first.facts()[f"dns.signed.{ZONE}"])
+
+        # A server that has only the stolen secret, as the thief, reads nothing new, and serves the rest.
+        shown = keys(first)
+        first.stop()
+        away.start()
+        until("it has the records", lambda: "by the old key" in away.facts().get(f"dns.signed.{ZONE}", "") and keys(away) == shown)
+        assert cluster.knows(away, "office") and not cluster.knows(away, "later") and not cluster.knows(away, "last")
+        server = "127.0.0.1", away.dns_port
+        cluster.clock.write_text("0")  # as that of unbound
+        resolver = unbound(server, free_ports(1)[0], pathlib.Path(directory), cluster.ds, cache_s=0)
+        try:
+            until("unbound answers", resolver.answers)
+            check(resolver, server, "ns1", "A")
+            first.start()
+            until("it has all", lambda: cluster.knows(away, "last") and "parent zone is to get" in away.facts()[f"dns.signed.{ZONE}"])
+            check(resolver, server, "ns1", "A")
+        finally:
+            resolver.stop()
+
+
+def test_new_secret_is_lost():
+    """No DNS server runs at the revocation. The first one to return draws a secret, and is lost with it."""
+    with Servers() as cluster:
+        lost, last, thief = cluster.begin(3)
+        stolen, old = secrets(thief), keys(last)
+        lost.stop()
+        last.stop()
+        done(cluster.control, "revoke", "d3")
+        lost.start()
+        until("it is drawn anew", lambda: len(secrets(lost)) == 2)
+        lost.kill()
+        last.start()
+        until("it serves", lambda: keys(last) and cluster.knows(last, "office"))
+        until("the zone has a second key", lambda: keys(last) - old, 90)
+        assert secrets(last)[1:] == stolen and secrets(last)[0] not in secrets(lost)
+
+
+if __name__ == "__main__":
+    main()
