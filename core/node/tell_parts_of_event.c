@@ -151,9 +151,11 @@ void hm_events_on_event(struct hm_node *node, const struct hm_event *event)
     default:
         break;
     }
-    const struct hm_member *member = hm_event_member(&body);
-    node->trust->is_outdated |= (member && member->feeds) || body.kind == HM_MSG_member_changed ||
-                                body.kind == HM_MSG_epoch_raised;
+    if (hm_event_member(&body)) {
+        hm_follow_trust_on_member(node, event, hm_event_member(&body));
+    }
+    node->trust->is_outdated |=
+        body.kind == HM_MSG_member_changed || body.kind == HM_MSG_epoch_raised;
     bool news = hm_user_events_is_news(node, event);
     /* Events that are only in feed `state` come once. They are news, except when a control node
      * applies its log again. */

@@ -146,6 +146,22 @@ def test_key_files():
         until("it votes again", lambda: voters(c1) == ["c1", "c2", "c3"] and c3.leader())
 
 
+def test_without_control_nodes():
+    """A consumer that came later lets the others in again."""
+    with Secure() as cluster:
+        c1 = cluster.found()
+        host, d1, d2 = cluster.admit("h1", "host", WEB), cluster.admit("d1", "dns"), cluster.admit("d2", "dns")
+        later = bytes.fromhex(d2.facts()["id"])
+        until("they trust it", lambda: all(later in (node.data / "trusted").read_bytes() for node in (host, d1)))
+        for node in c1, d1, host:
+            node.kill()
+        host.start()
+        until("it is a member", lambda: host.facts().get("phase") in ("ready", "member, not ready"))
+        host.ask("announce", "shop", "8081", "--timeout", "1s")
+        d1.start()
+        until("both serve it", lambda: is_served(d1, "shop") and is_served(d2, "shop"))
+
+
 def test_letters():
     """A host is off while all control nodes are replaced; then a stranger has the address under `join`."""
     with Secure() as cluster:
@@ -156,7 +172,7 @@ def test_letters():
         last = c1
         for name in "c2", "c3":
             new = cluster.admit(name, "control", join=last.name, by=last.name)
-            done(last, "leave")
+            until("it leaves", lambda: last.ask("leave").returncode == 0)
             last.wait()
             until("it leads", lambda: new.leader() == name and new.is_healthy())
             last = new

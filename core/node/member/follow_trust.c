@@ -8,8 +8,9 @@
 #include "core/node/shared/trusted_nodes.h"
 #include "core/state/permits.h"
 
-#define LOOK_MS 1000u
-#define ASKS    3u
+#define LOOK_MS          1000u
+#define CONSUMERS_WANTED 3u /* in the list of a plain host */
+#define ASKS             3u
 
 /* ---- letters ---- */
 
@@ -121,6 +122,22 @@ void hm_follow_trust_on_event(struct hm_node *node, const struct hm_event *event
     trust->wanted = (struct hm_place){event->epoch, event->index};
     trust->look_at = trust->asks_left ? trust->look_at : node->now + later;
     trust->asks_left = node->is_control ? 0 : ASKS;
+}
+
+void hm_follow_trust_on_member(struct hm_node *node, const struct hm_event *event,
+                               const struct hm_member *member)
+{
+    const struct hm_trust *trust = node->trust;
+    const struct hm_members *members = &node->view->members;
+    node->trust->is_outdated |= member->feeds != 0;
+    if (hm_trust_is_secure(node) && !node->is_control && member->feeds &&
+        hm_members_find(members, &member->id) &&
+        !HM_FIND(trust->nodes, trust->count, one, hm_id_equal(&one->id, &member->id)) &&
+        (node->carries_state ||
+         HM_SUM(trust->nodes, trust->count, one,
+                !one->control && hm_members_find(members, &one->id)) < CONSUMERS_WANTED)) {
+        hm_follow_trust_on_event(node, event);
+    }
 }
 
 bool hm_follow_trust_waits(const struct hm_node *node, struct hm_buf *roles)

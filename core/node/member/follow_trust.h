@@ -15,5 +15,9 @@ HM_MUST_USE bool hm_follow_trust_takes_digest(struct hm_node *node, const struct
                                               const struct hm_joined *digest);
 /* An event says that the list has changed. */
 void hm_follow_trust_on_event(struct hm_node *node, const struct hm_event *event);
+/* An event is about this member. A new consumer belongs into the list: when this node starts again,
+ * it may be the only one that can let it in. */
+void hm_follow_trust_on_member(struct hm_node *node, const struct hm_event *event,
+                               const struct hm_member *member);
 /* Appends the roles that this node waits for, each behind a space. False: there are none. */
 bool hm_follow_trust_waits(const struct hm_node *node, struct hm_buf *roles);
