@@ -54,6 +54,8 @@ struct join {
     struct hm_enrolled enrolled; /* wiped after use */
     struct hm_key secret;        /* of this machine; wiped after use */
     /* Memory that `setup` points to. */
+    struct hm_node_key signer; /* of the token; wiped after use */
+    struct hm_key seed;        /* wiped after use */
     const char *zones[HM_SETUP_ZONES_MAX];
     char controls[HM_ENROLL_CONTROLS_MAX][HM_ADDR_TEXT_BYTES];
     const char *join[HM_ENROLL_CONTROLS_MAX];
@@ -124,6 +126,7 @@ enum standing {
     HALF,    /* the key alone, as on a machine with nginx alone */
     JOINED,  /* key and configuration are there: the remaining steps need no token */
     RENAMED, /* the same, but --name has another name than the node */
+    REVOKED, /* the cluster has put this machine out */
     ANOTHERS /* the key belongs to another cluster */
 };
 
@@ -145,7 +148,7 @@ static enum standing look_here(const struct hm_token *token, const struct hm_nam
         strcasecmp(hm_buf_text(&who), name->text) != 0) {
         standing = RENAMED;
     }
-    return standing;
+    return standing != ANOTHERS && hm_setup_is_revoked() ? REVOKED : standing;
 }
 
 /* Has this machine made the token? It is for another one then. */
@@ -200,7 +203,12 @@ static void complain_of_another(enum standing standing, const struct hm_name *na
 {
     HM_LOCAL(hm_buf, who);
     bool member = hm_setup_is_member(&who);
-    if (standing == RENAMED) {
+    if (standing == REVOKED) {
+        hm_complain(
+            "the cluster has revoked this machine. If that was a mistake, on a control node: "
+            "`hivemind revoke --undo NAME`. If somebody has broken in, install the machine anew. "
+            "Otherwise `hivemind join --move TOKEN` has it join with new keys");
+    } else if (standing == RENAMED) {
         hm_complain("this machine is node %s of this cluster; to have it join as a new one: "
                     "`hivemind join --move --name %s TOKEN`",
                     hm_buf_text(&who), name->text);
@@ -243,14 +251,25 @@ static int find_secret(struct hm_key *secret)
 
 /* ---- asking the cluster ---- */
 
-/* Sets up the roles of the token, unless --role was given. */
+static bool has_nginx(void)
+{
+    struct hm_nginx_install nginx;
+    return hm_nginx_find(&nginx) && (nginx.module[0] || nginx.enabled[0]);
+}
+
+/* Sets up the roles of the token, unless --role was given. They may be all that its maker may have,
+ * with "state", which is no role, and with nginx. */
 static void take_roles(struct join *own)
 {
     const struct hm_enrolled *told = &own->enrolled;
     HM_LOCAL(hm_buf, error);
     bool chosen = own->setup.roles != 0;
     for (size_t i = 0; i < told->role_count && !chosen; i++) {
-        if (!hm_setup_parse_roles(told->roles[i].text, &own->setup.roles, &error)) {
+        if (hm_name_is(&told->roles[i], "nginx") && told->role_count > 1 && !has_nginx()) {
+            hm_complain("role nginx of the token is left out: install nginx and "
+                        "libnginx-mod-http-hivemind, then `hivemind init --roles nginx`");
+        } else if (!hm_name_is(&told->roles[i], "state") &&
+                   !hm_setup_parse_roles(told->roles[i].text, &own->setup.roles, &error)) {
             hm_complain("role %s of the token needs settings: write them into " HM_SETUP_FILE
                         ", then `hivemind role add %s`",
                         told->roles[i].text, told->roles[i].text);
@@ -278,22 +297,47 @@ static void take_enrolled(struct join *own)
     own->setup.zones = own->zones;
 }
 
+static struct hm_name name_of(const struct join *own)
+{
+    return own->name.size ? own->name : hm_setup_default_name();
+}
+
+/* A node gets the key with which its machine has asked, also in an interrupted run, so that both
+ * take one use of the token. */
+static void take_token(struct join *own, const struct hm_token *token)
+{
+    HM_LOCAL(hm_buf, error);
+    const struct hm_enroll_ask ask = {.token = token, .secret = &own->secret, .name = name_of(own)};
+    hm_token_sign_keys(token, own->signer.public_key, own->signer.secret);
+    own->setup.token = &own->signer;
+    if (hm_keyfile_read(HM_SETUP_SECRET, &own->secret, &error) == HM_OK) {
+        hm_enroll_derive_key(&ask, own->seed.bytes);
+        own->setup.seed = &own->seed;
+    }
+}
+
+/* `moves`: the present key of the node will be put aside. */
 static int ask_cluster(struct hm_given *given, const struct hm_token *token,
-                       struct hm_bytes addresses)
+                       struct hm_bytes addresses, bool moves)
 {
     struct join *own = given->own;
     struct hm_buf error = {0};
     struct hm_enroll_ask ask = {.token = token,
                                 .secret = &own->secret,
                                 .addresses = addresses,
-                                .name = own->name.size ? own->name : hm_setup_default_name(),
+                                .name = name_of(own),
                                 .may_control = own->setup.roles == 0 &&
                                                !hm_given_option(given, KEY_NO_CONTROL)};
     int code = find_secret(&own->secret);
     if (code != EXIT_OK) {
         return code;
     }
+    struct hm_key present;
+    if (!moves && hm_setup_find_node_key(&ask.name, own->setup.roles, &present)) {
+        ask.node_key = &present;
+    }
     enum hm_status status = hm_enroll(&ask, &own->enrolled, &error);
+    hm_key_wipe(&present);
     if (hm_went_well(status, &error)) {
         take_enrolled(own);
         fprintf(own->setup.dry_run ? stderr : stdout, "  got the cluster key from %s\n",
@@ -385,7 +429,7 @@ static int run_join(struct hm_given *given)
         code = go_on();
     } else if (read_token(own, &token, &addresses)) {
         enum standing standing = look_here(&token, &own->name);
-        bool other = standing == ANOTHERS || standing == RENAMED;
+        bool other = standing == ANOTHERS || standing == RENAMED || standing == REVOKED;
         bool moves = other && hm_given_option(given, KEY_MOVE);
         if (other && !moves) {
             complain_of_another(standing, &own->name);
@@ -395,7 +439,7 @@ static int run_join(struct hm_given *given)
             bool done =
                 standing == JOINED ||
                 (standing == HALF && own->setup.roles == HM_SETUP_NGINX && read_nginx_files(own));
-            code = done ? EXIT_OK : ask_cluster(given, &token, addresses);
+            code = done ? EXIT_OK : ask_cluster(given, &token, addresses, moves);
         }
         if (code == EXIT_OK && standing == RENAMED) {
             code = check_other_control(&own->enrolled);
@@ -406,6 +450,7 @@ static int run_join(struct hm_given *given)
         if (code == EXIT_OK && moves) { /* only after the new cluster has accepted the machine */
             code = hm_setup_move_out(standing == RENAMED ? own->name.text : NULL);
         }
+        take_token(own, &token);
         hm_token_wipe(&token);
     }
     hm_wipe(own->text, sizeof own->text);
@@ -416,6 +461,8 @@ static int run_join(struct hm_given *given)
         unlink(HM_SETUP_SECRET);
     }
     hm_key_wipe(&own->secret);
+    hm_key_wipe(&own->seed);
+    hm_node_key_fini(&own->signer);
     hm_enrolled_wipe(&own->enrolled);
     return code;
 }
@@ -435,7 +482,8 @@ const struct hm_command hm_command_join = {
         "again to finish its work; that does not use the token again. --dry-run does, and "
         "leaves " HM_SETUP_SECRET
         ", with which the real run gets the key for the same use. --move is for a machine that is "
-        "in another cluster, for example after an `init` by mistake, or that gets another name; "
+        "in another cluster, for example after an `init` by mistake, that gets another name, or "
+        "that was revoked; "
         "its nginx stops for a moment.",
     .example = "hm1-...@10.0.0.1",
     .alone = true,

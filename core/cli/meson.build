@@ -17,7 +17,7 @@ cli_files = files(
   'names.c', 'operations.c',
   'common_options.c', 'services.c', 'node_place.c', 'print.c', 'protocol.c', 'role.c', 'run_script.c', 'module_commands.c', 'module_output.c',
   'run.c', 'run_checks.c', 'schema.c', 'read_settings.c', 'init.c',
-  'setup/services_ready.c', 'setup/files_step.c', 'setup/leave_old_cluster.c', 'setup/nginx_step.c', 'setup/node_step.c', 'setup/choose_settings.c', 'setup/forward_zones_step.c', 'setup/restore_step.c',
+  'setup/services_ready.c', 'setup/files_step.c', 'setup/leave_old_cluster.c', 'setup/nginx_step.c', 'setup/node_step.c', 'setup/node_keys_step.c', 'setup/choose_settings.c', 'setup/forward_zones_step.c', 'setup/restore_step.c',
   'setup/setup.c', 'setup/print_result.c', 'setup/node_and_nginx_config.c', 'status.c', 'join_token.c')
 # The program. Modules find the node's functions in it, so the floors below are in it as a whole.
 hivemind = executable('hivemind', cli_files,

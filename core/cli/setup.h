@@ -4,7 +4,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
-#include "core/wire/seal.h"
+#include "core/wire/node_key.h"
 
 #include <unistd.h>
 
@@ -63,6 +63,8 @@ struct hm_setup {
     uint64_t cluster;         /* id of the cluster to join; 0: the machine founds one, or has joined
                                  already */
     const struct hm_key *key; /* cluster key; NULL: the present one, else a new one */
+    const struct hm_node_key *token; /* the signing key of a join token; NULL: none was given */
+    const struct hm_key *seed;       /* for a node that has no key yet; NULL: a random one */
     /* The backup of a lost cluster, checked with its content, which this machine brings back; NULL:
      * none */
     struct hm_backup_check *backup;
@@ -99,6 +101,14 @@ bool hm_setup_is_member(struct hm_buf *who);
 /* True if this machine is set up and in no cluster, as when it has lost its data or finds none of
  * the members that it knew, and no `join` is under way. It needs the addresses of members. */
 bool hm_setup_is_outside(void);
+
+/* True if the cluster has revoked the key of a node that runs on this machine. */
+bool hm_setup_is_revoked(void);
+
+/* Reads the key of the node that `hivemind join` would set up, for root. False: it has none. */
+bool hm_setup_find_node_key(const struct hm_name *name, unsigned roles, struct hm_key *out);
+/* The same for a data directory. */
+bool hm_setup_read_node_key(const char *directory, struct hm_key *out);
 
 /* Removes this machine from its cluster: its nodes leave and stop, and their files are renamed to
  * *.old. Needs root. Returns the exit code, after printing the reason of a failure; it can be

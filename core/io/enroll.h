@@ -15,6 +15,9 @@ struct hm_enroll_ask {
     const struct hm_token *token;
     const struct hm_key *secret; /* random, known to nobody but this machine's root. By it the
                                     cluster knows the machine when it asks again */
+    /* The seed of the key that the machine's node has already; NULL: it will get that of
+     * hm_enroll_derive_key. The token counts one use for each key. */
+    const struct hm_key *node_key;
     struct hm_bytes addresses; /* the text behind the '@' of a token: members of any role as "HOST",
                                   "HOST:PORT" or "[IP6]:PORT", separated by commas; the default port
                                   is 9610 */
@@ -59,5 +62,7 @@ struct hm_enrolled {
  * The process should hide its memory before (hm_process_hide_memory). */
 HM_MUST_USE enum hm_status hm_enroll(const struct hm_enroll_ask *ask, struct hm_enrolled *out,
                                      struct hm_buf *error);
+/* The seed of the key by which the cluster knows the machine that asks so. */
+void hm_enroll_derive_key(const struct hm_enroll_ask *ask, uint8_t out[HM_KEY_BYTES]);
 /* Wipes the key and all else. */
 void hm_enrolled_wipe(struct hm_enrolled *enrolled);

@@ -53,7 +53,7 @@ struct asking {
 
 /* The secret of this machine for one token and one name, so that its ids tell nobody that two
  * nodes are of one machine. */
-static void derive_secret(const struct hm_enroll_ask *ask, uint8_t out[HM_ENROLL_SECRET_BYTES])
+void hm_enroll_derive_key(const struct hm_enroll_ask *ask, uint8_t out[HM_KEY_BYTES])
 {
     struct hm_name name = hm_name_lower(&ask->name);
     crypto_generichash_state state;
@@ -382,7 +382,10 @@ enum hm_status hm_enroll(const struct hm_enroll_ask *ask, struct hm_enrolled *ou
         return status;
     }
     hm_ms begun = hm_now_ms();
-    derive_secret(ask, asking.machine);
+    hm_enroll_derive_key(ask, asking.machine);
+    if (ask->node_key) {
+        memcpy(asking.machine, ask->node_key->bytes, sizeof asking.machine);
+    }
     asking.until = begun + (ask->timeout_ms ? ask->timeout_ms : TIMEOUT_MS);
     for (size_t i = 0; i < asking.count; i++) {
         ask_anew(&asking, &asking.peers[i], begun + i * NEXT_PEER_MS);

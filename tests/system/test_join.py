@@ -110,7 +110,7 @@ def test_four_machines():
                 assert "nothing to change" in host.run(command).stdout, (host.name, command)
         assert all("join.secret" not in host.run("ls /etc").stdout for host in others)
         done = others[1].run(f"rm /etc/hivemind/hivemind.yaml; hivemind join {token}", check=False)
-        assert done.returncode == 1 and "is used up" in done.stderr, done
+        assert done.returncode == 1 and "gives its machine nothing more" in done.stderr, done
         fresh = first.run("hivemind token create").stdout.strip()
         done = others[1].run(f"hivemind join {fresh} --service api:9")
         assert "nothing listens on port 9: api gets no answer until something does" in done.stderr, done

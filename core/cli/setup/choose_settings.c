@@ -133,6 +133,21 @@ bool hm_setup_is_member(struct hm_buf *who)
     return member;
 }
 
+bool hm_setup_find_node_key(const struct hm_name *name, unsigned roles, struct hm_key *out)
+{
+    HM_LOCAL(hm_setup_plan, plan);
+    HM_LOCAL(hm_buf, error);
+    if (access(HM_SETUP_FILE, F_OK) != 0) {
+        hm_buf_printf(&plan.place.data,
+                      roles == HM_SETUP_NGINX ? HM_SETUP_NGINX_DATA "/node"
+                                              : "/var/lib/hivemind/%s",
+                      name->text);
+    } else if (read_configuration(&plan, &error) != HM_OK) {
+        return false;
+    }
+    return hm_setup_read_node_key(hm_buf_text(&plan.place.data), out);
+}
+
 static bool has_zone(const struct hm_setup_plan *plan, const char *zone)
 {
     return HM_FIND(plan->zones, plan->zone_count, one, strcasecmp(*one, zone) == 0) != NULL;

@@ -45,7 +45,7 @@ static int look_alone(struct hm_client *client, bool *alone)
     return code;
 }
 
-/* True if the cluster does not let the node in, since another machine has its name or its identity.
+/* True if the cluster does not let the node in, because of its name, its identity or its key.
  * Such a node is no member, and cannot leave. Neither can nginx's node when it has left already, as
  * in an interrupted run: it goes on answering. */
 static bool is_no_member(struct hm_client *client, bool is_nginx)
@@ -54,8 +54,9 @@ static bool is_no_member(struct hm_client *client, bool is_nginx)
     return hm_client_ask(client, &HM_MSG(status_query), 0, HM_MSG_status_reply, &reply) ==
                EXIT_OK &&
            HM_FIND(reply.status_reply.facts, reply.status_reply.facts_count, fact,
-                   hm_setup_says_taken(fact) || (is_nginx && hm_text_is(fact->key, "phase") &&
-                                                 hm_text_is(fact->value, "stopping")));
+                   hm_setup_read_refusal(fact) != HM_OK ||
+                       (is_nginx && hm_text_is(fact->key, "phase") &&
+                        hm_text_is(fact->value, "stopping")));
 }
 
 static int leave_one(struct hm_client *client, bool is_nginx)

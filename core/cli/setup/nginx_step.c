@@ -153,7 +153,7 @@ static void tell_failure(const struct hm_buf *error, const struct timespec *star
 static int start_nginx(struct hm_setup_steps *steps, bool changed)
 {
     static const char *const files[] = {HM_SETUP_NGINX_NODE, HM_SETUP_NGINX_SITES, HM_SETUP_KEY,
-                                        NULL};
+                                        HM_SETUP_NGINX_DATA "/node/" HM_NODE_LETTER_FILE, NULL};
     struct hm_unit unit;
     HM_LOCAL(hm_buf, error);
     enum hm_status status = HM_OK;
@@ -215,6 +215,8 @@ int hm_setup_step_nginx(struct hm_setup_steps *steps)
         return EXIT_FAILED;
     }
     int code = put_files(steps, &changed, &edited);
+    code = code == EXIT_OK && plan->systemd ? leave_old_cluster(steps) : code;
+    code = code == EXIT_OK ? hm_setup_give_nginx_key(plan) : code;
     if (code != EXIT_OK) {
         return code;
     }
@@ -222,12 +224,17 @@ int hm_setup_step_nginx(struct hm_setup_steps *steps)
         steps->waits = steps->waits || changed || !hm_setup_await_nginx(plan, true, 0);
         return EXIT_OK;
     }
-    code = leave_old_cluster(steps);
-    code = code == EXIT_OK ? start_nginx(steps, changed) : code;
+    code = start_nginx(steps, changed);
     if (code == EXIT_OK && !hm_setup_await_nginx(plan, edited, READY_MS)) {
-        hm_complain("nginx runs, but does not know the cluster's services after %d s; its error "
-                    "log and `hivemind members` say why",
-                    READY_MS / 1000);
+        HM_LOCAL(hm_buf, why);
+        if (hm_setup_nginx_waits(plan, &why)) {
+            hm_complain("%s", hm_buf_text(&why));
+        } else {
+            hm_complain(
+                "nginx runs, but does not know the cluster's services after %d s; its error "
+                "log and `hivemind members` say why",
+                READY_MS / 1000);
+        }
         code = EXIT_FAILED;
     }
     return code == EXIT_OK && !edited && !has_own_address(plan) ? EXIT_FAILED : code;

@@ -185,8 +185,7 @@ static void write_peers(const struct hm_setup_plan *plan, struct hm_buf *out)
     }
 }
 
-/* The name of nginx's node: NAME-nginx. A long name is cut, and a hash keeps it unique. */
-static struct hm_name name_nginx(const struct hm_setup_plan *plan)
+struct hm_name hm_setup_name_nginx(const struct hm_setup_plan *plan)
 {
     static const char behind[] = "-nginx";
     char text[HM_NAME_MAX + sizeof behind];
@@ -213,7 +212,7 @@ void hm_setup_write_nginx_node(const struct hm_setup_plan *plan, struct hm_buf *
         (plan->asked->advertise || !hm_addr_is_none(&plan->place.advertise))) {
         hm_buf_printf(out, ";\n    advertise %s", HM_IP_TEXT(&plan->own));
     }
-    put_value(out, HM_CONF_NGINX, ";\n    name ", name_nginx(plan).text, ";\n}\n");
+    put_value(out, HM_CONF_NGINX, ";\n    name ", hm_setup_name_nginx(plan).text, ";\n}\n");
 }
 
 static void write_listen(uint16_t port, const char *tls, struct hm_buf *out)

@@ -57,10 +57,13 @@ int hm_setup_step_port(struct hm_setup_steps *steps)
 }
 
 /* True if the node was started before its configuration or key was changed. */
-static bool is_outdated(int pid)
+static bool is_outdated(const struct hm_setup_plan *plan, int pid)
 {
-    const char *const files[] = {HM_SETUP_FILE, HM_SETUP_BESIDE(HM_SETTINGS_BESIDE), HM_SETUP_KEY,
-                                 HM_SETUP_VIP_RIGHTS, NULL};
+    HM_LOCAL(hm_buf, letter);
+    hm_buf_printf(&letter, "%s/" HM_NODE_LETTER_FILE, (const char *)plan->place.data.data);
+    const char *const files[] = {HM_SETUP_FILE,        HM_SETUP_BESIDE(HM_SETTINGS_BESIDE),
+                                 HM_SETUP_KEY,         HM_SETUP_VIP_RIGHTS,
+                                 hm_buf_text(&letter), NULL};
     return hm_process_is_older(pid, false, files);
 }
 
@@ -76,7 +79,7 @@ static int start_unit(struct hm_setup_steps *steps)
         return EXIT_FAILED;
     }
     bool stands = strcmp(unit.active, "active") == 0 || strcmp(unit.active, "activating") == 0;
-    bool outdated = stands && is_outdated(unit.pid);
+    bool outdated = stands && is_outdated(steps->plan, unit.pid);
     enum hm_status status = HM_OK;
     if (!unit.enabled) {
         status = hm_unit_tell("enable", NULL, HM_SETUP_UNIT, &error);
@@ -131,10 +134,10 @@ static int await(const struct hm_setup_plan *plan)
 
 /* True unless the running node is older than its files. Without systemd the user must restart
  * it. */
-static bool is_started_anew(void)
+static bool is_started_anew(const struct hm_setup_plan *plan)
 {
     struct hm_port_owner owner;
-    bool outdated = hm_port_owners(HM_DAEMON_PORT, &owner, 1) == 1 && is_outdated(owner.pid);
+    bool outdated = hm_port_owners(HM_DAEMON_PORT, &owner, 1) == 1 && is_outdated(plan, owner.pid);
     if (outdated) {
         printf("  the node that runs (pid %d) is older than its files: end it\n", owner.pid);
     }
@@ -154,6 +157,6 @@ int hm_setup_step_node(struct hm_setup_steps *steps)
         }
         return code;
     }
-    steps->waits = !hm_setup_node_runs(steps->plan) || !is_started_anew();
+    steps->waits = !hm_setup_node_runs(steps->plan) || !is_started_anew(steps->plan);
     return steps->waits ? EXIT_OK : await(steps->plan);
 }

@@ -1,4 +1,5 @@
 #include "core/cli/setup/services_ready.h"
+#include "core/cli/setup/node_and_nginx_config.h"
 #include "core/io/clock.h"
 
 #include "core/io/control_socket.h"
@@ -9,13 +10,15 @@
 
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 
 #define STEP_MS   20
 #define ANSWER_MS 1000
 #define END_MS    30000
-#define REFUSED_MS \
-    5000 /* a machine that has just failed, or been set up again, has its name so long */
+/* A machine that has just failed, or been set up again, has its name so long; and a node that was
+ * just allowed has asked again by then. */
+#define REFUSED_MS  5000
 #define SETTLE_MS   1000 /* until then a node that has just started may lack its own name */
 #define HTTP_OK     200
 #define DOMAIN_SIZE 256
@@ -34,39 +37,38 @@ void hm_setup_await_end(int pid)
     }
 }
 
-static enum hm_status connect_node(const struct hm_setup_plan *plan, struct hm_control_client *out)
-{
-    HM_LOCAL(hm_buf, path);
-    HM_LOCAL(hm_buf, error);
-    hm_setup_find_socket(plan, &path);
-    return hm_control_connect((const char *)path.data, out, &error);
-}
-
 bool hm_setup_node_runs(const struct hm_setup_plan *plan)
 {
     struct hm_control_client client;
-    bool runs = connect_node(plan, &client) == HM_OK;
+    HM_LOCAL(hm_buf, path);
+    HM_LOCAL(hm_buf, error);
+    hm_setup_find_socket(plan, &path);
+    bool runs = hm_control_connect((const char *)path.data, &client, &error) == HM_OK;
     if (runs) {
         hm_control_close(&client);
     }
     return runs;
 }
 
-bool hm_setup_says_taken(const struct hm_pair *fact)
+enum hm_status hm_setup_read_refusal(const struct hm_pair *fact)
 {
-    return hm_text_is(fact->key, "joining.obstacle") &&
-           (hm_text_is(fact->value, "name") || hm_text_is(fact->value, "copy"));
+    struct hm_bytes word = fact->value;
+    return !hm_text_is(fact->key, "joining.obstacle")               ? HM_OK
+           : hm_text_is(word, "name") || hm_text_is(word, "copy")   ? HM_NAME_TAKEN
+           : hm_text_is(word, "allow") || hm_text_is(word, "trust") ? HM_DENIED
+                                                                    : HM_OK;
 }
 
-/* Asks the node for its verdict, as text in `why`. HM_UNREACHABLE: it does not run. HM_NAME_TAKEN:
- * another machine has its name or its identity. HM_NOT_FOUND: no member that it asks lets it in. */
-static enum hm_status ask_verdict(const struct hm_setup_plan *plan, struct hm_buf *why)
+/* Asks the node for its verdict, as text in `why`. HM_UNREACHABLE: it does not run. HM_NAME_TAKEN,
+ * HM_DENIED: see hm_setup_read_refusal. HM_NOT_FOUND: no member that it asks lets it in. */
+static enum hm_status ask_verdict_at(const char *socket, struct hm_buf *why)
 {
+    HM_LOCAL(hm_buf, error);
     struct hm_message query = HM_MSG(status_query);
     struct hm_message reply;
     HM_LOCAL(hm_arena, arena);
     struct hm_control_client client;
-    enum hm_status status = connect_node(plan, &client);
+    enum hm_status status = hm_control_connect(socket, &client, &error);
     if (status != HM_OK) {
         return HM_UNREACHABLE;
     }
@@ -75,14 +77,30 @@ static enum hm_status ask_verdict(const struct hm_setup_plan *plan, struct hm_bu
         hm_buf_set(why, reply.status_reply.verdict);
         status = (enum hm_status)reply.status_reply.status;
         HM_EACH(reply.status_reply.facts, reply.status_reply.facts_count, fact) {
-            bool is_taken = hm_setup_says_taken(fact);
+            enum hm_status refusal = hm_setup_read_refusal(fact);
             bool is_outside = hm_text_is(fact->key, "phase") &&
                               hm_bytes_begin(fact->value, hm_bytes_of_text("joining"));
-            status = is_taken ? HM_NAME_TAKEN : is_outside ? HM_NOT_FOUND : status;
+            status = refusal != HM_OK ? refusal : is_outside ? HM_NOT_FOUND : status;
         }
     }
     hm_control_close(&client);
     return status;
+}
+
+static enum hm_status ask_verdict(const struct hm_setup_plan *plan, struct hm_buf *why)
+{
+    HM_LOCAL(hm_buf, path);
+    hm_setup_find_socket(plan, &path);
+    return ask_verdict_at((const char *)path.data, why);
+}
+
+bool hm_setup_is_revoked(void)
+{
+    HM_AUTO(globfree) glob_t found = hm_control_list();
+    HM_LOCAL(hm_buf, why);
+    return HM_FIND(found.gl_pathv, found.gl_pathc, path,
+                   ask_verdict_at(*path, &why) == HM_DENIED &&
+                       strstr(hm_buf_text(&why), "hivemind revoke --undo"));
 }
 
 bool hm_setup_is_outside(void)
@@ -90,9 +108,12 @@ bool hm_setup_is_outside(void)
     static const struct hm_setup nothing;
     HM_LOCAL(hm_setup_plan, plan);
     HM_LOCAL(hm_buf, why);
-    return hm_setup_plan_make(&nothing, &plan, &why) == HM_OK &&
-           (plan.cluster ? ask_verdict(&plan, &why) == HM_NOT_FOUND
-                         : plan.outside && (plan.lost || access(HM_SETUP_SECRET, F_OK) != 0));
+    if (hm_setup_plan_make(&nothing, &plan, &why) != HM_OK) {
+        return false;
+    }
+    enum hm_status status = ask_verdict(&plan, &why);
+    return plan.cluster ? status == HM_NOT_FOUND || status == HM_DENIED
+                        : plan.outside && (plan.lost || access(HM_SETUP_SECRET, F_OK) != 0);
 }
 
 /* Appends the last line that the node has logged. */
@@ -109,16 +130,23 @@ static void read_log(struct hm_buf *why)
     }
 }
 
+/* Does the node wait for a person, to be let in or to get a role? */
+static bool needs_person(enum hm_status status, struct hm_buf *verdict)
+{
+    return status == HM_NAME_TAKEN || status == HM_DENIED ||
+           (status == HM_NOT_READY && strstr(hm_buf_text(verdict), "hivemind allow "));
+}
+
 bool hm_setup_await_node(const struct hm_setup_plan *plan, uint32_t timeout_ms, struct hm_buf *why)
 {
     hm_ms now = hm_now_ms();
     hm_ms end = now + timeout_ms;
     hm_ms joins_until = now + REFUSED_MS;
     enum hm_status status = ask_verdict(plan, why);
-    while (status != HM_OK && now < (status == HM_NAME_TAKEN ? joins_until : end)) {
+    while (status != HM_OK && now < (needs_person(status, why) ? joins_until : end)) {
         pause_step();
         now = hm_now_ms();
-        joins_until = status == HM_NAME_TAKEN ? joins_until : now + REFUSED_MS;
+        joins_until = needs_person(status, why) ? joins_until : now + REFUSED_MS;
         status = ask_verdict(plan, why);
     }
     if (status == HM_UNREACHABLE || why->size == 0) {
@@ -199,17 +227,29 @@ bool hm_setup_hides_records(const struct hm_setup_plan *plan, const struct hm_ad
 
 /* ---- nginx ---- */
 
+bool hm_setup_nginx_waits(const struct hm_setup_plan *plan, struct hm_buf *why)
+{
+    HM_LOCAL(hm_buf, path);
+    HM_LOCAL(hm_buf, verdict);
+    hm_control_path(hm_setup_name_nginx(plan).text, &path);
+    return ask_verdict_at(hm_buf_text(&path), why ? why : &verdict) == HM_DENIED;
+}
+
 bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t timeout_ms)
 {
     const struct hm_addr local = {.family = 4, .ip = {127, 0, 0, 1}, .port = plan->http_port};
     hm_ms end = hm_now_ms() + timeout_ms;
+    hm_ms joins_until = hm_now_ms() + REFUSED_MS;
     struct hm_http_reply reply;
     do { /* a server block of another site may answer during the reload */
-        if (hm_http_get_status(&local, HM_SETUP_NGINX_STATUS, "/", ANSWER_MS, &reply) == HM_OK &&
+        bool waits = hm_setup_nginx_waits(plan, NULL);
+        joins_until = waits ? joins_until : hm_now_ms() + REFUSED_MS;
+        if (!waits &&
+            hm_http_get_status(&local, HM_SETUP_NGINX_STATUS, "/", ANSWER_MS, &reply) == HM_OK &&
             (any || (reply.code == HTTP_OK && reply.json))) {
             return true;
         }
         pause_step();
-    } while (hm_now_ms() < end);
+    } while (hm_now_ms() < hm_min(end, joins_until));
     return false;
 }

@@ -17,8 +17,11 @@ bool hm_setup_await_dns(const struct hm_setup_plan *plan, const struct hm_addr *
  * Then another one has the domain, and who forwards it here loses them. */
 bool hm_setup_hides_records(const struct hm_setup_plan *plan, const struct hm_addr *server,
                             const char *zone);
+/* True if nginx's node waits for a person to let it in. `why`, unless NULL, gets its verdict. */
+bool hm_setup_nginx_waits(const struct hm_setup_plan *plan, struct hm_buf *why);
 /* Waits until nginx has the complete routing table. `any`: until it answers at all. */
 bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t timeout_ms);
 
-/* True if this fact of a node's status says that another machine has its name or its identity. */
-bool hm_setup_says_taken(const struct hm_pair *fact);
+/* What this fact of a node's status says of its join. HM_NAME_TAKEN: another machine has its name
+ * or its identity. HM_DENIED: its key is not let in, or it believes no control node. Else HM_OK. */
+enum hm_status hm_setup_read_refusal(const struct hm_pair *fact);

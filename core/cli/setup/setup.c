@@ -108,9 +108,10 @@ static void print_files(const struct hm_setup_plan *plan)
 static int carry_out(const struct hm_setup_plan *plan)
 {
     static int (*const first[])(struct hm_setup_steps * steps) = {
-        hm_setup_step_port,    hm_setup_step_web_port, hm_setup_step_user,
-        hm_setup_step_restore, hm_setup_step_key,      hm_setup_step_configuration,
-        hm_setup_step_service, hm_setup_step_rights,   hm_setup_step_node,
+        hm_setup_step_port,          hm_setup_step_web_port, hm_setup_step_user,
+        hm_setup_step_restore,       hm_setup_step_node_key, hm_setup_step_key,
+        hm_setup_step_configuration, hm_setup_step_service,  hm_setup_step_rights,
+        hm_setup_step_node,
     };
     struct hm_setup_steps steps = {.plan = plan};
     int code = EXIT_OK;

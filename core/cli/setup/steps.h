@@ -25,6 +25,9 @@ int hm_setup_step_user(struct hm_setup_steps *steps);
  * restored it. It comes before the key: with the old key alone, `init` would found a cluster that
  * the hosts of the lost one take for theirs. */
 int hm_setup_step_restore(struct hm_setup_steps *steps);
+/* Gives the daemon its key, and the token's letter. It comes before the cluster key and the
+ * configuration, with which `hivemind join` goes on without the token. */
+int hm_setup_step_node_key(struct hm_setup_steps *steps);
 int hm_setup_step_key(struct hm_setup_steps *steps);
 /* Writes the founder mark first, then the configuration. So a configuration without data means that
  * the data was lost, and such a machine does not found another cluster. */
@@ -47,6 +50,10 @@ void hm_setup_print_result(const struct hm_setup_steps *steps);
 /* Prints a line about a change, and counts it. */
 void hm_setup_say(struct hm_setup_steps *steps, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
+
+/* Gives nginx's node its key, and a letter of the daemon or, where there is none, of the token.
+ * Returns the exit code. */
+int hm_setup_give_nginx_key(const struct hm_setup_plan *plan);
 
 /* Stops a unit, if systemd knows it. Returns the exit code. */
 int hm_setup_stop_unit(const char *name);

@@ -1,0 +1,175 @@
+/* Steps that give the nodes of this machine their keys, and the letters by which a secure cluster
+ * lets them in (docs/KEYS.md). The data directories belong to other users, so root follows no link
+ * there. */
+#include "core/cli/cli.h"
+#include "core/cli/setup/services_ready.h"
+#include "core/cli/setup/steps.h"
+#include "core/io/disk.h"
+#include "core/io/key_file.h"
+#include "core/io/process.h"
+#include "core/io/text_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <pwd.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+/* An open data directory, and the key of its node. */
+struct data {
+    const char *name;
+    int fd;
+    char path[sizeof "/proc/self/fd/-2147483648"]; /* of `fd`, for all work in the directory */
+    struct hm_key seed;
+    bool had_key;
+};
+
+static void data_fini(struct data *data)
+{
+    hm_close(data->name ? data->fd : -1);
+    hm_key_wipe(&data->seed);
+}
+
+/* HM_NOT_FOUND: the node has no key yet. Other errors have a sentence in `error`. */
+static enum hm_status open_data(const char *name, struct data *data, struct hm_buf *error)
+{
+    HM_LOCAL(hm_buf, text);
+    *data = (struct data){name, hm_disk_open(AT_FDCWD, name, true)};
+    snprintf(data->path, sizeof data->path, "/proc/self/fd/%d", data->fd);
+    bool is_read = data->fd >= 0 && hm_text_read_in(data->path, HM_NODE_KEY_FILE, &text);
+    if (!is_read && data->fd >= 0 && errno == ENOENT) {
+        return HM_NOT_FOUND;
+    }
+    data->had_key = is_read && hm_key_parse(hm_buf_view(&text), &data->seed) == HM_OK;
+    hm_wipe(text.data, text.size);
+    if (!data->had_key) {
+        hm_buf_printf(error, "%s/" HM_NODE_KEY_FILE ": %s; restore it from a copy, or remove it",
+                      name, is_read ? "it is damaged" : strerror(errno));
+    }
+    return data->had_key ? HM_OK : HM_IO;
+}
+
+bool hm_setup_read_node_key(const char *directory, struct hm_key *out)
+{
+    HM_LOCAL(data, data);
+    HM_LOCAL(hm_buf, error);
+    bool found = access(directory, F_OK) == 0 && open_data(directory, &data, &error) == HM_OK;
+    *out = data.seed;
+    return found;
+}
+
+static enum hm_status write_file(const struct data *data, struct hm_disk_op op,
+                                 struct hm_buf *error)
+{
+    op.kind = HM_DISK_REPLACE;
+    enum hm_status status = hm_disk_do(data->path, &op, 1);
+    if (status != HM_OK) {
+        hm_buf_printf(error, "cannot write %s/%s: %s", data->name, op.file, hm_status_text(status));
+    }
+    return status;
+}
+
+/* Opens the directory. A node without a key gets `seed`, or with NULL a random one. */
+static enum hm_status find_key(const char *name, const struct hm_key *seed, struct data *data,
+                               struct hm_buf *error)
+{
+    char text[HM_KEY_TEXT_BYTES];
+    enum hm_status status = open_data(name, data, error);
+    if (status == HM_NOT_FOUND) {
+        hm_key_draw(&data->seed);
+        data->seed = seed ? *seed : data->seed;
+        hm_key_format(&data->seed, text);
+        status = write_file(
+            data, (struct hm_disk_op){.file = HM_NODE_KEY_FILE, .bytes = hm_bytes_of_text(text)},
+            error);
+        hm_wipe(text, sizeof text);
+    }
+    return status;
+}
+
+/* Writes the letter, unless it is there. The next step restarts a node that is older than its
+ * letter. `forgets`: the node is to believe the first control node that answers; but the file of
+ * trusted nodes stays beside a new key, since it tells the node that it needs another id. */
+static enum hm_status put_letter(const struct data *data, const struct hm_node_key *signer,
+                                 enum hm_letter_kind kind, bool forgets, struct hm_buf *error)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, bytes);
+    HM_LOCAL(hm_buf, before);
+    HM_LOCAL(hm_node_key, key);
+    hm_node_key_init(&key, data->seed.bytes);
+    struct hm_message message = HM_MSG(signed_letter, {.kind = (uint8_t)kind, .key = key.id});
+    hm_letter_sign(signer, &message.signed_letter.letter, &arena);
+    hm_message_encode(&bytes, &message);
+    if (!(forgets && data->had_key && unlinkat(data->fd, HM_NODE_TRUSTED_FILE, 0) == 0) &&
+        hm_text_read_in(data->path, HM_NODE_LETTER_FILE, &before) &&
+        hm_bytes_equal(hm_buf_view(&before), hm_buf_view(&bytes))) {
+        return HM_OK;
+    }
+    return write_file(
+        data, (struct hm_disk_op){.file = HM_NODE_LETTER_FILE, .bytes = hm_buf_view(&bytes)},
+        error);
+}
+
+/* Makes a directory for a user. One that another user than root has stays as it is. */
+static enum hm_status make_for(const char *directory, uid_t uid, gid_t gid, struct hm_buf *error)
+{
+    struct stat about;
+    bool is_given = stat(directory, &about) == 0 && about.st_uid != 0;
+    return is_given ? HM_OK : hm_disk_give(directory, uid, gid, error);
+}
+
+int hm_setup_step_node_key(struct hm_setup_steps *steps)
+{
+    const struct hm_setup_plan *plan = steps->plan;
+    const struct hm_setup *asked = plan->asked;
+    const char *directory = (const char *)plan->place.data.data;
+    bool has_nginx = plan->roles & HM_SETUP_NGINX;
+    HM_LOCAL(data, data);
+    struct hm_buf error = {0};
+    if (!hm_setup_has_daemon(plan) || !(asked->token || has_nginx)) {
+        return EXIT_OK;
+    }
+    enum hm_status status = make_for(directory, steps->uid, steps->gid, &error);
+    status = status == HM_OK ? find_key(directory, asked->seed, &data, &error) : status;
+    if (status == HM_OK && asked->token && (asked->key || plan->cluster == 0)) {
+        status = put_letter(&data, asked->token,
+                            has_nginx ? HM_LETTER_JOINS_WITH_NGINX : HM_LETTER_JOINS,
+                            asked->key != NULL, &error);
+    }
+    return hm_went_well(status, &error) ? EXIT_OK : EXIT_FAILED;
+}
+
+int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
+{
+    const struct hm_setup *asked = plan->asked;
+    bool is_alone = !hm_setup_has_daemon(plan);
+    bool is_refused = hm_setup_nginx_waits(plan, NULL);
+    bool forgets = (asked->key && !plan->votes) || (is_refused && (asked->token || asked->backup));
+    HM_LOCAL(data, data);
+    HM_LOCAL(data, daemon);
+    HM_LOCAL(hm_node_key, signer);
+    struct hm_buf error = {0};
+    uid_t uid;
+    gid_t gid;
+    /* Without a user of its own the node is that of nginx's workers. */
+    enum hm_status status = hm_process_find_user(
+        getpwnam("hivemind-nginx") ? "hivemind-nginx" : "www-data", &uid, &gid, &error);
+    status = status == HM_OK ? make_for(HM_SETUP_NGINX_DATA, uid, gid, &error) : status;
+    if (status == HM_OK) {
+        status =
+            find_key(HM_SETUP_NGINX_DATA "/node", is_alone ? asked->seed : NULL, &data, &error);
+    }
+    if (status == HM_OK && !is_alone) {
+        status = find_key((const char *)plan->place.data.data, NULL, &daemon, &error);
+        hm_node_key_init(&signer, daemon.seed.bytes);
+    }
+    if (status == HM_OK && !is_alone) {
+        status = put_letter(&data, &signer, HM_LETTER_NGINX, forgets, &error);
+    } else if (status == HM_OK && asked->token &&
+               (forgets || hm_setup_read_cluster(data.path) == 0)) {
+        status = put_letter(&data, asked->token, HM_LETTER_JOINS, forgets, &error);
+    }
+    return hm_went_well(status, &error) ? EXIT_OK : EXIT_FAILED;
+}
