@@ -1,7 +1,7 @@
 #!/bin/sh
 # backup save: what hivemind-backup.service does each day on control nodes. It leaves in /var/backups/hivemind the control
-# plane (control.backup, and one for each day of the week), the rows of all datasets (store/), and the packages that a bare
-# machine needs first; $COPY_TO gets all of it, too: a directory, or HOST:DIRECTORY by ssh.
+# plane (control.backup, and one for each day of the week) with the key of this node (node.key), the rows of all datasets
+# (store/), and the packages that a bare machine needs first; $COPY_TO gets all of it, too: a directory, or HOST:DIRECTORY by ssh.
 # backup rows DIR: `hivemind init --restore DIR` ends with this. Datasets whose nodes are all gone begin anew with their rows.
 # Only then do backups begin: until then they would lack rows.
 set -eu
@@ -43,6 +43,14 @@ save_control() {
     fi
     mv "$new" "$here/control.backup"
     ln -f "$here/control.backup" "$here/control-$(date +%u).backup"
+}
+
+# The members believe a restored node that has this key. /var/lib/hivemind/NAME is the data directory, or a link to it.
+save_key() {
+    key=/var/lib/hivemind/$(about "$here/control.backup" | tail -n 1)/node.key
+    dd if="$key" iflag=nofollow,nonblock bs=100 count=1 2>/dev/null | grep -xE '[0-9a-f]{64}' >"$here/key.new" ||
+        { rm "$here/key.new" && echo "$key is not in the backup: after a restore each machine may need \`hivemind join TOKEN\`" && return; }
+    mv "$here/key.new" "$here/node.key"
 }
 
 size() { stat -c %s "$1" 2>/dev/null || echo 0; }
@@ -179,6 +187,7 @@ if [ "$1" = rows ]; then
 fi
 rm -rf "$here"/*.new* "$here"/store/*.new # of a backup that was interrupted
 save_control
+save_key
 code=0 # what is there is copied, too, when the rest is not
 (save_packages) || code=1
 (save_rows) || code=1

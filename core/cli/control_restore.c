@@ -8,7 +8,9 @@
 #include "core/cli/setup.h"
 #include "core/io/disk.h"
 #include "core/io/key_file.h"
+#include "core/io/text_file.h"
 #include "core/node/control/restore.h"
+#include "core/state/permits.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -30,6 +32,37 @@ static const struct argp_option options[] = {
      "hear"},
     {0},
 };
+
+/* ---- the key of the node ---- */
+
+bool hm_restore_read_key(const char *file, struct hm_key *out)
+{
+    HM_LOCAL(hm_buf, path);
+    HM_LOCAL(hm_buf, text);
+    const char *slash = strrchr(file, '/');
+    hm_buf_printf(&path, "%.*s" HM_NODE_KEY_FILE, slash ? (int)(slash + 1 - file) : 0, file);
+    bool found = strcmp(file, "-") != 0 && hm_text_read(hm_buf_text(&path), &text) &&
+                 hm_key_parse(hm_buf_view(&text), out) == HM_OK;
+    hm_wipe(text.data, text.size);
+    return found;
+}
+
+/* The permit of a key in the backup; all zero: it has none. */
+static struct hm_permit find_permit(const struct hm_backup_check *check, const struct hm_key *seed,
+                                    struct hm_arena *arena)
+{
+    HM_LOCAL(hm_node_key, key);
+    struct hm_permit permit = {0};
+    hm_node_key_init(&key, seed->bytes);
+    (void)hm_permits_find(hm_state_view(check->state), "key", &key.id, arena, &permit);
+    return permit;
+}
+
+bool hm_restore_is_revoked(const struct hm_backup_check *check, const struct hm_key *seed)
+{
+    HM_LOCAL(hm_arena, arena);
+    return find_permit(check, seed, &arena).revoked;
+}
 
 /* ---- its data directory ---- */
 
@@ -187,12 +220,55 @@ static struct hm_name *declared_services(const struct restore *restore, size_t *
     return names;
 }
 
+/* Takes the key that came with the backup, else that of the directory, else a new one; but none
+ * that was revoked. Returns whether the members believe it. */
+static bool choose_key(struct restore *restore, const struct hm_backup_check *check,
+                       char text[HM_KEY_TEXT_BYTES])
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_node_key, key);
+    struct hm_member *self = &restore->config.self;
+    struct hm_key seed;
+    const struct hm_disk_file *own = HM_FIND(restore->files, restore->file_count, file,
+                                             strcmp(file->name, HM_NODE_KEY_FILE) == 0);
+    const struct hm_key *found = restore->target->node_key ? restore->target->node_key
+                                 : own && hm_key_parse(own->content, &seed) == HM_OK ? &seed
+                                                                                     : NULL;
+    if (found && !hm_restore_is_revoked(check, found)) {
+        seed = *found;
+    } else {
+        hm_key_draw(&seed);
+    }
+    hm_key_format(&seed, text);
+    hm_node_key_init(&key, seed.bytes);
+    restore->config.node_key = hm_bytes_of_text(text);
+    self->id = hm_node_key_name(&key, self->id);
+    (void)hm_restore_take_place(check, self);
+    struct hm_permit permit = find_permit(check, &seed, &arena);
+    hm_key_wipe(&seed);
+    return hm_roles_have(permit.roles, permit.roles_count, "control");
+}
+
+static void tell_of_keys(bool is_believed)
+{
+    puts(is_believed
+             ? "  the node has the key of a control node, so the members follow by themselves"
+             : "  the node lacks the key of a control node, " HM_NODE_KEY_FILE
+               " beside the backup: "
+               "each other machine needs `hivemind join TOKEN`, with a token from here");
+    puts(
+        "  repeat each `hivemind revoke` and `hivemind allow` that came after the backup; machines "
+        "that joined since need `hivemind join TOKEN`");
+}
+
 static enum hm_status write_all(struct restore *restore, struct hm_backup_check *check,
                                 struct hm_buf *error)
 {
     struct hm_restore_config *config = &restore->config;
     HM_AUTO_FREE struct hm_name *declared = declared_services(restore, &config->declared_count);
     config->declared = declared;
+    char key[HM_KEY_TEXT_BYTES];
+    bool is_believed = choose_key(restore, check, key);
     enum hm_status status =
         hm_restore_clean(restore->files, restore->file_count, write_ops, restore);
     if (status == HM_OK) {
@@ -201,7 +277,10 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
     if (status != HM_OK) {
         hm_buf_printf(error, "cannot write in %s: %s; mend that, then run this again",
                       restore->target->directory, hm_status_text(status));
+    } else if (hm_state_is_secure(check->state) && !config->other_key) {
+        tell_of_keys(is_believed);
     }
+    hm_wipe(key, sizeof key);
     return status;
 }
 
@@ -322,6 +401,9 @@ static int restore_node(const struct hm_settings *settings, struct hm_backup_che
                                        .role_count = settings->role_count,
                                        .other_key = hm_given_option(given, KEY_OTHER_KEY) != NULL};
     int code = EXIT_FAILED;
+    struct hm_key seed; /* a copy of the cluster is not to hold the key of a real control node */
+    target.node_key =
+        !target.other_key && hm_restore_read_key(given->words[0], &seed) ? &seed : NULL;
     enum hm_status status = hm_place_find(settings, &place, &error);
     if (status == HM_OK) {
         status = read_key(settings, &target.key_id, &error);
@@ -338,6 +420,7 @@ static int restore_node(const struct hm_settings *settings, struct hm_backup_che
         printf("restored into %s: epoch %llu begins when node %s is started\n", target.directory,
                (unsigned long long)hm_restore_epoch(&check->file.head), target.name.text);
     }
+    hm_key_wipe(&seed);
     return code;
 }
 
@@ -368,7 +451,8 @@ const struct hm_command hm_command_control_restore = {
         "Make the data directory of a control node from a backup (- is standard input), after all "
         "control nodes have lost theirs. The node must not run, and its directory must be empty. "
         "When the node is started it goes on alone in a new epoch. The other nodes follow it, or "
-        "join as new ones.\vEverything that was committed after the backup is lost. If one control "
+        "join as new ones. It gets the key in file node.key beside FILE, if there is "
+        "one.\vEverything that was committed after the backup is lost. If one control "
         "node still has its data, start that one instead, and see `hivemind control recover`.",
     .alone = true,
     .example = "/var/backups/hivemind/control.backup",

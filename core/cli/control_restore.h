@@ -14,8 +14,14 @@ struct hm_restore_target {
     const struct hm_name *roles;
     size_t role_count;
     uint32_t key_id;
-    bool other_key; /* the backup may be of a cluster with another key */
+    bool other_key;                /* the backup may be of a cluster with another key */
+    const struct hm_key *node_key; /* that of the control node which made the backup; NULL: none */
 };
+
+/* Reads the key that the daily backup keeps beside its file. False: there is none. */
+bool hm_restore_read_key(const char *file, struct hm_key *out);
+/* Has the cluster of the backup revoked the key of this seed? */
+bool hm_restore_is_revoked(const struct hm_backup_check *check, const struct hm_key *seed);
 
 /* Says whether the restore may begin, and changes nothing. Returns the exit code, after printing
  * the reason of a refusal. */

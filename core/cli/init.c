@@ -1,5 +1,6 @@
 /* `hivemind init`: makes this machine the first one of a cluster. */
 #include "core/base/memory.h"
+#include "core/cli/control_restore.h"
 #include "core/cli/join_token.h"
 #include "core/cli/read_backup.h"
 #include "core/cli/setup.h"
@@ -49,7 +50,7 @@ struct init {
     const char *zones[HM_SETUP_ZONES_MAX];
     char names[HM_SETUP_ZONES_MAX][HM_DOMAIN_MAX + 1]; /* of the backup's zones */
     struct hm_backup_check backup;
-    struct hm_key key; /* wiped after use */
+    struct hm_key key, seed; /* of the cluster, and of the node; wiped after use */
 };
 
 static void take_option(struct hm_given *given, int key, char *text, struct argp_state *state)
@@ -184,6 +185,7 @@ static int read_backup(struct hm_given *given)
     }
     init->setup.backup = &init->backup;
     init->setup.key = &init->key;
+    init->setup.seed = hm_restore_read_key(file, &init->seed) ? &init->seed : NULL;
     return code;
 }
 
@@ -261,6 +263,7 @@ static int run_init(struct hm_given *given)
     }
     hm_backup_check_fini(&init->backup);
     hm_key_wipe(&init->key);
+    hm_key_wipe(&init->seed);
     return code == EXIT_OK && !init->setup.dry_run ? restore_rows(given) : code;
 }
 

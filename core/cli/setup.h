@@ -64,7 +64,8 @@ struct hm_setup {
                                  already */
     const struct hm_key *key; /* cluster key; NULL: the present one, else a new one */
     const struct hm_node_key *token; /* the signing key of a join token; NULL: none was given */
-    const struct hm_key *seed;       /* for a node that has no key yet; NULL: a random one */
+    const struct hm_key
+        *seed; /* for a node that has no key yet, or is restored; NULL: a random one */
     /* The backup of a lost cluster, checked with its content, which this machine brings back; NULL:
      * none */
     struct hm_backup_check *backup;

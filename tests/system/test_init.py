@@ -377,7 +377,8 @@ def test_a_lost_cluster_comes_back():
         assert is_answered("web.home.test") and fetch("web.home.test")[0] == 502, "nothing listens there yet"
         assert "alice" in one.run("hivemind names check printer").stdout, "its role is there, too"
         until("the host follows", lambda: is_answered("films.home.test"))
-        two.run("systemctl start hivemind nginx")
+        two.run("systemctl start hivemind nginx")  # its key is gone with its data
+        two.run("hivemind join " + one.run("hivemind token create").stdout)
         until("all are there", lambda: sorted(members(one)) == ["one", "one-nginx", "three", "two", "two-nginx"], 40)
         until("both vote again", lambda: "two" in one.run("hivemind control status").stdout)
         assert "nothing to change" in one.run(command, text=key).stdout
@@ -388,7 +389,7 @@ def test_a_lost_cluster_comes_back():
         two.run("systemctl stop hivemind nginx")
         said = one.run("hivemind status", check=False).stdout
         assert "`hivemind init --restore BACKUP`" in said, said
-        one.run("hivemind init --restore /root/control.backup")
+        one.run("hivemind init --restore /root/control.backup")  # no key is beside it
         assert is_answered("web.home.test")
 
         # A host that has its data and its files gets the role that it lacks.

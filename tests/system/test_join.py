@@ -278,6 +278,7 @@ def test_renamed():
             return sorted(m["name"] for m in read(first, "members --all")["members"])
 
         # The node is refused after nginx has left.
+        first.run("hivemind allow m2 store")
         second.run("hivemind role add store; hivemind store create notes")
         done = second.run(f"hivemind join --move --name old {token}", check=False)
         assert done.returncode == 1 and "dataset notes is on no other machine" in done.stderr, done
@@ -342,7 +343,10 @@ def test_nginx_comes_later():
         second.run("hivemind join --role host " + first.run("hivemind token create").stdout)
         said = second.run("hivemind join").stdout
         assert "install nginx" not in said, said
-        second.run(re.search("no web sites: .*`(.*)`", said)[1])
+        command = re.search("no web sites: .*`(.*)`", said)[1]
+        said = second.run(command, check=False, timeout=30).stderr  # its node may not let an nginx in
+        first.run(re.search("`(hivemind allow m2-nginx nginx)`", said)[1])
+        second.run(command)
         assert "m2-nginx" in [m["name"] for m in read(first, "members --all")["members"]]
 
 
@@ -454,6 +458,73 @@ def test_a_lost_control_node_is_replaced():
 
         third.run("systemctl kill --signal STOP hivemind")  # it cannot say what only a restart takes over
         assert "restarted the node" in third.run("hivemind role add store").stdout
+
+
+def test_life_of_keys():
+    """One use of a token lets a machine in, also after a lost key, a revocation, and a restore without a key."""
+    with contextlib.ExitStack() as stack:
+        first, second, third = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in range(1, 4)]
+        install(first, "nginx")
+        install(second, "nginx")
+        install(third)
+
+        def token(host=first, options=""):
+            return host.run(f"hivemind token create {options}").stdout.strip()
+
+        def names(host=first):
+            return sorted(m["name"] for m in read(host, "members --all")["members"])
+
+        def await_verdict(host, text):
+            until(text, lambda: text in host.run("hivemind status", check=False).stdout, 60)
+
+        first.run("hivemind init")
+        second.run(f"hivemind join --no-control {token()}; hivemind announce web 8080")
+        said = second.run("stat -c '%U %a' /var/lib/hivemind/m2/node.key /var/lib/nginx/hivemind/node/node.key").stdout
+        assert said == "hivemind 600\nhivemind-nginx 600\n", said
+        assert "role nginx of the token is left out" in third.run(f"hivemind join {token(second)}").stderr
+        everybody = ["m1", "m1-nginx", "m2", "m2-nginx", "m3"]
+        assert names() == everybody
+
+        said = third.run("hivemind role add store", timeout=20).stdout
+        assert said == "m3 gets role store when this is run on a control node: hivemind allow m3 store\n", said
+        first.run("hivemind allow m3 store")
+        await_verdict(third, "healthy")
+        assert "restarted the node: healthy" in first.run("hivemind role add store").stdout
+
+        second.run("systemctl stop hivemind; rm /var/lib/hivemind/m2/node.key; systemctl start --no-block hivemind")
+        await_verdict(second, "hivemind allow m2")
+        assert "hivemind allow m2" in second.run("hivemind join", check=False, timeout=20).stderr
+        second.run(f"hivemind join {token()}")
+        assert "web" in first.run("hivemind services").stdout
+
+        # Root follows no link of the node's user.
+        third.run("cd /var/lib/hivemind/m3; mv node.key /root; ln -s /etc/hivemind/cluster.key node.key")
+        assert "node.key: Too many levels" in third.run(f"hivemind join {token()}", check=False).stderr
+        third.run("mv /root/node.key /var/lib/hivemind/m3")
+
+        first.run("hivemind revoke m2")
+        await_verdict(second, "has revoked")
+        again = token()
+        assert "`hivemind join --move TOKEN`" in second.run(f"hivemind join {again}", check=False).stderr
+        second.run(f"hivemind join --move --no-control {again}; hivemind announce web 8080")
+        assert names() == everybody
+
+        first.run("hivemind control backup /root/backup; systemctl stop hivemind; rm -r /var/lib/hivemind/m1")
+        assert "each other machine needs `hivemind join TOKEN`" in first.run("hivemind init --restore /root/backup").stdout
+        for host in second, third:
+            await_verdict(host, "`hivemind join TOKEN` here")
+            host.run(f"hivemind join {token()}")
+        until("all are back", lambda: names() == everybody and "web" in first.run("hivemind services").stdout)
+
+        # A machine that was revoked restores the cluster with the key of the backup, and with none of its own.
+        first.run("hivemind revoke m2; systemctl start hivemind-backup")
+        assert first.run("stat -c '%U %a' /var/backups/hivemind/node.key").stdout == "root 600\n"
+        second.put(first.root / "var/backups/hivemind", "/root/backup")
+        first.cut_power()
+        said = second.run("hivemind init --restore /root/backup", timeout=120).stdout
+        assert "members follow by themselves" in said and "repeat each `hivemind revoke`" in said, said
+        await_verdict(third, "healthy")
+        until("it follows", lambda: read(third, "status")["facts"]["epoch"] == read(second, "status")["facts"]["epoch"], 60)
 
 
 def test_nginx_alone():

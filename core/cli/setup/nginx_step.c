@@ -1,6 +1,7 @@
 /* Step that configures and starts nginx; the texts of its files are in node_and_nginx_config.c. If
  * nginx refuses the new files they are removed again, since nginx must be able to restart. */
 #include "core/cli/cli.h"
+#include "core/cli/control_restore.h"
 #include "core/cli/setup/node_and_nginx_config.h"
 #include "core/cli/setup/services_ready.h"
 #include "core/cli/setup/steps.h"
@@ -108,8 +109,8 @@ int hm_setup_step_web_port(struct hm_setup_steps *steps)
     return !checks || is_port_free(plan) ? EXIT_OK : EXIT_FAILED;
 }
 
-/* Moves nginx's node data away if it belongs to another cluster, as after `apt purge hivemind`.
- * With that data nginx could not join this one. */
+/* Moves nginx's node data away if it belongs to another cluster, as after `apt purge hivemind`, or
+ * has a key that the backup has revoked. With that data nginx could not join this one. */
 static int leave_old_cluster(struct hm_setup_steps *steps)
 {
     const struct hm_setup_plan *plan = steps->plan;
@@ -118,7 +119,12 @@ static int leave_old_cluster(struct hm_setup_steps *steps)
                       ? hm_setup_read_cluster((const char *)plan->place.data.data)
                       : plan->asked->cluster;
     struct hm_buf error = {0};
-    if (was == 0 || is == 0 || was == is) {
+    struct hm_key seed;
+    bool is_revoked = plan->asked->backup && !plan->votes &&
+                      hm_setup_read_node_key(HM_SETUP_NGINX_DATA "/node", &seed) &&
+                      hm_restore_is_revoked(plan->asked->backup, &seed);
+    hm_key_wipe(&seed);
+    if (!is_revoked && (was == 0 || is == 0 || was == is)) {
         return EXIT_OK;
     }
     /* first, because it would write the data again. */

@@ -102,9 +102,12 @@ static enum hm_status put_letter(const struct data *data, const struct hm_node_k
     struct hm_message message = HM_MSG(signed_letter, {.kind = (uint8_t)kind, .key = key.id});
     hm_letter_sign(signer, &message.signed_letter.letter, &arena);
     hm_message_encode(&bytes, &message);
+    (void)hm_text_read_in(data->path, HM_NODE_LETTER_FILE, &before);
+    bool is_same = hm_bytes_equal(hm_buf_view(&before), hm_buf_view(&bytes));
+    /* The daemon has another key than before, as after `control restore`. */
+    forgets = forgets || (kind == HM_LETTER_NGINX && before.size && !is_same);
     if (!(forgets && data->had_key && unlinkat(data->fd, HM_NODE_TRUSTED_FILE, 0) == 0) &&
-        hm_text_read_in(data->path, HM_NODE_LETTER_FILE, &before) &&
-        hm_bytes_equal(hm_buf_view(&before), hm_buf_view(&bytes))) {
+        is_same) {
         return HM_OK;
     }
     return write_file(

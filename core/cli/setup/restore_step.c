@@ -14,7 +14,8 @@ static struct hm_restore_target describe_target(const struct hm_setup_plan *plan
                                        .addr = plan->own,
                                        .roles = names,
                                        .role_count = hm_setup_list_roles(plan, names),
-                                       .key_id = hm_key_id(plan->asked->key)};
+                                       .key_id = hm_key_id(plan->asked->key),
+                                       .node_key = plan->asked->seed};
     target.addr.port = target.addr.port ? target.addr.port : HM_DAEMON_PORT;
     return target;
 }

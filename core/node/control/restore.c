@@ -2,6 +2,7 @@
 
 #include "core/node/logs/named_logs.h"
 #include "core/node/shared/data_directory.h"
+#include "core/state/permits.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -28,7 +29,8 @@ const struct hm_member *hm_restore_take_place(const struct hm_backup_check *chec
 {
     const struct hm_members *members = &hm_state_view(check->state)->members;
     const struct hm_member *was = find_host(hm_members_find_name(members, &self->name));
-    if (was) {
+    struct hm_id key = hm_permits_key_of(hm_state_view(check->state), was ? &was->id : &self->id);
+    if (was && (!hm_state_is_secure(check->state) || hm_id_fits(&self->id, &key))) {
         self->id = was->id;
         self->boot = was->boot + 1;
     }
@@ -42,7 +44,8 @@ static enum hm_status check_place(const struct hm_backup_check *check,
 {
     const struct hm_members *members = &hm_state_view(check->state)->members;
     const struct hm_member *holder = find_host(hm_members_find_name(members, &config->self.name));
-    if (holder && !hm_id_equal(&holder->id, &config->self.id)) {
+    if (holder && !hm_id_equal(&holder->id, &config->self.id) &&
+        !hm_state_is_secure(check->state)) {
         hm_buf_printf(error, "name %s is held by the member of the backup at %s", holder->name.text,
                       HM_ADDR_TEXT(&holder->addr));
         return HM_DENIED;
@@ -295,10 +298,15 @@ static enum hm_status restore_announcements(const struct restoring *restoring,
 }
 
 /* Begins with the identity, but under another name. The one that a waiting node has left goes
- * before the logs come: with both, that node would take the logs for its own. */
+ * before the logs come: with both, that node would take the logs for its own. So does its
+ * list of trusted nodes, which may be of another key, or newer than the backup. */
 static enum hm_status begin_restore(const struct restoring *restoring, uint64_t cluster)
 {
-    const struct hm_disk_op drop = {.kind = HM_DISK_REMOVE, .file = HM_NODE_IDENTITY_FILE};
+    struct hm_bytes key = restoring->config->node_key;
+    const struct hm_disk_op ops[] = {
+        {.kind = HM_DISK_REMOVE, .file = HM_NODE_IDENTITY_FILE},
+        {.kind = HM_DISK_REMOVE, .file = HM_NODE_TRUSTED_FILE},
+        {.kind = HM_DISK_REPLACE, .file = HM_NODE_KEY_FILE, .bytes = key}};
     HM_LOCAL(hm_buf, bytes);
     hm_data_put_identity(&bytes,
                          &(struct hm_node_identity){.id = restoring->config->self.id,
@@ -307,7 +315,7 @@ static enum hm_status begin_restore(const struct restoring *restoring, uint64_t 
                                                     .boot = restoring->config->self.boot - 1,
                                                     .voted = true});
     enum hm_status status = write_file(restoring, HM_RESTORE_BEGUN, &bytes);
-    return status == HM_OK ? restoring->write(restoring->context, &drop, 1) : status;
+    return status == HM_OK ? restoring->write(restoring->context, ops, key.size ? 3 : 1) : status;
 }
 
 enum hm_status hm_restore(const struct hm_restore_config *config, struct hm_backup_check *check,

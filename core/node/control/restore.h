@@ -8,7 +8,8 @@
 
 /* The node that is restored. */
 struct hm_restore_config {
-    struct hm_member self; /* with a fresh id, and name, address and roles */
+    struct hm_member self;    /* with a fresh id of its key, and name, address and roles */
+    struct hm_bytes node_key; /* content of the file with that key; empty: none is written */
     uint32_t key_id;
     bool other_key;       /* the backup may be of a cluster with another key */
     struct hm_id history; /* of the new epoch; random */
@@ -23,8 +24,9 @@ struct hm_restore_config {
 /* The epoch of the restored cluster: higher than the backup's, by as much as after a recovery. */
 uint64_t hm_restore_epoch(const struct hm_backup_head *head);
 /* Finds the member of the backup, other than a control node, that has this node's name; NULL: there
- * is none. The node takes over its id, and so its records. The caller makes sure that no machine at
- * the member's address runs still. */
+ * is none. The node takes over its id, and so its records, unless that id needs another key; then
+ * it displaces the member. The caller makes sure that no machine at the member's address runs
+ * still. */
 const struct hm_member *hm_restore_take_place(const struct hm_backup_check *check,
                                               struct hm_member *self);
 /* May this node take over the backup, which was checked as a whole? HM_DENIED, HM_WRONG_FEATURE,
