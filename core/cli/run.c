@@ -16,6 +16,8 @@
 #include "core/io/logger.h"
 #include "core/io/process.h"
 #include "core/io/systemd_notify.h"
+#include "core/io/text_file.h"
+#include "core/wire/token_text.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -54,6 +56,7 @@ struct run {
     struct hm_node_counter counters[2];
     struct hm_place_of_node place;
     struct hm_node_config node;
+    struct hm_node_key token; /* the signing key of the join token in the configuration */
     struct hm_roaming *roaming;
     enum hm_status end;
     struct hm_buf error; /* why the node could not start */
@@ -139,6 +142,7 @@ static void set_node(const struct hm_settings *settings, const struct hm_place_o
         .serve_joins = hm_conf_flag(settings->root, "serve_joins"),
         .restart_grace_ms = hm_conf_duration(settings->root, "restart_grace"),
         .key_id = node->key_id, /* stays that of the key that the node started with */
+        .token = node->token,
         .counters = node->counters,
         .counter_count = node->counter_count,
         .list_restarts = node->list_restarts,
@@ -339,6 +343,30 @@ static enum hm_status read_key(struct run *run, struct hm_key *out, struct hm_bu
     return status;
 }
 
+static enum hm_status read_token(struct run *run)
+{
+    const char *path = hm_conf_text(run->settings.root, "token");
+    HM_LOCAL(hm_buf, text);
+    HM_LOCAL(hm_buf, why);
+    struct hm_token token;
+    struct hm_bytes addresses;
+    if (!path) {
+        return HM_OK;
+    }
+    if (!hm_text_read(path, &text)) { /* its name may be the token itself, so it is not shown */
+        hm_buf_append_text(&why, strerror(errno));
+    } else if (hm_token_parse(hm_buf_view(&text), &token, &addresses, &why) == HM_OK) {
+        hm_token_sign_keys(&token, run->token.public_key, run->token.secret);
+        run->node.token = &run->token;
+    }
+    if (why.size) {
+        hm_buf_printf(&run->error, "the file that `token` names: %s", hm_buf_text(&why));
+    }
+    hm_token_wipe(&token);
+    hm_wipe(text.data, text.size);
+    return why.size ? HM_BAD_CONFIG : HM_OK;
+}
+
 /* Changes a process that root started to the user of the key `user`, before it reads the cluster
  * key or uses the network. After a rejoin the process starts again as that user. */
 static enum hm_status become_user(struct run *run)
@@ -405,6 +433,9 @@ static enum hm_status open_node(struct run *run)
     }
     if (status == HM_OK) {
         status = read_key(run, &key, &run->error);
+    }
+    if (status == HM_OK) {
+        status = read_token(run);
     }
     if (status == HM_OK) {
         config.advertise = run->place.advertise;

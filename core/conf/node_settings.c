@@ -6,6 +6,10 @@ static const struct hm_conf_key keys[] = {
     {"key", HM_CONF_PATH, .required = true,
      .help = "the file with the cluster key, as `hivemind keygen` writes it; it belongs to the "
              "user that runs the node, with mode 0600"},
+    {"token", HM_CONF_PATH,
+     .help =
+         "a file with a join token, by which a secure cluster lets in a node that has a new key, "
+         "as one in a container without a lasting disk"},
     {"join", HM_CONF_HOST, HM_CONF_LIST, .live = true,
      .help = "members to join through, resolved at every retry; the port is 9610 unless written"},
     {"name", HM_CONF_LABEL, .absent = "the machine's host name",
