@@ -84,6 +84,9 @@ hand_over() {
     fail "nothing was changed: no other machine has all that role $1 keeps; run this again when $(echo "$carriers" | grep -vxF "$own" | xargs) runs"
 }
 
+# Prints what the node waits for, if that is `hivemind allow`.
+waits() { hivemind status 2>/dev/null | head -n 1 | grep -F 'hivemind allow '; }
+
 restart() {
     if [ ! -d /run/systemd/system ]; then
         echo "restart the node: no systemd runs here"
@@ -91,8 +94,9 @@ restart() {
     fi
     systemctl daemon-reload # always: an earlier run may have been cut off before it
     systemctl restart hivemind
-    for _ in $(seq 30); do
+    for second in $(seq 30); do
         if hivemind status >/dev/null 2>&1; then break; fi
+        if [ "$second" -gt 1 ] && waits; then return; fi # in its first second it may not know what is allowed
         sleep 1
     done
     echo "restarted the node: $(hivemind status | head -1)"
@@ -151,10 +155,12 @@ if ! said=$(hivemind check-config 2>&1 >/dev/null); then
     write $before
     fail "nothing was changed: $said"
 fi
+[ "$verb" != add ] || [ -z "$own" ] || hivemind allow "$own" "$@" >/dev/null 2>&1 || true # an open cluster refuses that
 case "$(systemctl is-active hivemind 2>/dev/null), $said, $after" in
 active,*"only a restart"*) ;;
 active,*", $before") [ "$verb" = add ] || fail "no role $* here: \`hivemind role list\` tells who has it"
-    echo "nothing to change" && exit ;;
+    { [ -z "$own" ] && waits; } || echo "nothing to change"
+    exit ;;
 esac # a node that does not answer is restarted, too
 if [ -n "$voters" ] && ! await_voters; then
     write $before

@@ -47,7 +47,8 @@ static const struct hm_command add = {
         "Give the node of this machine more roles, and restart it. They are written to "
         "/etc/hivemind/conf.d/roles.yaml, and the unit gets the rights that they need.\vA control "
         "node waits with its restart while another voter is silent. A role that needs settings is "
-        "refused, with what is missing.",
+        "refused, with what is missing. In a secure cluster a control node allows the roles to "
+        "itself; elsewhere the command prints the `hivemind allow` that they need.",
     .alone = true,
     .example = "vip store",
     .run = run_role,
