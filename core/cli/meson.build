@@ -9,7 +9,7 @@ cli_files = files(
   'announce.c', 'ask_person.c', 'read_backup.c', 'print_serving_report.c', 'check_config.c', 'ask_node.c', 'command_line.c', 'complete.c', 'control.c', 'declared_services.c',
   'read_containers/container_services.c', 'read_containers/ask_container_engine.c',
   'control_backup.c', 'control_recover.c', 'control_restore.c', 'dev.c', 'dev_nginx.c',
-  'doctor/cluster.c', 'doctor/gained_control_role.c', 'doctor/command.c', 'doctor/test_connection.c', 'doctor/disk.c', 'doctor/dns.c', 'doctor/files.c', 'doctor/findings.c',
+  'doctor/cluster.c', 'doctor/command.c', 'doctor/test_connection.c', 'doctor/disk.c', 'doctor/dns.c', 'doctor/files.c', 'doctor/findings.c',
   'doctor/firewall.c', 'doctor/fixes.c', 'doctor/find_node.c', 'doctor/neighbours.c', 'doctor/own_addresses_and_ports.c', 'doctor/nginx.c', 'doctor/parent_zones.c',
   'doctor/backups.c', 'doctor/clock.c', 'doctor/process.c', 'doctor/services.c', 'doctor/network.c', 'emit.c', 'keys_of_nodes.c',
   'events.c', 'https.c', 'join.c', 'keygen.c', 'leave.c', 'module_loader.c', 'log.c', 'log_append.c', 'log_read.c', 'log_list.c', 'machine_daemons.c', 'main.c', 'metrics.c',

@@ -780,12 +780,7 @@ def test_two():
         fix = re.search("^ +(sed -i .*)", hivemind("doctor", "-c", wrong.file).stdout, re.M)[1]
         subprocess.run(["sh", "-c", fix], check=True)
         assert "\nname: a-2\n" in wrong.file.read_text(), fix
-
-        # Whoever has broken into a host may have its node say that it has role control.
-        alone.file.write_text(alone.file.read_text().replace("roles: [host]", "roles: [control, host]"))
-        alone.stop()
-        alone.start()
-        until("the first names it", lambda: "n3 has role control since" in hivemind("doctor", "-c", first.file).stdout)
+        assert "the cluster is open" in hivemind("doctor", "-c", first.file).stdout
 
 
 def test_without_a_control_plane():

@@ -3,7 +3,7 @@
 
 import shutil
 
-from cluster import main, until
+from cluster import hivemind, main, until
 from secure import (Secure, allow_what_it_says, done, is_served, refused, roles_of, said, set_roles,
                     voters)
 
@@ -45,6 +45,32 @@ def test_roles_wait():
         until("it is given up", lambda: roles_of(c1, "h1") == ["control", "host"])
         set_roles(host, "host, store, control")
         until("it waits again", lambda: "hivemind allow h1 store" in said(host))
+
+
+def test_token_in_the_configuration():
+    """A container without a lasting disk has a new key at each start."""
+    with Secure() as cluster:
+        c1 = cluster.found()
+        token = c1.data.parent / "token"
+        box = cluster.node("box", "host", f"token: {token}\n")
+        assert "the file that `token` names: No such file" in hivemind("run", "-c", box.file).stderr
+        token.write_text(done(c1, "token create", "--uses", "2", "--roles", "host"))
+        for _ in range(2):
+            until("it is let in", box.start().is_healthy)
+            box.stop()
+            shutil.rmtree(box.data)
+        box.start()
+        until("doctor says why not", lambda: "`hivemind allow` prints" in hivemind("doctor", "-c", box.file).stdout)
+        assert "is used up" in said(box)
+
+        twin = cluster.node("twin", "host")
+        twin.data.mkdir(mode=0o700)
+        shutil.copy(box.data / "node.key", twin.data)
+        allow_what_it_says(c1, box)
+        until("it is in", box.is_healthy)
+        until("both are in", twin.start().is_healthy)
+        told = hivemind("doctor", "-c", c1.file).stdout
+        assert "box, twin have one key" in told or "twin, box have one key" in told, told
 
 
 def test_revoke():

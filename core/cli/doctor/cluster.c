@@ -4,6 +4,7 @@
 #include "core/node/control/restore.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -136,11 +137,33 @@ static void tell_trouble(struct hm_doctor *doctor)
     }
 }
 
+/* Reports a node that waits for a person to let its key in, or to allow a role. False: it does
+ * not. */
+static bool tell_waiting(struct hm_doctor *doctor)
+{
+    bool distrusts = is_fact(doctor, "joining.obstacle", "trust");
+    if (!distrusts && !is_fact(doctor, "joining.obstacle", "allow") &&
+        !strstr(doctor->verdict, "hivemind allow ")) {
+        return false;
+    }
+    hm_doctor_find(doctor, "%s", doctor->verdict);
+    hm_doctor_fix(
+        doctor,
+        distrusts || strstr(doctor->verdict, "--undo")
+            ? "hivemind join -  # asks for the token that `hivemind token create` prints on a "
+              "control node"
+            : "# on a control node, `hivemind allow` prints the command that this node waits for");
+    return true;
+}
+
 void hm_check_joined(struct hm_doctor *doctor)
 {
     const char *phase = hm_doctor_fact(doctor, "phase");
     if (!phase || doctor->found.count) {
         return; /* what was found is the cause */
+    }
+    if (tell_waiting(doctor)) {
+        return;
     }
     if (is_member(doctor)) {
         tell_trouble(doctor);
@@ -165,6 +188,47 @@ void hm_check_joined(struct hm_doctor *doctor)
         hm_doctor_fix_anew(doctor, aside);
     } else {
         fix_name(doctor, is_copy);
+    }
+}
+
+/* ---- keys of nodes ---- */
+
+static int compare_keys(const void *a, const void *b)
+{
+    struct hm_id first = hm_key_id_in(&((const struct hm_member_view *)a)->member.id);
+    struct hm_id second = hm_key_id_in(&((const struct hm_member_view *)b)->member.id);
+    return hm_id_compare(&first, &second);
+}
+
+/* On control nodes alone, where the commands work that it names. */
+void hm_check_node_keys(struct hm_doctor *doctor)
+{
+    struct hm_message reply;
+    HM_LOCAL(hm_buf, names);
+    if (!hm_doctor_has_role(doctor, "control") || !is_member(doctor) ||
+        !hm_doctor_ask(doctor, &HM_MSG(members_query), HM_MSG_members_reply, &reply)) {
+        return;
+    }
+    if (is_fact(doctor, "secure", "no")) {
+        hm_doctor_note(doctor, "the cluster is open: whoever has the cluster key joins, with any "
+                               "name and role; `hivemind control secure` tells what ends that");
+    }
+    struct hm_member_view *all = reply.members_reply.members;
+    size_t count = reply.members_reply.members_count;
+    if (count > 1) {
+        qsort(all, count, sizeof *all, compare_keys);
+    }
+    for (size_t i = 0; i < count; i++) {
+        bool goes_on = i + 1 < count && compare_keys(&all[i], &all[i + 1]) == 0;
+        if (goes_on) {
+            hm_buf_printf(&names, "%s, ", all[i].member.name.text);
+        } else if (names.size) {
+            hm_doctor_note(doctor,
+                           "%s%s have one key, as machines of one image do: each can speak for the "
+                           "others, and `hivemind revoke` of one puts all out",
+                           hm_buf_text(&names), all[i].member.name.text);
+            hm_buf_clear(&names);
+        }
     }
 }
 

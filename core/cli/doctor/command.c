@@ -34,7 +34,7 @@ static const struct {
     {"voters", hm_check_voters},
     {"rivals", hm_check_rivals},
     {"joined", hm_check_joined},
-    {"gained-control", hm_check_gained_control},
+    {"node-keys", hm_check_node_keys},
     {"disk-latency", hm_check_disk_latency},
     {"enabled", hm_check_enabled},
     {"clock", hm_check_clock},

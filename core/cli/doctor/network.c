@@ -179,13 +179,20 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
 {
     const char *obstacle = hm_doctor_fact(doctor, "joining.obstacle");
     const char *path = doctor->has_settings ? hm_conf_text(doctor->settings.root, "key") : "";
+    const char *secure = hm_doctor_fact(doctor, "secure");
+    bool is_in = secure && strcmp(secure, "yes") == 0 && doctor->status.status == HM_OK;
     const struct hm_neighbour *other = NULL;
     size_t same = 0;
     size_t others = 0;
     HM_LOCAL(hm_buf, who);
     HM_EACH(doctor->neighbours, doctor->neighbour_count, neighbour) {
         same += neighbour->dial == HM_CONNECTION_GREETED;
-        if (neighbour->dial == HM_CONNECTION_OTHER_KEY) {
+        if (neighbour->dial == HM_CONNECTION_OTHER_KEY && is_in && !neighbour->name.size) {
+            hm_doctor_note(doctor,
+                           "%s is no member, and has another key, as a machine that was revoked: "
+                           "take it out of `join`",
+                           HM_ADDR_TEXT(&neighbour->addr));
+        } else if (neighbour->dial == HM_CONNECTION_OTHER_KEY) {
             hm_neighbour_append(neighbour, &who);
             others++;
             other = other ? other : neighbour;
