@@ -83,7 +83,7 @@ static void check_secure(struct hm_given *given, struct argp_state *)
 
 const struct hm_command hm_command_allow = {
     .name = "allow",
-    .words = "[NAME] [ROLE..]",
+    .words = "[NAME] [ROLE]..",
     .help = "let a node in, or allow it more roles",
     .doc = "Allow roles to the node NAME, and let it in if it waits for that. Without arguments, "
            "list who waits. In a secure cluster a node gets a further role only by this command, "
