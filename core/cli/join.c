@@ -437,8 +437,8 @@ static int run_join(struct hm_given *given)
             hm_complain("this machine has made the token, for another one: run the command there");
         } else {
             bool done =
-                standing == JOINED ||
-                (standing == HALF && own->setup.roles == HM_SETUP_NGINX && read_nginx_files(own));
+                standing == JOINED || (standing == HALF && own->setup.roles == HM_SETUP_NGINX &&
+                                       !hm_setup_is_cut_off() && read_nginx_files(own));
             code = done ? EXIT_OK : ask_cluster(given, &token, addresses, moves);
         }
         if (code == EXIT_OK && standing == RENAMED) {

@@ -103,6 +103,10 @@ bool hm_setup_is_member(struct hm_buf *who);
  * the members that it knew, and no `join` is under way. It needs the addresses of members. */
 bool hm_setup_is_outside(void);
 
+/* True if nodes run on this machine, and none of them reaches a control node. So it is with
+ * members that do not believe a restored control node: they go on as without a control plane. */
+bool hm_setup_is_cut_off(void);
+
 /* True if the cluster has revoked the key of a node that runs on this machine. */
 bool hm_setup_is_revoked(void);
 

@@ -478,7 +478,7 @@ def test_life_of_keys():
             until(text, lambda: text in host.run("hivemind status", check=False).stdout, 60)
 
         first.run("hivemind init")
-        second.run(f"hivemind join --no-control {token()}; hivemind announce web 8080")
+        second.run(f"hivemind join --no-control {token()} && hivemind announce web 8080")
         said = second.run("stat -c '%U %a' /var/lib/hivemind/m2/node.key /var/lib/nginx/hivemind/node/node.key").stdout
         assert said == "hivemind 600\nhivemind-nginx 600\n", said
         assert "role nginx of the token is left out" in third.run(f"hivemind join {token(second)}").stderr
@@ -506,13 +506,14 @@ def test_life_of_keys():
         await_verdict(second, "has revoked")
         again = token()
         assert "`hivemind join --move TOKEN`" in second.run(f"hivemind join {again}", check=False).stderr
-        second.run(f"hivemind join --move --no-control {again}; hivemind announce web 8080")
+        second.run(f"hivemind join --move --no-control {again} && hivemind announce web 8080")
         assert names() == everybody
 
         first.run("hivemind control backup /root/backup; systemctl stop hivemind; rm -r /var/lib/hivemind/m1")
         assert "each other machine needs `hivemind join TOKEN`" in first.run("hivemind init --restore /root/backup").stdout
+        third.run("systemctl restart --no-block hivemind")  # the second runs on, and notices nothing
+        await_verdict(third, "`hivemind join TOKEN` here")
         for host in second, third:
-            await_verdict(host, "`hivemind join TOKEN` here")
             host.run(f"hivemind join {token()}")
         until("all are back", lambda: names() == everybody and "web" in first.run("hivemind services").stdout)
 

@@ -63,7 +63,8 @@ static int leave_one(struct hm_client *client, bool is_nginx)
 {
     struct hm_message reply;
     bool alone;
-    if (is_no_member(client, is_nginx)) {
+    /* nginx is revoked with its machine, and may not have heard of that yet. */
+    if (is_no_member(client, is_nginx) || (is_nginx && hm_setup_is_revoked())) {
         return EXIT_OK;
     }
     int code = look_alone(client, &alone);

@@ -103,6 +103,27 @@ bool hm_setup_is_revoked(void)
                        strstr(hm_buf_text(&why), "hivemind revoke --undo"));
 }
 
+bool hm_setup_is_cut_off(void)
+{
+    HM_AUTO(globfree) glob_t found = hm_control_list();
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, error);
+    bool runs = false;
+    bool reaches = false;
+    for (size_t i = 0; i < found.gl_pathc && !reaches; i++) {
+        struct hm_control_client client;
+        struct hm_message reply;
+        if (hm_control_connect(found.gl_pathv[i], &client, &error) == HM_OK) {
+            runs = true;
+            reaches = hm_control_ask(&client, &HM_MSG(control_query), REFUSED_MS,
+                                     HM_MSG_control_reply, &arena, &reply) == HM_OK &&
+                      reply.control_reply.teller.size;
+            hm_control_close(&client);
+        }
+    }
+    return runs && !reaches;
+}
+
 bool hm_setup_is_outside(void)
 {
     static const struct hm_setup nothing;
@@ -112,7 +133,7 @@ bool hm_setup_is_outside(void)
         return false;
     }
     enum hm_status status = ask_verdict(&plan, &why);
-    return plan.cluster ? status == HM_NOT_FOUND || status == HM_DENIED
+    return plan.cluster ? status == HM_NOT_FOUND || status == HM_DENIED || hm_setup_is_cut_off()
                         : plan.outside && (plan.lost || access(HM_SETUP_SECRET, F_OK) != 0);
 }
 
