@@ -270,6 +270,7 @@ void hm_joining_distrust(struct hm_node *node, const struct hm_addr *addr)
              "cluster was restored there without the key of a control node: `hivemind join TOKEN` "
              "here, with a token from there",
              HM_ADDR_TEXT(addr));
+    node->joining->by_stream = true; /* so no firewall is blamed */
     if (hm_joining_is_unanswered(node)) {
         keep_reason(node, hm_bytes_of_text(text), "trust");
     }
