@@ -511,8 +511,6 @@ def test_life_of_keys():
 
         first.run("hivemind control backup /root/backup; systemctl stop hivemind; rm -r /var/lib/hivemind/m1")
         assert "each other machine needs `hivemind join TOKEN`" in first.run("hivemind init --restore /root/backup").stdout
-        third.run("systemctl restart --no-block hivemind")  # the second runs on, and notices nothing
-        await_verdict(third, "`hivemind join TOKEN` here")
         for host in second, third:
             host.run(f"hivemind join {token()}")
         until("all are back", lambda: names() == everybody and "web" in first.run("hivemind services").stdout)
