@@ -186,6 +186,7 @@ static void end_process(struct cluster_node *node, bool power)
 }
 
 static void pump(struct cluster_node *node);
+static void boot_again(void *context, uint64_t slot, struct hm_bytes bytes);
 
 static void wake(void *context, uint64_t starts, struct hm_bytes bytes)
 {
@@ -266,6 +267,8 @@ static void pump(struct cluster_node *node)
             sim_fail(world, "%s puts its control data aside", node->config.name.text);
         } else if (node->stop_status == HM_STALE) {
             operator_put_aside(node);
+        } else if (node->stop_status == HM_NOT_READY) { /* role control was allowed, or is not */
+            sim_after(world, 10, boot_again, node->cluster, node->slot);
         }
         return;
     }
@@ -304,7 +307,7 @@ void cluster_ask(struct cluster_node *node, uint64_t connection, const struct hm
 {
     struct hm_buf bytes = {0};
     hm_message_encode(&bytes, question);
-    hm_node_control(node->node, node->cluster->world.now, connection, hm_buf_view(&bytes));
+    hm_node_control_owner(node->node, node->cluster->world.now, connection, hm_buf_view(&bytes));
     hm_buf_fini(&bytes);
     pump(node); /* some look at the answer at once */
 }
@@ -363,6 +366,16 @@ static bool is_meant(const struct cluster_node *node, struct hm_bytes meant)
     return hm_id_is_none(&id) || hm_id_equal(&id, &node->id) || hm_plant("opens_for_anybody");
 }
 
+/* Both ends sign a stream if both have keys. False: the sender does not believe this node. */
+static bool shakes_hands(const struct cluster_node *node, const struct cluster_node *sender,
+                         struct hm_id *signer)
+{
+    const struct hm_id none = {{0}};
+    *signer = hm_id_is_none(&node->key) ? none : sender->key;
+    return !sender->runs ||
+           hm_node_believes(sender->node, &node->id, hm_id_is_none(signer) ? &none : &node->key);
+}
+
 /* A message in a pause: from, stream, then the payload. */
 static void receive_late(void *context, uint64_t starts, struct hm_bytes bytes);
 
@@ -388,10 +401,16 @@ static void receive(struct cluster *cluster, size_t to, size_t from, bool stream
     struct hm_addr addr = cluster_addr(from);
     addr.ip[2] = lite_at(cluster, from) ? hm_get_u8(&in) : 0;
     struct hm_bytes payload = {in.at, hm_reader_left(&in)};
-    if (!is_meant(node, meant) || !does_open(node, from, stream, header, starts, brief)) {
+    struct hm_id signer = {{0}};
+    if (!is_meant(node, meant) || !does_open(node, from, stream, header, starts, brief) ||
+        (stream && from < cluster->count && !shakes_hands(node, &cluster->nodes[from], &signer))) {
         return;
     }
-    hm_node_receive(node->node, world->now, stream ? NULL : &addr, stream, header, payload);
+    if (hm_id_is_none(&signer)) {
+        hm_node_receive(node->node, world->now, stream ? NULL : &addr, stream, header, payload);
+    } else {
+        hm_node_receive_signed(node->node, world->now, NULL, &signer, header, payload);
+    }
     settle(node);
 }
 
@@ -569,6 +588,9 @@ void cluster_boot(struct cluster *cluster, size_t slot)
     node->served_count = 0;
     node->seen_index = 0;
     node->config.seed = node->config.secret = sim_between(world, 0, UINT32_MAX);
+    for (size_t i = 0; cluster->secures && !node->lacks_key && i < HM_KEY_BYTES; i++) {
+        node->config.key_seed[i] = (uint8_t)sim_between(world, 0, UINT8_MAX);
+    }
     node->node = hm_node_new(&node->config, &error);
     HM_ASSERT(node->node != NULL);
     struct hm_disk_file files[SIM_FILES_MAX];
@@ -588,6 +610,7 @@ void cluster_boot(struct cluster *cluster, size_t slot)
     }
     hm_buf_fini(&error);
     node->id = hm_node_id(node->node);
+    node->key = hm_node_own_key(node->node)->id;
     pump(node);
 }
 
@@ -695,6 +718,7 @@ static void configure(struct cluster *cluster, size_t slot)
     node->slot = slot;
     node->role = roles[role].name;
     node->services = 1;
+    node->lacks_key = cluster->secures && sim_chance(&cluster->world, 300);
     node->modules[0] = &roles[role];
     node->config = (struct hm_node_config){
         .name = hm_name_of(name),
@@ -739,6 +763,7 @@ void cluster_init(struct cluster *cluster, uint64_t seed, bool loud)
     cluster->fanout = narrow ? 1 : 0;
     cluster->has_turns = seed % 2;
     cluster->upgrades = seed % 3 == 0;
+    cluster->secures = seed % 5 >= 3;
     cluster->until = sim_between(world, 10000, 30000);
     cluster->settle_ms = 40000;
 }
@@ -758,6 +783,9 @@ void cluster_start(struct cluster *cluster)
     lites_start(cluster);
     if (cluster->accident.rounds) {
         accidents_start(cluster);
+    }
+    if (cluster->secures) {
+        operator_start_keys(cluster);
     }
     if (cluster->calm) {
         return;

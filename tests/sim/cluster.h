@@ -64,6 +64,8 @@ struct cluster_node {
     bool stopped;
     enum hm_status stop_status;
     struct hm_id id;
+    struct hm_id key;            /* id of its key; none: it has none */
+    bool lacks_key;              /* it starts as a node of release 0.6 does, with a random id */
     unsigned services;           /* a host's, a bit each */
     struct hm_version published; /* its newest */
     struct cluster_served served[CLUSTER_NODES_MAX + CLUSTER_LITES_MAX];
@@ -104,6 +106,7 @@ struct cluster {
     bool upgrades;  /* nodes go to the next release as they start again, at last all of them */
     bool calm;      /* nothing goes wrong by itself */
     bool churns;    /* hosts change all the time, and many go out and come in again */
+    bool secures;   /* nodes have keys, and the operator makes the cluster secure */
     hm_ms until;
     hm_ms settle_ms; /* from then to the end */
     hm_ms brake_ms;  /* how long the removal brake holds; 0: as long as usual */

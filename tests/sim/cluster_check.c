@@ -215,7 +215,7 @@ static void check_records(struct cluster_node *node, const struct hm_view *view)
     cluster->records = sim_reach(cluster->records, &cluster->records_count, view->state_position,
                                  sizeof *cluster->records);
     struct cluster_records *known = &cluster->records[view->state_position];
-    if (strcmp(node->role, "control") == 0 && (!known->hash || known->epoch < view->state_epoch)) {
+    if (node->node->is_control && (!known->hash || known->epoch < view->state_epoch)) {
         *known = (struct cluster_records){view->state_epoch, hash};
     } else if (known->hash && known->epoch == view->state_epoch && known->hash != hash) {
         sim_fail(&cluster->world, "%s: other records at position %llu than were committed there",
@@ -348,12 +348,12 @@ void cluster_check(struct cluster_node *node)
     const struct hm_catalog *catalog = hm_node_catalog(node->node);
     check_leader(node);
     if (view->cluster && view->index != node->seen_index) {
-        if (strcmp(node->role, "control") == 0) {
+        if (node->node->is_control) {
             check_control(node, view);
         } else {
             check_known(node, view);
         }
-        if (view->state_position && strcmp(node->role, "host") != 0 &&
+        if (view->state_position && node->node->carries_state &&
             hm_node_generation(node->node) == node->cluster->generation) {
             check_records(node, view);
         }

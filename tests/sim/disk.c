@@ -117,16 +117,23 @@ void sim_disk_set_back(struct sim_disk *disk, const struct sim_image *image)
     }
 }
 
-void sim_disk_put_aside(struct sim_disk *disk, const char *kept, const char *name)
+void sim_disk_put_aside(struct sim_disk *disk, const char *kept, const char *name,
+                        const char *const *stay)
 {
-    struct sim_file *file = find(disk, kept);
-    struct hm_bytes content = hm_bytes_copy(file ? file->seen.content : (struct hm_bytes){0});
-    bool found = file != NULL;
+    static struct sim_image image;
+    sim_disk_copy(disk, &image);
     sim_disk_wipe(disk);
-    if (found) {
-        create(disk, name, content);
+    HM_EACH(image.files, image.count, file) {
+        if (strcmp(file->name, kept) == 0) {
+            create(disk, name, file->content);
+        }
+        for (size_t i = 0; stay[i]; i++) {
+            if (strcmp(file->name, stay[i]) == 0) {
+                create(disk, stay[i], file->content);
+            }
+        }
     }
-    hm_bytes_free(content);
+    sim_image_fini(&image);
 }
 
 static void sync_file(struct sim_file *file)

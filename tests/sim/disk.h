@@ -71,8 +71,9 @@ void sim_disk_copy(const struct sim_disk *disk, struct sim_image *out);
 /* While no process has the disk: it holds that again, and nothing since. */
 void sim_disk_set_back(struct sim_disk *disk, const struct sim_image *image);
 void sim_image_fini(struct sim_image *image);
-/* Keeps nothing but this file, under another name. */
-void sim_disk_put_aside(struct sim_disk *disk, const char *kept, const char *name);
+/* Keeps nothing but this file, under another name, and those of `stay`, which ends with NULL. */
+void sim_disk_put_aside(struct sim_disk *disk, const char *kept, const char *name,
+                        const char *const *stay);
 /* What a start finds, unless `unreadable`; all of it is synced first. Valid until the disk changes.
  */
 size_t sim_disk_read(struct sim_disk *disk, struct hm_disk_file files[SIM_FILES_MAX]);

@@ -161,7 +161,7 @@ static void check_lite(const struct cluster_lite *lite)
         if (!node->runs || !hm_node_is_ready(node->node)) {
             continue; /* looked at elsewhere */
         }
-        if (strcmp(node->role, "control") == 0) {
+        if (node->node->is_control) {
             problem = problem_of_view(lite, hm_node_view(node->node));
         } else if (is_keeper(node)) {
             problem = problem_of_catalog(lite, hm_node_catalog(node->node));

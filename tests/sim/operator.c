@@ -1,6 +1,10 @@
 #include "tests/sim/operator.h"
 
 #include "core/node/control/recovery.h"
+#include "core/node/shared/peers.h"
+#include "core/node/shared/trusted_nodes.h"
+#include "core/state/permits.h"
+#include "core/wire/limits.h"
 #include "tests/node_inside.h"
 #include "tests/sim/cluster.h"
 
@@ -77,6 +81,9 @@ static bool recover(struct cluster *cluster)
     uint64_t before = hm_node_generation(node->node);
     uint64_t index = hm_node_view(node->node)->index;
     uint64_t position = hm_node_view(node->node)->members_position;
+    if (hm_trust_is_secure(node->node) && !hm_trust_is_control(node->node, &node->key)) {
+        return false; /* `control secure` has put it out, and nobody would follow it */
+    }
     writers_look(cluster, node);
     cluster_ask(node, CONNECTION,
                 &(struct hm_message){.kind = HM_MSG_recover, .recover = {.now = true}});
@@ -146,7 +153,8 @@ static void start_anew(void *context, uint64_t slot, struct hm_bytes bytes)
 
 void operator_put_aside(struct cluster_node *node)
 {
-    sim_disk_put_aside(&node->disk, "identity", HM_NODE_REJOIN_FILE);
+    static const char *const stay[] = {HM_NODE_KEY_FILE, HM_NODE_TRUSTED_FILE, NULL};
+    sim_disk_put_aside(&node->disk, "identity", HM_NODE_REJOIN_FILE, stay);
     sim_after(&node->cluster->world, 100, start_anew, node->cluster, node->slot);
 }
 
@@ -154,6 +162,70 @@ void operator_start(struct cluster *cluster)
 {
     sim_after(&cluster->world, sim_between(&cluster->world, 4000, cluster->until), lose, cluster,
               0);
+}
+
+/* ---- keys ---- */
+
+/* Gives the nodes that have no key the release that makes one. */
+static void upgrade_keyless(struct cluster *cluster)
+{
+    HM_EACH(cluster->nodes, cluster->count, node) {
+        if (node->lacks_key) {
+            node->lacks_key = false;
+            if (node->runs) {
+                cluster_crash(cluster, node->slot, false);
+                sim_net_died(&cluster->net, node->slot, false);
+                cluster_boot(cluster, node->slot);
+            }
+        }
+    }
+}
+
+static void allow_if_needed(struct cluster_node *leader, const struct cluster_node *node)
+{
+    HM_LOCAL(hm_buf, lacking);
+    struct hm_label roles[HM_NODE_ROLES_MAX];
+    struct hm_member own = hm_peers_own_member(node->node, roles);
+    struct hm_member allowed;
+    struct hm_role_set kept;
+    if (!hm_permits_restrict(hm_node_view(leader->node), &own, &kept, &allowed) ||
+        hm_permits_put_lacking(&own, &allowed, &lacking)) {
+        cluster_ask(leader, CONNECTION,
+                    &HM_MSG(key_command, .what = HM_KEYS_ALLOW,
+                            .name = hm_name_of(HM_ID_TEXT(&node->id)), .roles = roles,
+                            .roles_count = own.roles_count, .timeout_ms = LOOK_MS));
+    }
+}
+
+static void look_at_keys(void *context, uint64_t, struct hm_bytes)
+{
+    struct cluster *cluster = context;
+    upgrade_keyless(cluster);
+    HM_EACH(cluster->nodes, cluster->control_count, leader) {
+        if (!answers(leader) || !hm_node_is_leader(leader->node)) {
+            continue;
+        }
+        if (!hm_trust_is_secure(leader->node)) {
+            cluster_ask(leader, CONNECTION,
+                        &HM_MSG(key_command, .what = HM_KEYS_SECURE, .timeout_ms = LOOK_MS));
+            continue;
+        }
+        HM_EACH(cluster->nodes, cluster->count, node) {
+            if (node->runs && leader->runs) {
+                allow_if_needed(leader, node);
+            }
+        }
+    }
+    if (!cluster->world.failed) {
+        sim_after(&cluster->world, LOOK_MS, look_at_keys, cluster, 0);
+    }
+}
+
+void operator_start_keys(struct cluster *cluster)
+{
+    /* Where only the planned things go wrong, it is done before them. */
+    hm_ms latest = cluster->calm ? 0 : cluster->until / 2;
+    sim_after(&cluster->world, sim_between(&cluster->world, 0, latest), look_at_keys, cluster, 0);
 }
 
 /* ---- what is looked at ---- */
@@ -178,6 +250,13 @@ void operator_check(struct cluster_node *node)
 
 void operator_check_end(struct cluster *cluster)
 {
+    HM_EACH(cluster->nodes, cluster->secures ? cluster->count : 0, node) {
+        if (node->runs && !hm_trust_is_secure(node->node)) {
+            sim_fail(&cluster->world, "%s takes the cluster for open", node->config.name.text);
+        } else if (node->runs && node->node->trust->withholds_control) {
+            sim_fail(&cluster->world, "%s works without role control", node->config.name.text);
+        }
+    }
     for (size_t i = 0; i < cluster->count && cluster->recoveries; i++) {
         const struct cluster_node *node = &cluster->nodes[i];
         if (node->runs && hm_node_generation(node->node) != cluster->generation) {
