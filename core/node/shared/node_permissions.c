@@ -247,10 +247,11 @@ static enum hm_status deny(struct hm_node *node, const struct hm_id *from,
 enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *from,
                                      const struct hm_submit *submit)
 {
-    if (node->view->cluster == 0) {
-        return HM_NOT_LEADER;
+    bool is_own = hm_id_equal(from, &submit->session);
+    if (node->view->cluster == 0) { /* the leader believes the session of what this node forwards */
+        return is_own || hm_permissions_is_control(node, from) ? HM_NOT_LEADER : HM_BUSY;
     }
-    if (!hm_id_equal(from, &submit->session) && !hm_peers_is_control(node, from)) {
+    if (!is_own && !hm_peers_is_control(node, from)) {
         return deny(node, from, HM_MSG_submit);
     }
     HM_LOCAL(hm_arena, arena);
