@@ -86,10 +86,10 @@ static struct hm_bytes complete(const struct hm_node *node, struct hm_bytes requ
     return request;
 }
 
-/* Refuses a machine with an unknown or expired join token, or a lite host without a permit, before
- * its request gets into the log. Anybody could send such requests again and again, and fill the
- * log. And no plain host takes the sites of machines that are away: an intruder's would wait for
- * each restart. */
+/* Refuses a key or a lite host without a permit, or an unknown or expired join token, before the
+ * request gets into the log. Anybody could send such requests again and again, and fill the log.
+ * And no plain host takes the sites of machines that are away: an intruder's would wait for each
+ * restart. */
 static bool is_refused_early(struct hm_node *node, const struct hm_submit *submit,
                              struct hm_outcome *out)
 {
@@ -101,6 +101,13 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
     if (!hm_node_is_leader(node) || !hm_generation_knows_log(node) ||
         hm_message_decode_first(submit->request, &arena, &message) != HM_OK) {
         return false;
+    }
+    struct hm_member asker = {.id = submit->session};
+    struct hm_role_set roles;
+    if (hm_state_is_secure(node->control.state) &&
+        !hm_permits_restrict(node->view, &asker, &roles, &asker)) {
+        out->status = HM_REMOVED;
+        return true;
     }
     if (message.kind == HM_MSG_request_take &&
         HM_FIND(take->claims, take->claims_count, one,
