@@ -1,5 +1,6 @@
 /* What the log takes besides members: the rules for configs of hosts, records and user events. */
 #include "core/base/memory.h"
+#include "core/base/words.h"
 #include "core/state/state_internal.h"
 #include "core/wire/host_config.h"
 
@@ -219,6 +220,8 @@ void hm_decide_emit(struct hm_state *state, const struct hm_request_emit *reques
                         HM_USER_EVENT_NAME_BYTES_MAX, request->name.size);
     } else if (!is_printable(request->name)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "the name of an event has no control characters");
+    } else if (hm_state_is_secure(state) && hm_text_is(request->name, HM_KEYS_EVENT)) {
+        hm_state_refuse(out, HM_DENIED, "only the log emits " HM_KEYS_EVENT ": take another name");
     } else if (request->data.size > HM_USER_EVENT_DATA_BYTES_MAX) {
         hm_state_refuse(
             out, HM_TOO_LARGE,
