@@ -69,6 +69,14 @@ void hm_moved_voters_note(struct hm_node *node, const struct hm_id *from,
         return;
     }
     bool is_news = slot == all->count || !hm_addr_equal(&all->items[slot].to, &asker->addr);
+    if (!itself && hm_trust_is_secure(node)) {
+        /* Members pass on any join, also a forged one. The voter answers this with its own. */
+        if (is_news) {
+            hm_act_send(node, &(struct hm_peer){asker->id, asker->addr},
+                        &HM_MSG(moved_ask, .call = join->call));
+        }
+        return;
+    }
     if (is_news) {
         all->items[slot] =
             (struct moved_voter){.id = asker->id, .from = *committed, .to = asker->addr};
