@@ -106,7 +106,8 @@ bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_peer *fr
         hm_joining_distrust(node, &from->addr);
         return false;
     }
-    bool takes = sender && !node->is_revoked && hm_joining_is_unanswered(node);
+    bool takes = sender && !node->is_revoked && hm_joining_is_unanswered(node) &&
+                 digest->cluster == node->cluster && digest->generation == node->generation;
     node->trust->is_confirmed = node->trust->is_confirmed && !takes;
     return takes;
 }
