@@ -43,6 +43,7 @@ struct shown {
 struct hm_key_commands {
     struct waiting *waiting;
     size_t waiting_count;
+    hm_ms crowded_until; /* until then a node may wait that was pushed out of the list */
     struct shown *shown;
     size_t shown_count;
     struct hm_index shown_by_id;
@@ -51,39 +52,43 @@ struct hm_key_commands {
 
 /* ---- joiners ---- */
 
-static void forget_silent(struct hm_node *node, const struct hm_id *id)
+/* Anybody can wait under the id of another node. The key that an id was made of goes first. */
+static bool replaces(const struct hm_node_with_key *new, const struct hm_node_with_key *old)
+{
+    return new &&hm_id_equal(&new->id, &old->id) &&
+           (hm_id_equal(&new->key, &old->key) || hm_id_fits(&new->id, &new->key));
+}
+
+static void forget_silent(struct hm_node *node, const struct hm_node_with_key *also)
 {
     struct hm_key_commands *commands = node->key_commands;
     HM_KEEP(commands->waiting, commands->waiting_count, one,
-            (node->now < one->asked_at + WAITING_MS && !(id && hm_id_equal(&one->node.id, id))) ||
+            (node->now < one->asked_at + WAITING_MS && !replaces(also, &one->node)) ||
                 (hm_buf_fini(&one->roles), false));
 }
 
-static struct waiting *note_waiting(struct hm_node *node, const struct hm_member *joiner,
-                                    struct hm_buf *roles)
+static void note_waiting(struct hm_node *node, struct waiting new, struct hm_bytes roles)
 {
     struct hm_key_commands *commands = node->key_commands;
-    if (commands->waiting_count == WAITING_MAX) {
-        struct hm_id oldest = commands->waiting[0].node.id;
-        forget_silent(node, &oldest);
+    if (HM_FIND(commands->waiting, commands->waiting_count, one, replaces(&one->node, &new.node))) {
+        return;
     }
-    struct waiting *new = &HM_APPEND(commands->waiting, commands->waiting_count);
-    *new = (struct waiting){{joiner->id, node->signer, joiner->addr}, joiner->name, {0}, node->now};
-    hm_buf_set(&new->roles, hm_buf_view(roles));
-    return new;
+    if (commands->waiting_count == WAITING_MAX) {
+        struct hm_node_with_key oldest = commands->waiting[0].node;
+        forget_silent(node, &oldest);
+        commands->crowded_until = node->now + WAITING_MS;
+    }
+    hm_buf_set(&new.roles, roles);
+    HM_APPEND(commands->waiting, commands->waiting_count) = new;
 }
 
 void hm_key_commands_note_lite(struct hm_node *node, const struct hm_lite *lite)
 {
-    HM_LOCAL(hm_buf, roles);
-    struct hm_member device = {.id = lite->id, .name = lite->name, .addr = lite->addr};
-    hm_buf_append_text(&roles, " " HM_ROLE_LITE);
+    const struct waiting device = {
+        {lite->id, lite->id, lite->addr}, lite->name, {0}, node->now + LITE_MS, true};
     if (hm_name_is_label(&lite->name) && !hm_members_find(&node->view->members, &lite->id)) {
-        forget_silent(node, &lite->id);
-        struct waiting *new = note_waiting(node, &device, &roles);
-        new->node.key = lite->id;
-        new->asked_at += LITE_MS;
-        new->is_lite = true;
+        forget_silent(node, &device.node);
+        note_waiting(node, device, hm_bytes_of_text(" " HM_ROLE_LITE));
     }
 }
 
@@ -124,16 +129,20 @@ bool hm_key_commands_admit(struct hm_node *node, const struct hm_member *joiner,
                       permit.name.text);
         return false;
     }
-    bool is_in = node->is_proved && hm_permits_restrict(node->view, joiner, &kept, &allowed);
+    struct hm_id owner = hm_permits_key_of(node->view, &joiner->id);
+    bool is_in = hm_id_equal(&owner, &node->signer) &&
+                 hm_permits_restrict(node->view, joiner, &kept, &allowed);
     if (!is_in && takes_letter(node, joiner, &refusal)) {
         return true;
     }
     bool lacks = hm_permits_put_lacking(joiner, &allowed, &roles);
-    if (is_in || !hm_members_find(&node->view->members, &joiner->id)) {
-        forget_silent(node, &joiner->id);
+    if (node->is_proved || !hm_members_find(&node->view->members, &joiner->id)) {
+        const struct hm_node_with_key asker = {joiner->id, node->signer, joiner->addr};
+        forget_silent(node, &asker);
         if ((lacks || !is_in) && hm_name_is_label(&joiner->name) &&
             !HM_FIND(joiner->roles, joiner->roles_count, role, !hm_name_is_label(&role->name))) {
-            note_waiting(node, joiner, &roles);
+            note_waiting(node, (struct waiting){asker, joiner->name, {0}, node->now},
+                         hm_buf_view(&roles));
         }
     }
     hm_buf_printf(why,
@@ -192,10 +201,14 @@ static size_t find_named(const struct hm_node *node, const struct hm_name *word,
         struct waiting one =
             member ? (struct waiting){{member->id, .addr = member->addr}, member->name}
                    : commands->waiting[i - members->count];
-        if (is_named(word, &one.name, &one.node.id) &&
-            one.is_lite == hm_roles_have(allow->roles, allow->roles_count, HM_ROLE_LITE) &&
-            (member || !hm_members_find(members, &one.node.id))) {
-            one.node.key = member ? hm_permits_key_of(node->view, &member->id) : one.node.key;
+        if (!is_named(word, &one.name, &one.node.id) ||
+            one.is_lite != hm_roles_have(allow->roles, allow->roles_count, HM_ROLE_LITE)) {
+            continue;
+        }
+        struct hm_id owner = hm_permits_key_of(node->view, &one.node.id);
+        if (member || !hm_members_find(members, &one.node.id) ||
+            !hm_id_equal(&owner, &one.node.key)) {
+            one.node.key = member ? owner : one.node.key;
             allow->node = one.node;
             allow->name = one.name;
             if (count++ < 3) {
@@ -205,6 +218,19 @@ static size_t find_named(const struct hm_node *node, const struct hm_name *word,
         }
     }
     return count;
+}
+
+/* Could an intruder have pushed the node that is meant out of the list, and have taken its name or
+ * its id? Roles host and lite are allowed all the same: hundreds of machines may wait for them. */
+static bool may_be_another(const struct hm_node *node, const struct hm_key_command *command,
+                           const struct hm_node_with_key *found)
+{
+    return node->now < node->key_commands->crowded_until && command->name.size &&
+           HM_FIND(command->roles, command->roles_count, role,
+                   !hm_name_is(&role->name, HM_ROLE_HOST) &&
+                       !hm_name_is(&role->name, HM_ROLE_LITE)) &&
+           !(hm_name_is(&command->name, HM_ID_TEXT(&found->id)) &&
+             hm_id_fits(&found->id, &found->key));
 }
 
 static void allow(struct hm_node *node, const struct hm_request *request)
@@ -225,13 +251,19 @@ static void allow(struct hm_node *node, const struct hm_request *request)
                                   "%zu nodes say that they are %s, so name one by the id that "
                                   "`hivemind status` shows on its machine%s",
                                   count, command->name.text, hm_buf_text(&found));
+    } else if (may_be_another(node, command, &body.request_allow.node)) {
+        hm_incoming_answer_status(node, request->token, HM_CONFLICT,
+                                  "more than %u nodes wait, and any may say that it is %s: name it "
+                                  "by the whole id that `hivemind status` shows on its machine, or "
+                                  "run `hivemind join TOKEN` there",
+                                  WAITING_MAX, command->name.text);
     } else if (!command->name.size && !command->undo &&
                hm_roles_have(command->roles, command->roles_count, "control")) {
         hm_incoming_answer_status(node, request->token, HM_DENIED,
                                   "a control node decides everything, so role control is allowed "
                                   "to each by its name");
     } else {
-        forget_silent(node, &body.request_allow.node.id);
+        forget_silent(node, &body.request_allow.node);
         hm_outgoing_command(node, request->token, HM_CALL_COMMAND, &body, command->timeout_ms);
     }
 }
