@@ -111,7 +111,8 @@ const struct hm_command hm_command_revoke = {
         "Put the machine NAME and its nginx out of a secure cluster. Its services are withdrawn, "
         "its join tokens end, and nothing that its key signs counts any more. Run it on a "
         "control node.\vThe command says what else the machine knew. Switch a control node off "
-        "before you revoke it. NAME may also be that of a device with hivemind-lite.",
+        "before you revoke it. NAME may also be that of a device with hivemind-lite, or a whole "
+        "id, which means its key alone.",
     .example = "web-7",
     .options = (const struct argp_option[]){{"undo", KEY_UNDO, NULL, 0,
                                              "It was a mistake: the machine joins again by itself"},

@@ -603,7 +603,8 @@ static bool is_of(const struct machine *machine, const struct hm_id *key)
 }
 
 /* A machine has the key of the member with its name, all keys that were let in under that name, so
- * that another name does not save an intruder, and the same of its nginx. */
+ * that another name does not save an intruder, and the same of its nginx. An id stands for its key
+ * alone. */
 static void find_machine(const struct hm_state *state, const struct hm_name *name, bool revoked,
                          struct machine *machine)
 {
@@ -612,6 +613,7 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
     struct hm_id members[2] = {{{0}}};
     struct hm_range keys = hm_permits_range(view, "key");
     struct machine_key one;
+    struct hm_id id;
     for (size_t i = 0; i < HM_COUNT(members); i++) {
         const struct hm_member *member = hm_members_find_name(&view->members, &names[i]);
         members[i] = member ? hm_permits_key_of(view, &member->id) : members[i];
@@ -627,6 +629,13 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
             if (!hm_name_equal_nocase(&one.permit.name, name)) { /* so that --undo finds it */
                 one.permit.name = hm_id_equal(&one.id, &members[0]) ? *name : names[1];
             }
+            HM_APPEND(machine->keys, machine->count) = one;
+        }
+    }
+    if (machine->count == 0 && hm_id_parse(name->text, name->size, &id)) {
+        one.id = hm_permits_key_of(view, &id);
+        if (hm_permits_find(view, "key", &one.id, &machine->arena, &one.permit) &&
+            one.permit.revoked == revoked) {
             HM_APPEND(machine->keys, machine->count) = one;
         }
     }
@@ -653,6 +662,18 @@ static void remove_members(struct hm_state *state, const struct machine *machine
     }
 }
 
+/* The word by which `revoke` finds this key, and no machine whose name the key has taken. */
+static struct hm_name word_for(const struct hm_state *state, const struct hm_id *key,
+                               const struct hm_name *name)
+{
+    HM_LOCAL(machine, named);
+    find_machine(state, name, false, &named);
+    return HM_FIND(named.keys, named.count, one,
+                   !hm_id_equal(&one->id, key) && !hm_id_equal(&one->permit.by, key))
+               ? hm_name_of(HM_ID_TEXT(key))
+               : *name;
+}
+
 static void end_its_tokens(struct hm_state *state, const struct machine *machine,
                            struct hm_buf *text, struct hm_outcome *out)
 {
@@ -677,10 +698,12 @@ static void end_its_tokens(struct hm_state *state, const struct machine *machine
     struct hm_range keys = hm_permits_range(&state->view, "key");
     count = 0;
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
-        if (hm_permits_read(state->view.records.items[i], &arena, &permit, NULL) &&
+        struct hm_id key;
+        if (hm_permits_read(state->view.records.items[i], &arena, &permit, &key) &&
             !permit.revoked && is_of(machine, &permit.by) && count++ < NAMED_MAX) {
+            struct hm_name word = word_for(state, &key, &permit.name);
             hm_buf_printf(text, "It has let %s at %s in; if you did not: `hivemind revoke %s`\n",
-                          permit.name.text, HM_IP_TEXT(&permit.addr), permit.name.text);
+                          permit.name.text, HM_IP_TEXT(&permit.addr), word.text);
         }
     }
     if (count > NAMED_MAX) {
