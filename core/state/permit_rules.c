@@ -125,27 +125,57 @@ static void put_permit(struct hm_state *state, const struct hm_id *key, struct h
     }
 }
 
+static int compare_ids(const void *a, const void *b)
+{
+    return hm_id_compare(a, b);
+}
+
+/* Removes a permit, and the records of the random ids of its key. */
+static void drop_key(struct hm_state *state, const struct hm_record *record, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    struct hm_id key = {{0}};
+    struct hm_range ids = hm_permits_range(&state->view, "id");
+    (void)hm_permits_read(record, &arena, &permit, &key);
+    for (size_t i = ids.end; i > ids.first; i--) {
+        const struct hm_record *id = state->view.records.items[i - 1];
+        if (hm_permits_read(id, &arena, &permit, NULL) && hm_id_equal(&permit.by, &key)) {
+            drop_record(state, id, out);
+        }
+    }
+    drop_record(state, record, out);
+}
+
 /* When there are too many permits, the one goes that was away for longest, unless it is that of a
- * control node. False: none can go. */
+ * control node, or another id of its key is a member. False: none can go. */
 static bool make_room(struct hm_state *state, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
+    const struct hm_members *members = &state->view.members;
     struct hm_range keys = hm_permits_range(&state->view, "key");
     const struct hm_record *oldest = NULL;
     uint64_t oldest_ms = UINT64_MAX;
     if (keys.end - keys.first < HM_PERMITS_MAX) {
         return true;
     }
+    HM_AUTO_FREE struct hm_id *used = hm_alloc(members->count, sizeof *used);
+    for (size_t i = 0; i < members->count; i++) {
+        used[i] = hm_permits_key_of(&state->view, &members->items[i]->id);
+    }
+    qsort(used, members->count, sizeof *used, compare_ids);
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
         struct hm_permit permit;
-        if (hm_permits_read(state->view.records.items[i], &arena, &permit, NULL) &&
-            permit.away_ms && permit.away_ms < oldest_ms && !may_control(&permit)) {
+        struct hm_id key;
+        if (hm_permits_read(state->view.records.items[i], &arena, &permit, &key) &&
+            permit.away_ms && permit.away_ms < oldest_ms && !may_control(&permit) &&
+            !bsearch(&key, used, members->count, sizeof *used, compare_ids)) {
             oldest = state->view.records.items[i];
             oldest_ms = permit.away_ms;
         }
     }
     if (oldest) {
-        drop_record(state, oldest, out);
+        drop_key(state, oldest, out);
     } else {
         hm_state_refuse(out, HM_FULL, "%u keys have permits, and all are in use", HM_PERMITS_MAX);
     }
@@ -288,11 +318,6 @@ static bool revoke_lite(struct hm_state *state, const struct hm_name *name, stru
 }
 
 /* ---- secure ---- */
-
-static int compare_ids(const void *a, const void *b)
-{
-    return hm_id_compare(a, b);
-}
 
 void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *request,
                       struct hm_outcome *out)
