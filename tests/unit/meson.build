@@ -110,12 +110,15 @@ unit_tests = [
   ['recovery', ['test_recovery.c', 'journal_disk.c'], [node_cluster]],
   ['rings', ['test_rings.c'], [engine]],
   ['role_asks', ['test_role_asks.c'], [modules, node_cluster]],
+  ['secure_admission', ['test_secure_admission.c'], [node_cluster]],
+  ['secure_members', ['test_secure_members.c'], [node_cluster]],
   ['seal', ['test_seal.c'], [wire]],
   ['sessions', ['test_sessions.c'], [state]],
   ['show', ['test_show.c'], [show]],
   ['slice', ['test_slice.c'], [engine]],
   ['committed', ['test_committed.c', 'state_fixture.c'], [state]],
   ['state', ['test_state.c', 'state_fixture.c'], [state]],
+  ['state_permits', ['test_state_permits.c', 'state_fixture.c'], [state]],
   ['state_tokens', ['test_state_tokens.c', 'state_fixture.c'], [state]],
   ['state_zones', ['test_state_zones.c', 'state_fixture.c'], [state]],
   ['store_replica', ['test_store_replica.c'], [store]],
@@ -126,6 +129,7 @@ unit_tests = [
   ['token', ['test_token.c'], [wire]],
   ['transport', ['test_transport.c'], [io]],
   ['transport_limits', ['test_transport_limits.c'], [io]],
+  ['transport_signed', ['test_transport_signed.c'], [io]],
   ['wire', ['test_wire.c'], [wire_random]],
 ]
 # Warnings are errors here also under sanitizers: `./build.sh test` compiles these tests in no other build.

@@ -187,6 +187,9 @@ void drain(struct cluster *cluster, size_t number)
                 hm_buf_clear(&cluster->identities[number]);
                 hm_buf_append(&cluster->identities[number], act.ops[0].bytes.data,
                               act.ops[0].bytes.size);
+            } else if (!cluster->full[number] &&
+                       strcmp(act.ops[0].file, HM_NODE_TRUSTED_FILE) == 0) {
+                hm_buf_set(&cluster->lists[number], act.ops[0].bytes);
             }
             hm_node_disk_done(cluster->nodes[number], cluster->now, act.number,
                               cluster->full[number] ? HM_NO_SPACE : HM_OK);
@@ -206,11 +209,15 @@ void drain(struct cluster *cluster, size_t number)
 void boot(struct cluster *cluster, size_t number)
 {
     struct hm_buf error = {0};
-    struct hm_disk_file files[2];
+    struct hm_disk_file files[3];
     size_t file_count = 0;
     if (cluster->identities[number].size) {
         files[file_count++] =
             (struct hm_disk_file){"identity", hm_buf_view(&cluster->identities[number])};
+    }
+    if (cluster->lists[number].size) {
+        files[file_count++] =
+            (struct hm_disk_file){HM_NODE_TRUSTED_FILE, hm_buf_view(&cluster->lists[number])};
     }
     if (cluster->marked[number]) {
         files[file_count++] = (struct hm_disk_file){HM_NODE_FOUNDER_FILE};
@@ -248,6 +255,8 @@ size_t start(struct cluster *cluster, const char *name, const struct hm_module *
                                       /* A journal is the simulator's matter. */
                                       .durable = module != &control_module,
                                       .seed = cluster->seed + 1000 * (number + 1),
+                                      .key_seed = {cluster->has_keys ? (uint8_t)(number + 1) : 0},
+                                      .token = cluster->token,
                                       .modules = cluster->modules[number],
                                       .module_count = 1};
     for (size_t i = 0; i < cluster->doors; i++) {
@@ -269,7 +278,12 @@ static void deliver(struct cluster *cluster, const struct packet *packet)
             continue;
         }
         struct hm_addr from = cluster->configs[packet->from].addr;
-        if (!cluster->dead[i]) {
+        const struct hm_id *signer = &hm_node_own_key(cluster->nodes[packet->from])->id;
+        if (!cluster->dead[i] && packet->stream && !hm_id_is_none(signer)) {
+            hm_node_receive_signed(cluster->nodes[i], cluster->now, &from, signer, packet->cluster,
+                                   packet->bytes);
+            drain(cluster, i);
+        } else if (!cluster->dead[i]) {
             hm_node_receive(cluster->nodes[i], cluster->now, &from, packet->stream, packet->cluster,
                             packet->bytes);
             drain(cluster, i);
@@ -324,6 +338,7 @@ void finish(struct cluster *cluster)
     for (size_t i = 0; i < cluster->count; i++) {
         hm_node_free(cluster->nodes[i]);
         hm_buf_fini(&cluster->identities[i]);
+        hm_buf_fini(&cluster->lists[i]);
     }
     for (size_t i = 0; i < cluster->packet_count; i++) {
         hm_bytes_free(cluster->packets[i].bytes);

@@ -42,6 +42,8 @@ struct cluster {
     size_t door;      /* whom those that start ask to be let in */
     size_t doors;     /* or so many, from the first on; 0: that one */
     uint64_t boot_least;
+    bool has_keys;                   /* those that start have keys, and sign their streams */
+    const struct hm_node_key *token; /* by which they ask to be let in; NULL: none */
     struct hm_node *nodes[NODES_MAX];
     struct hm_node_config configs[NODES_MAX];
     const struct hm_module *modules[NODES_MAX][1];
@@ -69,7 +71,8 @@ struct cluster {
     bool as_owner;               /* commands come from root */
     struct hm_buf enrolled;      /* what the last machine with a join token was told */
     enum hm_status enrolled_status;
-    struct hm_buf identities[NODES_MAX]; /* the only file that the roles here have */
+    struct hm_buf identities[NODES_MAX]; /* file `identity` of each, */
+    struct hm_buf lists[NODES_MAX];      /* and file `trusted`: the roles here have no others */
 };
 
 struct hm_addr addr_of(size_t number);

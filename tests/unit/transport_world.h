@@ -26,6 +26,7 @@ struct end {
     uint32_t crc; /* of all payloads over streams, in order */
     uint64_t cluster;
     enum hm_seal_form form;
+    struct hm_id signer; /* of the last payload */
     struct hm_buf last;
     size_t ups;
     size_t downs;
@@ -52,6 +53,7 @@ static inline void on_received(void *context, const struct hm_addr *from, bool s
 {
     struct end *end = context;
     end->form = form;
+    end->signer = hm_transport_signer(end->transport);
     assert_true(!hm_addr_is_none(from));
     end->cluster = cluster;
     if (stream) {

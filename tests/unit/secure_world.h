@@ -1,0 +1,185 @@
+/* A secure cluster of seven nodes (node_cluster.h), and an intruder who has the cluster key. He
+ * chooses the id and the source address of each frame, but signs only with keys that he has. */
+#pragma once
+
+#include "core/node/member/joining.h"
+#include "core/node/shared/peers.h"
+#include "core/node/shared/trusted_nodes.h"
+#include "core/state/join_token_rules.h"
+#include "core/state/permits.h"
+#include "core/wire/limits.h"
+#include "tests/node_inside.h"
+#include "tests/unit/node_cluster.h"
+#include "tests/unit/test.h"
+
+#include <string.h>
+
+#define DNS       3u
+#define OTHER_DNS 4u
+#define HOST      5u               /* the intruder's */
+#define OTHER     6u               /* another host */
+#define OUTSIDE   (NODES_MAX - 1u) /* an address that no node has */
+
+/* What the receiver of a frame sees of its sender. */
+struct voice {
+    struct hm_id id;
+    struct hm_id key; /* none: the stream is not signed */
+    struct hm_addr addr;
+    bool by_datagram;
+};
+
+static inline struct hm_id id_of(const struct cluster *cluster, size_t number)
+{
+    return cluster->nodes[number]->id;
+}
+
+static inline const struct hm_node_key *key_of(const struct cluster *cluster, size_t number)
+{
+    return hm_node_own_key(cluster->nodes[number]);
+}
+
+static inline struct voice voice_of(const struct cluster *cluster, size_t number)
+{
+    return (struct voice){id_of(cluster, number), key_of(cluster, number)->id, addr_of(number)};
+}
+
+/* With the id and from the address of member `as`, and the key of the intruder's host. */
+static inline struct voice in_name_of(const struct cluster *cluster, size_t as)
+{
+    return (struct voice){id_of(cluster, as), key_of(cluster, HOST)->id, addr_of(as)};
+}
+
+/* A key that no node has. */
+static inline struct hm_node_key new_key(uint16_t number)
+{
+    struct hm_node_key key;
+    hm_node_key_init(&key, (uint8_t[HM_KEY_BYTES]){0xff, (uint8_t)number, (uint8_t)(number >> 8)});
+    return key;
+}
+
+static inline struct voice stranger(uint16_t number)
+{
+    struct hm_node_key key = new_key(number);
+    return (struct voice){hm_node_key_name(&key, (struct hm_id){{1}}), key.id, addr_of(OUTSIDE)};
+}
+
+/* With `next` in the same frame, unless it is NULL. */
+static inline void say_both(struct cluster *cluster, size_t to, struct voice from,
+                            const struct hm_message *message, const struct hm_message *next)
+{
+    HM_LOCAL(hm_buf, payload);
+    struct hm_node *node = cluster->nodes[to];
+    hm_buf_append(&payload, from.id.bytes, sizeof from.id.bytes);
+    hm_put_u8(&payload, from.by_datagram ? 0 : 4);
+    if (!from.by_datagram) {
+        hm_buf_append(&payload, from.addr.ip, 4);
+        hm_put_varint(&payload, from.addr.port);
+    }
+    hm_message_encode(&payload, message);
+    if (next) {
+        hm_message_encode(&payload, next);
+    }
+    if (from.by_datagram || hm_id_is_none(&from.key)) {
+        hm_node_receive(node, cluster->now, &from.addr, !from.by_datagram, cluster->cluster_ids[to],
+                        hm_buf_view(&payload));
+    } else {
+        hm_node_receive_signed(node, cluster->now, &from.addr, &from.key, cluster->cluster_ids[to],
+                               hm_buf_view(&payload));
+    }
+    drain(cluster, to);
+}
+
+static inline void say(struct cluster *cluster, size_t to, struct voice from,
+                       const struct hm_message *message)
+{
+    say_both(cluster, to, from, message, NULL);
+}
+
+static inline void submit(struct cluster *cluster, size_t to, struct voice from,
+                          struct hm_id session, const struct hm_message *request)
+{
+    HM_LOCAL(hm_buf, body);
+    hm_message_encode(&body, request);
+    say(cluster, to, from,
+        &HM_MSG(submit, .call = 1, .session = session, .request = hm_buf_view(&body)));
+}
+
+static inline const struct hm_view *view_of(const struct cluster *cluster, size_t number)
+{
+    return hm_node_view(cluster->nodes[number]);
+}
+
+/* As the leader has it; NULL: it is no member. */
+static inline const struct hm_member *member_with(const struct cluster *cluster, struct hm_id id)
+{
+    return hm_members_find(&view_of(cluster, leader_of(cluster))->members, &id);
+}
+
+/* Has the key a permit that counts, with this role? NULL: with any. */
+static inline bool is_permitted(const struct cluster *cluster, struct hm_id key, const char *role)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    return hm_permits_find(view_of(cluster, leader_of(cluster)), "key", &key, &arena, &permit) &&
+           !permit.revoked && (!role || hm_roles_have(permit.roles, permit.roles_count, role));
+}
+
+static inline struct hm_message join_of(const struct cluster *cluster, struct voice who,
+                                        const char *name, struct hm_label *role)
+{
+    return HM_MSG(join, .call = 1, .cluster = view_of(cluster, DNS)->cluster,
+                  .member = {.id = who.id,
+                             .name = hm_name_of(name),
+                             .addr = who.addr,
+                             .roles = role,
+                             .roles_count = 1,
+                             .boot = 1,
+                             .feature = HM_FEATURE_LEVEL});
+}
+
+/* Runs a command on the leader; `role` may be NULL. Its answer is to be awaited. */
+static inline void command(struct cluster *cluster, uint8_t what, const char *name,
+                           const char *role)
+{
+    struct hm_label label = {hm_name_of(role ? role : "")};
+    tell(cluster, leader_of(cluster),
+         &HM_MSG(key_command, .what = what, .name = hm_name_of(name), .roles = &label,
+                 .roles_count = role != NULL, .timeout_ms = 5000));
+}
+
+static inline void revoke_node(struct cluster *cluster, size_t number)
+{
+    command(cluster, HM_KEYS_REVOKE, cluster->configs[number].name.text, NULL);
+    expect_answer(cluster, HM_OK, "");
+    run_for(cluster, 100);
+}
+
+static inline void begin(struct cluster *cluster)
+{
+    *cluster = (struct cluster){.has_keys = true, .as_owner = true};
+    start_seven(cluster);
+    command(cluster, HM_KEYS_SECURE, "", NULL);
+    expect_answer(cluster, HM_BUSY, "asked for their keys");
+    run_for(cluster, 100);
+    command(cluster, HM_KEYS_SECURE, "", NULL);
+    expect_answer(cluster, HM_OK, "");
+    run_for(cluster, 5000);
+    for (size_t i = 0; i < cluster->count; i++) {
+        assert_true(hm_trust_is_secure(cluster->nodes[i]));
+    }
+    assert_int_equal(members(cluster, leader_of(cluster)), 7);
+}
+
+/* Kills two control nodes. Returns the third, which has been alone for long. */
+static inline size_t lose_quorum(struct cluster *cluster)
+{
+    cluster->dead[1] = cluster->dead[2] = true;
+    run_for(cluster, 15000);
+    return 0;
+}
+
+static inline void restart(struct cluster *cluster, size_t number)
+{
+    hm_node_free(cluster->nodes[number]);
+    boot(cluster, number);
+}

@@ -1,0 +1,246 @@
+/* How an intruder tries to get a key into a secure cluster: by letters, by tokens, after `revoke`,
+ * and in the place of a machine that waits for `allow`. */
+#include "core/wire/enroll_frames.h"
+#include "tests/unit/secure_world.h"
+
+static struct hm_label host_role = {{4, "host"}};
+static struct hm_label control = {{7, "control"}};
+
+static struct hm_bytes public_of(const struct hm_node_key *key)
+{
+    return (struct hm_bytes){key->public_key, sizeof key->public_key};
+}
+
+static struct hm_node_key make_token(struct cluster *cluster, size_t on, uint16_t number,
+                                     uint32_t uses)
+{
+    struct hm_node_key token = new_key(0x8000 | number);
+    tell(cluster, on,
+         &HM_MSG(token_change, .token = hm_state_token_id(public_of(&token)),
+                 .public_key = public_of(&token), .uses = uses, .lasts_ms = 3600000,
+                 .timeout_ms = 1000));
+    await_reply(cluster);
+    return token;
+}
+
+static struct hm_letter letter_for(struct hm_id key, uint8_t kind, const struct hm_node_key *signer,
+                                   struct hm_arena *arena)
+{
+    struct hm_letter letter = {.kind = kind, .key = key};
+    hm_letter_sign(signer, &letter, arena);
+    return letter;
+}
+
+/* True: the key has a permit afterwards. */
+static bool letter_counts(struct cluster *cluster, struct voice from, const char *name,
+                          struct hm_letter letter)
+{
+    struct hm_message join = join_of(cluster, from, name, &host_role);
+    say_both(cluster, leader_of(cluster), from, &join, &HM_MSG(signed_letter, letter));
+    run_for(cluster, 100);
+    return is_permitted(cluster, from.key, NULL) || is_permitted(cluster, letter.key, NULL);
+}
+
+static bool token_counts(struct cluster *cluster, struct voice from, const char *name,
+                         const struct hm_node_key *token)
+{
+    HM_LOCAL(hm_arena, arena);
+    return letter_counts(cluster, from, name, letter_for(from.key, HM_LETTER_JOINS, token, &arena));
+}
+
+static uint64_t entries(const struct cluster *cluster)
+{
+    return hm_raft_last_index(cluster->nodes[leader_of(cluster)]->control.raft);
+}
+
+/* ---- letters and tokens ---- */
+
+TEST(test_forged_letters_let_nobody_in)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node_key token = make_token(&cluster, 0, 1, 10);
+    struct hm_node_key own = new_key(1);
+    struct voice outside = stranger(1);
+    struct hm_letter bad[] = {
+        letter_for(outside.key, HM_LETTER_JOINS, &own, &arena),
+        letter_for(outside.key, HM_LETTER_JOINS, &own, &arena),
+        letter_for(stranger(2).key, HM_LETTER_JOINS, &token, &arena), /* one that he has seen */
+        letter_for(stranger(2).key, HM_LETTER_JOINS, &token, &arena),
+        letter_for(outside.key, HM_LETTER_NGINX, key_of(&cluster, HOST), &arena),
+        letter_for(outside.key, HM_LETTER_CONTROL, &token, &arena)};
+    bad[1].signer = public_of(&token);
+    bad[3].key = outside.key;
+    uint64_t before = entries(&cluster);
+    HM_EACH(bad, HM_COUNT(bad), letter) {
+        assert_false(letter_counts(&cluster, outside, "new", *letter));
+    }
+    struct voice host = voice_of(&cluster, HOST);
+    submit(&cluster, leader_of(&cluster), host, host.id,
+           &HM_MSG(request_admit, bad[1], join_of(&cluster, outside, "new", &control).join.member));
+    assert_int_equal(entries(&cluster), before);
+    assert_true(token_counts(&cluster, outside, "new", &token));
+    finish(&cluster);
+}
+
+/* Members submit these requests for machines that have shown a token, and can read its public key.
+ */
+TEST(test_a_forged_use_of_a_token_lets_nobody_in)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node_key token = make_token(&cluster, 0, 1, 10);
+    struct voice host = voice_of(&cluster, HOST);
+    struct voice outside = stranger(1);
+    uint64_t before = entries(&cluster);
+    submit(&cluster, leader_of(&cluster), host, host.id,
+           &HM_MSG(request_enroll, public_of(&token), hm_enroll_machine_of(outside.key),
+                   hm_name_of("new"), outside.addr, .control = true));
+    run_for(&cluster, 100);
+    assert_int_equal(entries(&cluster), before + 1);
+    assert_false(letter_counts(
+        &cluster, outside, "new",
+        (struct hm_letter){.kind = HM_LETTER_JOINS, outside.key, .signer = public_of(&token)}));
+    finish(&cluster);
+}
+
+TEST(test_the_token_of_a_host_makes_no_control_node)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node_key token = make_token(&cluster, HOST, 1, 1);
+    struct voice outside = stranger(1);
+    struct hm_message join = join_of(&cluster, outside, "new", &control);
+    say_both(&cluster, leader_of(&cluster), outside, &join,
+             &HM_MSG(signed_letter,
+                     letter_for(outside.key, HM_LETTER_JOINS_WITH_NGINX, &token, &arena)));
+    run_for(&cluster, 100);
+    assert_true(is_permitted(&cluster, outside.key, "host"));
+    assert_false(is_permitted(&cluster, outside.key, "control"));
+    assert_false(is_permitted(&cluster, outside.key, "nginx"));
+    assert_false(token_counts(&cluster, stranger(2), "newer", &token));
+    finish(&cluster);
+}
+
+TEST(test_the_cluster_key_alone_writes_nothing_into_the_log)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice outside = stranger(1);
+    struct hm_message join = join_of(&cluster, outside, "new", &host_role);
+    uint64_t before = entries(&cluster);
+    for (size_t to = 0; to < 3; to++) {
+        say(&cluster, to, outside, &join);
+        submit(&cluster, to, outside, outside.id, &HM_MSG(request_join, join.join.member));
+        submit(&cluster, to, outside, outside.id, &HM_MSG(request_leave, outside.id));
+        submit(&cluster, to, outside, outside.id, &HM_MSG(request_host, {.host = outside.id}));
+    }
+    run_for(&cluster, 1000);
+    assert_int_equal(entries(&cluster), before);
+    finish(&cluster);
+}
+
+TEST(test_a_revoked_host_does_not_return)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t leader = leader_of(&cluster);
+    struct hm_node_key its_token = make_token(&cluster, HOST, 1, 10);
+    struct hm_node_key good_token = make_token(&cluster, 0, 2, 10);
+    struct voice revoked = voice_of(&cluster, HOST);
+    revoke_node(&cluster, HOST);
+    uint64_t before = entries(&cluster);
+    for (uint8_t round = 0; round < 2; round++, revoked.id.bytes[0]++) {
+        /* With its key, which the node itself tries all the time; also under another id. */
+        struct hm_message join = join_of(&cluster, revoked, "h9", &host_role);
+        say(&cluster, leader, revoked, &join);
+        submit(&cluster, leader, revoked, revoked.id, &HM_MSG(request_join, join.join.member));
+        /* With a token. */
+        assert_false(token_counts(&cluster, revoked, "h9", &good_token));
+        /* With the help of another member. */
+        struct voice helper = voice_of(&cluster, OTHER);
+        join.join.hops = 1;
+        say(&cluster, leader, helper, &join);
+        submit(&cluster, leader, helper, revoked.id, &HM_MSG(request_join, join.join.member));
+        submit(&cluster, leader, helper, helper.id, &HM_MSG(request_join, join.join.member));
+        submit(&cluster, leader, helper, helper.id,
+               &HM_MSG(request_revoke, hm_name_of("h1"), true));
+    }
+    /* With a new key: by a token that it had made, or with the cluster key alone. */
+    assert_false(token_counts(&cluster, stranger(1), "h1", &its_token));
+    run_for(&cluster, 10000);
+    assert_int_equal(entries(&cluster), before);
+    assert_int_equal(members(&cluster, leader), 6);
+    command(&cluster, HM_KEYS_ALLOW, "h9", "host");
+    expect_answer(&cluster, HM_NOT_FOUND, "h9");
+    finish(&cluster);
+}
+
+/* ---- in the place of a machine that waits ---- */
+
+static void ask_as(struct cluster *cluster, struct voice who, const char *name)
+{
+    struct hm_message join = join_of(cluster, who, name, &control);
+    say(cluster, leader_of(cluster), who, &join);
+}
+
+TEST(test_nobody_waits_under_the_id_of_another)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice honest = stranger(1);
+    struct voice intruder = {honest.id, stranger(2).key, honest.addr};
+    ask_as(&cluster, intruder, "c4");
+    ask_as(&cluster, honest, "c4");
+    ask_as(&cluster, intruder, "c4");
+    command(&cluster, HM_KEYS_ALLOW, "c4", "control");
+    expect_answer(&cluster, HM_OK, "");
+    assert_false(is_permitted(&cluster, intruder.key, NULL));
+    assert_true(is_permitted(&cluster, honest.key, "control"));
+    finish(&cluster);
+}
+
+/* The intruder has a host, and lets a key of his in with the id that he has seen in a join. */
+TEST(test_a_token_takes_the_id_of_nobody_who_waits)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node_key token = make_token(&cluster, HOST, 1, 10);
+    struct voice honest = stranger(1);
+    struct voice intruder = {honest.id, stranger(2).key, addr_of(OUTSIDE - 1)};
+    assert_true(token_counts(&cluster, intruder, "c4", &token));
+    submit(&cluster, leader_of(&cluster), intruder, intruder.id,
+           &HM_MSG(request_join, join_of(&cluster, intruder, "c4", &control).join.member));
+    run_for(&cluster, 10);
+    ask_as(&cluster, honest, "c4");
+    command(&cluster, HM_KEYS_ALLOW, "c4", "control");
+    expect_answer(&cluster, HM_CONFLICT, "2 nodes say that they are c4");
+    assert_false(is_permitted(&cluster, intruder.key, "control"));
+    finish(&cluster);
+}
+
+TEST(test_nobody_crowds_a_waiting_machine_out)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice honest = stranger(1);
+    struct voice intruder = stranger(2);
+    ask_as(&cluster, honest, "c4");
+    for (uint16_t i = 0; i < 300; i++) {
+        ask_as(&cluster, stranger(100 + i), "filler");
+    }
+    ask_as(&cluster, intruder, "c4");
+    ask_as(&cluster, (struct voice){honest.id, intruder.key, intruder.addr}, "c5");
+    command(&cluster, HM_KEYS_ALLOW, "c4", "control");
+    expect_answer(&cluster, HM_CONFLICT, "whole id");
+    command(&cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&honest.id), "control");
+    expect_answer(&cluster, HM_CONFLICT, "whole id");
+    ask_as(&cluster, honest, "c4");
+    command(&cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&honest.id), "control");
+    expect_answer(&cluster, HM_OK, "");
+    assert_false(is_permitted(&cluster, intruder.key, NULL));
+    assert_true(is_permitted(&cluster, honest.key, "control"));
+    finish(&cluster);
+}

@@ -1,0 +1,443 @@
+/* What members of a secure cluster can say that were broken into, before and after `revoke`
+ * (docs/INTRUDERS.md). test_permissions.c has the same for open clusters. */
+#include "core/node/accidents/accidents.h"
+#include "core/node/control/recovery.h"
+#include "tests/unit/secure_world.h"
+
+static struct hm_label control = {{7, "control"}};
+
+/* Pushes the last version that there is of a host's config. True: the DNS server has taken it. */
+static bool push_counts(struct cluster *cluster, struct voice from, size_t host)
+{
+    HM_LOCAL(hm_buf, config);
+    hm_message_encode(&config, &HM_MSG(host_config));
+    struct hm_host_state lie = {
+        .host = id_of(cluster, host), .version = {INT64_MAX, 1}, .config = hm_buf_view(&config)};
+    say(cluster, DNS, from, &HM_MSG(push, .state = lie));
+    const struct hm_catalog_host *known = hm_catalog_host(cluster->nodes[DNS]->catalog, &lie.host);
+    return known && known->version.boot == INT64_MAX;
+}
+
+/* Tells the next event of feed `state`. True: the DNS server has taken it. */
+static bool event_counts(struct cluster *cluster, struct voice from)
+{
+    HM_LOCAL(hm_buf, body);
+    const struct hm_view *view = view_of(cluster, DNS);
+    size_t count = view->records.count;
+    hm_message_encode(&body, &HM_MSG(record_changed, .change = {hm_name_of("zone_records"),
+                                                                hm_bytes_of_text("login"), true,
+                                                                hm_bytes_of_text("x")}));
+    say(cluster, DNS, from,
+        &HM_MSG(feed_event, .feed = HM_FEED_STATE,
+                .event = {.index = view->index + 1,
+                          .epoch = view->epoch,
+                          .state_position = view->state_position + 1,
+                          .body = hm_buf_view(&body)}));
+    return view->records.count != count;
+}
+
+/* Speaks as the leader of a later term. True: the control node follows. */
+static bool append_counts(struct cluster *cluster, size_t to, struct voice from)
+{
+    uint64_t term = hm_node_term(cluster->nodes[to]);
+    say(cluster, to, from, &HM_MSG(append, .term = term + 1));
+    return hm_node_term(cluster->nodes[to]) != term;
+}
+
+/* ---- in another's name ---- */
+
+TEST(test_a_member_speaks_in_no_other_name)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t leader = leader_of(&cluster);
+    struct voice other = in_name_of(&cluster, OTHER);
+    submit(&cluster, leader, other, other.id, &HM_MSG(request_leave, other.id));
+    submit(&cluster, leader, voice_of(&cluster, HOST), other.id, &HM_MSG(request_leave, other.id));
+    run_for(&cluster, 10);
+    assert_non_null(member_with(&cluster, other.id));
+    assert_int_equal(member_with(&cluster, other.id)->joined,
+                     hm_members_find(&view_of(&cluster, OTHER)->members, &other.id)->joined);
+    assert_false(push_counts(&cluster, other, OTHER));
+    assert_false(event_counts(&cluster, in_name_of(&cluster, OTHER_DNS)));
+    assert_false(append_counts(&cluster, leader, in_name_of(&cluster, (leader + 1) % 3)));
+    assert_true(push_counts(&cluster, voice_of(&cluster, OTHER), OTHER));
+    assert_true(append_counts(&cluster, leader, voice_of(&cluster, (leader + 1) % 3)));
+    finish(&cluster);
+}
+
+/* As when somebody between two nodes has taken the mark off the preamble. */
+TEST(test_a_stream_without_a_signature_counts_for_nothing)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice other = {id_of(&cluster, OTHER), .addr = addr_of(OTHER)};
+    assert_false(push_counts(&cluster, other, OTHER));
+    size_t warnings = cluster.warnings;
+    say(&cluster, DNS, other, &HM_MSG(refusal, .status = HM_DENIED));
+    assert_int_equal(cluster.warnings, warnings);
+    say(&cluster, DNS, voice_of(&cluster, OTHER), &HM_MSG(refusal, .status = HM_DENIED));
+    assert_int_equal(cluster.warnings, warnings + 1);
+    finish(&cluster);
+}
+
+TEST(test_nothing_is_sent_to_a_false_control_node)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice real = voice_of(&cluster, 0);
+    for (size_t i = 1; i < cluster.count; i++) {
+        assert_true(hm_node_believes(cluster.nodes[i], &real.id, &real.key));
+        assert_false(hm_node_believes(cluster.nodes[i], &real.id, &key_of(&cluster, HOST)->id));
+        assert_false(hm_node_believes(cluster.nodes[i], &real.id, &(struct hm_id){{0}}));
+    }
+    finish(&cluster);
+}
+
+/* The intruder passes the join of a DNS server on without its role, or sends one in its name. */
+TEST(test_nobody_changes_the_join_of_another)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_message join = HM_MSG(join, .member = *member_with(&cluster, id_of(&cluster, DNS)),
+                                    .cluster = view_of(&cluster, DNS)->cluster);
+    join.join.member.roles_count = 0;
+    uint64_t index = view_of(&cluster, 0)->index;
+    for (size_t to = 0; to < 3; to++) {
+        join.join.hops = 0;
+        say(&cluster, to, in_name_of(&cluster, DNS), &join);
+        join.join.hops = 1;
+        say(&cluster, to, voice_of(&cluster, HOST), &join);
+    }
+    run_for(&cluster, 2000);
+    assert_int_equal(view_of(&cluster, 0)->index, index);
+    finish(&cluster);
+}
+
+TEST(test_events_and_levels_come_by_no_datagram)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice dns = {id_of(&cluster, OTHER_DNS), .addr = addr_of(OTHER_DNS), true};
+    struct voice c1 = {id_of(&cluster, 0), .addr = addr_of(0), true};
+    assert_false(event_counts(&cluster, dns));
+    assert_false(event_counts(&cluster, c1));
+    assert_true(event_counts(&cluster, voice_of(&cluster, OTHER_DNS)));
+    const struct hm_message level = HM_MSG(level_tell, .level = HM_FEATURE_LEVEL);
+    cluster.nodes[OTHER]->level = 0;
+    say(&cluster, OTHER, c1, &level);
+    say(&cluster, OTHER, in_name_of(&cluster, 0), &level);
+    assert_int_equal(cluster.nodes[OTHER]->level, 0);
+    say(&cluster, OTHER, voice_of(&cluster, 0), &level);
+    assert_int_equal(cluster.nodes[OTHER]->level, HM_FEATURE_LEVEL);
+    finish(&cluster);
+}
+
+TEST(test_nobody_asks_a_long_grace_for_another)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t leader = leader_of(&cluster);
+    struct hm_node *node = cluster.nodes[leader];
+    struct voice other = {id_of(&cluster, OTHER), .addr = addr_of(OTHER), true};
+    struct voice follower = {id_of(&cluster, (leader + 1) % 3), .addr = addr_of((leader + 1) % 3),
+                             true};
+    uint64_t incarnation = cluster.nodes[OTHER]->incarnation;
+    struct hm_message stopping = HM_MSG(stopping, .incarnation = incarnation, .grace_s = 3600);
+    struct hm_message stops =
+        HM_MSG(member_stops, .target = other.id, .incarnation = incarnation, .grace_s = 3600);
+    say(&cluster, leader, other, &stopping);
+    say(&cluster, leader, follower, &stops);
+    say(&cluster, leader, voice_of(&cluster, HOST), &stops);
+    assert_in_range(hm_swim_grace(&node->swim, cluster.now, &other.id), 1, 30);
+    say(&cluster, leader, voice_of(&cluster, OTHER), &stopping);
+    assert_true(hm_swim_grace(&node->swim, cluster.now, &other.id) > 30);
+    finish(&cluster);
+}
+
+/* ---- more than it was allowed ---- */
+
+TEST(test_a_member_gives_itself_no_role)
+{
+    static struct hm_label wishes[][2] = {{{{4, "host"}}, {{7, "control"}}},
+                                          {{{4, "host"}}, {{3, "dns"}}},
+                                          {{{4, "host"}}, {{4, "host"}}}};
+    struct cluster cluster;
+    begin(&cluster);
+    size_t leader = leader_of(&cluster);
+    struct voice host = voice_of(&cluster, HOST);
+    HM_EACH(wishes, HM_COUNT(wishes), roles) {
+        struct hm_member wish = *member_with(&cluster, host.id);
+        wish.roles = *roles;
+        wish.roles_count = 2;
+        wish.feeds = HM_MEMBER_CARRIES_STATE | HM_MEMBER_CONSUMES;
+        const struct hm_message requests[] = {
+            HM_MSG(request_join, .member = wish),
+            HM_MSG(request_allow, {host.id, host.key}, wish.name, *roles, 2),
+            HM_MSG(request_allow, .roles = *roles, .roles_count = 2),
+            HM_MSG(request_revoke, hm_name_of("h2"))};
+        say(&cluster, leader, host, &HM_MSG(join, .member = wish));
+        HM_EACH(requests, HM_COUNT(requests), request) {
+            submit(&cluster, leader, host, host.id, request);
+        }
+        say(&cluster, leader, host,
+            &HM_MSG(key_command, .what = HM_KEYS_ALLOW, .name = wish.name, .roles = *roles,
+                    .roles_count = 2, .timeout_ms = 1000));
+        run_for(&cluster, 500);
+        assert_int_equal(member_with(&cluster, host.id)->roles_count, 1);
+        assert_int_equal(member_with(&cluster, host.id)->feeds, 0);
+        assert_false(is_permitted(&cluster, host.key, "control"));
+        assert_int_equal(members(&cluster, leader), 7);
+    }
+    finish(&cluster);
+}
+
+/* The leader believes what control nodes pass on. A new one does not know the members yet. */
+TEST(test_a_starting_control_node_lends_no_rights)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice host = voice_of(&cluster, HOST);
+    size_t follower = (leader_of(&cluster) + 1) % 3;
+    struct hm_view *view = (struct hm_view *)view_of(&cluster, follower);
+    uint64_t number = view->cluster;
+    view->cluster = 0; /* as after a start, when it hears the leader and has applied nothing */
+    submit(&cluster, follower, host, id_of(&cluster, leader_of(&cluster)),
+           &HM_MSG(request_allow, {host.id, host.key}, hm_name_of("h1"), &control, 1));
+    view->cluster = number;
+    run_for(&cluster, 500);
+    assert_false(is_permitted(&cluster, host.key, "control"));
+    finish(&cluster);
+}
+
+/* It would make each member ask the control plane, and write a file. */
+TEST(test_only_the_log_says_that_keys_have_changed)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    tell(&cluster, HOST,
+         &HM_MSG(emit, .name = hm_bytes_of_text(HM_KEYS_EVENT), .timeout_ms = 1000));
+    expect_answer(&cluster, HM_DENIED, HM_KEYS_EVENT);
+    finish(&cluster);
+}
+
+/* ---- while there is no quorum ---- */
+
+TEST(test_nobody_claims_role_control)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice voices[] = {stranger(1), voice_of(&cluster, HOST), voice_of(&cluster, DNS)};
+    size_t last = lose_quorum(&cluster);
+    HM_EACH(voices, HM_COUNT(voices), voice) {
+        struct hm_message join = join_of(&cluster, *voice, "c4", &control);
+        say(&cluster, last, *voice, &join);
+        assert_false(append_counts(&cluster, last, *voice));
+    }
+    finish(&cluster);
+}
+
+TEST(test_nobody_claims_a_recovery)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice voices[] = {stranger(1), voice_of(&cluster, DNS), in_name_of(&cluster, 1)};
+    size_t last = lose_quorum(&cluster);
+    struct hm_node *node = cluster.nodes[last];
+    const uint64_t later = UINT64_C(1000) << 32;
+    struct hm_message refusal =
+        HM_MSG(refusal, .status = HM_STALE, .cluster = node->cluster, .generation = later);
+    HM_EACH(voices, HM_COUNT(voices), voice) {
+        say(&cluster, last, *voice, &refusal);
+        say(&cluster, last, *voice, &HM_MSG(generation, node->cluster, later));
+        say(&cluster, last, *voice, &HM_MSG(append, .term = 1000, .generation = later));
+        assert_false(hm_node_is_fenced(node));
+        assert_null(hm_recovery_claim(node));
+    }
+    say(&cluster, last, voice_of(&cluster, 1), &refusal);
+    assert_true(hm_node_is_fenced(node));
+    finish(&cluster);
+}
+
+/* The messages of Raft would go to the intruder, and no leader be elected. Honest members pass his
+ * join on, too. */
+TEST(test_nobody_tells_where_another_voter_has_moved)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_peer voter = {id_of(&cluster, 1), addr_of(1)};
+    struct hm_message join =
+        join_of(&cluster, (struct voice){voter.id, .addr = addr_of(OUTSIDE)}, "c2", &control);
+    size_t last = lose_quorum(&cluster);
+    join.join.hops = 1;
+    say(&cluster, last, voice_of(&cluster, DNS), &join);
+    say(&cluster, DNS, voice_of(&cluster, HOST), &join);
+    join.join.hops = 0;
+    say(&cluster, last, in_name_of(&cluster, 1), &join);
+    run_for(&cluster, 100);
+    struct hm_peer found = hm_moved_voters_whereabouts(cluster.nodes[last], &voter);
+    assert_true(hm_addr_equal(&found.addr, &voter.addr));
+    finish(&cluster);
+}
+
+/* Two voters have other addresses, and know only a DNS server that both reach. */
+TEST(test_voters_that_have_moved_find_each_other)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    cluster.dead[2] = cluster.no_streams[0] = cluster.no_streams[1] = true;
+    run_for(&cluster, 3000);
+    for (size_t i = 0; i < 2; i++) {
+        cluster.no_streams[i] = false;
+        cluster.configs[i].addr = cluster.nodes[i]->config.addr = addr_of(OUTSIDE - i);
+        cluster.nodes[i]->config.join[0] = addr_of(DNS);
+    }
+    run_for(&cluster, 10000);
+    assert_true(hm_raft_has_quorum(cluster.nodes[leader_of(&cluster)]->control.raft, cluster.now));
+    finish(&cluster);
+}
+
+/* ---- whom a node believes ---- */
+
+/* The node asks the intruder to let it in, as when he has an address under `join`. */
+static uint64_t call_for_intruder(struct cluster *cluster, size_t number)
+{
+    return hm_joining_ask(cluster->nodes[number], &(struct hm_peer){.addr = addr_of(OUTSIDE)});
+}
+
+/* Tells a host a list with the sender alone. True: it believes it. */
+static bool list_counts(struct cluster *cluster, struct voice from, struct hm_letter *letters,
+                        uint32_t count)
+{
+    struct hm_node *node = cluster->nodes[OTHER];
+    struct hm_node_with_key own = {from.id, from.key, from.addr, true};
+    say(cluster, OTHER, from,
+        &HM_MSG(trusted_nodes, .call = call_for_intruder(cluster, OTHER), .cluster = node->cluster,
+                .date = {node->view->epoch, FORGED_INDEX}, .nodes = &own, .nodes_count = 1,
+                .letters = letters, .letters_count = count));
+    return hm_trust_is_control(node, &from.key);
+}
+
+static struct hm_letter introduction(const struct hm_node_key *signer, struct hm_id key,
+                                     struct hm_place date, struct hm_arena *arena)
+{
+    struct hm_letter letter = {.kind = HM_LETTER_CONTROL, .key = key, .date = date};
+    hm_letter_sign(signer, &letter, arena);
+    return letter;
+}
+
+TEST(test_a_list_needs_a_control_node_or_its_letter)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice outside = stranger(1);
+    struct hm_place later = {view_of(&cluster, 0)->epoch, FORGED_INDEX};
+    assert_false(list_counts(&cluster, in_name_of(&cluster, 0), NULL, 0));
+    assert_false(list_counts(&cluster, voice_of(&cluster, DNS), NULL, 0));
+    struct hm_letter good = introduction(key_of(&cluster, 0), outside.key, later, &arena);
+    struct hm_letter bad[] = {introduction(key_of(&cluster, DNS), outside.key, later, &arena),
+                              introduction(key_of(&cluster, HOST), outside.key, later, &arena),
+                              introduction(key_of(&cluster, 0), stranger(2).key, later, &arena),
+                              {.kind = HM_LETTER_NGINX, .key = outside.key, .date = later}};
+    bad[1].signer = good.signer;
+    bad[2].key = outside.key;
+    hm_letter_sign(key_of(&cluster, 0), &bad[3], &arena);
+    HM_EACH(bad, HM_COUNT(bad), letter) {
+        assert_false(list_counts(&cluster, outside, letter, 1));
+    }
+    assert_false(list_counts(&cluster, stranger(2), &good, 1));
+    assert_true(list_counts(&cluster, outside, &good, 1));
+    finish(&cluster);
+}
+
+/* Restarts a host that no control node answers, and tells it a digest. True: it takes it. */
+static bool digest_counts(struct cluster *cluster, struct voice from, struct hm_joined digest)
+{
+    struct hm_member own = *member_with(cluster, id_of(cluster, OTHER));
+    cluster->no_streams[OTHER] = true;
+    restart(cluster, OTHER);
+    run_for(cluster, 1100);
+    digest.call = call_for_intruder(cluster, OTHER);
+    digest.members = &own;
+    digest.members_count = 1;
+    digest.total = 1;
+    digest.members_place = (struct hm_place){view_of(cluster, 0)->epoch, 1};
+    say(cluster, OTHER, from, &(struct hm_message){.kind = HM_MSG_joined, .joined = digest});
+    return cluster->nodes[OTHER]->phase != HM_PHASE_JOINING;
+}
+
+TEST(test_a_neighbour_tells_no_digest)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_joined digest = {.cluster = view_of(&cluster, 0)->cluster};
+    assert_false(digest_counts(&cluster, in_name_of(&cluster, 0), digest));
+    digest.whole = true;
+    assert_false(digest_counts(&cluster, voice_of(&cluster, DNS), digest));
+    assert_true(digest_counts(&cluster, voice_of(&cluster, 0), digest));
+    finish(&cluster);
+}
+
+/* In another cluster the host would forget its list, and in a later generation it would take the
+ * control nodes for those from before a recovery. */
+TEST(test_a_dns_server_leads_no_host_away)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    uint64_t number = view_of(&cluster, 0)->cluster;
+    struct voice dns = voice_of(&cluster, DNS);
+    assert_false(digest_counts(
+        &cluster, dns, (struct hm_joined){.cluster = number, .generation = UINT64_C(1000) << 32}));
+    assert_true(digest_counts(&cluster, dns, (struct hm_joined){.cluster = number}));
+    assert_false(digest_counts(&cluster, dns, (struct hm_joined){.cluster = number + 1}));
+    finish(&cluster);
+}
+
+/* ---- after `revoke` ---- */
+
+TEST(test_a_revoked_dns_server_tells_nothing)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice revoked = voice_of(&cluster, OTHER_DNS);
+    revoke_node(&cluster, OTHER_DNS);
+    assert_false(event_counts(&cluster, revoked));
+    assert_false(push_counts(&cluster, revoked, OTHER));
+    assert_false(
+        digest_counts(&cluster, revoked, (struct hm_joined){.cluster = cluster.nodes[0]->cluster}));
+    finish(&cluster);
+}
+
+/* It goes on running, and has the letters of its time. */
+TEST(test_a_revoked_control_node_decides_nothing)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct cluster cluster;
+    begin(&cluster);
+    size_t leader = leader_of(&cluster);
+    size_t number = (leader + 1) % 3;
+    struct voice revoked = voice_of(&cluster, number);
+    struct hm_letter old =
+        introduction(key_of(&cluster, leader), revoked.key, cluster.nodes[0]->trust->date, &arena);
+    struct hm_letter own = introduction(key_of(&cluster, number), stranger(1).key,
+                                        (struct hm_place){old.date.epoch, FORGED_INDEX}, &arena);
+    command(&cluster, HM_KEYS_REVOKE, cluster.configs[number].name.text, NULL);
+    expect_answer(&cluster, HM_OK, "");
+    assert_false(append_counts(&cluster, leader, revoked));
+    run_for(&cluster, 100);
+    assert_null(hm_raft_voter(cluster.nodes[leader]->control.raft, &revoked.id));
+    assert_false(list_counts(&cluster, revoked, &old, 1));
+    assert_false(list_counts(&cluster, stranger(1), &own, 1));
+    submit(&cluster, leader, revoked, revoked.id,
+           &HM_MSG(request_revoke, cluster.configs[number].name, .undo = true));
+    run_for(&cluster, 20000);
+    assert_false(is_permitted(&cluster, revoked.key, NULL));
+    assert_int_equal(members(&cluster, leader_of(&cluster)), 6);
+    /* Of two voters the leader goes on alone. */
+    cluster.dead[number] = true;
+    revoke_node(&cluster, 3 - number - leader_of(&cluster));
+    run_for(&cluster, 5000);
+    do_on(&cluster, OTHER, &HM_MSG(emit, .name = hm_bytes_of_text("on"), .timeout_ms = 1000));
+    finish(&cluster);
+}

@@ -1,0 +1,247 @@
+/* Permits in the replicated state: `secure`, roles, revocations, and the limit. */
+#include "core/base/memory.h"
+#include "core/state/join_token_rules.h"
+#include "core/state/permits.h"
+#include "tests/unit/state_fixture.h"
+#include "tests/unit/test.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static struct hm_label host = {{4, "host"}};
+static struct hm_label control = {{7, "control"}};
+static struct hm_label host_and_dns[] = {{{4, "host"}}, {{3, "dns"}}};
+static uint64_t seq; /* log time rises with it */
+
+static struct hm_outcome decide(struct hm_state *state, const struct hm_message *request)
+{
+    return apply(state, 1, ++seq, request);
+}
+
+static struct hm_id key_id(uint32_t key)
+{
+    return (struct hm_id){{0, 0, 0, 0, 1, (uint8_t)(key >> 8), (uint8_t)key}};
+}
+
+/* One of the ids of that key. */
+static struct hm_id node_id(uint32_t key, uint8_t number)
+{
+    struct hm_id id = key_id(key);
+    id.bytes[0] = number;
+    return id;
+}
+
+static struct hm_outcome join_as(struct hm_state *state, struct hm_id id, const char *name,
+                                 struct hm_label *roles, uint32_t count)
+{
+    struct hm_member member = member_of(id.bytes[0], name);
+    member.id = id;
+    member.roles = roles;
+    member.roles_count = count;
+    return decide(state, &HM_MSG(request_join, member));
+}
+
+static struct hm_outcome allow(struct hm_state *state, struct hm_id id, uint32_t key,
+                               const char *name, struct hm_label *role)
+{
+    return decide(state, &HM_MSG(request_allow, {id, key_id(key)}, hm_name_of(name), role, 1));
+}
+
+static void admit(struct hm_state *state, uint32_t key, uint8_t number, const char *name)
+{
+    assert_int_equal(allow(state, node_id(key, number), key, name, &host).status, HM_OK);
+    assert_int_equal(join_as(state, node_id(key, number), name, &host, 1).status, HM_OK);
+}
+
+static struct hm_outcome revoke_name(struct hm_state *state, const char *name, bool undo)
+{
+    return decide(state, &HM_MSG(request_revoke, hm_name_of(name), undo));
+}
+
+/* c1 has the random id 1, and key 1. */
+static struct hm_state *secured(void)
+{
+    struct hm_state *state = founded();
+    struct hm_node_with_key c1 = {id_of(1), key_id(1)};
+    assert_int_equal(join_as(state, id_of(1), "c1", &control, 1).status, HM_OK);
+    assert_int_equal(decide(state, &HM_MSG(request_secure, &c1, 1)).status, HM_OK);
+    assert_true(hm_state_is_secure(state));
+    return state;
+}
+
+static const struct hm_member *find(const struct hm_state *state, struct hm_id id)
+{
+    return hm_members_find(&hm_state_view(state)->members, &id);
+}
+
+static bool is_permitted(const struct hm_state *state, struct hm_id key)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    return hm_permits_find(hm_state_view(state), "key", &key, &arena, &permit) && !permit.revoked;
+}
+
+static size_t count_of(const struct hm_state *state, const char *word)
+{
+    struct hm_range range = hm_permits_range(hm_state_view(state), word);
+    return range.end - range.first;
+}
+
+static bool says(struct hm_outcome outcome, const char *text)
+{
+    return outcome.status == HM_OK &&
+           memmem(outcome.data.data, outcome.data.size, text, strlen(text));
+}
+
+TEST(test_secure_keeps_who_has_shown_a_key)
+{
+    struct hm_state *state = founded();
+    struct hm_node_with_key shown[] = {{id_of(1), key_id(1)}, {node_id(2, 2), key_id(2)}};
+    join_as(state, id_of(1), "c1", &control, 1);
+    join_as(state, shown[1].id, "h2", &host, 1);
+    join_as(state, id_of(3), "h3", &host, 1);
+    assert_int_equal(decide(state, &HM_MSG(request_secure, &shown[1], 1)).status, HM_CONFLICT);
+    assert_false(hm_state_is_secure(state));
+    assert_true(says(decide(state, &HM_MSG(request_secure, shown, 2)), "h3 is put out"));
+    assert_int_equal(count_of(state, "key"), 2);
+    assert_int_equal(count_of(state, "id"), 1);
+    assert_int_equal(join_as(state, id_of(3), "h3", &host, 1).status, HM_REMOVED);
+    assert_int_equal(join_as(state, node_id(2, 9), "copy", &host, 1).status, HM_OK);
+    free_state(state);
+}
+
+TEST(test_no_request_writes_permits)
+{
+    struct hm_state *state = secured();
+    struct hm_change change = {hm_name_of(HM_SCOPE_PERMITS), hm_bytes_of_text("secure")};
+    struct hm_message write = HM_MSG(request_write, .changes = &change, .changes_count = 1);
+    assert_int_equal(decide(state, &write).status, HM_DENIED);
+    assert_true(hm_state_is_secure(state));
+    free_state(state);
+}
+
+TEST(test_roles_wait_and_end)
+{
+    struct hm_state *state = secured();
+    struct hm_id id = node_id(2, 2);
+    admit(state, 2, 2, "h2");
+    assert_int_equal(join_as(state, id, "h2", host_and_dns, 2).status, HM_OK);
+    assert_int_equal(find(state, id)->roles_count, 1);
+    allow(state, id, 2, "h2", &host_and_dns[1]);
+    join_as(state, id, "h2", host_and_dns, 2);
+    assert_int_equal(find(state, id)->roles_count, 2);
+    join_as(state, id, "h2", &host, 1);
+    join_as(state, id, "h2", host_and_dns, 2);
+    assert_int_equal(find(state, id)->roles_count, 1);
+    free_state(state);
+}
+
+TEST(test_no_key_gets_the_id_of_another)
+{
+    struct hm_state *state = secured();
+    admit(state, 2, 2, "h2");
+    assert_int_equal(allow(state, id_of(1), 3, "c1", &control).status, HM_DENIED);
+    assert_int_equal(allow(state, node_id(2, 7), 3, "h3", &host).status, HM_DENIED);
+    assert_false(is_permitted(state, key_id(3)));
+    free_state(state);
+}
+
+TEST(test_a_revocation_ends_all_ids_and_names_of_a_machine)
+{
+    struct hm_state *state = secured();
+    admit(state, 2, 2, "h2");
+    admit(state, 3, 3, "h2-nginx");
+    admit(state, 4, 4, "h4");
+    join_as(state, node_id(2, 9), "copy", &host, 1);
+    join_as(state, node_id(2, 2), "renamed", &host, 1);
+    assert_int_equal(revoke_name(state, "c1", false).status, HM_DENIED);
+    assert_true(says(revoke_name(state, "h2", false), "renamed at 10.0.0.2 is out"));
+    assert_int_equal(hm_state_view(state)->members.count, 2);
+    assert_int_equal(join_as(state, node_id(2, 8), "h8", &host, 1).status, HM_REMOVED);
+    assert_int_equal(allow(state, node_id(2, 2), 2, "h2", &host).status, HM_DENIED);
+    /* Its successor is revoked by mistake. */
+    admit(state, 5, 5, "h2");
+    revoke_name(state, "h2", false);
+    assert_true(says(revoke_name(state, "h2", true), "may join again"));
+    assert_true(is_permitted(state, key_id(5)));
+    assert_false(is_permitted(state, key_id(2)));
+    free_state(state);
+}
+
+/* An intruder lets a second key in, which says that it is c1, set up again at its address. */
+TEST(test_no_key_hides_under_the_name_of_another)
+{
+    static const uint8_t token[32] = {7};
+    const struct hm_bytes public_key = {token, sizeof token};
+    struct hm_state *state = founded();
+    struct hm_node_with_key shown[] = {{id_of(1), key_id(1)}, {id_of(2), key_id(2)}};
+    struct hm_member hidden = member_of(1, "c1");
+    char advice[64];
+    hidden.id = node_id(3, 3);
+    join_as(state, id_of(2), "h2", &host, 1);
+    decide(state, &HM_MSG(request_secure, shown, 2));
+    apply(state, 2, 0, &HM_MSG(request_token, 7, public_key, .uses = 1, .lasts_ms = 1000000));
+    decide(state,
+           &HM_MSG(request_admit, {HM_LETTER_JOINS, key_id(3), .signer = public_key}, hidden));
+    assert_true(is_permitted(state, key_id(3)));
+    struct hm_id key = key_id(3);
+    snprintf(advice, sizeof advice, "`hivemind revoke %s`", HM_ID_TEXT(&key));
+    assert_true(says(revoke_name(state, "h2", false), advice));
+    assert_int_equal(revoke_name(state, HM_ID_TEXT(&key), false).status, HM_OK);
+    assert_false(is_permitted(state, key));
+    assert_true(is_permitted(state, key_id(1)));
+    assert_int_equal(revoke_name(state, HM_ID_TEXT(&key), true).status, HM_OK);
+    assert_true(is_permitted(state, key));
+    free_state(state);
+}
+
+/* ---- the limit ---- */
+
+static void fill(struct hm_state *state, uint32_t first, struct hm_label *role)
+{
+    for (uint32_t key = first; count_of(state, "key") < HM_PERMITS_MAX; key++) {
+        assert_int_equal(allow(state, node_id(key, 1), key, "away", role).status, HM_OK);
+    }
+}
+
+TEST(test_who_was_away_for_longest_makes_room)
+{
+    struct hm_state *state = secured();
+    admit(state, 2, 2, "h2");
+    allow(state, node_id(3, 3), 3, "c3", &control);
+    allow(state, node_id(50, 5), 5, "h5", &host); /* a random id */
+    allow(state, node_id(4, 4), 4, "h4", &host);
+    fill(state, 100, &host);
+    assert_int_equal(count_of(state, "id"), 2);
+    admit(state, 6, 6, "h6");
+    assert_int_equal(count_of(state, "key"), HM_PERMITS_MAX);
+    for (uint32_t key = 1; key <= 6; key++) {
+        assert_int_equal(is_permitted(state, key_id(key)), key != 5);
+    }
+    assert_int_equal(count_of(state, "id"), 1);
+    free_state(state);
+}
+
+/* Without a permit the member that has stayed could not be revoked. */
+TEST(test_a_key_stays_while_one_of_its_ids_is_a_member)
+{
+    struct hm_state *state = secured();
+    admit(state, 2, 2, "h2");
+    join_as(state, node_id(2, 9), "copy", &host, 1);
+    assert_int_equal(decide(state, &HM_MSG(request_leave, node_id(2, 9))).status, HM_OK);
+    fill(state, 100, &host);
+    admit(state, 6, 6, "h6");
+    assert_false(is_permitted(state, key_id(100)));
+    assert_true(says(revoke_name(state, "h2", false), "h2 at 10.0.0.2 is out"));
+    free_state(state);
+}
+
+TEST(test_no_permit_of_a_control_node_makes_room)
+{
+    struct hm_state *state = secured();
+    fill(state, 100, &control);
+    assert_int_equal(allow(state, node_id(2, 2), 2, "h2", &host).status, HM_FULL);
+    assert_int_equal(count_of(state, "key"), HM_PERMITS_MAX);
+    assert_int_equal(allow(state, node_id(100, 1), 100, "away", &host).status, HM_OK);
+    free_state(state);
+}
