@@ -19,6 +19,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 /* Bits of a file's first byte; below, which one it is. */
 #define IS_MADE   0x80u
 #define IS_SEALED 0x40u
+#define IS_OF_KEY 0x20u /* one of the last three */
 
 static const struct {
     const char *name;
@@ -33,7 +34,12 @@ static const struct {
     {HM_NODE_FORMAT_FILE, HM_MSG_NONE, false},
     {HM_NODE_STATE_FILE, HM_MSG_state_snapshot, true},
     {"journal-0000000000000001", HM_MSG_NONE, false},
+    {HM_NODE_KEY_FILE, HM_MSG_NONE, false},
+    {HM_NODE_LETTER_FILE, HM_MSG_signed_letter, false},
+    {HM_NODE_TRUSTED_FILE, HM_MSG_trusted_nodes, true},
 };
+
+static const uint8_t key_seed[HM_KEY_BYTES] = {1};
 
 /* Of this node and its cluster, so that it is not refused at once. */
 static void make_content(enum hm_message_kind kind, uint8_t seed, struct hm_buf *out)
@@ -49,6 +55,11 @@ static void make_content(enum hm_message_kind kind, uint8_t seed, struct hm_buf 
     } else if (kind == HM_MSG_state_snapshot) {
         message.state_snapshot.cluster = CLUSTER;
         message.state_snapshot.time_ms = 1000000;
+    } else if (kind == HM_MSG_trusted_nodes) {
+        struct hm_node_key key;
+        hm_node_key_init(&key, key_seed);
+        message.trusted_nodes.cluster = CLUSTER;
+        message.trusted_nodes.own = seed % 2 ? key.id : message.trusted_nodes.own;
     }
     hm_message_encode(out, &message);
     hm_arena_fini(&arena);
@@ -58,7 +69,7 @@ static void read_files(struct disk *disk, struct hm_reader *in)
 {
     while (hm_reader_left(in) >= 3) {
         unsigned what = hm_get_u8(in);
-        size_t which = what % 8;
+        size_t which = what & IS_OF_KEY ? 8 + what % 3 : what % 8;
         size_t size = hm_get_u8(in);
         size += (size_t)hm_get_u8(in) << 8;
         struct hm_bytes bytes = hm_get_bytes(in, hm_min(size, hm_reader_left(in)));
@@ -114,6 +125,7 @@ static bool run_node(struct disk *disk, uint8_t which)
                                     .seed = which,
                                     .modules = modules,
                                     .module_count = 1};
+    memcpy(config.key_seed, key_seed, sizeof key_seed);
     struct hm_node *node = hm_node_new(&config, &error);
     HM_ASSERT(node);
     hm_ms now = 1000;

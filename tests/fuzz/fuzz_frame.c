@@ -1,8 +1,9 @@
 /* Fuzzes the opening of sealed frames and streams, with raw input and with our own frames, of both
  * versions and forms, that are partly overwritten. Only an unmodified frame may open, and only
- * once. Also fuzzes the answer to a stream's preamble, which needs the key. */
+ * once. Also fuzzes the answer to a stream's preamble, which needs the key, and both proofs of a
+ * signed handshake. */
 #include "core/base/assert.h"
-#include "core/wire/seal.h"
+#include "core/wire/signed_stream.h"
 
 #include <string.h>
 
@@ -75,9 +76,53 @@ static void try_greeting(struct hm_bytes input)
     hm_preamble_make(&key, 1, random, connector);
     hm_greeting_make(&key, 1, random, &self, connector, greeting, &in);
     size_t over = input.size < sizeof greeting ? input.size : sizeof greeting;
-    bool changed = memcmp(greeting, input.data, over) != 0;
+    /* The signed version has the same frame; its signature covers the first byte. */
+    bool changed = (input.data[0] != greeting[0] && input.data[0] != HM_SEAL_VERSION_SIGNED) ||
+                   memcmp(greeting + 1, input.data + 1, over - 1) != 0;
     memcpy(greeting, input.data, over);
     HM_ASSERT((hm_greeting_read(&key, connector, greeting, &peer, &out) == HM_OK) == !changed);
+}
+
+/* Flips the bits of the input, from the place that its first byte says. True: there were some. */
+static bool flip(uint8_t *bytes, size_t size, struct hm_bytes input)
+{
+    bool changed = false;
+    for (size_t i = 1, at = input.data[0] % size; i < input.size && at < size; i++, at++) {
+        bytes[at] ^= input.data[i];
+        changed = changed || input.data[i];
+    }
+    return changed;
+}
+
+/* Whoever has the cluster key can seal any greeting and any hello. Only the signed ones count. */
+static void try_handshake(struct hm_bytes input, bool of_hello)
+{
+    uint8_t preamble[HM_PREAMBLE_BYTES];
+    uint8_t greeting[HM_SIGNED_GREETING_BYTES];
+    uint8_t hello[HM_HELLO_BYTES];
+    const uint8_t random[HM_PREAMBLE_RANDOM_BYTES] = {9};
+    const struct hm_id self = {{7}};
+    struct hm_handshake acceptor = {.secret = {1}};
+    struct hm_handshake connector = {.secret = {2}};
+    struct hm_node_key own;
+    struct hm_stream_seal in;
+    struct hm_id peer;
+    hm_node_key_init(&own, key.bytes);
+    hm_preamble_make(&key, 1, random, preamble);
+    hm_preamble_mark(&key, preamble);
+    hm_greeting_make(&key, 1, random, &self, preamble, greeting, &in);
+    hm_greeting_sign(&acceptor, &own, preamble, greeting);
+    struct hm_stream_seal out = in;
+    bool changed = !of_hello && flip(greeting, sizeof greeting, input);
+    HM_ASSERT(hm_hello_make(&connector, &own, &self, preamble, greeting, hello, &out, &peer) ==
+              !changed);
+    if (of_hello) {
+        HM_ASSERT(input.size == sizeof hello || !hm_hello_read(&acceptor, input, &in, &peer));
+        changed = flip(hello, sizeof hello, input);
+        HM_ASSERT(hm_hello_read(&acceptor, (struct hm_bytes){hello, sizeof hello}, &in, &peer) ==
+                  !changed);
+        HM_ASSERT(changed || memcmp(in.subkey, out.subkey, sizeof in.subkey) == 0);
+    }
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
@@ -92,9 +137,11 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         try_datagram(input, true, true);
         try_greeting(input);
         try_stream(input);
+        try_handshake(input, size % 2);
     }
     if (size >= HM_PREAMBLE_BYTES) {
         (void)hm_preamble_read(&key, data, &cluster);
+        (void)hm_preamble_is_marked(&key, data);
     }
     if (hm_key_parse(input, &parsed) == HM_OK) {
         struct hm_key again;
