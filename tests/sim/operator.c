@@ -197,6 +197,32 @@ static void allow_if_needed(struct cluster_node *leader, const struct cluster_no
     }
 }
 
+/* Now and then revokes a node by mistake, and takes that back. A control node is spared where
+ * others are lost or set up anew. */
+static void revoke_or_undo(struct cluster *cluster, struct cluster_node *leader)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct sim_world *world = &cluster->world;
+    struct hm_permit permit;
+    size_t first = cluster->recovers || cluster->founders ? cluster->control_count : 0;
+    const struct cluster_node *node =
+        HM_FIND(cluster->nodes, cluster->count, one,
+                hm_permits_find(hm_node_view(leader->node), "key", &one->key, &arena, &permit) &&
+                    permit.revoked);
+    bool undo = node != NULL;
+    if (undo ? world->now < cluster->until && sim_chance(world, 800)
+             : cluster->calm || world->now >= cluster->until || sim_chance(world, 950)) {
+        return;
+    }
+    node = undo ? node : &cluster->nodes[sim_between(world, first, cluster->count - 1)];
+    /* One that is told that it may not be a control node starts again without its log. */
+    cluster->puts_aside = cluster->puts_aside || node->slot < cluster->control_count;
+    sim_trace(world, "%s: revoke%s", node->config.name.text, undo ? " --undo" : "");
+    cluster_ask(leader, CONNECTION,
+                &HM_MSG(key_command, .what = HM_KEYS_REVOKE, .undo = undo,
+                        .name = node->config.name, .timeout_ms = LOOK_MS));
+}
+
 static void look_at_keys(void *context, uint64_t, struct hm_bytes)
 {
     struct cluster *cluster = context;
@@ -210,6 +236,7 @@ static void look_at_keys(void *context, uint64_t, struct hm_bytes)
                         &HM_MSG(key_command, .what = HM_KEYS_SECURE, .timeout_ms = LOOK_MS));
             continue;
         }
+        revoke_or_undo(cluster, leader);
         HM_EACH(cluster->nodes, cluster->count, node) {
             if (node->runs && leader->runs) {
                 allow_if_needed(leader, node);
