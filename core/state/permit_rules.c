@@ -333,8 +333,11 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
          : bsearch(&(member)->id, request->nodes, request->nodes_count, sizeof *request->nodes, \
                    compare_ids))
     if (HM_FIND(members->items, members->count, one,
-                hm_member_has_role(*one, "control") && !SHOWN(*one))) {
-        hm_state_refuse(out, HM_CONFLICT, "a control node has come meanwhile: run this again");
+                hm_member_has_role(*one, "control") && !SHOWN(*one)) ||
+        HM_FIND(request->nodes, request->nodes_count, one,
+                one->control && !hm_members_find(members, &one->id))) {
+        hm_state_refuse(out, HM_CONFLICT,
+                        "a control node has come or gone meanwhile: run this again");
         return;
     }
     struct hm_buf *text = begin_text(state);

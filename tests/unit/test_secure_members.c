@@ -44,6 +44,18 @@ static bool append_counts(struct cluster *cluster, size_t to, struct voice from)
     return hm_node_term(cluster->nodes[to]) != term;
 }
 
+/* It would get no permit, and could not vote for the entry that gives it one. */
+TEST(test_secure_waits_for_a_voter_that_is_away)
+{
+    struct cluster cluster = {.has_keys = true, .as_owner = true};
+    start_seven(&cluster);
+    cluster.dead[2] = true;
+    run_for(&cluster, 20000);
+    command(&cluster, HM_KEYS_SECURE, "", NULL);
+    expect_answer(&cluster, HM_NOT_READY, "control node c3");
+    finish(&cluster);
+}
+
 /* ---- in another's name ---- */
 
 TEST(test_a_member_speaks_in_no_other_name)

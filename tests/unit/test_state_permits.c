@@ -101,6 +101,8 @@ TEST(test_secure_keeps_who_has_shown_a_key)
     join_as(state, shown[1].id, "h2", &host, 1);
     join_as(state, id_of(3), "h3", &host, 1);
     assert_int_equal(decide(state, &HM_MSG(request_secure, &shown[1], 1)).status, HM_CONFLICT);
+    struct hm_node_with_key failed[] = {shown[0], {id_of(9), key_id(9), .control = true}};
+    assert_int_equal(decide(state, &HM_MSG(request_secure, failed, 2)).status, HM_CONFLICT);
     assert_false(hm_state_is_secure(state));
     assert_true(says(decide(state, &HM_MSG(request_secure, shown, 2)), "h3 is put out"));
     assert_int_equal(count_of(state, "key"), 2);

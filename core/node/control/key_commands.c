@@ -1,6 +1,7 @@
 #include "core/node/control/key_commands.h"
 
 #include "core/base/hash.h"
+#include "core/node/accidents/accidents.h"
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/peers.h"
@@ -365,6 +366,17 @@ static void secure(struct hm_node *node, const struct hm_request *request)
     uint32_t count = 0;
     size_t out = 0;
     bool is_control_out = false;
+    /* A voter that is no member would get no permit, and the quorum may need it to give it one. */
+    size_t voter_count;
+    const struct hm_voter *voters = hm_raft_voters(node->control.raft, &voter_count);
+    if (HM_FIND(voters, voter_count, one, one->voting && !hm_peers_is_control(node, &one->id))) {
+        char lost[512] = "";
+        (void)hm_lost_voters_text(node, lost, sizeof lost);
+        hm_incoming_answer_status(node, request->token, HM_NOT_READY,
+                                  "all voters have to take part; %s",
+                                  lost[0] ? lost : "one is leaving: run this again");
+        return;
+    }
     if (survey(node) > 0) {
         hm_incoming_answer_status(node, request->token, HM_BUSY,
                                   "members are asked for their keys");
@@ -375,7 +387,8 @@ static void secure(struct hm_node *node, const struct hm_request *request)
         const char *fault = fault_of(*member, shown);
         bool is_control = hm_member_has_role(*member, "control");
         if (!fault) {
-            nodes[count++] = (struct hm_node_with_key){(*member)->id, shown->key};
+            nodes[count++] =
+                (struct hm_node_with_key){(*member)->id, shown->key, .control = is_control};
         } else if (out++ < NAMED_MAX || is_control) {
             hm_buf_printf(&names, "%s%s %s", out > 1 ? "; " : "", (*member)->name.text, fault);
         }
