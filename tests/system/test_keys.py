@@ -173,9 +173,18 @@ def test_key_files():
 
 
 def test_without_control_nodes():
-    """A consumer that came later lets the others in again."""
+    """A consumer that came later lets the others in again, also in a cluster that was once restored."""
     with Secure() as cluster:
         c1 = cluster.found()
+        backup = c1.data.parent / "backup"
+        done(c1, "control backup", str(backup))
+        c1.stop()
+        old = c1.data.rename(c1.data.parent / "old")
+        c1.data.mkdir(mode=0o700)
+        (old / "node.key").rename(c1.data / "node.key")
+        restored = hivemind("control", "restore", backup, "-c", c1.file, "--yes")
+        assert restored.returncode == 0, restored
+        until("it is restored", c1.start().is_healthy)
         host, d1, d2 = cluster.admit("h1", "host", WEB), cluster.admit("d1", "dns"), cluster.admit("d2", "dns")
         later = bytes.fromhex(d2.facts()["id"])
         until("they trust it", lambda: all(later in (node.data / "trusted").read_bytes() for node in (host, d1)))

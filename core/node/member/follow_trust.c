@@ -4,6 +4,8 @@
 #include "core/node/control/recovery.h"
 #include "core/node/member/joining.h"
 #include "core/node/member/known_members.h"
+#include "core/node/shared/act_queue.h"
+#include "core/node/shared/generation.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "core/state/permits.h"
@@ -106,8 +108,11 @@ bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_peer *fr
         hm_joining_distrust(node, &from->addr);
         return false;
     }
+    /* A node that has just started knows no generation, but that it is no later than its list. */
+    bool is_same = node->generation ? digest->generation == node->generation
+                                    : digest->generation >> 32 <= node->trust->date.epoch;
     bool takes = sender && !node->is_revoked && hm_joining_is_unanswered(node) &&
-                 digest->cluster == node->cluster && digest->generation == node->generation;
+                 digest->cluster == node->cluster && is_same;
     node->trust->is_confirmed = node->trust->is_confirmed && !takes;
     return takes;
 }
