@@ -6,13 +6,14 @@
 #include <stdio.h>
 #include <time.h>
 
-#define AGAIN_MS 100   /* while the leader asks the members for their keys */
-#define WAIT_MS  4000u /* longer than the node waits for the leader */
+#define WORDS_MAX 17u   /* all roles of a member, and the word "state" */
+#define AGAIN_MS  100   /* while the leader asks the members for their keys */
+#define WAIT_MS   4000u /* longer than the node waits for the leader */
 
 enum { KEY_ALL = 0x400, KEY_UNDO, KEY_NOW };
 
 struct roles {
-    struct hm_label items[HM_WANTED_MAX];
+    struct hm_label items[WORDS_MAX];
     struct hm_key_command command;
 };
 
@@ -52,8 +53,8 @@ static void check_allow(struct hm_given *given, struct argp_state *state)
         own->command.name = hm_option_name(state, given->words[0], "a node");
     }
     for (size_t i = !all; i < HM_COMMAND_WORDS_MAX && given->words[0] && given->words[i]; i++) {
-        if (own->command.roles_count == HM_WANTED_MAX) {
-            argp_error(state, "at most %u roles", HM_WANTED_MAX);
+        if (own->command.roles_count == WORDS_MAX) {
+            argp_error(state, "at most %u roles", WORDS_MAX);
         }
         own->items[own->command.roles_count++].name =
             hm_option_name(state, hm_role_word(given->words[i]), "a role");

@@ -7,9 +7,8 @@
 
 #include "core/state/state.h"
 
-#define HM_STATE_TOKEN_USES_MAX  1000u
-#define HM_STATE_TOKEN_ROLES_MAX 8u
-#define HM_STATE_TOKEN_LASTS_MS  (7u * 24u * 3600u * 1000u)
+#define HM_STATE_TOKEN_USES_MAX 1000u
+#define HM_STATE_TOKEN_LASTS_MS (7u * 24u * 3600u * 1000u)
 
 /* The id of a token: the first 4 bytes of its public key, lowest first. `public_key` has 32
  * bytes. */

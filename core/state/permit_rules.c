@@ -9,8 +9,9 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#define BATCH_MAX 256u /* changes in one event */
-#define NAMED_MAX 8u   /* nodes that the answer to a revocation names */
+#define BATCH_MAX       256u /* changes in one event */
+#define TOKEN_ROLES_MAX 8u   /* what a request for a token holds */
+#define NAMED_MAX       8u   /* nodes that the answer to a revocation names */
 
 /* ---- writing records ---- */
 
@@ -30,8 +31,9 @@ static void flush(struct hm_state *state, struct batch *batch, struct hm_outcome
 }
 
 /* Writes the record WORD/ID, or WORD, unless it is so already; at once if `batch` is NULL. */
-static void put(struct hm_state *state, struct batch *batch, const char *word,
-                const struct hm_id *id, const struct hm_permit *permit, struct hm_outcome *out)
+static void put_record(struct hm_state *state, struct batch *batch, const char *word,
+                       const struct hm_id *id, const struct hm_permit *permit,
+                       struct hm_outcome *out)
 {
     HM_LOCAL(hm_buf, key);
     HM_LOCAL(hm_buf, bytes);
@@ -118,7 +120,7 @@ static void put_permit(struct hm_state *state, const struct hm_id *key, struct h
     permit.had = roles_had(&permit);
     permit.roles = roles->items;
     permit.roles_count = roles->count;
-    put(state, NULL, "key", key, &permit, out);
+    put_record(state, NULL, "key", key, &permit, out);
     if (may_control(&permit) != controlled) {
         tell_all(state, &permit.name,
                  controlled ? "is no control node any more" : "may be a control node", out);
@@ -255,7 +257,7 @@ static void permit_lite(struct hm_state *state, struct batch *batch, const struc
 {
     struct hm_permit permit = {.addr = lite->addr, .by = lite->id};
     permit.addr.port = 0; /* it differs at each start */
-    put(state, batch, lite_word(&lite->name).text, NULL, &permit, out);
+    put_record(state, batch, lite_word(&lite->name).text, NULL, &permit, out);
 }
 
 /* The lite hosts that are there stay when new ones begin to wait. */
@@ -355,7 +357,7 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
     for (size_t i = 0; i < members->count; i++) {
         const struct hm_node_with_key *node = SHOWN(members->items[i]);
         if (!hm_id_fits(&node->id, &node->key)) {
-            put(state, batch, "id", &node->id, &(struct hm_permit){.by = node->key}, out);
+            put_record(state, batch, "id", &node->id, &(struct hm_permit){.by = node->key}, out);
         }
     }
 #undef SHOWN
@@ -374,12 +376,12 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
                 permit.roles_count = roles.count;
                 permit.held = held.items;
                 permit.held_count = held.count;
-                put(state, round ? NULL : batch, "key", &key, &permit, out);
+                put_record(state, round ? NULL : batch, "key", &key, &permit, out);
             }
         }
     }
     permit_all_lites(state, out);
-    put(state, NULL, "secure", NULL, &(struct hm_permit){0}, out);
+    put_record(state, NULL, "secure", NULL, &(struct hm_permit){0}, out);
     tell_all(state, &(struct hm_name){.text = "the cluster"}, "is secure", out);
     hm_buf_printf(text, "The cluster is secure, with %zu of its %zu members\n", members->count,
                   before);
@@ -419,7 +421,7 @@ static void permit_key(struct hm_state *state, const struct hm_node_with_key *no
         return;
     }
     if (!hm_id_fits(&node->id, &node->key)) {
-        put(state, NULL, "id", &node->id, &(struct hm_permit){.by = node->key}, out);
+        put_record(state, NULL, "id", &node->id, &(struct hm_permit){.by = node->key}, out);
     }
     hm_role_set_add(roles, permit.roles, permit.roles_count);
     put_permit(state, &node->key, permit, roles, out);
@@ -515,8 +517,8 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
             hm_role_set_add(&roles, role,
                             !hm_roles_have(request->roles, request->roles_count, role->name.text));
         }
-        put(state, NULL, "secure", NULL,
-            &(struct hm_permit){.roles = roles.items, .roles_count = roles.count}, out);
+        put_record(state, NULL, "secure", NULL,
+                   &(struct hm_permit){.roles = roles.items, .roles_count = roles.count}, out);
     } else if (is_lite) {
         permit_lite(state, NULL,
                     &(struct hm_lite){request->node.id, request->name, request->node.addr}, out);
@@ -575,7 +577,7 @@ bool hm_state_limit_token(struct hm_state *state, struct hm_request_token *reque
     if (request->roles_count == 0) {
         hm_role_set_add(roles, maker.roles, maker.roles_count);
         request->roles = roles->items;
-        request->roles_count = hm_min(roles->count, HM_STATE_TOKEN_ROLES_MAX);
+        request->roles_count = hm_min(roles->count, TOKEN_ROLES_MAX);
     }
     const struct hm_label *more =
         HM_FIND(request->roles, request->roles_count, role,
@@ -596,8 +598,8 @@ void hm_state_note_token(struct hm_state *state, struct hm_bytes token, bool is_
     uint64_t index = out->index;
     snprintf(word, sizeof word, "token/%.*s", HM_TEXT(token));
     if (hm_state_is_secure(state) && is_made) {
-        put(state, NULL, word, NULL,
-            &(struct hm_permit){.by = hm_permits_key_of(&state->view, &state->origin)}, out);
+        put_record(state, NULL, word, NULL,
+                   &(struct hm_permit){.by = hm_permits_key_of(&state->view, &state->origin)}, out);
     } else if (hm_state_is_secure(state) &&
                hm_records_of(&state->view.records, HM_SCOPE_PERMITS, hm_bytes_of_text(word))) {
         hm_state_emit_record(state, HM_SCOPE_PERMITS, hm_bytes_of_text(word), NULL, out);
@@ -775,7 +777,7 @@ static void expose_secrets(struct hm_state *state, const struct hm_name *name, u
     const struct hm_records *records = &state->view.records;
     const struct hm_permit exposure = {.name = *name, .away_ms = state->time_ms};
     if (had & HAD_NGINX) {
-        put(state, NULL, "exposed/nginx", NULL, &exposure, out);
+        put_record(state, NULL, "exposed/nginx", NULL, &exposure, out);
         tell_exposed(records, "https", "order", "",
                      "It could read certificates that are renewed now, by a new account:", text);
         tell_exposed(records, "https", "site", "order",
@@ -784,7 +786,7 @@ static void expose_secrets(struct hm_state *state, const struct hm_name *name, u
                      text);
     }
     if (had & HAD_DNS) {
-        put(state, NULL, "exposed/dns", NULL, &exposure, out);
+        put_record(state, NULL, "exposed/dns", NULL, &exposure, out);
         tell_exposed(records, "dns_keys", "tsig", "",
                      "It could read TSIG keys; make others with `hivemind dns key`, also for "
                      "their partners:",
@@ -810,7 +812,7 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
         had |= roles_had(&key->permit);
         key->permit.revoked = true;
         key->permit.away_ms = state->time_ms;
-        put(state, NULL, "key", &key->id, &key->permit, out);
+        put_record(state, NULL, "key", &key->id, &key->permit, out);
     }
     remove_members(state, machine, text, out);
     if (text->size == 0) {
@@ -834,7 +836,7 @@ static void take_back(struct hm_state *state, struct machine *machine, struct hm
     HM_EACH(machine->keys, machine->count, key) {
         if (key->permit.away_ms == last_ms) {
             key->permit.revoked = false;
-            put(state, NULL, "key", &key->id, &key->permit, out);
+            put_record(state, NULL, "key", &key->id, &key->permit, out);
             hm_buf_printf(text, "%s at %s may join again, and does so by itself\n",
                           key->permit.name.text, HM_IP_TEXT(&key->permit.addr));
         }

@@ -19,10 +19,6 @@
 #define HM_PERMITS_MAX      16384u
 #define HM_PERMIT_ROLES_MAX 64u
 #define HM_LETTERS_MAX      256u
-/* The roles of a member, and the word "state" for one that carries that feed with role host alone.
- */
-#define HM_WANTED_MAX 17u
-
 /* A set of roles. */
 struct hm_role_set {
     struct hm_label items[HM_PERMIT_ROLES_MAX];

@@ -2,6 +2,9 @@
 
 #include "core/base/hash.h"
 #include "core/node/accidents/accidents.h"
+#include "core/node/shared/act_queue.h"
+#include "core/node/shared/generation.h"
+#include "core/node/shared/incoming_requests.h"
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/peers.h"

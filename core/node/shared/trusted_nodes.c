@@ -1,13 +1,17 @@
 #include "core/node/shared/trusted_nodes.h"
 
 #include "core/base/hash.h"
+#include "core/node/shared/act_queue.h"
+#include "core/node/shared/data_directory.h"
+#include "core/node/shared/generation.h"
 #include "core/node/shared/peers.h"
 #include "core/state/permits.h"
 
 #include <sodium.h>
 #include <string.h>
 
-#define CONTROLS_MAX 64u /* of HM_TRUSTED_MAX */
+#define TRUSTED_MAX  96u /* what message trusted_nodes holds */
+#define CONTROLS_MAX 64u /* of TRUSTED_MAX */
 
 /* ---- files ---- */
 
@@ -145,8 +149,8 @@ void hm_trust_renew(struct hm_node *node)
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_view *view = node->view;
-    struct hm_node_with_key nodes[HM_TRUSTED_MAX];
-    struct hm_peer consumers[HM_TRUSTED_MAX - CONTROLS_MAX];
+    struct hm_node_with_key nodes[TRUSTED_MAX];
+    struct hm_peer consumers[TRUSTED_MAX - CONTROLS_MAX];
     struct hm_trusted_nodes list = {
         .cluster = view->cluster, .date = {view->epoch, view->index}, .nodes = nodes};
     if (!node->trust->is_outdated || !node->control.state ||

@@ -8,8 +8,6 @@
 
 #include "core/node/shared/node_struct.h"
 
-#define HM_TRUSTED_MAX 96u
-
 struct hm_trust {
     struct hm_node_key key;
     struct hm_buf letter;           /* message signed_letter, which goes with joins; may be empty */
