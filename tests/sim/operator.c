@@ -197,6 +197,19 @@ static void allow_if_needed(struct cluster_node *leader, const struct cluster_no
     }
 }
 
+static void allow_devices(struct cluster_node *leader)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_label lite = {hm_name_of(HM_ROLE_LITE)};
+    struct hm_permit all;
+    if (hm_permits_find(hm_node_view(leader->node), "secure", NULL, &arena, &all) &&
+        all.roles_count == 0) {
+        cluster_ask(leader, CONNECTION,
+                    &HM_MSG(key_command, .what = HM_KEYS_ALLOW, .roles = &lite, .roles_count = 1,
+                            .timeout_ms = LOOK_MS));
+    }
+}
+
 /* Now and then revokes a node by mistake, and takes that back. A control node is spared where
  * others are lost or set up anew. */
 static void revoke_or_undo(struct cluster *cluster, struct cluster_node *leader)
@@ -236,6 +249,7 @@ static void look_at_keys(void *context, uint64_t, struct hm_bytes)
                         &HM_MSG(key_command, .what = HM_KEYS_SECURE, .timeout_ms = LOOK_MS));
             continue;
         }
+        allow_devices(leader);
         revoke_or_undo(cluster, leader);
         HM_EACH(cluster->nodes, cluster->count, node) {
             if (node->runs && leader->runs) {
