@@ -453,3 +453,22 @@ TEST(test_a_revoked_control_node_decides_nothing)
     do_on(&cluster, OTHER, &HM_MSG(emit, .name = hm_bytes_of_text("on"), .timeout_ms = 1000));
     finish(&cluster);
 }
+
+/* The third voter has failed. The quorum is back when that one is. */
+TEST(test_no_quorum_waits_for_a_revoked_voter)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t leader = leader_of(&cluster);
+    size_t failed = (leader + 1) % 3;
+    cluster.dead[failed] = true;
+    run_for(&cluster, 10000);
+    assert_null(member_with(&cluster, id_of(&cluster, failed)));
+    revoke_node(&cluster, (leader + 2) % 3);
+    run_for(&cluster, 5000);
+    cluster.dead[failed] = false;
+    run_for(&cluster, 15000);
+    assert_int_equal(members(&cluster, leader_of(&cluster)), 6);
+    assert_non_null(member_with(&cluster, id_of(&cluster, failed)));
+    finish(&cluster);
+}
