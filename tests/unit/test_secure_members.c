@@ -401,6 +401,8 @@ TEST(test_a_dns_server_leads_no_host_away)
     struct voice dns = voice_of(&cluster, DNS);
     assert_false(digest_counts(
         &cluster, dns, (struct hm_joined){.cluster = number, .generation = UINT64_C(1000) << 32}));
+    assert_false(digest_counts(
+        &cluster, dns, (struct hm_joined){.cluster = number, .generation = UINT64_C(1) << 32}));
     assert_true(digest_counts(&cluster, dns, (struct hm_joined){.cluster = number}));
     assert_false(digest_counts(&cluster, dns, (struct hm_joined){.cluster = number + 1}));
     finish(&cluster);

@@ -108,9 +108,12 @@ bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_peer *fr
         hm_joining_distrust(node, &from->addr);
         return false;
     }
-    /* A node that has just started knows no generation, but that it is no later than its list. */
-    bool is_same = node->generation ? digest->generation == node->generation
-                                    : digest->generation >> 32 <= node->trust->date.epoch;
+    /* A node that has just started knows no generation, but that it is no later than its list.
+     * Before any recovery the generation is 0. */
+    uint64_t epoch = digest->generation >> 32;
+    bool is_same =
+        digest->generation == node->generation ||
+        (!node->generation && epoch > HM_EPOCH_FIRST && epoch <= node->trust->date.epoch);
     bool takes = sender && !node->is_revoked && hm_joining_is_unanswered(node) &&
                  digest->cluster == node->cluster && is_same;
     node->trust->is_confirmed = node->trust->is_confirmed && !takes;
