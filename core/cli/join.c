@@ -144,7 +144,7 @@ static enum standing look_here(const struct hm_token *token, const struct hm_nam
                    : access(HM_SETUP_FILE, F_OK) == 0 && !hm_setup_is_outside() ? JOINED
                                                                                 : HALF;
     }
-    if (standing == JOINED && name->size && hm_setup_is_member(&who) &&
+    if ((standing == JOINED || standing == HALF) && name->size && hm_setup_is_member(&who) &&
         strcasecmp(hm_buf_text(&who), name->text) != 0) {
         standing = RENAMED;
     }

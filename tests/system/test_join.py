@@ -453,7 +453,9 @@ def test_a_lost_control_node_is_replaced():
         # A machine that takes the place of a silent voter does not wait for it.
         first.cut_power()
         until("it is found gone", lambda: len(controls(third)) == 2, 60)
-        assert "waits" not in lost.run("hivemind role add control").stdout
+        said = lost.run("hivemind role add control").stdout
+        assert "waits" not in said, said
+        third.run(re.search("hivemind allow m2 control", said)[0])
         until("it votes", lambda: voters(third) == [lost.address, third.address, fourth.address])
 
         third.run("systemctl kill --signal STOP hivemind")  # it cannot say what only a restart takes over
@@ -475,7 +477,7 @@ def test_life_of_keys():
             return sorted(m["name"] for m in read(host, "members --all")["members"])
 
         def await_verdict(host, text):
-            until(text, lambda: text in host.run("hivemind status", check=False).stdout, 60)
+            until(text, lambda: text in host.run("hivemind status", check=False).stdout, 30)
 
         first.run("hivemind init")
         second.run(f"hivemind join --no-control {token()} && hivemind announce web 8080")
@@ -513,6 +515,7 @@ def test_life_of_keys():
         assert "each other machine needs `hivemind join TOKEN`" in first.run("hivemind init --restore /root/backup").stdout
         for host in second, third:
             host.run(f"hivemind join {token()}")
+        assert len({read(host, "status")["facts"]["epoch"] for host in (first, second, third)}) == 1
         until("all are back", lambda: names() == everybody and "web" in first.run("hivemind services").stdout)
 
         # A machine that was revoked restores the cluster with the key of the backup, and with none of its own.

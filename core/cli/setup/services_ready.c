@@ -133,7 +133,9 @@ bool hm_setup_is_outside(void)
         return false;
     }
     enum hm_status status = ask_verdict(&plan, &why);
-    return plan.cluster ? status == HM_NOT_FOUND || status == HM_DENIED || hm_setup_is_cut_off()
+    bool may_be_member = status != HM_UNREACHABLE && status != HM_NAME_TAKEN;
+    return plan.cluster ? status == HM_NOT_FOUND || status == HM_DENIED ||
+                              (may_be_member && hm_setup_is_cut_off())
                         : plan.outside && (plan.lost || access(HM_SETUP_SECRET, F_OK) != 0);
 }
 
