@@ -33,12 +33,15 @@ static uint64_t number_of(uint64_t generation)
 
 /* Is this node known at this address already, as one with rights or from the configuration? Only
  * then is it asked itself: a host could let this node into a cluster of its own, and so is asked
- * only when nobody else answers. */
+ * only when nobody else answers. A node with the key of a control node, as after a restore, is
+ * asked at any address: its answer has to be signed. */
 static bool is_known(const struct hm_node *node, const struct hm_peer *peer)
 {
     hm_ms silent_since = node->follow_recovery->silent_since;
     const struct hm_member *member = hm_members_find(&node->view->members, &peer->id);
-    return (member && hm_addr_equal(&member->addr, &peer->addr) &&
+    struct hm_id key = hm_key_id_in(&peer->id);
+    return hm_trust_is_control(node, &key) ||
+           (member && hm_addr_equal(&member->addr, &peer->addr) &&
             (hm_permissions_has_rights(node, &peer->id) ||
              (silent_since && node->now >= silent_since + SILENT_MS))) ||
            HM_FIND(node->config.join, node->config.join_count, addr,
