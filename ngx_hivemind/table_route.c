@@ -24,8 +24,8 @@ enum route_word {
 
 enum endpoint_word {
     ENDPOINT_IP,       /* four words, network order */
-    ENDPOINT_PORT = 4, /* port, family << 16, removed << 20, located << 21, unseen << 22,
-                          sites << 23, state << 24 */
+    ENDPOINT_PORT = 4, /* port, family << 16, closed << 19, removed << 20, located << 21,
+                          unseen << 22, sites << 23, state << 24 */
     ENDPOINT_WEIGHT,   /* weight, failing << 16: release 0.6 refuses more bits in the word above */
     ENDPOINT_BEFORE,
     ENDPOINT_HOST, /* offset within the route; behind the name are the location, if any, and the
@@ -204,6 +204,10 @@ void hm_route_put_service(struct hm_buf *out, const struct hm_name *name,
         *sum += endpoint.weight;
         ++*words_at(&pen, ROUTE_COUNTS + endpoint.state);
         put_endpoint(&pen, i, &endpoint, before);
+        /* Release 0.6 reads the saved table, but not its rules. It takes the bit `closed` for an
+         * invalid family, and so sends no visitor to a service that has rules. */
+        *words_at(&pen, ROUTE_WORDS + i * ENDPOINT_WORDS + ENDPOINT_PORT) |=
+            (uint32_t)(draft->rules.size > 0) << 19;
     }
     hm_free((void *)sorted);
     end_words(&pen);
@@ -333,7 +337,7 @@ bool hm_route_endpoint(const struct hm_route *route, uint32_t number, struct hm_
     }
     const uint8_t *at = route->data + (ROUTE_WORDS + (size_t)number * ENDPOINT_WORDS) * WORD;
     uint32_t port = word_at(at, ENDPOINT_PORT), weight = word_at(at, ENDPOINT_WEIGHT);
-    uint32_t family = port >> 16 & 0xf, state = port >> 24;
+    uint32_t family = port >> 16 & 7, state = port >> 24;
     uint32_t host = word_at(at, ENDPOINT_HOST), host_size = word_at(at, ENDPOINT_HOST_SIZE);
     uint32_t location_size = port >> 21 & 1 ? sizeof out->location : 0;
     if ((family != 4 && family != 6) || state >= HM_TABLE_STATES || host_size > HM_NAME_MAX ||

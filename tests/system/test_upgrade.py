@@ -242,6 +242,16 @@ def test_sites_beside_an_older_nginx():
         for proxy in old, new:
             until("the site is served", lambda proxy=proxy: proxy.get(INTRA) == "200 intra", 60)
             assert proxy.get(INTRA, X_Forwarded_For=VISITOR) == "403"
+
+        # The cluster refuses an nginx that goes back now, so it stays with the table that the newer one has saved.
+        old.stop()
+        old.values["module"] = module
+        old.start()
+        until("it serves that table", lambda: old.get(SHOP) == "200 shop")
+        assert old.get(INTRA, X_Forwarded_For=VISITOR) == "502"
+        old.stop()
+        old.values["module"] = new.values["module"]
+        old.start()
         committed(host, "shop", shop, "--vhost", SHOP, "--inside")
 
 
