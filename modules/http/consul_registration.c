@@ -1,5 +1,6 @@
 #include "modules/http/consul_registration.h"
 
+#include "core/conf/networks.h"
 #include "core/conf/value.h"
 #include "core/io/interface_addresses.h"
 #include "core/show/show.h"
@@ -126,6 +127,14 @@ static void read_tags(const json_t *body, struct hm_http_registration *out,
         const char *text = json_string_value(value);
         snprintf(tag, sizeof tag, HM_HTTP_CONSUL_META "%s=%s", key, text ? text : "");
         add_tag(out, tag, refusal);
+    }
+    /* The host refuses this, too, but only after the former service of the ID was withdrawn. */
+    HM_LOCAL(hm_buf, list);
+    if (hm_tags_only(out->announce.tags, out->announce.tags_count, &list) &&
+        hm_networks_find(hm_buf_view(&list), NULL) != HM_LISTED_INVALID) {
+        refuse(refusal, 400,
+               "the tag " HM_ONLY_TAG " needs a virtual host, and Consul's API gives none: "
+               "announce the site by `hivemind announce --inside`");
     }
 }
 

@@ -377,6 +377,12 @@ def test_bad_registrations():
         assert api.refusal("PUT", "/v1/agent/check/update/x", "[]")[0] == 400
         assert api.get("/v1/agent/services") == {}
 
+        # The service that has the ID stays when its successor is refused.
+        put(api, "service/register", {"Name": "web", "Port": 80, "Tags": ["only=europe"]})
+        found = api.refusal("PUT", "/v1/agent/service/register", {"Name": "web", "Port": 81, "Tags": ["only=inside"]})
+        assert found[0] == 400 and "needs a virtual host" in found[1], found
+        assert [service["Port"] for service in api.get("/v1/agent/services").values()] == [80]
+
 
 def test_tokens():
     with Cluster() as cluster:
