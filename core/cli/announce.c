@@ -218,7 +218,8 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
     own->announce.timeout_ms = given->options.timeout_ms;
     uint32_t sites = own->announce.vhosts_count - own->redirects;
     if (own->redirects && (sites == 0 || own->vhosts->name.data[0] == '*')) {
-        argp_error(state, "--redirect needs --vhost: the site that visitors are led to");
+        argp_error(state, "--redirect needs --vhost: the site that visitors are led to, which is "
+                          "the first one and no wildcard");
     }
     if (hm_given_option(given, KEY_INSIDE) && sites == 0) {
         argp_error(state, "--inside needs --vhost: it closes sites at nginx, and not the port");
