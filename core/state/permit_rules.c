@@ -11,7 +11,6 @@
 
 #define BATCH_MAX       256u /* changes in one event */
 #define TOKEN_ROLES_MAX 8u   /* what a request for a token holds */
-#define NAMED_MAX       8u   /* nodes that the answer to a revocation names */
 
 /* ---- writing records ---- */
 
@@ -346,7 +345,7 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
     size_t before = members->count;
     for (size_t i = members->count; i > 0; i--) {
         if (!SHOWN(members->items[i - 1])) {
-            if (before - members->count < NAMED_MAX) {
+            if (before - members->count < HM_PERMITS_NAMED_MAX) {
                 hm_buf_printf(text, "%s is put out\n", members->items[i - 1]->name.text);
             }
             hm_state_remove_member(state, &members->items[i - 1]->id, HM_GOING_FAILED, out);
@@ -680,15 +679,16 @@ static void remove_members(struct hm_state *state, const struct machine *machine
         const struct hm_member *member = members->items[i - 1];
         struct hm_id key = hm_permits_key_of(&state->view, &member->id);
         if (is_of(machine, &key)) {
-            if (count++ < NAMED_MAX) {
+            if (count++ < HM_PERMITS_NAMED_MAX) {
                 hm_buf_printf(text, "%s at %s is out\n", member->name.text,
                               HM_IP_TEXT(&member->addr));
             }
             hm_state_remove_member(state, &member->id, HM_GOING_LEFT, out);
         }
     }
-    if (count > NAMED_MAX) {
-        hm_buf_printf(text, "So are %zu more members with the same key\n", count - NAMED_MAX);
+    if (count > HM_PERMITS_NAMED_MAX) {
+        hm_buf_printf(text, "So are %zu more members with the same key\n",
+                      count - HM_PERMITS_NAMED_MAX);
     }
 }
 
@@ -730,43 +730,16 @@ static void end_its_tokens(struct hm_state *state, const struct machine *machine
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
         struct hm_id key;
         if (hm_permits_read(state->view.records.items[i], &arena, &permit, &key) &&
-            !permit.revoked && is_of(machine, &permit.by) && count++ < NAMED_MAX) {
+            !permit.revoked && is_of(machine, &permit.by) && count++ < HM_PERMITS_NAMED_MAX) {
             struct hm_name word = word_for(state, &key, &permit.name);
             hm_buf_printf(text, "It has let %s at %s in; if you did not: `hivemind revoke %s`\n",
                           permit.name.text, HM_IP_TEXT(&permit.addr), word.text);
         }
     }
-    if (count > NAMED_MAX) {
+    if (count > HM_PERMITS_NAMED_MAX) {
         hm_buf_printf(text, "It has let %zu more in: `hivemind members --all`\n",
-                      count - NAMED_MAX);
+                      count - HM_PERMITS_NAMED_MAX);
     }
-}
-
-/* Appends a line with the first word of each record whose key begins with `kind`, unless there is a
- * record with the word `unless` in its place. */
-static void tell_exposed(const struct hm_records *records, const char *scope, const char *kind,
-                         const char *unless, const char *line, struct hm_buf *text)
-{
-    struct hm_range all = hm_records_range(records, scope);
-    struct hm_bytes last = {0};
-    size_t count = 0;
-    for (size_t i = all.first; i < all.end; i++) {
-        HM_LOCAL(hm_buf, other);
-        struct hm_bytes rest = records->items[i]->key, first = hm_text_word(&rest);
-        struct hm_bytes name = hm_text_word(&rest);
-        hm_buf_printf(&other, "%s %.*s", unless, HM_TEXT(name));
-        if (hm_text_is(first, kind) && !hm_bytes_equal(name, last) &&
-            !hm_records_of(records, scope, hm_buf_view(&other))) {
-            if (count++ < NAMED_MAX) {
-                hm_buf_printf(text, "%s %.*s", count == 1 ? line : "", HM_TEXT(name));
-            }
-            last = name;
-        }
-    }
-    if (count > NAMED_MAX) {
-        hm_buf_printf(text, " and %zu more", count - NAMED_MAX);
-    }
-    hm_buf_append_text(text, count ? "\n" : "");
 }
 
 /* Has the nodes of roles nginx and dns replace their secrets (core/roles/shared_secret.h), and says
@@ -778,23 +751,27 @@ static void expose_secrets(struct hm_state *state, const struct hm_name *name, u
     const struct hm_permit exposure = {.name = *name, .away_ms = state->time_ms};
     if (had & HAD_NGINX) {
         put_record(state, NULL, "exposed/nginx", NULL, &exposure, out);
-        tell_exposed(records, "https", "order", "",
-                     "It could read certificates that are renewed now, by a new account:", text);
-        tell_exposed(records, "https", "site", "order",
-                     "It could read added certificates; get others with new private keys, and "
-                     "`hivemind https add` them:",
-                     text);
+        hm_permits_tell_exposed(
+            records, "https", "order", "",
+            "It could read certificates that are renewed now, by a new account:", text);
+        hm_permits_tell_exposed(
+            records, "https", "site", "order",
+            "It could read added certificates; get others with new private keys, and "
+            "`hivemind https add` them:",
+            text);
     }
     if (had & HAD_DNS) {
         put_record(state, NULL, "exposed/dns", NULL, &exposure, out);
-        tell_exposed(records, "dns_keys", "tsig", "",
-                     "It could read TSIG keys; make others with `hivemind dns key`, also for "
-                     "their partners:",
-                     text);
-        tell_exposed(records, "dns_keys", "dnssec", "",
-                     "It could read the keys of signed zones, which get others; in two hours "
-                     "`hivemind dns roll ZONE` prints the DS record for the parent zone:",
-                     text);
+        hm_permits_tell_exposed(
+            records, "dns_keys", "tsig", "",
+            "It could read TSIG keys; make others with `hivemind dns key`, also for "
+            "their partners:",
+            text);
+        hm_permits_tell_exposed(
+            records, "dns_keys", "dnssec", "",
+            "It could read the keys of signed zones, which get others; in two hours "
+            "`hivemind dns roll ZONE` prints the DS record for the parent zone:",
+            text);
     }
     if (had & HAD_DC) {
         hm_buf_append_text(text, "It had the federation key: change that in all data centres\n");
@@ -843,6 +820,27 @@ static void take_back(struct hm_state *state, struct machine *machine, struct hm
     }
 }
 
+/* A name means no single machine if a member has it, and so had an earlier key that is not revoked,
+ * as that of a replaced disk. A key that the machine has let in itself is part of the machine. */
+static bool refuses_name(const struct hm_state *state, const struct hm_name *name,
+                         const struct machine *machine, struct hm_outcome *out)
+{
+    const struct hm_member *member = hm_members_find_name(&state->view.members, name);
+    struct hm_id key = member ? hm_permits_key_of(&state->view, &member->id) : (struct hm_id){{0}};
+    const struct machine_key *earlier =
+        HM_FIND(machine->keys, machine->count, one,
+                member && !hm_id_equal(&one->id, &key) && !hm_id_equal(&one->permit.by, &key) &&
+                    hm_name_equal_nocase(&one->permit.name, name));
+    if (earlier) {
+        hm_state_refuse(out, HM_CONFLICT,
+                        "two keys have had this name: `hivemind revoke %s` puts out the one that "
+                        "was at %s, and `hivemind revoke %s` the member of today",
+                        HM_ID_TEXT(&earlier->id), HM_IP_TEXT(&earlier->permit.addr),
+                        HM_ID_TEXT(&key));
+    }
+    return earlier != NULL;
+}
+
 void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *request,
                       struct hm_outcome *out)
 {
@@ -870,6 +868,9 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
                                       : "no node %s is known, or it is revoked already: `hivemind "
                                         "members --all` and `hivemind events` have the names",
                         name);
+        return;
+    }
+    if (!request->undo && refuses_name(state, &request->name, &machine, out)) {
         return;
     }
     if (is_of(&machine, &own)) {

@@ -170,6 +170,22 @@ TEST(test_a_revocation_ends_all_ids_and_names_of_a_machine)
     free_state(state);
 }
 
+TEST(test_the_name_of_a_replaced_machine_does_not_end_its_successor)
+{
+    struct hm_state *state = secured();
+    struct hm_id earlier = key_id(2);
+    admit(state, 2, 2, "h2");
+    decide(state, &HM_MSG(request_leave, node_id(2, 2)));
+    admit(state, 3, 3, "h2");
+    struct hm_outcome refusal = revoke_name(state, "h2", false);
+    assert_int_equal(refusal.status, HM_CONFLICT);
+    assert_non_null(strstr(refusal.reason, HM_ID_TEXT(&earlier)));
+    assert_true(says(revoke_name(state, HM_ID_TEXT(&earlier), false), "stays out"));
+    assert_non_null(find(state, node_id(3, 3)));
+    assert_true(says(revoke_name(state, "h2", false), "h2 at 10.0.0.3 is out"));
+    free_state(state);
+}
+
 /* An intruder lets a second key in, which says that it is c1, set up again at its address. */
 TEST(test_no_key_hides_under_the_name_of_another)
 {
