@@ -222,6 +222,16 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
     bool was_put_aside = rejoins && !identified;
     enum hm_status status = was_put_aside ? take_identity(node, rejoins->content, error) : HM_OK;
     if (status == HM_OK && hm_trust_has_lost_key(node)) {
+        const struct hm_trust *trust = node->trust;
+        if (journal && !HM_FIND(trust->nodes, trust->count, one,
+                                one->control && !hm_id_equal(&one->key, &trust->owner))) {
+            hm_buf_printf(error, "file " HM_NODE_KEY_FILE " is gone, or has another key, and no "
+                                 "other control node could let this one in: copy the file from "
+                                 "the daily backup, /var/backups/hivemind, for the node's user; "
+                                 "without a copy move the directory away, and see `hivemind help "
+                                 "restore`");
+            return HM_DAMAGED;
+        }
         if (journal) {
             hm_buf_printf(error, "file " HM_NODE_KEY_FILE " is gone, or has another key: the node "
                                  "joins with a new one, without its control data");

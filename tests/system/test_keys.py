@@ -137,6 +137,16 @@ def test_secure():
 def test_key_files():
     with Secure() as cluster:
         c1 = cluster.found()
+
+        # The only control node keeps its data for the day when the key is back.
+        c1.stop()
+        saved = (c1.data / "node.key").rename(c1.data.parent / "saved")
+        c1.start()
+        until("it says so", lambda: c1.logged("node.key is gone"))
+        assert c1.logged("copy the file from the daily backup") and c1.wait() != 0
+        saved.rename(c1.data / "node.key")
+        until("it is back", c1.start().is_healthy)
+
         c2, c3, host = (cluster.admit(*what) for what in (("c2", "control"), ("c3", "control"), ("h1", "host")))
         until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
         assert (host.data / "node.key").stat().st_mode & 0o077 == 0
