@@ -11,6 +11,7 @@
 #include "core/node/control/founding.h"
 #include "core/node/control/recovery.h"
 #include "core/node/logs/named_logs.h"
+#include "core/node/member/follow_recovery.h"
 #include "core/node/member/follow_trust.h"
 #include "core/node/member/joining.h"
 #include "core/node/member/known_members.h"
@@ -176,7 +177,13 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
                  "the new is here");
         return HM_NOT_READY;
     }
-    if (is_outside(node, text, size)) {
+    if (hm_follow_recovery_text(node, text, size)) {
+        return HM_NOT_READY;
+    }
+    /* A role that waits gets no state, so its copy on the disk stays stale until it is allowed. */
+    HM_LOCAL(hm_buf, roles);
+    bool waits = node->phase == HM_PHASE_MEMBER && hm_follow_trust_waits(node, &roles);
+    if (!waits && is_outside(node, text, size)) {
         return HM_NOT_READY;
     }
     if (node->control.raft && !hm_raft_has_quorum(node->control.raft, node->now)) {
@@ -187,12 +194,11 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
         }
         return HM_NO_QUORUM;
     }
-    HM_LOCAL(hm_buf, waits);
-    if (hm_follow_trust_waits(node, &waits)) {
+    if (waits) {
         snprintf(text, size,
                  "%s gets role%s when this is run on a control node: hivemind allow %s%s",
-                 node->config.name.text, hm_buf_text(&waits), node->config.name.text,
-                 hm_buf_text(&waits));
+                 node->config.name.text, hm_buf_text(&roles), node->config.name.text,
+                 hm_buf_text(&roles));
         return HM_NOT_READY;
     }
     if (role) {

@@ -47,6 +47,17 @@ def test_roles_wait():
         until("it waits again", lambda: "hivemind allow h1 store" in said(host))
 
 
+def test_role_that_waits_beside_its_former_state():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        host = cluster.admit("h1", "host, store")
+        set_roles(host, "host")
+        until("it is given up", lambda: roles_of(c1, "h1") == ["host"])
+        set_roles(host, "host, store")
+        allow_what_it_says(c1, host)
+        until("it has it", host.is_healthy)
+
+
 def test_token_in_the_configuration():
     """A container without a lasting disk has a new key at each start."""
     with Secure() as cluster:
@@ -205,6 +216,34 @@ def test_without_control_nodes():
         host.ask("announce", "shop", "8081", "--timeout", "1s")
         d1.start()
         until("both serve it", lambda: is_served(d1, "shop") and is_served(d2, "shop"))
+
+
+def test_nodes_that_do_not_follow_a_restore_say_so():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        early = cluster.admit("h1", "host")
+        backup, key = c1.data.parent / "backup", (c1.data / "node.key").read_bytes()
+        done(c1, "control backup", str(backup))
+        late = cluster.admit("h2", "host")
+
+        def restore(with_key):
+            c1.kill()
+            shutil.rmtree(c1.data)
+            c1.data.mkdir(mode=0o700)
+            if with_key:
+                (c1.data / "node.key").write_bytes(key)
+                (c1.data / "node.key").chmod(0o600)
+            restored = hivemind("control", "restore", backup, "-c", c1.file, "--yes")
+            assert restored.returncode == 0, restored
+            until("it is restored", c1.start().is_healthy)
+
+        restore(with_key=False)
+        until("it says what to do", lambda: "hivemind join TOKEN" in said(early))
+        restore(with_key=True)
+        until("it follows", lambda: early.logged("control plane recovered") and early.is_healthy())
+        assert "hivemind join TOKEN" in said(late)
+        until("it is allowed", lambda: c1.ask("allow", "h2", "host").returncode == 0)
+        until("it is in", lambda: "h2" in c1.members() and late.is_healthy())
 
 
 def test_letters():

@@ -13,6 +13,8 @@
 #include "core/node/shared/peers.h"
 #include "core/node/shared/trusted_nodes.h"
 
+#include <stdio.h>
+
 #define ASK_EVERY_MS 500u
 #define DOUBT_MS     5000u /* delay after an answer without a newer generation */
 #define SILENT_MS    2000u /* after that the control plane may be on a machine that was a host */
@@ -24,6 +26,9 @@ struct hm_follow_recovery {
     hm_ms ask_at;       /* the next join is sent no earlier */
     hm_ms resolve_at;   /* names under join: are looked up again no earlier */
     hm_ms silent_since; /* nobody has answered since then; 0: the last question was answered */
+    /* Who has last answered such a join, and in which generation. */
+    struct hm_addr answered_by;
+    uint64_t answered_in;
 };
 
 static uint64_t number_of(uint64_t generation)
@@ -180,11 +185,41 @@ static void follow_generation(struct hm_node *node, const struct hm_joined *dige
     tell_forgotten(node, neighbours, count);
 }
 
+static bool was_asked_for(const struct hm_follow_recovery *following, uint64_t call)
+{
+    return following->first_call && call >= following->first_call && call <= following->call;
+}
+
+void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_peer *from,
+                                    const struct hm_joined *digest)
+{
+    if (hm_trust_is_secure(node) && was_asked_for(node->follow_recovery, digest->call) &&
+        digest->cluster == node->cluster &&
+        (digest->status == HM_OK || digest->status == HM_REMOVED)) {
+        node->follow_recovery->answered_by = from->addr;
+        node->follow_recovery->answered_in = digest->generation;
+    }
+}
+
+bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size)
+{
+    const struct hm_follow_recovery *following = node->follow_recovery;
+    if (node->phase != HM_PHASE_MEMBER ||
+        number_of(following->answered_in) <= number_of(node->generation)) {
+        return false;
+    }
+    snprintf(
+        text, size,
+        "stale: the control plane was restored at %s, and does not know the key of this node, "
+        "or has none that this node knows: `hivemind join TOKEN` here, with a token from there",
+        HM_ADDR_TEXT(&following->answered_by));
+    return true;
+}
+
 bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_joined *digest)
 {
     struct hm_follow_recovery *following = node->follow_recovery;
-    bool asked = following->first_call && digest->call >= following->first_call &&
-                 digest->call <= following->call;
+    bool asked = was_asked_for(following, digest->call);
     following->silent_since = asked ? 0 : following->silent_since;
     /* The control node that was asked for a fresh slice may have been recovered since. */
     bool fresh = node->slices->fresh_at != HM_NEVER && digest->call == node->slices->fresh_call;

@@ -15,3 +15,9 @@ bool hm_follow_recovery_on_refusal(struct hm_node *node, const struct hm_peer *f
 /* If the digest is from a newer generation that has let this node in, the node follows it. True:
  * nothing else is to be done with the digest. */
 bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_joined *digest);
+/* Notes any answer to a join, also one that the node does not believe, for the function below. */
+void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_peer *from,
+                                    const struct hm_joined *digest);
+/* The verdict of a member of a secure cluster that has asked a newer generation and does not follow
+ * it: it is not let in there, or does not believe that control node. False: that is not so. */
+bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size);
