@@ -106,5 +106,7 @@ void hm_close(int fd)
 
 void hm_wipe(void *memory, size_t size)
 {
-    explicit_bzero(memory, size);
+    if (size) { /* an empty buffer has no memory */
+        explicit_bzero(memory, size);
+    }
 }
