@@ -23,7 +23,7 @@ from rights import needs
 
 # Every group of commands, by the words that lead to it, and what is in it.
 GROUPS = {
-    (): ["init", "join", "token", "role", "run", "dev", "check-config", "keygen", "status", "members", "services",
+    (): ["init", "join", "token", "allow", "revoke", "role", "run", "dev", "check-config", "keygen", "status", "members", "services",
          "events", "emit", "announce", "withdraw", "drain", "undrain", "log", "control", "names",
           "leave", "forget", "doctor", "metrics", "schema", "protocol", "https", "dc", "dns", "http",
           "store", "vip"],
@@ -31,7 +31,7 @@ GROUPS = {
     ("role",): ["list", "add", "remove"],
     ("log",): ["create", "list", "delete", "append", "session", "read", "follow", "members", "add",
                "remove", "transfer", "snapshot"],
-    ("control",): ["status", "found", "backup", "restore", "recover", "rejoin"],
+    ("control",): ["status", "found", "secure", "backup", "restore", "recover", "rejoin"],
     ("names",): ["register", "check", "release", "list"],
     ("dns",): ["zones", "forget", "commit", "add", "set", "remove", "list", "import", "export", "serial",
               "transfer", "notify", "query", "key add",
