@@ -1,7 +1,9 @@
 /* What members of a secure cluster can say that were broken into, before and after `revoke`
  * (docs/INTRUDERS.md). test_permissions.c has the same for open clusters. */
 #include "core/node/accidents/accidents.h"
+#include "core/node/consumer/first_copy.h"
 #include "core/node/control/recovery.h"
+#include "core/node/shared/node_permissions.h"
 #include "tests/unit/secure_world.h"
 
 static struct hm_label control = {{7, "control"}};
@@ -420,6 +422,73 @@ TEST(test_a_revoked_dns_server_tells_nothing)
     assert_false(push_counts(&cluster, revoked, OTHER));
     assert_false(
         digest_counts(&cluster, revoked, (struct hm_joined){.cluster = cluster.nodes[0]->cluster}));
+    finish(&cluster);
+}
+
+/* Tells the DNS server the next event of a feed, as the other one. */
+static void tell_event(struct cluster *cluster, uint8_t feed, const struct hm_message *message)
+{
+    HM_LOCAL(hm_buf, body);
+    const struct hm_view *view = view_of(cluster, DNS);
+    hm_message_encode(&body, message);
+    say(cluster, DNS, voice_of(cluster, OTHER_DNS),
+        &HM_MSG(feed_event, .feed = feed,
+                .event = {.index = hm_max(view->index + 1, FORGED_INDEX),
+                          .epoch = view->epoch,
+                          .members_position = view->members_position + 1,
+                          .state_position = view->state_position + 1,
+                          .body = hm_buf_view(&body)}));
+}
+
+/* The other DNS server says that all control nodes have left, and so many things more that the
+ * events of its revocation seem old. It can also make its victim begin a bootstrap, and not answer.
+ */
+static void hide_control_nodes(bool bootstraps)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice revoked = voice_of(&cluster, OTHER_DNS);
+    struct hm_member member = *member_with(&cluster, revoked.id);
+    member.roles = &control;
+    member.roles_count = 1;
+    tell_event(&cluster, HM_FEED_MEMBERS, &HM_MSG(member_changed, member));
+    for (size_t i = 0; i < 20; i++) {
+        tell_event(&cluster, HM_FEED_MEMBERS,
+                   &HM_MSG(member_left, *member_with(&cluster, id_of(&cluster, i % 3))));
+        assert_true(event_counts(&cluster, revoked) || i > 0);
+    }
+    assert_int_equal(view_of(&cluster, DNS)->members.count, 4);
+    if (bootstraps) {
+        cluster.dead[OTHER_DNS] = true;
+        hm_bootstrap_start(cluster.nodes[DNS], true);
+    }
+    revoke_node(&cluster, OTHER_DNS);
+    run_for(&cluster, 130000);
+    assert_null(hm_members_find(&view_of(&cluster, DNS)->members, &revoked.id));
+    assert_int_equal(view_of(&cluster, DNS)->members.count, 6);
+    assert_int_equal(view_of(&cluster, DNS)->records.count, view_of(&cluster, 0)->records.count);
+    finish(&cluster);
+}
+
+TEST(test_false_events_do_not_hide_the_control_nodes)
+{
+    hide_control_nodes(false);
+    hide_control_nodes(true);
+}
+
+TEST(test_a_false_record_makes_no_control_node)
+{
+    HM_LOCAL(hm_buf, key);
+    HM_LOCAL(hm_buf, value);
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_id intruder = id_of(&cluster, HOST);
+    hm_buf_printf(&key, "id/%s", HM_ID_TEXT(&intruder));
+    hm_message_encode(&value, &HM_MSG(permit, .by = key_of(&cluster, 0)->id));
+    tell_event(&cluster, HM_FEED_STATE,
+               &HM_MSG(record_changed, .change = {hm_name_of(HM_SCOPE_PERMITS), hm_buf_view(&key),
+                                                  true, hm_buf_view(&value)}));
+    assert_false(hm_permissions_is_control(cluster.nodes[DNS], &intruder));
     finish(&cluster);
 }
 

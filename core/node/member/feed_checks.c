@@ -6,7 +6,7 @@
 #include "core/node/member/known_members.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/node_permissions.h"
-#include "core/node/shared/peers.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #define CHECK_MS  60000u
 #define STRICT_MS 3600000u
@@ -22,10 +22,13 @@ struct hm_feed_checks {
     hm_ms check_at;
 };
 
-/* Only copies of the state are checked: hosts have their own way to notice false members. */
-static bool is_checked(const struct hm_node *node)
+/* Only copies of the state are checked: hosts have their own way to notice false members. In a
+ * secure cluster the members are checked during a bootstrap, too, which false ones can hold up. */
+static bool is_checked(const struct hm_node *node, uint8_t number)
 {
-    return node->consumes && !node->is_control && node->bootstrap->retry_at == HM_NEVER;
+    return node->consumes && !node->is_control &&
+           (node->bootstrap->retry_at == HM_NEVER ||
+            (number == HM_FEED_MEMBERS && hm_trust_is_secure(node)));
 }
 
 static void ask_control(struct hm_node *node, uint8_t number, const struct hm_peer *control)
@@ -43,7 +46,7 @@ static void tick_checks(struct hm_node *node)
 {
     struct hm_feed_checks *checks = node->feed_checks;
     struct hm_peer control;
-    if (node->now < checks->check_at || !is_checked(node)) {
+    if (node->now < checks->check_at || !is_checked(node, HM_FEED_MEMBERS)) {
         return;
     }
     bool begins = checks->check_at == 0;
@@ -51,17 +54,19 @@ static void tick_checks(struct hm_node *node)
     if (begins) {
         return;
     }
-    for (uint8_t i = 0; i < HM_FEED_COUNT && hm_peers_pick_control(node, 0, &control); i++) {
+    for (uint8_t i = 0; i < HM_FEED_COUNT && hm_trust_pick_control(node, &control); i++) {
         if (checks->items[i].ahead == 0) {
             checks->items[i].known = node->feeds[i].place;
         }
-        ask_control(node, i, &control);
+        if (is_checked(node, i)) {
+            ask_control(node, i, &control);
+        }
     }
 }
 
 static hm_ms checks_deadline(const struct hm_node *node)
 {
-    return is_checked(node) ? node->feed_checks->check_at : HM_NEVER;
+    return is_checked(node, HM_FEED_MEMBERS) ? node->feed_checks->check_at : HM_NEVER;
 }
 
 static void begin_anew(struct hm_node *node, uint8_t number)
@@ -85,7 +90,7 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
 {
     struct feed_check *check = &node->feed_checks->items[range->feed];
     struct hm_feed *feed = &node->feeds[range->feed];
-    if (!is_checked(node) || !hm_permissions_is_control(node, &from->id)) {
+    if (!is_checked(node, range->feed) || !hm_permissions_is_control(node, &from->id)) {
         return;
     }
     check->ahead = hm_feed_is_ahead(check->known, range->latest) ? check->ahead + 1 : 0;

@@ -77,7 +77,8 @@ static void tick_fresh_slice(struct hm_node *node)
     }
     hm_ms wait = seldom ? FRESH_SELDOM_MS : FRESH_AGAIN_MS;
     node->slices->fresh_at = node->now + wait + hm_random_below(&node->random, wait);
-    if (hm_peers_pick_control(node, 0, &control)) {
+    if (node->now < node->strict_until ? hm_trust_pick_control(node, &control)
+                                       : hm_peers_pick_control(node, 0, &control)) {
         control = hm_moved_voters_whereabouts(node, &control);
         node->slices->fresh_call = hm_joining_ask(node, &control);
     }

@@ -377,7 +377,11 @@ bool hm_permissions_is_control(const struct hm_node *node, const struct hm_id *i
         /* A control node also goes by its log, where the list may not know of a voter yet. Any key
          * could have asked for the random id of a voter that was lost. */
         struct hm_id key = hm_trust_key_of(node, id);
-        return hm_trust_is_control(node, &key) ||
+        /* Other nodes do not go by the record of a random id, which may be false. */
+        bool is_sure =
+            node->is_control || hm_id_fits(id, &key) ||
+            HM_FIND(node->trust->nodes, node->trust->count, one, hm_id_equal(&one->id, id));
+        return (is_sure && hm_trust_is_control(node, &key)) ||
                (hm_raft_voter(node->control.raft, id) && hm_id_fits(id, &key));
     }
     return (member ? hm_member_has_role(member, "control") : is_met(&node->control, id)) ||

@@ -197,6 +197,30 @@ bool hm_trust_is_control(const struct hm_node *node, const struct hm_id *key)
     return found && found->control;
 }
 
+bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out)
+{
+    const struct hm_trust *trust = node->trust;
+    bool found = hm_peers_pick_control(node, 0, out);
+    if (!hm_trust_is_secure(node) || node->is_control) {
+        return found;
+    }
+    const struct hm_node_with_key *listed = HM_FIND(
+        trust->nodes, trust->count, one, found && one->control && hm_id_equal(&one->id, &out->id));
+    /* Of two addresses the member's may be false, and that in the list outdated. */
+    if (listed &&
+        (hm_addr_equal(&listed->addr, &out->addr) || hm_random_chance(&node->random, 500))) {
+        return true;
+    }
+    size_t count = 0;
+    HM_EACH(trust->nodes, trust->count, one) {
+        if (one->control && !hm_id_is_none(&one->id) &&
+            hm_random_below(&node->random, ++count) == 0) {
+            *out = (struct hm_peer){one->id, one->addr};
+        }
+    }
+    return count > 0;
+}
+
 struct hm_id hm_trust_key_of(const struct hm_node *node, const struct hm_id *id)
 {
     const struct hm_node_with_key *listed =

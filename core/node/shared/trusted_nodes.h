@@ -52,6 +52,9 @@ const struct hm_node_with_key *hm_trust_find_key(const struct hm_node *node,
                                                  const struct hm_id *key);
 /* May this key have role control? */
 bool hm_trust_is_control(const struct hm_node *node, const struct hm_id *key);
+/* As hm_peers_pick_control(), but in a secure cluster one of the list: any node that passes events
+ * on can falsify the members. */
+bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out);
 /* The id of the key that may speak for a node id, as far as this node knows. */
 struct hm_id hm_trust_key_of(const struct hm_node *node, const struct hm_id *id);
 bool hm_trust_is_key_of(const struct hm_node *node, const struct hm_id *id,
