@@ -153,6 +153,8 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
                hm_id_is_none(&asker->id)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT,
                         "a member needs an id, an address, and a DNS label as name");
+    } else if (hm_state_is_secure(state) && hm_permits_is_key_id(&asker->name)) {
+        hm_state_refuse(out, HM_BAD_ARGUMENT, "its name is the id of a key: give it another");
     } else if (hm_state_is_secure(state) &&
                !hm_permits_restrict(&state->view, &request->member, &roles, &allowed)) {
         hm_state_refuse(out, HM_REMOVED, "the key of node %s has no permit", asker->name.text);

@@ -454,6 +454,8 @@ static bool refuses_letter(const struct hm_state *state, const struct hm_request
         }
         *permit = (struct hm_permit){.name = nginx_of(&other.name), .by = signer};
         hm_role_set_add(roles, &nginx, 1);
+    } else if (hm_permits_is_key_id(&request->member.name)) {
+        hm_state_refuse(out, HM_BAD_ARGUMENT, "its name is the id of a key: give it another");
     } else if (letter->kind >= HM_LETTER_CONTROL) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "its letter is not for joining");
     } else if (!hm_state_refuses_token(state, request, time_ms, roles, out)) {
@@ -632,8 +634,9 @@ static bool is_of(const struct machine *machine, const struct hm_id *key)
 }
 
 /* A machine has the key of the member with its name, all keys that were let in under that name, so
- * that another name does not save an intruder, and the same of its nginx. An id stands for its key
- * alone. */
+ * that another name does not save an intruder, and the same of its nginx. The nginx of a first name
+ * that two keys have had may be the other one's, unless this key has let it in. An id stands for
+ * its key alone. */
 static void find_machine(const struct hm_state *state, const struct hm_name *name, bool revoked,
                          struct machine *machine)
 {
@@ -647,13 +650,16 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
         const struct hm_member *member = hm_members_find_name(&view->members, &names[i]);
         members[i] = member ? hm_permits_key_of(view, &member->id) : members[i];
     }
+    bool is_shared = false; /* another key has had the member's first name, too */
     if (hm_permits_find(view, "key", &members[0], &machine->arena, &one.permit)) {
         names[2] = nginx_of(&one.permit.name);
+        is_shared = hm_permits_count_named(view, &one.permit.name) > 1;
     }
     for (size_t i = keys.first; i < keys.end; i++) {
         if (hm_permits_read(view->records.items[i], &machine->arena, &one.permit, &one.id) &&
             one.permit.revoked == revoked &&
-            (HM_FIND(names, HM_COUNT(names), its, hm_name_equal_nocase(its, &one.permit.name)) ||
+            (HM_FIND(names, is_shared && !hm_id_equal(&one.permit.by, &members[0]) ? 2 : 3, its,
+                     hm_name_equal_nocase(its, &one.permit.name)) ||
              HM_FIND(members, HM_COUNT(members), its, hm_id_equal(its, &one.id)))) {
             if (!hm_name_equal_nocase(&one.permit.name, name)) { /* so that --undo finds it */
                 one.permit.name = hm_id_equal(&one.id, &members[0]) ? *name : names[1];
@@ -737,7 +743,9 @@ static void end_its_tokens(struct hm_state *state, const struct machine *machine
         }
     }
     if (count > HM_PERMITS_NAMED_MAX) {
-        hm_buf_printf(text, "It has let %zu more in: `hivemind members --all`\n",
+        hm_buf_printf(text,
+                      "It has let %zu more in: `hivemind members --all` has those that are there, "
+                      "and `hivemind allow` the others\n",
                       count - HM_PERMITS_NAMED_MAX);
     }
 }

@@ -221,6 +221,57 @@ TEST(test_a_token_takes_the_id_of_nobody_who_waits)
     finish(&cluster);
 }
 
+/* The intruder lets keys in that stay away: more than `revoke` names. */
+TEST(test_all_keys_that_a_revoked_host_has_let_in_are_listed)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node_key token = make_token(&cluster, HOST, 1, 20);
+    for (uint16_t i = 1; i <= 10; i++) {
+        assert_true(token_counts(&cluster, stranger(i), "sleeper", &token));
+    }
+    /* `revoke` would take this name for the id that it advises. */
+    struct hm_id key = stranger(1).key;
+    assert_false(token_counts(&cluster, stranger(11), HM_ID_TEXT(&key), &token));
+    revoke_node(&cluster, HOST);
+    for (uint16_t i = 1; i <= 10; i++) {
+        HM_LOCAL(hm_buf, line);
+        key = stranger(i).key;
+        hm_buf_printf(&line, "hivemind revoke %s ", HM_ID_TEXT(&key));
+        command(&cluster, HM_KEYS_LIST, "", NULL);
+        await_reply(&cluster);
+        assert_non_null(memmem(cluster.reply.data, cluster.reply.size, line.data, line.size));
+    }
+    finish(&cluster);
+}
+
+/* The intruder's key is let in under the name of a machine with nginx, and joins under another. */
+TEST(test_revoke_takes_no_nginx_of_another_machine)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node_key token = make_token(&cluster, 0, 1, 10);
+    struct voice intruder = stranger(3);
+    assert_true(token_counts(&cluster, stranger(1), "web", &token));
+    assert_true(token_counts(&cluster, stranger(2), "web-nginx", &token));
+    assert_true(token_counts(&cluster, intruder, "web", &token));
+    struct hm_id key = stranger(1).key;
+    struct hm_message join = join_of(&cluster, intruder, HM_ID_TEXT(&key), &host_role);
+    submit(&cluster, leader_of(&cluster), intruder, intruder.id,
+           &HM_MSG(request_join, join.join.member));
+    run_for(&cluster, 10);
+    assert_null(member_with(&cluster, intruder.id));
+    join.join.member.name = hm_name_of("evil");
+    submit(&cluster, leader_of(&cluster), intruder, intruder.id,
+           &HM_MSG(request_join, join.join.member));
+    run_for(&cluster, 10);
+    command(&cluster, HM_KEYS_REVOKE, "evil", NULL);
+    expect_answer(&cluster, HM_OK, "");
+    assert_false(is_permitted(&cluster, intruder.key, NULL));
+    assert_true(is_permitted(&cluster, stranger(2).key, NULL));
+    finish(&cluster);
+}
+
 TEST(test_nobody_crowds_a_waiting_machine_out)
 {
     struct cluster cluster;

@@ -23,6 +23,7 @@
 #define PROBE_MS    3000u
 #define SURVEY_MS   30000u /* after so long without the command all members are asked again */
 #define NAMED_MAX   8u
+#define ORPHANS_MAX 1000u /* in one answer */
 #define LETTERS_MS  1000u
 
 /* A node that waits for `hivemind allow`. The log does not have it, or whoever has the cluster key
@@ -164,6 +165,33 @@ static void answer_text(struct hm_node *node, const struct hm_request *request, 
     hm_incoming_answer(node, request->token, &HM_MSG(answer, .data = hm_buf_view(text)));
 }
 
+/* The keys that a revoked machine has let in, and that no list of members shows. The permit of that
+ * machine may have made room for others. */
+static void list_orphans(const struct hm_view *view, struct hm_buf *text)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_range keys = hm_permits_range(view, "key");
+    size_t count = 0;
+    for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
+        struct hm_permit permit;
+        struct hm_permit by = {.name = hm_name_of("?"), .revoked = true};
+        struct hm_id key;
+        if (!hm_permits_read(view->records.items[i], &arena, &permit, &key) || permit.revoked ||
+            !permit.away_ms || hm_id_is_none(&permit.by)) {
+            continue;
+        }
+        (void)hm_permits_find(view, "key", &permit.by, &arena, &by);
+        if (by.revoked && count++ < ORPHANS_MAX) {
+            hm_buf_printf(
+                text, "hivemind revoke %s    # %s at %s is away; the revoked %s let it in\n",
+                HM_ID_TEXT(&key), permit.name.text, HM_IP_TEXT(&permit.addr), by.name.text);
+        }
+    }
+    if (count > ORPHANS_MAX) {
+        hm_buf_printf(text, "Revoked machines have let %zu more in\n", count - ORPHANS_MAX);
+    }
+}
+
 static void list_waiting(struct hm_node *node, const struct hm_request *request)
 {
     HM_LOCAL(hm_arena, arena);
@@ -178,6 +206,7 @@ static void list_waiting(struct hm_node *node, const struct hm_request *request)
                       HM_ADDR_TEXT(&one->node.addr), ID_DIGITS, HM_ID_TEXT(&one->node.id));
     }
     hm_buf_append_text(&text, text.size ? "" : "No node waits\n");
+    list_orphans(node->view, &text);
     (void)hm_permits_find(node->view, "secure", NULL, &arena, &all);
     HM_EACH(all.roles, all.roles_count, role) {
         hm_buf_printf(&text, "Any %s may take role %s\n",
