@@ -367,7 +367,8 @@ static void handle_request(struct hm_node *node, const struct hm_request *reques
         hm_incoming_answer_status(node, request->token, HM_DENIED, "%s", hm_buf_text(&why));
         return;
     }
-    enum hm_status status = hm_modules_run_chain(node, request);
+    enum hm_status status = hm_permissions_secret(node, &request->from, request->message);
+    status = status == HM_OK ? hm_modules_run_chain(node, request) : status;
     if (status == HM_OK) {
         request_handler *handler = find_row(request->message->kind)->request;
         if (handler) {

@@ -25,6 +25,12 @@ bool hm_role_ask_unwrap(const struct hm_message *message, struct hm_role_ask *ou
     }
 }
 
+bool hm_role_ask_is_for_secret(const struct hm_role_ask *ask)
+{
+    return (hm_name_is(&ask->role, DNS) && ask->number == HM_ROLE_ASK_DNS_SECRET) ||
+           (hm_name_is(&ask->role, HM_NGINX_ROLE) && ask->number == HM_NGINX_ASK_SECRET);
+}
+
 void hm_role_answer_wrap(enum hm_message_kind asked, const struct hm_answer *answer,
                          struct hm_message *out)
 {

@@ -38,6 +38,9 @@
  * none of them does) and `lacks` with names of nodes, and `more`, how many other zones are so. */
 #define HM_ROLE_ASK_UNEVEN 37u
 
+/* Between dns nodes: the secret that seals their keys (core/roles/shared_secret.h). */
+#define HM_ROLE_ASK_DNS_SECRET 17u
+
 /* The VIPs, as role vip knows them: a list in JSON with `address`, `service` and `host`. */
 #define HM_ROLE_ASK_VIPS 1u
 
@@ -89,6 +92,9 @@ enum hm_store_ask {
 
 /* Reads a request to a role; false when `message` is none. */
 bool hm_role_ask_unwrap(const struct hm_message *message, struct hm_role_ask *out);
+
+/* Does it ask for the secret of role dns or nginx? */
+bool hm_role_ask_is_for_secret(const struct hm_role_ask *ask);
 
 /* Makes the answer to a request that came as a message of kind `asked`. */
 void hm_role_answer_wrap(enum hm_message_kind asked, const struct hm_answer *answer,

@@ -35,8 +35,7 @@
 #define HM_DNS_ASK_CONTENT 12u
 
 #define HM_DNS_ASK_KEY 16u /* answered with dns_key_items */
-#define HM_DNS_ASK_SECRET \
-    17u /* between dns nodes: asks for the secret with which keys are encrypted (sealed_keys.h) */
+/* 17 is HM_ROLE_ASK_DNS_SECRET. */
 
 #define HM_DNS_OWN_TYPES_MAX     32u    /* limit for one name */
 #define HM_DNS_OWN_BYTES_MAX     32768u /* the same */

@@ -1,5 +1,6 @@
 /* TSIG keys, and the secret that encrypts them, on one node with role dns; the test plays the other
  * nodes. */
+#include "core/wire/role_ask.h"
 #include "dns_processor/role/keys/sealed_keys.h"
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/tsig.h"
@@ -71,6 +72,18 @@ TEST(test_first_key)
     assert_false(holds(record->value, "0123"));
     ask_key(&running, HM_DNS_KEY_SHOW, "ns2");
     assert_true(holds(hm_buf_view(&running.ctx.body), SECRET));
+    /* No other node gets it so: that it has role dns may be a false event. */
+    HM_LOCAL(hm_buf, show);
+    hm_dns_key_ask_write(
+        &(struct hm_dns_key_ask){.action = HM_DNS_KEY_SHOW, .name = hm_bytes_of_text("ns2")},
+        &show);
+    hm_buf_clear(&running.ctx.body);
+    hm_module.asked(&running.ctx, &(struct hm_question){.from = {{3}},
+                                                        .role = "dns",
+                                                        .number = HM_DNS_ASK_KEY,
+                                                        .body = hm_buf_view(&show),
+                                                        .token = TOKEN});
+    assert_false(holds(hm_buf_view(&running.ctx.body), SECRET));
     ask_key(&running, HM_DNS_KEY_LIST, "");
     assert_true(holds(hm_buf_view(&running.ctx.body), "ns2"));
     assert_false(holds(hm_buf_view(&running.ctx.body), "0123"));
@@ -154,7 +167,8 @@ TEST(test_lost_secret)
 
 static void ask_secret(struct running *running, uint8_t from, const uint8_t *lock)
 {
-    struct hm_question question = {.from = {{from}}, .role = "dns", .number = HM_DNS_ASK_SECRET};
+    struct hm_question question = {
+        .from = {{from}}, .role = "dns", .number = HM_ROLE_ASK_DNS_SECRET};
     question.body = (struct hm_bytes){lock, crypto_box_PUBLICKEYBYTES};
     question.token = TOKEN;
     hm_module.asked(&running->ctx, &question);

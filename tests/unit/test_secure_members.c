@@ -4,6 +4,7 @@
 #include "core/node/consumer/first_copy.h"
 #include "core/node/control/recovery.h"
 #include "core/node/shared/node_permissions.h"
+#include "core/wire/role_ask.h"
 #include "tests/unit/secure_world.h"
 
 static struct hm_label control = {{7, "control"}};
@@ -489,6 +490,36 @@ TEST(test_a_false_record_makes_no_control_node)
                &HM_MSG(record_changed, .change = {hm_name_of(HM_SCOPE_PERMITS), hm_buf_view(&key),
                                                   true, hm_buf_view(&value)}));
     assert_false(hm_permissions_is_control(cluster.nodes[DNS], &intruder));
+    finish(&cluster);
+}
+
+/* Asks for the secret of role dns. True: the question has not been refused. */
+static bool secret_is_asked(struct cluster *cluster, size_t to, struct voice from, size_t of)
+{
+    size_t warnings = cluster->warnings;
+    say_both(cluster, to, from,
+             &HM_MSG(role_ask, .call = 1, .role = hm_name_of("dns"), .node = id_of(cluster, of),
+                     .number = HM_ROLE_ASK_DNS_SECRET),
+             &HM_MSG(asked_by, id_of(cluster, OTHER_DNS)));
+    run_for(cluster, 100);
+    return cluster->warnings == warnings;
+}
+
+/* The members that a DNS server knows may be false: here the intruder has role dns or control. */
+TEST(test_the_log_decides_who_gets_a_secret)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice intruder = voice_of(&cluster, HOST);
+    struct hm_label roles[] = {control, {hm_name_of("dns")}};
+    struct hm_member member = *member_with(&cluster, intruder.id);
+    member.roles = roles;
+    member.roles_count = HM_COUNT(roles);
+    tell_event(&cluster, HM_FEED_MEMBERS, &HM_MSG(member_changed, member));
+    assert_false(secret_is_asked(&cluster, DNS, intruder, DNS));
+    assert_false(secret_is_asked(&cluster, 0, intruder, DNS));
+    assert_false(secret_is_asked(&cluster, 0, voice_of(&cluster, OTHER_DNS), HOST));
+    assert_true(secret_is_asked(&cluster, 0, voice_of(&cluster, OTHER_DNS), DNS));
     finish(&cluster);
 }
 

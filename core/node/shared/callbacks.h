@@ -40,6 +40,7 @@ struct hm_whom {
     uint32_t wait_ms;    /* how long to wait for an answer; 0: 5 s */
     /* Sent straight to that node, not by way of a control node, because the asker is one itself. */
     bool is_direct;
+    bool by_control;    /* sent by way of a trusted control node, which judges the question */
     struct hm_id asker; /* another node, whose question to a role is passed on; none: this one */
     struct hm_addr cluster; /* a node of another cluster; none: one of this cluster */
 };

@@ -7,6 +7,7 @@
 #include "core/node/shared/peers.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "core/state/permits.h"
+#include "core/wire/role_ask.h"
 #include "core/wire/role_records.h"
 
 #include <string.h>
@@ -281,6 +282,24 @@ enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *fro
     bool allowed = join->hops ? hm_members_find(&node->view->members, from) != NULL
                               : hm_id_equal(from, &join->member.id);
     return allowed && !is_lite(node, &join->member.id) ? HM_OK : deny(node, from, HM_MSG_join);
+}
+
+/* Any node that passes events on can tell a DNS server or an nginx that it has their role. So the
+ * question goes by way of a control node, which judges both ends by its log. */
+enum hm_status hm_permissions_secret(struct hm_node *node, const struct hm_id *from,
+                                     const struct hm_message *message)
+{
+    struct hm_role_ask ask;
+    if (!hm_trust_is_secure(node) || hm_id_is_none(from) || !hm_role_ask_unwrap(message, &ask) ||
+        !hm_role_ask_is_for_secret(&ask)) {
+        return HM_OK;
+    }
+    const struct hm_member *asker = hm_members_find(&node->view->members, from);
+    const struct hm_member *asked = hm_members_find(&node->view->members, &ask.node);
+    bool may = node->is_control ? asker && hm_member_has_role(asker, ask.role.text) && asked &&
+                                      hm_member_has_role(asked, ask.role.text)
+                                : hm_trust_is_control(node, &node->signer);
+    return may ? HM_OK : deny(node, from, message->kind);
 }
 
 /* ---- who speaks ---- */

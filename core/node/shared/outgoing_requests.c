@@ -8,6 +8,7 @@
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/phase.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #define RETRY_MOST_MS 2000u
 /* Times the number of tries: after a refused connection the next control node is asked almost at
@@ -40,6 +41,9 @@ static bool pick(struct hm_node *node, const struct hm_whom *whom, uint32_t atte
     if (!hm_addr_is_none(&whom->cluster)) {
         *out = (struct hm_peer){.addr = whom->cluster};
         return true;
+    }
+    if (whom->by_control) {
+        return hm_trust_pick_control(node, out);
     }
     if (!hm_id_is_none(&whom->node)) {
         if (hm_id_equal(&whom->node, &node->id)) {

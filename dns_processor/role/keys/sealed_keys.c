@@ -3,6 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/words.h"
 #include "core/roles/shared_secret.h"
+#include "core/wire/role_ask.h"
 #include "dns_processor/role/parts.h"
 #include "dns_processor/wire/messages.h"
 
@@ -128,7 +129,7 @@ static void init_keys(struct hm_dns *dns)
     static const struct hm_shared_secret_kind kind = {.role = HM_DNS_ROLE,
                                                       .scope = HM_DNS_SCOPE_KEYS,
                                                       .exposure = "exposed/" HM_DNS_ROLE,
-                                                      .number = HM_DNS_ASK_SECRET,
+                                                      .number = HM_ROLE_ASK_DNS_SECRET,
                                                       .fingerprint = hash_secret,
                                                       .misses = misses_key};
     dns->sealed_keys->secret.kind = &kind;

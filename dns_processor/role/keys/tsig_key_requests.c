@@ -207,19 +207,16 @@ static void tell_keys(struct hm_dns *dns, const struct hm_question *question,
     sodium_memzero(body.data, shows ? body.size : 0);
 }
 
-/* Secrets are shown only to root on this machine and to other dns nodes: the other members cannot
- * decrypt the records, and must not get the secrets in this way. NULL: they are shown. */
-static const char *why_hidden(const struct hm_dns *dns, const struct hm_question *question)
+/* Secrets are shown only to root on this machine: other dns nodes decrypt the records
+ * themselves, and other members must not get the secrets in this way. NULL: they are shown. */
+static const char *why_hidden(const struct hm_question *question)
 {
-    const struct hm_module_member *member = hm_module_find_member(dns->ctx, &question->from);
     if (hm_id_is_none(&question->from)) {
         return question->owner ? NULL
                                : "only root sees the secret of a key, or the user of the node: who "
                                  "has it can take and change zones";
     }
-    return member && hm_module_member_has(member, HM_DNS_ROLE)
-               ? NULL
-               : "keys are shown only on a node with role dns: run this there";
+    return "keys are shown only on a node with role dns: run this there";
 }
 
 static bool take_question(struct hm_dns *dns, const struct hm_question *question)
@@ -237,7 +234,7 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
             hm_dns_reply_when_able(dns, question, hm_dns_reply_until(dns, question, ask.timeout_ms),
                                    write_change);
         }
-    } else if (ask.action == HM_DNS_KEY_SHOW && (hidden = why_hidden(dns, question)) != NULL) {
+    } else if (ask.action == HM_DNS_KEY_SHOW && (hidden = why_hidden(question)) != NULL) {
         hm_dns_reply(dns, question->token, HM_DENIED, "%s", hidden);
     } else {
         tell_keys(dns, question, &ask);
