@@ -1,5 +1,6 @@
-/* The rules of permits: how a cluster becomes secure, how a key is let in and gets roles, and how a
- * machine is put out. */
+/* The rules of permits: how a cluster becomes secure, and how a key is let in and gets roles. */
+#include "core/state/permit_rules.h"
+
 #include "core/base/words.h"
 #include "core/state/join_token_rules.h"
 #include "core/state/permits.h"
@@ -53,6 +54,12 @@ static void put_record(struct hm_state *state, struct batch *batch, const char *
     }
 }
 
+void hm_permits_put(struct hm_state *state, const char *word, const struct hm_id *id,
+                    const struct hm_permit *permit, struct hm_outcome *out)
+{
+    put_record(state, NULL, word, id, permit, out);
+}
+
 static void drop_record(struct hm_state *state, const struct hm_record *record,
                         struct hm_outcome *out)
 {
@@ -72,9 +79,8 @@ void hm_state_clear_permits(struct hm_state *state, struct hm_outcome *out)
     out->index = index;
 }
 
-/* Has all members fetch the list of trusted nodes again. */
-static void tell_all(struct hm_state *state, const struct hm_name *name, const char *what,
-                     struct hm_outcome *out)
+void hm_permits_tell_all(struct hm_state *state, const struct hm_name *name, const char *what,
+                         struct hm_outcome *out)
 {
     HM_LOCAL(hm_buf, text);
     hm_buf_printf(&text, "%s %s", name->text, what);
@@ -84,8 +90,7 @@ static void tell_all(struct hm_state *state, const struct hm_name *name, const c
         out);
 }
 
-/* The answers to commands are sentences, which become the data of the outcome. */
-static struct hm_buf *begin_text(struct hm_state *state)
+struct hm_buf *hm_permits_begin_text(struct hm_state *state)
 {
     hm_buf_clear(&state->outcome_data);
     return &state->outcome_data;
@@ -96,15 +101,10 @@ static bool may_control(const struct hm_permit *permit)
     return hm_roles_have(permit->roles, permit->roles_count, "control");
 }
 
-/* The roles whose machines know secrets, as bits. */
-enum { HAD_DNS = 1, HAD_NGINX = 2, HAD_DC = 4, HAD_HTTP = 8 };
-
-/* Roles that were given up count, too: or an intruder would give his up before he is revoked. A
- * control node can allow itself a role, and gets the secret of that from the other nodes. */
-static uint8_t roles_had(const struct hm_permit *permit)
+uint8_t hm_permits_roles_had(const struct hm_permit *permit)
 {
     static const char *const by_bit[] = {"dns", "nginx", "dc", "http"};
-    unsigned had = permit->had | (may_control(permit) ? HAD_DNS | HAD_NGINX : 0);
+    unsigned had = permit->had | (may_control(permit) ? HM_HAD_DNS | HM_HAD_NGINX : 0);
     for (unsigned i = 0; i < HM_COUNT(by_bit); i++) {
         had |= (unsigned)hm_roles_have(permit->roles, permit->roles_count, by_bit[i]) << i;
     }
@@ -116,13 +116,14 @@ static void put_permit(struct hm_state *state, const struct hm_id *key, struct h
                        struct hm_role_set *roles, struct hm_outcome *out)
 {
     bool controlled = may_control(&permit);
-    permit.had = roles_had(&permit);
+    permit.had = hm_permits_roles_had(&permit);
     permit.roles = roles->items;
     permit.roles_count = roles->count;
     put_record(state, NULL, "key", key, &permit, out);
     if (may_control(&permit) != controlled) {
-        tell_all(state, &permit.name,
-                 controlled ? "is no control node any more" : "may be a control node", out);
+        hm_permits_tell_all(state, &permit.name,
+                            controlled ? "is no control node any more" : "may be a control node",
+                            out);
     }
 }
 
@@ -277,7 +278,7 @@ void hm_state_note_lite(struct hm_state *state, const struct hm_lite *lite, stru
     }
 }
 
-static bool takes_any_lite(const struct hm_state *state)
+bool hm_permits_takes_any_lite(const struct hm_state *state)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit all;
@@ -291,7 +292,7 @@ bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *l
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit own;
-    if (takes_any_lite(state) ||
+    if (hm_permits_takes_any_lite(state) ||
         (hm_permits_read(find_lite(state, &lite->name), &arena, &own, NULL) &&
          (hm_id_equal(&own.by, &lite->id) || hm_lite_is_upgrade(lite, &own.by, &own.addr)))) {
         return false;
@@ -303,8 +304,8 @@ bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *l
     return true;
 }
 
-/* False: no lite host has this name, or a permit for it. */
-static bool revoke_lite(struct hm_state *state, const struct hm_name *name, struct hm_outcome *out)
+bool hm_permits_revoke_lite(struct hm_state *state, const struct hm_name *name,
+                            struct hm_outcome *out)
 {
     struct hm_lite lite;
     const struct hm_record *permit = find_lite(state, name);
@@ -341,7 +342,7 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
                         "a control node has come or gone meanwhile: run this again");
         return;
     }
-    struct hm_buf *text = begin_text(state);
+    struct hm_buf *text = hm_permits_begin_text(state);
     size_t before = members->count;
     for (size_t i = members->count; i > 0; i--) {
         if (!SHOWN(members->items[i - 1])) {
@@ -381,7 +382,7 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
     }
     permit_all_lites(state, out);
     put_record(state, NULL, "secure", NULL, &(struct hm_permit){0}, out);
-    tell_all(state, &(struct hm_name){.text = "the cluster"}, "is secure", out);
+    hm_permits_tell_all(state, &(struct hm_name){.text = "the cluster"}, "is secure", out);
     hm_buf_printf(text, "The cluster is secure, with %zu of its %zu members\n", members->count,
                   before);
     out->data = hm_buf_view(text);
@@ -426,7 +427,7 @@ static void permit_key(struct hm_state *state, const struct hm_node_with_key *no
     put_permit(state, &node->key, permit, roles, out);
 }
 
-static struct hm_name nginx_of(const struct hm_name *machine)
+struct hm_name hm_permits_nginx_of(const struct hm_name *machine)
 {
     char text[HM_NAME_MAX + 1];
     snprintf(text, sizeof text, "%.*s-nginx", (int)(HM_NAME_MAX - sizeof "nginx"), machine->text);
@@ -452,7 +453,7 @@ static bool refuses_letter(const struct hm_state *state, const struct hm_request
             hm_state_refuse(out, HM_DENIED, "the node of its machine may not let an nginx in");
             return true;
         }
-        *permit = (struct hm_permit){.name = nginx_of(&other.name), .by = signer};
+        *permit = (struct hm_permit){.name = hm_permits_nginx_of(&other.name), .by = signer};
         hm_role_set_add(roles, &nginx, 1);
     } else if (hm_permits_is_key_id(&request->member.name)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "its name is the id of a key: give it another");
@@ -530,7 +531,7 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
     } else if (!refuses_id(state, &request->node.id, key, out)) {
         permit_key(state, &request->node, permit, &roles, out);
     }
-    struct hm_buf *text = begin_text(state);
+    struct hm_buf *text = hm_permits_begin_text(state);
     if (hm_id_is_none(key)) {
         hm_buf_append_text(text, "Roles that any member may take:");
     } else {
@@ -606,293 +607,4 @@ void hm_state_note_token(struct hm_state *state, struct hm_bytes token, bool is_
         hm_state_emit_record(state, HM_SCOPE_PERMITS, hm_bytes_of_text(word), NULL, out);
     }
     out->index = index;
-}
-
-/* ---- putting a machine out ---- */
-
-/* The keys of a machine with their permits. */
-struct machine {
-    struct machine_key {
-        struct hm_id id;
-        struct hm_permit permit;
-    } * keys;
-    size_t count;
-    struct hm_arena arena;
-};
-
-static void machine_fini(struct machine *machine)
-{
-    hm_free(machine->keys);
-    hm_arena_fini(&machine->arena);
-}
-
-/* `keys` are in the order of their ids. */
-static bool is_of(const struct machine *machine, const struct hm_id *key)
-{
-    return machine->count &&
-           bsearch(key, machine->keys, machine->count, sizeof *machine->keys, compare_ids);
-}
-
-/* A machine has the key of the member with its name, all keys that were let in under that name, so
- * that another name does not save an intruder, and the same of its nginx. The nginx of a first name
- * that two keys have had may be the other one's, unless this key has let it in. An id stands for
- * its key alone. */
-static void find_machine(const struct hm_state *state, const struct hm_name *name, bool revoked,
-                         struct machine *machine)
-{
-    const struct hm_view *view = &state->view;
-    struct hm_name names[3] = {*name, nginx_of(name), nginx_of(name)};
-    struct hm_id members[2] = {{{0}}};
-    struct hm_range keys = hm_permits_range(view, "key");
-    struct machine_key one;
-    struct hm_id id;
-    for (size_t i = 0; i < HM_COUNT(members); i++) {
-        const struct hm_member *member = hm_members_find_name(&view->members, &names[i]);
-        members[i] = member ? hm_permits_key_of(view, &member->id) : members[i];
-    }
-    bool is_shared = false; /* another key has had the member's first name, too */
-    if (hm_permits_find(view, "key", &members[0], &machine->arena, &one.permit)) {
-        names[2] = nginx_of(&one.permit.name);
-        is_shared = hm_permits_count_named(view, &one.permit.name) > 1;
-    }
-    for (size_t i = keys.first; i < keys.end; i++) {
-        if (hm_permits_read(view->records.items[i], &machine->arena, &one.permit, &one.id) &&
-            one.permit.revoked == revoked &&
-            (HM_FIND(names, is_shared && !hm_id_equal(&one.permit.by, &members[0]) ? 2 : 3, its,
-                     hm_name_equal_nocase(its, &one.permit.name)) ||
-             HM_FIND(members, HM_COUNT(members), its, hm_id_equal(its, &one.id)))) {
-            if (!hm_name_equal_nocase(&one.permit.name, name)) { /* so that --undo finds it */
-                one.permit.name = hm_id_equal(&one.id, &members[0]) ? *name : names[1];
-            }
-            HM_APPEND(machine->keys, machine->count) = one;
-        }
-    }
-    if (machine->count == 0 && hm_id_parse(name->text, name->size, &id)) {
-        one.id = hm_permits_key_of(view, &id);
-        if (hm_permits_find(view, "key", &one.id, &machine->arena, &one.permit) &&
-            one.permit.revoked == revoked) {
-            HM_APPEND(machine->keys, machine->count) = one;
-        }
-    }
-}
-
-static void remove_members(struct hm_state *state, const struct machine *machine,
-                           struct hm_buf *text, struct hm_outcome *out)
-{
-    const struct hm_members *members = &state->view.members;
-    size_t count = 0;
-    for (size_t i = members->count; i > 0; i--) {
-        const struct hm_member *member = members->items[i - 1];
-        struct hm_id key = hm_permits_key_of(&state->view, &member->id);
-        if (is_of(machine, &key)) {
-            if (count++ < HM_PERMITS_NAMED_MAX) {
-                hm_buf_printf(text, "%s at %s is out\n", member->name.text,
-                              HM_IP_TEXT(&member->addr));
-            }
-            hm_state_remove_member(state, &member->id, HM_GOING_LEFT, out);
-        }
-    }
-    if (count > HM_PERMITS_NAMED_MAX) {
-        hm_buf_printf(text, "So are %zu more members with the same key\n",
-                      count - HM_PERMITS_NAMED_MAX);
-    }
-}
-
-/* The word by which `revoke` finds this key, and no machine whose name the key has taken. */
-static struct hm_name word_for(const struct hm_state *state, const struct hm_id *key,
-                               const struct hm_name *name)
-{
-    HM_LOCAL(machine, named);
-    find_machine(state, name, false, &named);
-    return HM_FIND(named.keys, named.count, one,
-                   !hm_id_equal(&one->id, key) && !hm_id_equal(&one->permit.by, key))
-               ? hm_name_of(HM_ID_TEXT(key))
-               : *name;
-}
-
-static void end_its_tokens(struct hm_state *state, const struct machine *machine,
-                           struct hm_buf *text, struct hm_outcome *out)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
-    size_t count = 0;
-    for (size_t at = 0;; at++) { /* a revocation replaces a record, and moves none */
-        struct hm_range tokens = hm_permits_range(&state->view, "token");
-        if (tokens.first + at >= tokens.end) {
-            break;
-        }
-        const struct hm_record *record = state->view.records.items[tokens.first + at];
-        unsigned token;
-        char key[16];
-        if (hm_permits_read(record, &arena, &permit, NULL) && is_of(machine, &permit.by) &&
-            hm_text_copy(record->key, key, sizeof key) && sscanf(key, "token/%x", &token) == 1) {
-            hm_state_revoke_token(state, token, out);
-            count++;
-        }
-    }
-    hm_buf_append_text(text, count ? "The join tokens that it made have ended\n" : "");
-    struct hm_range keys = hm_permits_range(&state->view, "key");
-    count = 0;
-    for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
-        struct hm_id key;
-        if (hm_permits_read(state->view.records.items[i], &arena, &permit, &key) &&
-            !permit.revoked && is_of(machine, &permit.by) && count++ < HM_PERMITS_NAMED_MAX) {
-            struct hm_name word = word_for(state, &key, &permit.name);
-            hm_buf_printf(text, "It has let %s at %s in; if you did not: `hivemind revoke %s`\n",
-                          permit.name.text, HM_IP_TEXT(&permit.addr), word.text);
-        }
-    }
-    if (count > HM_PERMITS_NAMED_MAX) {
-        hm_buf_printf(text,
-                      "It has let %zu more in: `hivemind members --all` has those that are there, "
-                      "and `hivemind allow` the others\n",
-                      count - HM_PERMITS_NAMED_MAX);
-    }
-}
-
-/* Has the nodes of roles nginx and dns replace their secrets (core/roles/shared_secret.h), and says
- * what people have to replace. */
-static void expose_secrets(struct hm_state *state, const struct hm_name *name, unsigned had,
-                           struct hm_buf *text, struct hm_outcome *out)
-{
-    const struct hm_records *records = &state->view.records;
-    const struct hm_permit exposure = {.name = *name, .away_ms = state->time_ms};
-    if (had & HAD_NGINX) {
-        put_record(state, NULL, "exposed/nginx", NULL, &exposure, out);
-        hm_permits_tell_exposed(
-            records, "https", "order", "",
-            "It could read certificates that are renewed now, by a new account:", text);
-        hm_permits_tell_exposed(
-            records, "https", "site", "order",
-            "It could read added certificates; get others with new private keys, and "
-            "`hivemind https add` them:",
-            text);
-    }
-    if (had & HAD_DNS) {
-        put_record(state, NULL, "exposed/dns", NULL, &exposure, out);
-        hm_permits_tell_exposed(
-            records, "dns_keys", "tsig", "",
-            "It could read TSIG keys; make others with `hivemind dns key`, also for "
-            "their partners:",
-            text);
-        hm_permits_tell_exposed(
-            records, "dns_keys", "dnssec", "",
-            "It could read the keys of signed zones, which get others; in two hours "
-            "`hivemind dns roll ZONE` prints the DS record for the parent zone:",
-            text);
-    }
-    if (had & HAD_DC) {
-        hm_buf_append_text(text, "It had the federation key: change that in all data centres\n");
-    }
-    if (had & HAD_HTTP) {
-        hm_buf_append_text(text, "If its role http had a file with tokens, replace them\n");
-    }
-}
-
-static void revoke_machine(struct hm_state *state, const struct hm_name *name,
-                           struct machine *machine, struct hm_buf *text, struct hm_outcome *out)
-{
-    unsigned had = 0;
-    HM_EACH(machine->keys, machine->count, key) {
-        had |= roles_had(&key->permit);
-        key->permit.revoked = true;
-        key->permit.away_ms = state->time_ms;
-        put_record(state, NULL, "key", &key->id, &key->permit, out);
-    }
-    remove_members(state, machine, text, out);
-    if (text->size == 0) {
-        hm_buf_printf(text, "%s, which was at %s, stays out\n", name->text,
-                      HM_IP_TEXT(&machine->keys[0].permit.addr));
-    }
-    end_its_tokens(state, machine, text, out);
-    expose_secrets(state, name, had, text, out);
-    hm_buf_append_text(text, "It can still read and send datagrams until you change the cluster "
-                             "key, which has time: `hivemind help cluster-key`\n");
-}
-
-/* Takes back the last revocation alone: an earlier machine of that name stays out. */
-static void take_back(struct hm_state *state, struct machine *machine, struct hm_buf *text,
-                      struct hm_outcome *out)
-{
-    uint64_t last_ms = 0;
-    HM_EACH(machine->keys, machine->count, key) {
-        last_ms = hm_max(last_ms, key->permit.away_ms);
-    }
-    HM_EACH(machine->keys, machine->count, key) {
-        if (key->permit.away_ms == last_ms) {
-            key->permit.revoked = false;
-            put_record(state, NULL, "key", &key->id, &key->permit, out);
-            hm_buf_printf(text, "%s at %s may join again, and does so by itself\n",
-                          key->permit.name.text, HM_IP_TEXT(&key->permit.addr));
-        }
-    }
-}
-
-/* A name means no single machine if a member has it, and so had an earlier key that is not revoked,
- * as that of a replaced disk. A key that the machine has let in itself is part of the machine. */
-static bool refuses_name(const struct hm_state *state, const struct hm_name *name,
-                         const struct machine *machine, struct hm_outcome *out)
-{
-    const struct hm_member *member = hm_members_find_name(&state->view.members, name);
-    struct hm_id key = member ? hm_permits_key_of(&state->view, &member->id) : (struct hm_id){{0}};
-    const struct machine_key *earlier =
-        HM_FIND(machine->keys, machine->count, one,
-                member && !hm_id_equal(&one->id, &key) && !hm_id_equal(&one->permit.by, &key) &&
-                    hm_name_equal_nocase(&one->permit.name, name));
-    if (earlier) {
-        hm_state_refuse(out, HM_CONFLICT,
-                        "two keys have had this name: `hivemind revoke %s` puts out the one that "
-                        "was at %s, and `hivemind revoke %s` the member of today",
-                        HM_ID_TEXT(&earlier->id), HM_IP_TEXT(&earlier->permit.addr),
-                        HM_ID_TEXT(&key));
-    }
-    return earlier != NULL;
-}
-
-void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *request,
-                      struct hm_outcome *out)
-{
-    HM_LOCAL(machine, machine);
-    struct hm_id own = hm_permits_key_of(&state->view, &state->origin);
-    const char *name = request->name.text;
-    struct hm_buf *text = begin_text(state);
-    if (hm_state_is_secure(state)) {
-        find_machine(state, &request->name, request->undo, &machine);
-    }
-    if (hm_state_is_secure(state) && !request->undo && revoke_lite(state, &request->name, out)) {
-        hm_buf_printf(
-            text, "The device %s is out, %s\n", name,
-            takes_any_lite(state)
-                ? "but comes back: run `hivemind allow --all --undo lite`, then this again"
-                : "and waits for `hivemind allow` as a new one does");
-        out->data = hm_buf_view(text);
-    }
-    if (machine.count == 0 && text->size) {
-        return;
-    }
-    if (machine.count == 0) {
-        hm_state_refuse(out, HM_NOT_FOUND,
-                        request->undo ? "no node %s is revoked"
-                                      : "no node %s is known, or it is revoked already: `hivemind "
-                                        "members --all` and `hivemind events` have the names",
-                        name);
-        return;
-    }
-    if (!request->undo && refuses_name(state, &request->name, &machine, out)) {
-        return;
-    }
-    if (is_of(&machine, &own)) {
-        hm_state_refuse(out, HM_DENIED,
-                        "%s has the key of the leader, which decides this: switch that machine "
-                        "off, then run this on another control node",
-                        name);
-        return;
-    }
-    if (request->undo) {
-        take_back(state, &machine, text, out);
-    } else {
-        revoke_machine(state, &request->name, &machine, text, out);
-    }
-    tell_all(state, &request->name, request->undo ? "may join again" : "is revoked", out);
-    out->data = hm_buf_view(text);
 }

@@ -1,5 +1,4 @@
 #include "core/state/permits.h"
-#include "core/base/words.h"
 
 #include "core/state/state_internal.h"
 
@@ -148,29 +147,4 @@ bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *ask
         out->feeds = 0;
     }
     return true;
-}
-
-void hm_permits_tell_exposed(const struct hm_records *records, const char *scope, const char *kind,
-                             const char *unless, const char *line, struct hm_buf *text)
-{
-    struct hm_range all = hm_records_range(records, scope);
-    struct hm_bytes last = {0};
-    size_t count = 0;
-    for (size_t i = all.first; i < all.end; i++) {
-        HM_LOCAL(hm_buf, other);
-        struct hm_bytes rest = records->items[i]->key, first = hm_text_word(&rest);
-        struct hm_bytes name = hm_text_word(&rest);
-        hm_buf_printf(&other, "%s %.*s", unless, HM_TEXT(name));
-        if (hm_text_is(first, kind) && !hm_bytes_equal(name, last) &&
-            !hm_records_of(records, scope, hm_buf_view(&other))) {
-            if (count++ < HM_PERMITS_NAMED_MAX) {
-                hm_buf_printf(text, "%s %.*s", count == 1 ? line : "", HM_TEXT(name));
-            }
-            last = name;
-        }
-    }
-    if (count > HM_PERMITS_NAMED_MAX) {
-        hm_buf_printf(text, " and %zu more", count - HM_PERMITS_NAMED_MAX);
-    }
-    hm_buf_append_text(text, count ? "\n" : "");
 }

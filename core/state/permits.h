@@ -62,10 +62,3 @@ bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *l
  * go into the log. */
 bool hm_state_refuses_admit(const struct hm_state *state, const struct hm_request_admit *request,
                             uint64_t time_ms, struct hm_outcome *out);
-
-#define HM_PERMITS_NAMED_MAX 8u /* nodes, zones or sites that the answer to a command names */
-
-/* Appends a line with the first word of each record whose key begins with `kind`, unless there is a
- * record with the word `unless` in its place. */
-void hm_permits_tell_exposed(const struct hm_records *records, const char *scope, const char *kind,
-                             const char *unless, const char *line, struct hm_buf *text);

@@ -1,0 +1,29 @@
+/* What the rules of permits share with those of revocations. Records are written as events. */
+#pragma once
+
+#include "core/state/permits.h"
+
+#define HM_PERMITS_NAMED_MAX 8u /* nodes, zones or sites that the answer to a command names */
+
+/* The roles whose machines know secrets, as bits. */
+enum { HM_HAD_DNS = 1, HM_HAD_NGINX = 2, HM_HAD_DC = 4, HM_HAD_HTTP = 8 };
+
+/* Writes the record WORD/ID, or with an `id` of NULL the record WORD, unless it is so already. */
+void hm_permits_put(struct hm_state *state, const char *word, const struct hm_id *id,
+                    const struct hm_permit *permit, struct hm_outcome *out);
+/* Has all members fetch the list of trusted nodes again, by the event "NAME WHAT". */
+void hm_permits_tell_all(struct hm_state *state, const struct hm_name *name, const char *what,
+                         struct hm_outcome *out);
+/* The answers to commands are sentences, which become the data of the outcome. Returns that buffer,
+ * emptied. */
+struct hm_buf *hm_permits_begin_text(struct hm_state *state);
+/* Roles that were given up count, too: or an intruder would give his up before he is revoked. A
+ * control node can allow itself a role, and gets the secret of that from the other nodes. */
+uint8_t hm_permits_roles_had(const struct hm_permit *permit);
+/* May a lite host without a permit take a free name? */
+bool hm_permits_takes_any_lite(const struct hm_state *state);
+/* Removes a lite host and the permit for its name. False: there is neither. */
+bool hm_permits_revoke_lite(struct hm_state *state, const struct hm_name *name,
+                            struct hm_outcome *out);
+/* The name of the node in a machine's nginx. */
+struct hm_name hm_permits_nginx_of(const struct hm_name *machine);

@@ -1,0 +1,322 @@
+/* The rules of `hivemind revoke`: which keys are a machine's, and what ends with them. */
+#include "core/base/search.h"
+#include "core/base/words.h"
+#include "core/state/join_token_rules.h"
+#include "core/state/permit_rules.h"
+#include "core/state/permits.h"
+#include "core/state/state_internal.h"
+#include "core/wire/limits.h"
+
+#include <stdio.h>
+
+/* The keys of a machine with their permits. */
+struct machine {
+    struct machine_key {
+        struct hm_id id;
+        struct hm_permit permit;
+    } * keys;
+    size_t count;
+    struct hm_arena arena;
+};
+
+static void machine_fini(struct machine *machine)
+{
+    hm_free(machine->keys);
+    hm_arena_fini(&machine->arena);
+}
+
+/* `keys` are in the order of their ids. */
+static bool is_of(const struct machine *machine, const struct hm_id *key)
+{
+    size_t at = HM_SEARCH(machine->count, i, hm_id_compare(&machine->keys[i].id, key) < 0);
+    return at < machine->count && hm_id_equal(&machine->keys[at].id, key);
+}
+
+/* A machine has the key of the member with its name, all keys that were let in under that name, so
+ * that another name does not save an intruder, and the same of its nginx. The nginx of a first name
+ * that two keys have had may be the other one's, unless this key has let it in. An id stands for
+ * its key alone. */
+static void find_machine(const struct hm_state *state, const struct hm_name *name, bool revoked,
+                         struct machine *machine)
+{
+    const struct hm_view *view = &state->view;
+    struct hm_name names[3] = {*name, hm_permits_nginx_of(name), hm_permits_nginx_of(name)};
+    struct hm_id members[2] = {{{0}}};
+    struct hm_range keys = hm_permits_range(view, "key");
+    struct machine_key one;
+    struct hm_id id;
+    for (size_t i = 0; i < HM_COUNT(members); i++) {
+        const struct hm_member *member = hm_members_find_name(&view->members, &names[i]);
+        members[i] = member ? hm_permits_key_of(view, &member->id) : members[i];
+    }
+    bool is_shared = false; /* another key has had the member's first name, too */
+    if (hm_permits_find(view, "key", &members[0], &machine->arena, &one.permit)) {
+        names[2] = hm_permits_nginx_of(&one.permit.name);
+        is_shared = hm_permits_count_named(view, &one.permit.name) > 1;
+    }
+    for (size_t i = keys.first; i < keys.end; i++) {
+        if (hm_permits_read(view->records.items[i], &machine->arena, &one.permit, &one.id) &&
+            one.permit.revoked == revoked &&
+            (HM_FIND(names, is_shared && !hm_id_equal(&one.permit.by, &members[0]) ? 2 : 3, its,
+                     hm_name_equal_nocase(its, &one.permit.name)) ||
+             HM_FIND(members, HM_COUNT(members), its, hm_id_equal(its, &one.id)))) {
+            if (!hm_name_equal_nocase(&one.permit.name, name)) { /* so that --undo finds it */
+                one.permit.name = hm_id_equal(&one.id, &members[0]) ? *name : names[1];
+            }
+            HM_APPEND(machine->keys, machine->count) = one;
+        }
+    }
+    if (machine->count == 0 && hm_id_parse(name->text, name->size, &id)) {
+        one.id = hm_permits_key_of(view, &id);
+        if (hm_permits_find(view, "key", &one.id, &machine->arena, &one.permit) &&
+            one.permit.revoked == revoked) {
+            HM_APPEND(machine->keys, machine->count) = one;
+        }
+    }
+}
+
+static void remove_members(struct hm_state *state, const struct machine *machine,
+                           struct hm_buf *text, struct hm_outcome *out)
+{
+    const struct hm_members *members = &state->view.members;
+    size_t count = 0;
+    for (size_t i = members->count; i > 0; i--) {
+        const struct hm_member *member = members->items[i - 1];
+        struct hm_id key = hm_permits_key_of(&state->view, &member->id);
+        if (is_of(machine, &key)) {
+            if (count++ < HM_PERMITS_NAMED_MAX) {
+                hm_buf_printf(text, "%s at %s is out\n", member->name.text,
+                              HM_IP_TEXT(&member->addr));
+            }
+            hm_state_remove_member(state, &member->id, HM_GOING_LEFT, out);
+        }
+    }
+    if (count > HM_PERMITS_NAMED_MAX) {
+        hm_buf_printf(text, "So are %zu more members with the same key\n",
+                      count - HM_PERMITS_NAMED_MAX);
+    }
+}
+
+/* The word by which `revoke` finds this key, and no machine whose name the key has taken. */
+static struct hm_name word_for(const struct hm_state *state, const struct hm_id *key,
+                               const struct hm_name *name)
+{
+    HM_LOCAL(machine, named);
+    find_machine(state, name, false, &named);
+    return HM_FIND(named.keys, named.count, one,
+                   !hm_id_equal(&one->id, key) && !hm_id_equal(&one->permit.by, key))
+               ? hm_name_of(HM_ID_TEXT(key))
+               : *name;
+}
+
+static void end_its_tokens(struct hm_state *state, const struct machine *machine,
+                           struct hm_buf *text, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    size_t count = 0;
+    for (size_t at = 0;; at++) { /* a revocation replaces a record, and moves none */
+        struct hm_range tokens = hm_permits_range(&state->view, "token");
+        if (tokens.first + at >= tokens.end) {
+            break;
+        }
+        const struct hm_record *record = state->view.records.items[tokens.first + at];
+        unsigned token;
+        char key[16];
+        if (hm_permits_read(record, &arena, &permit, NULL) && is_of(machine, &permit.by) &&
+            hm_text_copy(record->key, key, sizeof key) && sscanf(key, "token/%x", &token) == 1) {
+            hm_state_revoke_token(state, token, out);
+            count++;
+        }
+    }
+    hm_buf_append_text(text, count ? "The join tokens that it made have ended\n" : "");
+    struct hm_range keys = hm_permits_range(&state->view, "key");
+    count = 0;
+    for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
+        struct hm_id key;
+        if (hm_permits_read(state->view.records.items[i], &arena, &permit, &key) &&
+            !permit.revoked && is_of(machine, &permit.by) && count++ < HM_PERMITS_NAMED_MAX) {
+            struct hm_name word = word_for(state, &key, &permit.name);
+            hm_buf_printf(text, "It has let %s at %s in; if you did not: `hivemind revoke %s`\n",
+                          permit.name.text, HM_IP_TEXT(&permit.addr), word.text);
+        }
+    }
+    if (count > HM_PERMITS_NAMED_MAX) {
+        hm_buf_printf(text,
+                      "It has let %zu more in: `hivemind members --all` has those that are there, "
+                      "and `hivemind allow` the others\n",
+                      count - HM_PERMITS_NAMED_MAX);
+    }
+}
+
+/* Appends a line with the first word of each record whose key begins with `kind`, unless there is a
+ * record with the word `unless` in its place. */
+static void tell_exposed(const struct hm_records *records, const char *scope, const char *kind,
+                         const char *unless, const char *line, struct hm_buf *text)
+{
+    struct hm_range all = hm_records_range(records, scope);
+    struct hm_bytes last = {0};
+    size_t count = 0;
+    for (size_t i = all.first; i < all.end; i++) {
+        HM_LOCAL(hm_buf, other);
+        struct hm_bytes rest = records->items[i]->key, first = hm_text_word(&rest);
+        struct hm_bytes name = hm_text_word(&rest);
+        hm_buf_printf(&other, "%s %.*s", unless, HM_TEXT(name));
+        if (hm_text_is(first, kind) && !hm_bytes_equal(name, last) &&
+            !hm_records_of(records, scope, hm_buf_view(&other))) {
+            if (count++ < HM_PERMITS_NAMED_MAX) {
+                hm_buf_printf(text, "%s %.*s", count == 1 ? line : "", HM_TEXT(name));
+            }
+            last = name;
+        }
+    }
+    if (count > HM_PERMITS_NAMED_MAX) {
+        hm_buf_printf(text, " and %zu more", count - HM_PERMITS_NAMED_MAX);
+    }
+    hm_buf_append_text(text, count ? "\n" : "");
+}
+
+/* Has the nodes of roles nginx and dns replace their secrets (core/roles/shared_secret.h), and says
+ * what people have to replace. */
+static void expose_secrets(struct hm_state *state, const struct hm_name *name, unsigned had,
+                           struct hm_buf *text, struct hm_outcome *out)
+{
+    const struct hm_records *records = &state->view.records;
+    const struct hm_permit exposure = {.name = *name, .away_ms = state->time_ms};
+    if (had & HM_HAD_NGINX) {
+        hm_permits_put(state, "exposed/nginx", NULL, &exposure, out);
+        tell_exposed(records, "https", "order", "",
+                     "It could read certificates that are renewed now, by a new account:", text);
+        tell_exposed(records, "https", "site", "order",
+                     "It could read added certificates; get others with new private keys, and "
+                     "`hivemind https add` them:",
+                     text);
+    }
+    if (had & HM_HAD_DNS) {
+        hm_permits_put(state, "exposed/dns", NULL, &exposure, out);
+        tell_exposed(records, "dns_keys", "tsig", "",
+                     "It could read TSIG keys; make others with `hivemind dns key`, also for "
+                     "their partners:",
+                     text);
+        tell_exposed(records, "dns_keys", "dnssec", "",
+                     "It could read the keys of signed zones, which get others; in two hours "
+                     "`hivemind dns roll ZONE` prints the DS record for the parent zone:",
+                     text);
+    }
+    if (had & HM_HAD_DC) {
+        hm_buf_append_text(text, "It had the federation key: change that in all data centres\n");
+    }
+    if (had & HM_HAD_HTTP) {
+        hm_buf_append_text(text, "If its role http had a file with tokens, replace them\n");
+    }
+}
+
+static void revoke_machine(struct hm_state *state, const struct hm_name *name,
+                           struct machine *machine, struct hm_buf *text, struct hm_outcome *out)
+{
+    unsigned had = 0;
+    HM_EACH(machine->keys, machine->count, key) {
+        had |= hm_permits_roles_had(&key->permit);
+        key->permit.revoked = true;
+        key->permit.away_ms = state->time_ms;
+        hm_permits_put(state, "key", &key->id, &key->permit, out);
+    }
+    remove_members(state, machine, text, out);
+    if (text->size == 0) {
+        hm_buf_printf(text, "%s, which was at %s, stays out\n", name->text,
+                      HM_IP_TEXT(&machine->keys[0].permit.addr));
+    }
+    end_its_tokens(state, machine, text, out);
+    expose_secrets(state, name, had, text, out);
+    hm_buf_append_text(text, "It can still read and send datagrams until you change the cluster "
+                             "key, which has time: `hivemind help cluster-key`\n");
+}
+
+/* Takes back the last revocation alone: an earlier machine of that name stays out. */
+static void take_back(struct hm_state *state, struct machine *machine, struct hm_buf *text,
+                      struct hm_outcome *out)
+{
+    uint64_t last_ms = 0;
+    HM_EACH(machine->keys, machine->count, key) {
+        last_ms = hm_max(last_ms, key->permit.away_ms);
+    }
+    HM_EACH(machine->keys, machine->count, key) {
+        if (key->permit.away_ms == last_ms) {
+            key->permit.revoked = false;
+            hm_permits_put(state, "key", &key->id, &key->permit, out);
+            hm_buf_printf(text, "%s at %s may join again, and does so by itself\n",
+                          key->permit.name.text, HM_IP_TEXT(&key->permit.addr));
+        }
+    }
+}
+
+/* A name means no single machine if a member has it, and so had an earlier key that is not revoked,
+ * as that of a replaced disk. A key that the machine has let in itself is part of the machine. */
+static bool refuses_name(const struct hm_state *state, const struct hm_name *name,
+                         const struct machine *machine, struct hm_outcome *out)
+{
+    const struct hm_member *member = hm_members_find_name(&state->view.members, name);
+    struct hm_id key = member ? hm_permits_key_of(&state->view, &member->id) : (struct hm_id){{0}};
+    const struct machine_key *earlier =
+        HM_FIND(machine->keys, machine->count, one,
+                member && !hm_id_equal(&one->id, &key) && !hm_id_equal(&one->permit.by, &key) &&
+                    hm_name_equal_nocase(&one->permit.name, name));
+    if (earlier) {
+        hm_state_refuse(out, HM_CONFLICT,
+                        "two keys have had this name: `hivemind revoke %s` puts out the one that "
+                        "was at %s, and `hivemind revoke %s` the member of today",
+                        HM_ID_TEXT(&earlier->id), HM_IP_TEXT(&earlier->permit.addr),
+                        HM_ID_TEXT(&key));
+    }
+    return earlier != NULL;
+}
+
+void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *request,
+                      struct hm_outcome *out)
+{
+    HM_LOCAL(machine, machine);
+    struct hm_id own = hm_permits_key_of(&state->view, &state->origin);
+    const char *name = request->name.text;
+    struct hm_buf *text = hm_permits_begin_text(state);
+    if (hm_state_is_secure(state)) {
+        find_machine(state, &request->name, request->undo, &machine);
+    }
+    if (hm_state_is_secure(state) && !request->undo &&
+        hm_permits_revoke_lite(state, &request->name, out)) {
+        hm_buf_printf(
+            text, "The device %s is out, %s\n", name,
+            hm_permits_takes_any_lite(state)
+                ? "but comes back: run `hivemind allow --all --undo lite`, then this again"
+                : "and waits for `hivemind allow` as a new one does");
+        out->data = hm_buf_view(text);
+    }
+    if (machine.count == 0 && text->size) {
+        return;
+    }
+    if (machine.count == 0) {
+        hm_state_refuse(out, HM_NOT_FOUND,
+                        request->undo ? "no node %s is revoked"
+                                      : "no node %s is known, or it is revoked already: `hivemind "
+                                        "members --all` and `hivemind events` have the names",
+                        name);
+        return;
+    }
+    if (!request->undo && refuses_name(state, &request->name, &machine, out)) {
+        return;
+    }
+    if (is_of(&machine, &own)) {
+        hm_state_refuse(out, HM_DENIED,
+                        "%s has the key of the leader, which decides this: switch that machine "
+                        "off, then run this on another control node",
+                        name);
+        return;
+    }
+    if (request->undo) {
+        take_back(state, &machine, text, out);
+    } else {
+        revoke_machine(state, &request->name, &machine, text, out);
+    }
+    hm_permits_tell_all(state, &request->name, request->undo ? "may join again" : "is revoked",
+                        out);
+    out->data = hm_buf_view(text);
+}
