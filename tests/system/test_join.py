@@ -504,6 +504,8 @@ def test_life_of_keys():
         assert "node.key: Too many levels" in third.run(f"hivemind join {token()}", check=False).stderr
         third.run("mv /root/node.key /var/lib/hivemind/m3")
 
+        said = first.run("hivemind revoke m2", check=False).stderr  # the lost key had this name, too
+        first.run(re.search("two keys have had this name: `(.*?)`", said)[1])
         first.run("hivemind revoke m2")
         await_verdict(second, "has revoked")
         again = token()
