@@ -32,10 +32,32 @@ static bool is_of(const struct machine *machine, const struct hm_id *key)
     return at < machine->count && hm_id_equal(&machine->keys[at].id, key);
 }
 
+/* A key, and the nginx that it has let in. One that is a member without it belongs to today's
+ * machine, which has lost this key. */
+static void find_by_key(const struct hm_view *view, struct hm_id key, bool revoked,
+                        struct machine *machine)
+{
+    struct hm_permit own;
+    struct machine_key one;
+    if (!hm_permits_find(view, "key", &key, &machine->arena, &own) || own.revoked != revoked) {
+        return;
+    }
+    struct hm_name nginx = hm_permits_nginx_of(&own.name);
+    struct hm_range keys = hm_permits_range(view, "key");
+    for (size_t i = keys.first; i < keys.end; i++) {
+        if (hm_permits_read(view->records.items[i], &machine->arena, &one.permit, &one.id) &&
+            one.permit.revoked == revoked &&
+            (hm_id_equal(&one.id, &key) ||
+             (hm_id_equal(&one.permit.by, &key) && hm_name_equal_nocase(&one.permit.name, &nginx) &&
+              (one.permit.away_ms || !own.away_ms)))) {
+            HM_APPEND(machine->keys, machine->count) = one;
+        }
+    }
+}
+
 /* A machine has the key of the member with its name, all keys that were let in under that name, so
  * that another name does not save an intruder, and the same of its nginx. The nginx of a first name
- * that two keys have had may be the other one's, unless this key has let it in. An id stands for
- * its key alone. */
+ * that two keys have had may be the other one's, unless this key has let it in. */
 static void find_machine(const struct hm_state *state, const struct hm_name *name, bool revoked,
                          struct machine *machine)
 {
@@ -67,11 +89,7 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
         }
     }
     if (machine->count == 0 && hm_id_parse(name->text, name->size, &id)) {
-        one.id = hm_permits_key_of(view, &id);
-        if (hm_permits_find(view, "key", &one.id, &machine->arena, &one.permit) &&
-            one.permit.revoked == revoked) {
-            HM_APPEND(machine->keys, machine->count) = one;
-        }
+        find_by_key(view, hm_permits_key_of(view, &id), revoked, machine);
     }
 }
 
@@ -250,21 +268,32 @@ static void take_back(struct hm_state *state, struct machine *machine, struct hm
     }
 }
 
-/* A name means no single machine if a member has it, and so had an earlier key that is not revoked,
- * as that of a replaced disk. A key that the machine has let in itself is part of the machine. */
+/* A name means no single machine if an earlier key has had it that is not revoked, as that of a
+ * replaced disk. Today's key is the member's, or the one that was there last. A key that it has let
+ * in itself is part of the machine. */
 static bool refuses_name(const struct hm_state *state, const struct hm_name *name,
                          const struct machine *machine, struct hm_outcome *out)
 {
+    const struct machine_key *last = NULL;
+    HM_EACH(machine->keys, machine->count, one) {
+        if (hm_name_equal_nocase(&one->permit.name, name) &&
+            (!last || one->permit.away_ms > last->permit.away_ms)) {
+            last = one;
+        }
+    }
+    if (!last) {
+        return false;
+    }
     const struct hm_member *member = hm_members_find_name(&state->view.members, name);
-    struct hm_id key = member ? hm_permits_key_of(&state->view, &member->id) : (struct hm_id){{0}};
+    struct hm_id key = member ? hm_permits_key_of(&state->view, &member->id) : last->id;
     const struct machine_key *earlier =
         HM_FIND(machine->keys, machine->count, one,
-                member && !hm_id_equal(&one->id, &key) && !hm_id_equal(&one->permit.by, &key) &&
+                !hm_id_equal(&one->id, &key) && !hm_id_equal(&one->permit.by, &key) &&
                     hm_name_equal_nocase(&one->permit.name, name));
     if (earlier) {
         hm_state_refuse(out, HM_CONFLICT,
                         "two keys have had this name: `hivemind revoke %s` puts out the one that "
-                        "was at %s, and `hivemind revoke %s` the member of today",
+                        "was at %s, and `hivemind revoke %s` that of today",
                         HM_ID_TEXT(&earlier->id), HM_IP_TEXT(&earlier->permit.addr),
                         HM_ID_TEXT(&key));
     }

@@ -1,6 +1,7 @@
 /* Permits in the replicated state: `secure`, roles, revocations, and the limit. */
 #include "core/base/memory.h"
 #include "core/state/join_token_rules.h"
+#include "core/state/permit_rules.h"
 #include "core/state/permits.h"
 #include "tests/unit/state_fixture.h"
 #include "tests/unit/test.h"
@@ -183,6 +184,42 @@ TEST(test_the_name_of_a_replaced_machine_does_not_end_its_successor)
     assert_true(says(revoke_name(state, HM_ID_TEXT(&earlier), false), "stays out"));
     assert_non_null(find(state, node_id(3, 3)));
     assert_true(says(revoke_name(state, "h2", false), "h2 at 10.0.0.3 is out"));
+    free_state(state);
+}
+
+/* Lets the machine with `key` admit its nginx, whose key is 100 more. */
+static void admit_nginx(struct hm_state *state, uint32_t key)
+{
+    struct hm_node_with_key nginx = {node_id(key + 100, 9), key_id(key + 100)};
+    struct hm_permit permit = {
+        .name = hm_name_of("h2-nginx"), .by = key_id(key), .roles = &host, .roles_count = 1};
+    struct hm_outcome outcome = {0};
+    hm_permits_put(state, "key", &nginx.key, &permit, &outcome);
+    assert_int_equal(join_as(state, nginx.id, "h2-nginx", &host, 1).status, HM_OK);
+}
+
+TEST(test_an_id_stands_for_a_key_and_its_nginx)
+{
+    struct hm_state *state = secured();
+    struct hm_id first = key_id(2), second = key_id(3), third = key_id(4);
+    admit(state, 2, 2, "h2");
+    admit_nginx(state, 2);
+    decide(state, &HM_MSG(request_leave, node_id(2, 2))); /* it has lost its key; nginx runs on */
+    admit(state, 3, 3, "h2");
+    revoke_name(state, HM_ID_TEXT(&first), false);
+    assert_true(!is_permitted(state, first) && is_permitted(state, key_id(102)));
+
+    decide(state, &HM_MSG(request_leave, node_id(102, 9)));
+    decide(state, &HM_MSG(request_leave, node_id(3, 3)));
+    admit(state, 4, 4, "h2");
+    admit_nginx(state, 4);
+    decide(state, &HM_MSG(request_leave, node_id(4, 4)));
+    assert_int_equal(revoke_name(state, "h2", false).status, HM_CONFLICT); /* though both are off */
+    join_as(state, node_id(4, 4), "h2", &host, 1);
+    assert_true(says(revoke_name(state, HM_ID_TEXT(&third), false), "h2-nginx at 10.0.0.9 is out"));
+    assert_true(is_permitted(state, second) && is_permitted(state, key_id(102)));
+    revoke_name(state, HM_ID_TEXT(&third), true);
+    assert_true(is_permitted(state, key_id(104)));
     free_state(state);
 }
 
