@@ -34,12 +34,12 @@ static void read_programs(struct hm_bytes bytes)
     hm_unit_parse(bytes, &unit);
     HM_ASSERT(memchr(unit.active, 0, sizeof unit.active) &&
               memchr(unit.status, 0, sizeof unit.status));
-    if (hm_nginx_parse(bytes, &nginx)) {
+    struct hm_buf said = {0};
+    hm_buf_append(&said, bytes.data, bytes.size);
+    if (hm_nginx_parse(hm_buf_text(&said), &nginx)) {
         HM_ASSERT(memchr(nginx.conf, 0, sizeof nginx.conf));
     }
     (void)hm_nginx_loads_module(bytes);
-    struct hm_buf said = {0};
-    hm_buf_append(&said, bytes.data, bytes.size);
     HM_ASSERT(hm_nginx_find_reason(&said).size <= bytes.size);
     hm_buf_fini(&said);
 }
