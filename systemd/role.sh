@@ -4,7 +4,6 @@
 set -eu
 verb=$1
 shift
-roles=$*
 file=/etc/hivemind/conf.d/roles.yaml
 [ ! -d /etc/hivemind/hivemind.d ] || file=/etc/hivemind/hivemind.d/roles.yaml # the node does not read conf.d then
 rights=/etc/systemd/system/hivemind.service.d/vip.conf
@@ -85,11 +84,8 @@ hand_over() {
     fail "nothing was changed: no other machine has all that role $1 keeps; run this again when $(echo "$carriers" | grep -vxF "$own" | xargs) runs"
 }
 
-# allow NAME: allows the new roles. That works on a control node of a secure cluster alone.
-allow() { [ "$verb" = add ] && hivemind allow "$1" $roles >/dev/null 2>&1; }
-
-# Does the node wait for a `hivemind allow` that has to be run elsewhere? Then this prints it.
-waits() { line=$(hivemind status 2>/dev/null | head -n 1 | grep -F 'hivemind allow ') && ! allow "${line%% *}" && echo "$line"; }
+# Prints what the node waits for, if that is `hivemind allow`.
+waits() { hivemind status 2>/dev/null | head -n 1 | grep -F 'hivemind allow '; }
 
 restart() {
     if [ ! -d /run/systemd/system ]; then
@@ -159,7 +155,6 @@ if ! said=$(hivemind check-config 2>&1 >/dev/null); then
     write $before
     fail "nothing was changed: $said"
 fi
-[ -z "$own" ] || allow "$own" || true
 case "$(systemctl is-active hivemind 2>/dev/null), $said, $after" in
 active,*"only a restart"*) ;;
 active,*", $before") [ "$verb" = add ] || fail "no role $* here: \`hivemind role list\` tells who has it"

@@ -134,6 +134,9 @@ bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *ask
     }
     hm_role_set_add(&allowed, own.roles, own.roles_count);
     hm_role_set_add(&allowed, all.roles, all.roles_count);
+    if (hm_roles_have(own.roles, own.roles_count, "control")) { /* it could allow them to itself */
+        allowed = hm_permits_wanted(asker);
+    }
     roles->count = 0;
     HM_EACH(asker->roles, asker->roles_count, role) {
         hm_role_set_add(roles, role,

@@ -76,7 +76,9 @@ def treat(host, command, check):
     print(f"# {command}", flush=True)
     host.run(command)
     found = until(f"{check} is found", lambda: doctor(host).get(check))
+    fixes = 0
     while found:
+        assert (fixes := fixes + 1) <= 10, f"the fixes do not end: {found}"
         assert "level=info" not in found["what"], found  # the log's last line is no cause
         print(f"  {found['check']}: {found['what']}\n    # {found['fix']}", flush=True)
         done = host.run(found["fix"], timeout=30, check=False)

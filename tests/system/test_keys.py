@@ -37,14 +37,14 @@ def test_roles_wait():
         until("it has the log", lambda: host.leader() == "c1" and host.is_healthy())
         assert host.facts()["id"] == before and is_served(dns, "shop")
 
-        # A control node waits, too; and a role that was given up has to be allowed again.
+        # A control node takes any role; another one that gives a role up has to be allowed it again.
         set_roles(c1, "control, host")
-        allow_what_it_says(host, c1)
         until("it has it", lambda: roles_of(c1, "c1") == ["control", "host"])
-        set_roles(host, "host, control")
-        until("it is given up", lambda: roles_of(c1, "h1") == ["control", "host"])
-        set_roles(host, "host, store, control")
-        until("it waits again", lambda: "hivemind allow h1 store" in said(host))
+        other = cluster.admit("h2", "host, store")
+        set_roles(other, "host")
+        until("it is given up", lambda: roles_of(c1, "h2") == ["host"])
+        set_roles(other, "host, store")
+        until("it waits again", lambda: "hivemind allow h2 store" in said(other))
 
 
 def test_role_that_waits_beside_its_former_state():
