@@ -142,9 +142,9 @@ def test_what_is_installed_is_whole():
                   run("nm", "-g", "--defined-only", stage.lib / "libhivemind.a").splitlines()
                   if len(line.split()) == 3}
         assert hidden == exported, hidden ^ exported
-        # Nothing of the cluster's node, and none of its libraries.
+        # Nothing of the cluster's node, and none of its libraries. hm_node_key is the wire's.
         names = run("nm", library.resolve(), stage.lib / "libhivemind.a")
-        assert not re.search(r" hm_(node|state|conf)_\w+$", names, re.M)
+        assert not re.search(r" hm_(node(?!_key_)|state|conf)_\w+$", names, re.M)
         needed = re.findall(r"NEEDED.*\[(\S+?)\.so", run("readelf", "-d", library))
         assert set(needed) <= {"libuv", "libsodium", "libc"}, needed
         soname = re.search(r"SONAME.*\[(\S+)\]", run("readelf", "-d", library)).group(1)
