@@ -477,6 +477,37 @@ TEST(test_false_events_do_not_hide_the_control_nodes)
     hide_control_nodes(true);
 }
 
+static bool has_false_record(const struct cluster *cluster)
+{
+    return hm_records_of(&view_of(cluster, DNS)->records, "zone_records",
+                         hm_bytes_of_text("login")) != NULL;
+}
+
+/* The events say that the control nodes have left, and that their keys are revoked. */
+TEST(test_false_records_revoke_no_control_node)
+{
+    HM_LOCAL(hm_buf, value);
+    struct cluster cluster;
+    begin(&cluster);
+    assert_true(event_counts(&cluster, voice_of(&cluster, OTHER_DNS)));
+    hm_message_encode(&value, &HM_MSG(permit, .revoked = true));
+    for (size_t i = 0; i < 21; i++) {
+        HM_LOCAL(hm_buf, key);
+        hm_buf_printf(&key, "key/%s", HM_ID_TEXT(&key_of(&cluster, i % 3)->id));
+        tell_event(&cluster, HM_FEED_MEMBERS,
+                   &HM_MSG(member_left, *member_with(&cluster, id_of(&cluster, i % 3))));
+        tell_event(
+            &cluster, HM_FEED_STATE,
+            &HM_MSG(record_changed, .change = {hm_name_of(HM_SCOPE_PERMITS), hm_buf_view(&key),
+                                               true, hm_buf_view(&value)}));
+    }
+    revoke_node(&cluster, OTHER_DNS);
+    run_for(&cluster, 130000);
+    assert_false(has_false_record(&cluster));
+    assert_int_equal(view_of(&cluster, DNS)->members.count, 6);
+    finish(&cluster);
+}
+
 TEST(test_a_false_record_makes_no_control_node)
 {
     HM_LOCAL(hm_buf, key);

@@ -358,7 +358,9 @@ void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id, b
         node->is_itself = is_at_home(node, id);
         return;
     }
+    /* Records can be false, so of a control node others learn it by their list alone. */
     node->is_revoked = !hm_members_find(&node->view->members, id) &&
+                       (node->is_control || !hm_trust_is_control(node, &node->signer)) &&
                        hm_permits_find(node->view, "key", &node->signer, &arena, &permit) &&
                        permit.revoked;
     node->is_proved = !node->is_revoked && hm_trust_is_key_of(node, id, &node->signer);
