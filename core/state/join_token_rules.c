@@ -558,6 +558,31 @@ void hm_state_use_token(struct hm_state *state, const struct hm_request_admit *r
 
 /* ---- for people ---- */
 
+void hm_state_tell_open_token(const struct hm_state *state, struct hm_id key, struct hm_buf *text)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_view *view = &state->view;
+    struct hm_range range = hm_records_range(&view->records, HM_SCOPE_TOKENS);
+    struct hm_id machine = hm_enroll_machine_of(key);
+    for (size_t i = range.first; i < range.end; i++) {
+        const struct hm_record *record = view->records.items[i];
+        struct hm_token_record token;
+        struct token_key use;
+        if (!is_token(record) || !read_token(record, &arena, &token)) {
+            continue;
+        }
+        uint32_t id = hm_state_token_id(token.public_key);
+        if (find_record(view, key_of(&use, id, &machine)) &&
+            !end_of(&token, count_uses(view, record), state->time_ms)) {
+            hm_buf_printf(
+                text,
+                "It came by a token that still lets new keys in; if it may have kept that: "
+                "`hivemind token revoke %08x`, and see in `hivemind token list` who came by it\n",
+                id);
+        }
+    }
+}
+
 void hm_view_tokens(const struct hm_view *view, uint64_t time_ms, struct hm_arena *arena,
                     struct hm_tokens_reply *out)
 {

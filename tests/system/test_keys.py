@@ -66,9 +66,10 @@ def test_token_in_the_configuration():
         box = cluster.node("box", "host", f"token: {token}\n")
         assert "the file that `token` names: No such file" in hivemind("run", "-c", box.file).stderr
         token.write_text(done(c1, "token create", "--uses", "2", "--roles", "host"))
-        for _ in range(2):
+        for uses_left in (True, False):
             until("it is let in", box.start().is_healthy)
             box.stop()
+            assert ("`hivemind token revoke " in done(c1, "revoke", "box")) == uses_left
             shutil.rmtree(box.data)
         box.start()
         until("doctor says why not", lambda: "`hivemind allow` prints" in hivemind("doctor", "-c", box.file).stdout)
