@@ -108,7 +108,8 @@ uint8_t hm_permits_roles_had(const struct hm_permit *permit)
     for (unsigned i = 0; i < HM_COUNT(by_bit); i++) {
         had |= (unsigned)hm_roles_have(permit->roles, permit->roles_count, by_bit[i]) << i;
     }
-    return (uint8_t)had;
+    bool is_host = hm_roles_have(permit->roles, permit->roles_count, HM_ROLE_HOST);
+    return (uint8_t)(had | (permit->roles_count > is_host ? HM_HAD_STATE : 0));
 }
 
 /* Writes a permit with these roles. `permit` must not point into the records. */

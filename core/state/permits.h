@@ -8,7 +8,8 @@
  *   lite/NAME          `by` is the id of the lite host that may have this name, in lower case
  *   token/TOKEN        `by` is the key that has made this join token
  *   letter/KEY/SIGNER  one control node has introduced another one
- *   exposed/ROLE       `name` was revoked, and could read the secrets of role dns or nginx */
+ *   exposed/ROLE       `name` was revoked, and could read the secrets of role dns or nginx
+ *   exposed/state      the same, and it could tell consumers false records and services */
 #pragma once
 
 #include "core/state/state.h"
@@ -16,6 +17,7 @@
 #include "core/wire/role_records.h"
 
 #define HM_ROLE_LITE        "lite" /* the word of `hivemind allow` for lite hosts; no member has it */
+#define HM_EXPOSED_STATE    "exposed/state"
 #define HM_PERMITS_MAX      16384u
 #define HM_PERMIT_ROLES_MAX 64u
 #define HM_LETTERS_MAX      256u

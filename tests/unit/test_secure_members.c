@@ -483,6 +483,70 @@ static bool has_false_record(const struct cluster *cluster)
                          hm_bytes_of_text("login")) != NULL;
 }
 
+static bool serves_lie(const struct cluster *cluster, size_t number)
+{
+    struct hm_id host = id_of(cluster, OTHER);
+    const struct hm_catalog_host *known = hm_catalog_host(cluster->nodes[number]->catalog, &host);
+    return known && known->version.boot == INT64_MAX;
+}
+
+/* The services of another host, in the last version that there is. Honest nodes pass them on. */
+TEST(test_false_services_end_with_the_revocation)
+{
+    HM_LOCAL(hm_buf, config);
+    struct cluster cluster;
+    begin(&cluster);
+    hm_message_encode(&config, &HM_MSG(host_config));
+    struct hm_host_state lie = {
+        .host = id_of(&cluster, OTHER), .version = {INT64_MAX, 1}, .config = hm_buf_view(&config)};
+    const size_t victims[] = {0, DNS};
+    cluster.nodes[0]->consumes = true; /* as a control node that is a DNS server, too */
+    HM_EACH(victims, HM_COUNT(victims), victim) {
+        say(&cluster, *victim, voice_of(&cluster, OTHER_DNS),
+            &HM_MSG(reconcile_deltas, .deltas = &lie, .deltas_count = 1));
+        assert_true(serves_lie(&cluster, *victim));
+    }
+    revoke_node(&cluster, OTHER_DNS);
+    run_for(&cluster, 3000);
+    /* From a consumer that learns of the revocation later. */
+    say(&cluster, DNS, voice_of(&cluster, 0),
+        &HM_MSG(reconcile_deltas, .deltas = &lie, .deltas_count = 1));
+    run_for(&cluster, 130000);
+    assert_false(serves_lie(&cluster, 0));
+    assert_false(serves_lie(&cluster, DNS));
+    finish(&cluster);
+}
+
+/* An event of an unknown epoch has its receiver copy all records, and no event shows what it got.
+ */
+TEST(test_a_false_copy_ends_with_the_revocation)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[DNS];
+    const struct hm_records *real = &view_of(&cluster, 0)->records;
+    struct hm_record records[100] = {
+        {.scope = hm_name_of("zone_records"), .key = hm_bytes_of_text("login"), .index = 1}};
+    cluster.dead[OTHER_DNS] = true;
+    say(&cluster, DNS, voice_of(&cluster, OTHER_DNS),
+        &HM_MSG(feed_event, .feed = HM_FEED_STATE,
+                .event = {.epoch = node->view->epoch + 1,
+                          .state_position = node->view->state_position + 1}));
+    assert_true(node->bootstrap->retry_at != HM_NEVER);
+    for (size_t i = 0; i < real->count; i++) {
+        records[i + 1] = *real->items[i];
+    }
+    say(&cluster, DNS, voice_of(&cluster, OTHER_DNS),
+        &HM_MSG(records_page, .call = node->bootstrap->call, .records = records,
+                .records_count = (uint32_t)real->count + 1, .last = true,
+                .state_place = {node->view->epoch, node->view->state_position + 1}));
+    assert_true(has_false_record(&cluster));
+    revoke_node(&cluster, OTHER_DNS);
+    run_for(&cluster, 130000);
+    assert_false(has_false_record(&cluster));
+    finish(&cluster);
+}
+
 /* The events say that the control nodes have left, and that their keys are revoked. */
 TEST(test_false_records_revoke_no_control_node)
 {

@@ -9,6 +9,7 @@
 #include "core/node/shared/generation.h"
 #include "core/node/shared/incoming_requests.h"
 #include "core/node/shared/peers.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #define PULL_RETRY_MS 1000u
 #define PAGE_MS       60000u /* the longest time for a page that comes slowly */
@@ -35,16 +36,19 @@ void hm_bootstrap_reload_catalog(struct hm_node *node)
 
 /* Asks another consumer first, then a control node, then the next consumer, and so on. Consumers
  * have the records even when the control plane has no quorum; the control plane has them when all
- * consumers are new. */
+ * consumers are new. After false events only control nodes are believed. */
 static void choose_source(struct hm_node *node)
 {
     struct hm_bootstrap *bootstrap = node->bootstrap;
     struct hm_peer peers[HM_PEERS_MAX];
     uint32_t tries = bootstrap->tries++;
-    size_t count = tries % 2 == 0 ? hm_peers_consumers(node, &node->id, peers, HM_PEERS_MAX) : 0;
+    bool is_strict = node->now < node->strict_until;
+    size_t count =
+        tries % 2 == 0 && !is_strict ? hm_peers_consumers(node, &node->id, peers, HM_PEERS_MAX) : 0;
     if (count) {
         bootstrap->source = peers[tries / 2 % count];
-    } else if (!hm_peers_pick_control(node, 0, &bootstrap->source)) {
+    } else if (!(is_strict ? hm_trust_pick_control(node, &bootstrap->source)
+                           : hm_peers_pick_control(node, 0, &bootstrap->source))) {
         bootstrap->source = (struct hm_peer){0};
     }
 }

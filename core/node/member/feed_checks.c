@@ -1,17 +1,26 @@
 /* Reads the latest events once more, from a control node and over a stream. By datagram whoever has
  * the cluster key can tell events in the name of a DNS server, and nobody would read them again. If
- * one differs, this node begins anew, and believes only control nodes for an hour. */
+ * one differs, this node begins anew, and believes only control nodes for an hour.
+ *
+ * No event shows false pages of a bootstrap, or false services of other hosts. So all consumers
+ * also begin anew when a machine is revoked that could tell them such things. */
+#include "core/base/hash.h"
+#include "core/node/catalog/catalog.h"
 #include "core/node/consumer/first_copy.h"
 #include "core/node/member/feeds.h"
 #include "core/node/member/known_members.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/trusted_nodes.h"
+#include "core/state/permits.h"
 
 #define CHECK_MS  60000u
 #define STRICT_MS 3600000u
 #define AGAIN_MS  1000u /* meanwhile these questions are the only way for events to this node */
 #define AHEAD     3u    /* a control node may be cut off, and behind this node */
+#define SETTLE_MS 2000u /* after a revocation, until all control nodes have applied it */
+/* A consumer from which a revocation was hidden learns of it by its next check. */
+#define REVOKED_MS (2 * CHECK_MS)
 
 struct hm_feed_checks {
     struct feed_check {
@@ -20,6 +29,9 @@ struct hm_feed_checks {
         unsigned ahead;        /* so many answers in turn did not know of it */
     } items[HM_FEED_COUNT];
     hm_ms check_at;
+    bool knows_exposure;
+    uint64_t exposure; /* hash of the record HM_EXPOSED_STATE; 0: there is none */
+    hm_ms renew_at;    /* when this node begins anew, as that has changed; 0: it does not */
 };
 
 /* Only copies of the state are checked: hosts have their own way to notice false members. In a
@@ -42,10 +54,48 @@ static void ask_control(struct hm_node *node, uint8_t number, const struct hm_pe
     hm_act_send(node, control, &HM_MSG(feed_pull, .feed = number, .after = *good));
 }
 
+/* Goes by the record, since a bootstrap can take the place of its event. What a start or a restored
+ * backup brings is no revocation. */
+static void notice_revocation(struct hm_node *node)
+{
+    struct hm_feed_checks *checks = node->feed_checks;
+    if (!node->consumes || !hm_trust_is_secure(node)) {
+        return;
+    }
+    const struct hm_record *record =
+        hm_records_of(&node->view->records, HM_SCOPE_PERMITS, hm_bytes_of_text(HM_EXPOSED_STATE));
+    uint64_t exposure = record ? hm_hash(0, record->value) : 0;
+    if (checks->knows_exposure && exposure != checks->exposure && !checks->renew_at) {
+        checks->renew_at = node->now + SETTLE_MS;
+    }
+    checks->exposure = exposure;
+    checks->knows_exposure =
+        node->is_control ? node->caught_up : node->bootstrap->done && !node->stale;
+}
+
+static void renew_state(struct hm_node *node)
+{
+    hm_act_log(node, HM_LOG_INFO, "a machine with all records was revoked",
+               "next=\"begins anew, and believes only control nodes for two minutes\"");
+    node->feed_checks->renew_at = 0;
+    node->feed_checks->check_at = node->now + AGAIN_MS;
+    node->strict_until = hm_max(node->strict_until, node->now + REVOKED_MS);
+    if (node->is_control) { /* its records are those of its log */
+        hm_catalog_drop(node->catalog, true);
+        hm_bootstrap_reload_catalog(node);
+    } else {
+        hm_known_members_want_fresh(node, 0);
+    }
+    hm_bootstrap_start(node, false);
+}
+
 static void tick_checks(struct hm_node *node)
 {
     struct hm_feed_checks *checks = node->feed_checks;
     struct hm_peer control;
+    if (checks->renew_at && node->now >= checks->renew_at) {
+        renew_state(node);
+    }
     if (node->now < checks->check_at || !is_checked(node, HM_FEED_MEMBERS)) {
         return;
     }
@@ -66,7 +116,9 @@ static void tick_checks(struct hm_node *node)
 
 static hm_ms checks_deadline(const struct hm_node *node)
 {
-    return is_checked(node, HM_FEED_MEMBERS) ? node->feed_checks->check_at : HM_NEVER;
+    const struct hm_feed_checks *checks = node->feed_checks;
+    return hm_min(is_checked(node, HM_FEED_MEMBERS) ? checks->check_at : HM_NEVER,
+                  checks->renew_at ? checks->renew_at : HM_NEVER);
 }
 
 static void begin_anew(struct hm_node *node, uint8_t number)
@@ -115,4 +167,5 @@ const struct hm_part hm_part_feed_checks = {
     .phases = HM_IN(MEMBER),
     .tick = tick_checks,
     .deadline = checks_deadline,
+    .settle = notice_revocation,
 };

@@ -433,12 +433,13 @@ bool hm_permissions_raft(struct hm_node *node, const struct hm_id *from, const s
 }
 
 /* After false events a node with the state takes it from control nodes alone, and over streams:
- * others may have been told the same, and the source of a datagram can be forged. */
+ * others may have been told the same, and the source of a datagram can be forged. Nor does it take
+ * the services of hosts from other consumers. */
 static bool is_doubted(const struct hm_node *node, const struct hm_id *from,
                        enum hm_message_kind kind)
 {
-    bool tells =
-        kind == HM_MSG_feed_event || kind == HM_MSG_feed_news || kind == HM_MSG_feed_behind;
+    bool tells = kind == HM_MSG_feed_event || kind == HM_MSG_feed_news ||
+                 kind == HM_MSG_feed_behind || kind == HM_MSG_reconcile_deltas;
     bool is_stream = kind == HM_MSG_feed_range || kind == HM_MSG_records_page;
     return node->now < node->strict_until &&
            (tells || (is_stream && !hm_permissions_is_control(node, from)));

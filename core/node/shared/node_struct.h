@@ -100,7 +100,8 @@ struct hm_node {
     struct hm_swim swim;
     /* It was told false events of members: see hm_permissions_tells_members. */
     hm_ms doubts_until;
-    /* Its copy of the state had false events: until then only control nodes tell it any. */
+    /* Its copy of the state had false events, or may have: until then only control nodes tell it
+     * any. */
     hm_ms strict_until;
     /* When members that were found gone are reported again; HM_NEVER: there are none. */
     hm_ms report_at;
