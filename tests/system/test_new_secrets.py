@@ -64,6 +64,7 @@ def test_dns_server_is_revoked():
         set_roles(thief, "host")  # which does not make it forget
         until("it has given its role up", lambda: roles_of(control, "d3") == ["host"])
         told = done(control, "revoke", "d3")
+        assert "says where to look" in told, told
         assert re.search("TSIG keys.*: office\n", told) and re.search(f"DS record.*: {ZONE}\n", told), told
 
         def second_key(before):
