@@ -123,6 +123,8 @@ def test_life_of_a_package():
         one.run("hivemind announce web 8080 --socket /run/hivemind/one.sock")
         one.write("/etc/hivemind/second.yaml", HOST)
         one.run("systemctl start hivemind@second")
+        until("it is let in", lambda: one.run("hivemind allow second host --socket /run/hivemind/one.sock", check=False).returncode == 0)
+        until("it is a member", lambda: "second" in one.run("hivemind members --all --socket /run/hivemind/one.sock").stdout)
         one.run("systemctl start hivemind-backup; test -s /var/backups/hivemind/control.backup")  # of the first node
         assert re.search("^host +one second$", one.run("hivemind role list").stdout, re.M)
 
