@@ -136,9 +136,13 @@ bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx
     bool has = has_committed(secret, record), lacks = record && !has;
     secret->is_ready = has && !hm_shared_secret_is_exposed(secret, record);
     secret->missing_at = has ? 0 : secret->missing_at;
-    secret->wanted = has ? !secret->is_ready : secret->wanted;
+    /* A restored backup may name a secret that this node has replaced since. It commits a later one
+     * at once, and hands out the earlier ones with that. */
+    bool is_past = lacks && HM_FIND(secret->bytes, secret->count, earlier,
+                                    is_committed(secret, *earlier, record));
+    secret->wanted = has ? !secret->is_ready : secret->wanted || is_past;
     if (!secret->is_ready && !secret->write && !secret->ask &&
-        !(lacks && complete && ask_next(secret, ctx))) {
+        !(lacks && !is_past && complete && ask_next(secret, ctx))) {
         /* A secret that this node lacks may be replaced only while no record needs it, and after a
          * delay: the node that created it may not know yet that it was committed. */
         hm_ms wait_ms = secret->is_unsure ? SILENT_MS : AGAIN_MS;
@@ -147,7 +151,7 @@ bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx
         secret->is_unsure = false;
         secret->missing_at = lacks && !secret->missing_at ? now : secret->missing_at;
         /* A write may be committed before its record is known here. */
-        if (complete && secret->wanted && (!lacks || replaces) &&
+        if (complete && secret->wanted && (!lacks || is_past || replaces) &&
             (!secret->written_at || now >= secret->written_at + AGAIN_MS)) {
             secret->written_at = now;
             write_fingerprint(secret, ctx, record);

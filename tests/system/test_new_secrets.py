@@ -3,9 +3,10 @@
 
 import pathlib
 import re
+import shutil
 import tempfile
 
-from cluster import free_ports, main, until
+from cluster import free_ports, hivemind, main, until
 from rights import needs
 from secure import Secure, done, roles_of, set_roles
 from test_dnssec import CLOCK_LIBRARY, ZONE, check, dig, unbound
@@ -126,6 +127,27 @@ def test_new_secret_is_lost():
         until("it serves", lambda: keys(last) and cluster.knows(last, "office"))
         until("the zone has a second key", lambda: keys(last) - old, 90)
         assert secrets(last)[1:] == stolen and secrets(last)[0] not in secrets(lost)
+
+
+def test_restore_from_before_the_revocation():
+    """The backup names a secret that the DNS server has replaced since. A new server gets the keys all the same."""
+    with Servers() as cluster:
+        server, thief = cluster.begin(2)
+        control, backup, old = cluster.control, cluster.dir / "backup", keys(server)
+        done(control, "control backup", str(backup))
+        thief.kill()
+        done(control, "revoke", "d2")
+        until("it is drawn anew", lambda: len(secrets(server)) == 2)
+        control.kill()
+        shutil.copy(control.data / "node.key", cluster.dir)
+        shutil.rmtree(control.data)
+        restored = hivemind("control", "restore", backup, "-c", control.file, "--yes")
+        assert restored.returncode == 0, restored
+        until("it is restored", control.start().is_healthy)
+        until("it follows", lambda: server.logged("control plane recovered") and server.is_healthy())
+        new = cluster.admit("d3", "dns")
+        until("the new server has the keys", lambda: cluster.knows(new, "office") and keys(new) == old)
+        assert secrets(new)[0] not in secrets(thief)
 
 
 if __name__ == "__main__":
