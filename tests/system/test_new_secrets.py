@@ -8,7 +8,7 @@ import tempfile
 
 from cluster import free_ports, hivemind, main, until
 from rights import needs
-from secure import Secure, done, roles_of, set_roles
+from secure import Secure, done, refused, roles_of, set_roles
 from test_dnssec import CLOCK_LIBRARY, ZONE, check, dig, unbound
 
 
@@ -148,6 +148,16 @@ def test_restore_from_before_the_revocation():
         new = cluster.admit("d3", "dns")
         until("the new server has the keys", lambda: cluster.knows(new, "office") and keys(new) == old)
         assert secrets(new)[0] not in secrets(thief)
+
+        # Its file lacks `dnssec`, as that of a machine that has joined.
+        new.stop()
+        new.file.write_text(new.file.read_text().replace(", dnssec: {}", ""))
+        until("it is back", new.start().is_healthy)
+        until("it has the state", lambda: new.facts().get("dns.complete") == "yes")
+        told = refused(new, "dns commit", ZONE)
+        assert "would end its signatures" in told, told
+        assert keys(new) == old
+        done(server, "dns commit", ZONE)
 
 
 if __name__ == "__main__":

@@ -1,8 +1,10 @@
 /* Handles `hivemind dns commit` in a dns node: commits its settings of a zone, even if they have
  * not changed since they were read. A reload commits only what was changed, because another node
  * may have committed something newer. */
+#include "core/base/words.h"
 #include "dns_processor/role/parts.h"
 #include "dns_processor/role/zones/file_sources.h"
+#include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"
 
 /* Answers as soon as this node's settings of the zone are committed. */
@@ -27,6 +29,17 @@ static bool tell_committed(struct hm_dns *dns, const struct hm_question *questio
     return true;
 }
 
+/* A zone is signed by a line in the file of any one node, and resolvers that validate would take
+ * all its answers for forged without it. */
+static bool ends_signing(const struct hm_dns *dns, const struct hm_dns_named *zone)
+{
+    struct hm_bytes value;
+    return hm_dns_zone_option(hm_module_records(dns->ctx), zone->name, HM_DNS_OPTION_DNSSEC,
+                              &value) &&
+           !HM_FIND(zone->file.parts, zone->file.part_count, part,
+                    hm_text_is(hm_dns_key_tail(part->key), HM_DNS_OPTION_DNSSEC));
+}
+
 static bool take_question(struct hm_dns *dns, const struct hm_question *question)
 {
     if (question->number != HM_DNS_ASK_COMMIT || !dns->complete) {
@@ -44,6 +57,11 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     } else if (!zone) {
         hm_dns_reply(dns, question->token, HM_NOT_FOUND,
                      "the configuration of this node names no such zone under dns.zones");
+    } else if (ends_signing(dns, zone)) {
+        hm_dns_reply(
+            dns, question->token, HM_BAD_ARGUMENT,
+            "that would end its signatures: write the zone's `dnssec` into this file, too, "
+            "and reload. To end them, take it out again afterwards, and reload");
     } else {
         zone->commits = zone->commits || zone->agreement != HM_DNS_ZONE_AGREED;
         zone->edits.whole = true;
