@@ -186,8 +186,9 @@ static int run_on(struct hm_cli *cli)
     hm_buf_printf(
         &plan,
         "All sites%s%s will get certificates from %s. By this you accept its terms, and the names "
-        "of these sites may appear in public lists. Whoever breaks into one machine of the "
-        "cluster can get the keys, until each node has a key of its own. Now the sites are:%.*s%s",
+        "of these sites may appear in public lists. Whoever breaks into a machine with nginx or "
+        "role control can get the keys, in an open cluster from any machine. Now the sites "
+        "are:%.*s%s",
         *zone ? " of " : " that the Internet can reach (for others: `--zone`)", zone, url,
         (int)sites.size, (const char *)sites.body, sites.size ? "" : " none");
     return hm_cli_confirms(cli, hm_buf_text(&plan))
