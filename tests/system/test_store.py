@@ -590,6 +590,9 @@ def test_the_first_replica_starts_again():
         until("all have what came after", lambda: all(row(node, "after") for node in (b, c)))
         until("what was saved meanwhile is on all", lambda: all(row(node, "late") for node in (a, b, c)))
         assert not [file for node in (a, b, c) for file in node.data.glob("store/*.aside")]
+        later = time.time() * 1000 + 1500  # a control node writes its commit index a second after it has changed
+        until("it knows from its disk what is committed", lambda: all(
+            replica["heard_ms"] > later for replica in a.json("store status", "blog")[0]["replicas"]))
         for node in (a, b, c):
             node.kill()
         a.start()
