@@ -534,9 +534,7 @@ static char *set_upstream(ngx_conf_t *cf, ngx_command_t *command, void *data)
                 NGX_LOG_EMERG, cf, 0,
                 "\"hivemind\" in an upstream takes wait=TIME, max_fails=NUMBER, fail_timeout=TIME, "
                 "close=failing, sticky=COOKIE, dataset=NAME, client=LATITUDE,LONGITUDE and delay=, "
-                "response=, "
-                "distance= and "
-                "errors=NUMBER behind the name, not \"%V\"",
+                "response=, distance= and errors=NUMBER behind the name, not \"%V\"",
                 parameter);
             return NGX_CONF_ERROR;
         }

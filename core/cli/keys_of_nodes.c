@@ -113,7 +113,7 @@ const struct hm_command hm_command_revoke = {
         "its join tokens end, and nothing that its key signs counts any more. Run it on a "
         "control node.\vThe command says what else the machine knew. Switch a control node off "
         "before you revoke it. NAME may also be that of a device with hivemind-lite, or a whole "
-        "id, which means its key alone.",
+        "id, which means that key and the nginx that it has let in.",
     .example = "web-7",
     .options = (const struct argp_option[]){{"undo", KEY_UNDO, NULL, 0,
                                              "It was a mistake: the machine joins again by itself"},

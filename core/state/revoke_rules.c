@@ -203,7 +203,7 @@ static void expose_secrets(struct hm_state *state, const struct hm_name *name, u
     const struct hm_permit exposure = {.name = *name, .away_ms = state->time_ms};
     if (had & HM_HAD_STATE) { /* for core/node/member/feed_checks.c */
         hm_permits_put(state, HM_EXPOSED_STATE, NULL, &exposure, out);
-        hm_buf_append_text(text, "It could have DNS records, keys and more written, which stay: "
+        hm_buf_append_text(text, "It may have written DNS records, keys and more, which stay: "
                                  "`hivemind help cluster-key` says where to look\n");
     }
     if (had & HM_HAD_NGINX) {

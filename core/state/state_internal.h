@@ -228,14 +228,15 @@ bool hm_shares_read_fallen(const struct hm_fallen *fallen, struct hm_arena *aren
 /* Decides a request that the log has not had before, by the function hm_decide_NAME. */
 void hm_state_decide(struct hm_state *state, const struct hm_message *request,
                      struct hm_outcome *out);
-#define HM_REQUESTS(row)                                                                     \
-    row(found) row(recover) row(join) row(joins) row(leave)       /* join_rules.c */         \
-        row(host) row(write) row(emit)                            /* record_rules.c */       \
-        row(fail) row(release)                                    /* removal_brake.c */      \
-        row(take)                                                 /* vhost_reservations.c */ \
-        row(keep) row(lapse)                                      /* lite_request_rules.c */ \
-        row(token) row(enroll)                                    /* join_token_rules.c */   \
-        row(secure) row(admit) row(allow) row(revoke) row(letter) /* permit_, revoke_rules.c */
+#define HM_REQUESTS(row)                                                               \
+    row(found) row(recover) row(join) row(joins) row(leave) /* join_rules.c */         \
+        row(host) row(write) row(emit)                      /* record_rules.c */       \
+        row(fail) row(release)                              /* removal_brake.c */      \
+        row(take)                                           /* vhost_reservations.c */ \
+        row(keep) row(lapse)                                /* lite_request_rules.c */ \
+        row(token) row(enroll)                              /* join_token_rules.c */   \
+        row(secure) row(admit) row(allow) row(letter)       /* permit_rules.c */       \
+        row(revoke)                                         /* revoke_rules.c */
 #define HM_DECIDE(name)                                                                    \
     void hm_decide_##name(struct hm_state *state, const struct hm_request_##name *request, \
                           struct hm_outcome *out);
