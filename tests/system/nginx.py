@@ -6,6 +6,7 @@ Everything runs on loopback, on free ports, with files in a directory of its own
 for fixed times: they repeat a check until it passes or its deadline is over."""
 
 import contextlib
+import errno
 import http.client
 import http.server
 import json
@@ -718,10 +719,12 @@ def test_accidents_with_files(nginx, ports):
         return accident
 
     def happens(accident):
-        with contextlib.suppress(FileExistsError, FileNotFoundError):  # the node writes just then
+        try:
             accident()
-            return True
-        return False
+        except OSError as error:  # the node writes just then
+            assert error.errno in (errno.EEXIST, errno.ENOENT, errno.ENOTEMPTY), error
+            return False
+        return True
 
     nginx.feed(endpoint(ports[0]), "vhost shop.example web")
     with Load(nginx, "/", "shop.example") as load:

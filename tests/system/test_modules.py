@@ -251,7 +251,8 @@ def test_a_role_with_a_machine():
                                   capture_output=True, env={**ENVIRONMENT, "HIVEMIND_MODULES": str(modules)})
         until("the log is there", lambda: run(host).stdout == "0 at 0\n")
         assert run(host, "abc").stdout == "3 at 1\n"
-        assert run(control, "de").stdout == "5 at 2\n"
+        done = run(control, "de")
+        assert done.stdout == "5 at 2\n", done
         done = run(host, "")
         assert done.returncode == 1 and "nothing to add" in done.stderr, done
         control.kill()
