@@ -17,10 +17,6 @@
 
 #define PAGE_EVENTS 256u
 
-#define BINDS_NOBODY                                                                              \
-    "Until nodes have keys of their own, --roles and `token revoke` bind nobody who has joined: " \
-    "each machine has the cluster key then."
-
 /* ---- create ---- */
 
 static const struct argp_option create_options[] = {
@@ -275,7 +271,8 @@ static const struct hm_command create = {
            "it.\vWhoever has a valid token can get the cluster key: give it to nobody else, and "
            "let it expire soon. Only root and the node's own user can make one, not everybody who "
            "may use the control socket. The token is printed only once: the cluster has only the "
-           "public half of its key. " BINDS_NOBODY,
+           "public half of its key. In a cluster that is not secure, --roles binds nobody who has "
+           "joined.",
     .options = create_options,
     .own_bytes = sizeof(struct hm_token_wish),
     .option = take_create,
@@ -330,8 +327,8 @@ static const struct hm_command revoke_token = {
     .name = "revoke",
     .words = "ID",
     .help = "revoke a token before it expires",
-    .doc = "End a join token before its time: nobody joins by it from then on.\v" BINDS_NOBODY
-           " To shut one out, change the cluster key.",
+    .doc = "End a join token before its time: nobody joins by it from then on.\vMachines that have "
+           "joined by it stay: `hivemind revoke NAME` puts one out.",
     .example = "3f09a1c4",
     .own_bytes = sizeof(uint32_t),
     .check = check_revoke,

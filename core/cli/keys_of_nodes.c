@@ -110,7 +110,8 @@ const struct hm_command hm_command_revoke = {
     .help = "put a machine out that was broken into, or is lost",
     .doc =
         "Put the machine NAME and its nginx out of a secure cluster. Its services are withdrawn, "
-        "its join tokens end, and nothing that its key signs counts any more. Run it on a "
+        "the join tokens that it made or came by end, and nothing that its key signs counts any "
+        "more. Run it on a "
         "control node.\vThe command says what else the machine knew. Switch a control node off "
         "before you revoke it. NAME may also be that of a device with hivemind-lite, or a whole "
         "id, which means that key and the nginx that it has let in.",

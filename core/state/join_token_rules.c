@@ -556,9 +556,8 @@ void hm_state_use_token(struct hm_state *state, const struct hm_request_admit *r
     }
 }
 
-/* ---- for people ---- */
-
-void hm_state_tell_open_token(const struct hm_state *state, struct hm_id key, struct hm_buf *text)
+void hm_state_end_token_of(struct hm_state *state, struct hm_id key, struct hm_buf *text,
+                           struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_view *view = &state->view;
@@ -574,14 +573,17 @@ void hm_state_tell_open_token(const struct hm_state *state, struct hm_id key, st
         uint32_t id = hm_state_token_id(token.public_key);
         if (find_record(view, key_of(&use, id, &machine)) &&
             !end_of(&token, count_uses(view, record), state->time_ms)) {
+            hm_state_revoke_token(state, id, out); /* replaces the record, and moves none */
             hm_buf_printf(
                 text,
-                "It came by a token that still lets new keys in; if it may have kept that: "
-                "`hivemind token revoke %08x`, and see in `hivemind token list` who came by it\n",
+                "Token %08x, by which it came, has ended: machines that need it get another one by "
+                "`hivemind token create`, and `hivemind token list` shows who else came by it\n",
                 id);
         }
     }
 }
+
+/* ---- for people ---- */
 
 void hm_view_tokens(const struct hm_view *view, uint64_t time_ms, struct hm_arena *arena,
                     struct hm_tokens_reply *out)

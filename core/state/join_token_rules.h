@@ -19,8 +19,9 @@ uint32_t hm_state_token_id(struct hm_bytes public_key);
 bool hm_state_refuses_enroll(const struct hm_state *state, const struct hm_request_enroll *request,
                              uint64_t time_ms, struct hm_outcome *out);
 
-/* Appends a line if this key has come by a token that lets further keys in. */
-void hm_state_tell_open_token(const struct hm_state *state, struct hm_id key, struct hm_buf *text);
+/* If this key has come by a token that lets further keys in, revokes that, and appends a line. */
+void hm_state_end_token_of(struct hm_state *state, struct hm_id key, struct hm_buf *text,
+                           struct hm_outcome *out);
 
 /* All tokens, for people, into `arena`. */
 void hm_view_tokens(const struct hm_view *view, uint64_t time_ms, struct hm_arena *arena,

@@ -250,8 +250,8 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
                       HM_IP_TEXT(&machine->keys[0].permit.addr));
     }
     end_its_tokens(state, machine, text, out);
-    for (size_t i = 0; i < hm_min(machine->count, HM_PERMITS_NAMED_MAX); i++) {
-        hm_state_tell_open_token(state, machine->keys[i].id, text);
+    HM_EACH(machine->keys, machine->count, key) {
+        hm_state_end_token_of(state, key->id, text, out);
     }
     expose_secrets(state, name, had, text, out);
     hm_buf_append_text(text, "It can still read and send datagrams until you change the cluster "

@@ -65,15 +65,15 @@ def test_token_in_the_configuration():
         token = c1.data.parent / "token"
         box = cluster.node("box", "host", f"token: {token}\n")
         assert "the file that `token` names: No such file" in hivemind("run", "-c", box.file).stderr
-        token.write_text(done(c1, "token create", "--uses", "2", "--roles", "host"))
-        for uses_left in (True, False):
+        for uses in ("1", "2"):
+            token.write_text(done(c1, "token create", "--uses", uses, "--roles", "host"))
             until("it is let in", box.start().is_healthy)
             box.stop()
-            assert ("`hivemind token revoke " in done(c1, "revoke", "box")) == uses_left
+            assert ("by which it came, has ended" in done(c1, "revoke", "box")) == (uses == "2")
             shutil.rmtree(box.data)
-        box.start()
+        box.start()  # with the token that it has kept, and a new key
         until("doctor says why not", lambda: "`hivemind allow` prints" in hivemind("doctor", "-c", box.file).stdout)
-        assert "is used up" in said(box)
+        assert "was revoked" in said(box)
 
         twin = cluster.node("twin", "host")
         twin.data.mkdir(mode=0o700)
