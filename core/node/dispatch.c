@@ -43,6 +43,7 @@
 #include "core/node/shared/peers.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "core/node/status_and_lists.h"
+#include "core/state/permits.h"
 #include "core/wire/role_ask.h"
 
 typedef void message_handler(struct hm_node *node, const struct hm_peer *from,
@@ -146,6 +147,7 @@ static const struct row rows[] = {
     [HM_MSG_records_page] = {.message = hm_bootstrap_on_page, .from = HM_FROM_READER},
     [HM_MSG_version_reply] = {.message = hm_serving_report_on_version},
     [HM_MSG_answer] = {.message = hm_outgoing_on_reply},
+    [HM_MSG_ask_by_control] = {.message = hm_outgoing_on_ask_by_control},
     [HM_MSG_status_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_members_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_services_reply] = {.message = hm_outgoing_on_reply},
@@ -361,10 +363,8 @@ static void handle_request(struct hm_node *node, const struct hm_request *reques
             "only root may do this, or the user of a daemon: it is worth the cluster key");
         return;
     }
-    HM_LOCAL(hm_buf, why);
     if (find_row(request->message->kind)->command &&
-        !hm_permissions_command(node, &request->from, "control", &why)) {
-        hm_incoming_answer_status(node, request->token, HM_DENIED, "%s", hm_buf_text(&why));
+        !hm_incoming_may_command(node, request->token, &request->from, "control")) {
         return;
     }
     enum hm_status status = hm_permissions_secret(node, &request->from, request->message);
@@ -472,7 +472,10 @@ void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
         /* A command that only the control socket may send. */
         node->dropped++;
     } else {
-        struct hm_origin origin = {.peer = *from, .asker = node->asker};
+        struct hm_origin origin = {.peer = *from,
+                                   .asker = node->asker,
+                                   .is_doubted = hm_trust_is_secure(node) && !node->is_control &&
+                                                 !own && !node->is_vouched};
         open_and_request(node, &origin, message);
     }
 }
@@ -658,9 +661,18 @@ static bool lacks_signature(const struct hm_node *node, const struct hm_id *from
                           hm_permissions_has_rights(node, from)));
 }
 
+/* Has the asker no role here that the control node does not name? */
+static bool roles_agree(const struct hm_node *node, const struct hm_vouched_for *word)
+{
+    const struct hm_member *asker = hm_members_find(&node->view->members, &word->asker);
+    return asker && !HM_FIND(asker->roles, asker->roles_count, role,
+                             !hm_roles_have(word->roles, word->roles_count, role->name.text));
+}
+
 /* Reads what belongs to the message that `in` stands behind, into `extra`: who asks a role's
- * question, if a control node says so, or the letter of a joiner or of a lite host. */
-static void read_extra(struct hm_node *node, const struct hm_peer *from,
+ * question, if a control node says so, or the letter of a joiner or of a lite host. False: the
+ * sender passes a question on, and this node cannot tell whether it is a control node. */
+static bool read_extra(struct hm_node *node, const struct hm_peer *from,
                        const struct hm_message *message, struct hm_reader *in,
                        struct hm_message *extra)
 {
@@ -668,18 +680,25 @@ static void read_extra(struct hm_node *node, const struct hm_peer *from,
     struct hm_role_ask ask;
     bool signs = message->kind == HM_MSG_join || message->kind == HM_MSG_keepalive;
     node->asker = (struct hm_id){{0}};
+    node->is_vouched = hm_trust_is_control(node, &node->signer);
     node->letter = NULL;
     if (hm_reader_left(in) == 0 || !(signs || hm_role_ask_unwrap(message, &ask)) ||
         hm_message_decode(&next, &node->arena, extra) != HM_OK ||
-        extra->kind != (signs ? HM_MSG_signed_letter : HM_MSG_asked_by)) {
-        return;
+        (signs ? extra->kind != HM_MSG_signed_letter
+               : extra->kind != HM_MSG_asked_by && extra->kind != HM_MSG_vouched_for)) {
+        return true;
     }
     *in = next;
     if (signs) {
         node->letter = &extra->signed_letter.letter;
-    } else if (hm_permissions_is_control(node, &from->id) || hm_peers_is_control(node, &from->id)) {
-        node->asker = extra->asked_by.asker;
+    } else if (hm_permissions_is_control(node, &from->id)) {
+        bool has_roles = extra->kind == HM_MSG_vouched_for;
+        node->asker = has_roles ? extra->vouched_for.asker : extra->asked_by.asker;
+        node->is_vouched = node->is_vouched && has_roles && roles_agree(node, &extra->vouched_for);
+    } else if (hm_peers_is_control(node, &from->id)) {
+        return false;
     }
+    return true;
 }
 
 static void receive(struct hm_node *node, const struct hm_addr *from, bool stream, bool bound,
@@ -710,10 +729,10 @@ static void receive(struct hm_node *node, const struct hm_addr *from, bool strea
             node->dropped++;
             break;
         }
-        read_extra(node, &peer, &message, &in, &extra);
+        bool is_clear = read_extra(node, &peer, &message, &in, &extra);
         bool asks_for_copies =
             message.kind == HM_MSG_moved_ask || message.kind == HM_MSG_moved_tell;
-        if (is_own_id && !asks_for_copies) {
+        if (!is_clear || (is_own_id && !asks_for_copies)) {
             node->dropped++;
             break;
         }
@@ -742,7 +761,7 @@ static void receive(struct hm_node *node, const struct hm_addr *from, bool strea
             break;
         }
     }
-    node->first_hand = node->is_proved = node->is_revoked = false;
+    node->first_hand = node->is_proved = node->is_revoked = node->is_vouched = false;
     node->letter = NULL;
     node->source = (struct hm_addr){0};
     node->asker = (struct hm_id){{0}};

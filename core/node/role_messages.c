@@ -5,7 +5,6 @@
 
 #include "core/node/logs/named_logs.h"
 #include "core/node/shared/incoming_requests.h"
-#include "core/node/shared/node_permissions.h"
 #include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "core/wire/role_ask.h"
@@ -86,14 +85,8 @@ void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
 
 bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
-    HM_LOCAL(hm_buf, why);
-    bool may = question->federated ||
-               hm_permissions_command(ctx->node, &question->from, question->role, &why);
-    if (!may) {
-        hm_module_reply(ctx, question->token,
-                        &(struct hm_reply){.status = HM_DENIED, .reason = hm_buf_view(&why)});
-    }
-    return may;
+    return question->federated ||
+           hm_incoming_may_command(ctx->node, question->token, &question->from, question->role);
 }
 
 /* ---- questions of modules ---- */

@@ -388,6 +388,11 @@ static void asked(struct hm_module_ctx *ctx, const struct hm_question *question)
     double load = 0;
     bool may = own && from && hm_module_member_has(from, "autoscaler");
     if (may && question->number == HM_HOST_DRAIN) {
+        struct hm_question order = *question;
+        order.role = "autoscaler"; /* any host can tell this one that it has the role */
+        if (!hm_module_may_command(ctx, &order)) {
+            return;
+        }
         hm_host_do(hm_module_state(ctx), &(struct hm_host_request){&drain, 0});
     } else if (may) {
         (void)!getloadavg(&load, 1);

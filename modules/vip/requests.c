@@ -158,7 +158,7 @@ static bool may_ask(struct hm_module_ctx *ctx, const struct hm_question *questio
     if (!may) {
         hm_vip_tell(ctx, &token, HM_DENIED, "", "only nodes with role vip ask for that");
     }
-    return may;
+    return may && hm_module_may_command(ctx, question);
 }
 
 void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)

@@ -111,8 +111,8 @@ void hm_module_report_change(struct hm_module_ctx *ctx, uint64_t token, uint64_t
 
 bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
-    (void)ctx, (void)question;
-    return true;
+    (void)question;
+    return !ctx->doubts_roles;
 }
 
 void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_reply *reply)

@@ -29,6 +29,7 @@ struct hm_module_ctx {
     struct hm_id id;
     uint32_t feature;        /* committed level */
     bool asked_by_owner;     /* requests come from root */
+    bool doubts_roles;       /* no control node confirms the roles of an asker */
     struct hm_buf logs;      /* event and the rest, a line each */
     struct hm_buf facts;     /* key=value, a line each */
     struct hm_buf published; /* encoded */

@@ -366,6 +366,11 @@ TEST(autoscalers_drain_the_host)
             .id = {{i}}, .name = hm_name_of(role->name.text), .roles = role, .roles_count = 1};
         hm_members_put(&ctx.view.members, &member);
         question.from = member.id;
+        ctx.doubts_roles = true;
+        ctx.module->asked(&ctx, &question);
+        ctx.module->status(&ctx);
+        assert_null(strstr(fixture_text(&ctx.facts), "draining"));
+        ctx.doubts_roles = false;
         ctx.module->asked(&ctx, &question);
         assert_int_equal(strncmp(fixture_text(&ctx.answer), "DENIED", 6) == 0, i == 1);
         ctx.module->status(&ctx);

@@ -591,13 +591,13 @@ TEST(test_a_false_record_makes_no_control_node)
 /* Asks for the secret of role dns. True: the question has not been refused. */
 static bool secret_is_asked(struct cluster *cluster, size_t to, struct voice from, size_t of)
 {
-    size_t warnings = cluster->warnings;
+    uint64_t refusals = cluster->warnings + cluster->nodes[to]->dropped;
     say_both(cluster, to, from,
              &HM_MSG(role_ask, .call = 1, .role = hm_name_of("dns"), .node = id_of(cluster, of),
                      .number = HM_ROLE_ASK_DNS_SECRET),
              &HM_MSG(asked_by, id_of(cluster, OTHER_DNS)));
     run_for(cluster, 100);
-    return cluster->warnings == warnings;
+    return cluster->warnings + cluster->nodes[to]->dropped == refusals;
 }
 
 /* The members that a DNS server knows may be false: here the intruder has role dns or control. */
@@ -615,6 +615,81 @@ TEST(test_the_log_decides_who_gets_a_secret)
     assert_false(secret_is_asked(&cluster, 0, intruder, DNS));
     assert_false(secret_is_asked(&cluster, 0, voice_of(&cluster, OTHER_DNS), HOST));
     assert_true(secret_is_asked(&cluster, 0, voice_of(&cluster, OTHER_DNS), DNS));
+    finish(&cluster);
+}
+
+static size_t commands;
+
+static void run_command(struct hm_module_ctx *ctx, const struct hm_question *question)
+{
+    if (hm_module_may_command(ctx, question)) {
+        commands++;
+        hm_module_reply(ctx, question->token, &(struct hm_reply){0});
+    }
+}
+
+/* Has the DNS server take each question for a command, and gives one for it. */
+static struct hm_message command_for_dns(struct cluster *cluster)
+{
+    static struct hm_module module;
+    module = dns_module;
+    module.asked = run_command;
+    cluster->nodes[DNS]->modules[0].module = &module;
+    commands = 0;
+    return HM_MSG(role_ask, .call = 1, .role = hm_name_of("dns"), .node = id_of(cluster, DNS),
+                  .timeout_ms = 1000);
+}
+
+TEST(test_a_false_role_runs_no_command)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_message ask = command_for_dns(&cluster);
+    struct voice intruder = voice_of(&cluster, HOST);
+    struct hm_label roles[] = {control, {hm_name_of("dns")}};
+    struct hm_member member = *member_with(&cluster, intruder.id);
+    member.roles = roles;
+    member.roles_count = HM_COUNT(roles);
+    tell_event(&cluster, HM_FEED_MEMBERS, &HM_MSG(member_changed, member));
+    say(&cluster, DNS, intruder, &ask);
+    say_both(&cluster, DNS, intruder, &ask, &HM_MSG(asked_by, id_of(&cluster, 0)));
+    say_both(&cluster, DNS, intruder, &ask,
+             &HM_MSG(vouched_for, intruder.id, roles, HM_COUNT(roles)));
+    say(&cluster, 0, intruder, &ask);
+    run_for(&cluster, 100);
+    assert_int_equal(commands, 0);
+    tell(&cluster, HOST, &ask);
+    expect_answer(&cluster, HM_BUSY, "change of roles");
+    assert_int_equal(commands, 0);
+
+    /* Nor does the DNS server pass a command on as its own. */
+    uint64_t index = view_of(&cluster, 0)->index;
+    tell(&cluster, 0, &HM_MSG(log_create, .name = hm_name_of("orders")));
+    expect_answer(&cluster, HM_OK, "");
+    run_for(&cluster, 1000);
+    assert_true(view_of(&cluster, 0)->index > index);
+    index = view_of(&cluster, 0)->index;
+    say(&cluster, DNS, intruder, &HM_MSG(log_delete, .call = 2, .name = hm_name_of("orders")));
+    run_for(&cluster, 1000);
+    assert_int_equal(view_of(&cluster, 0)->index, index);
+    finish(&cluster);
+}
+
+TEST(test_a_command_of_a_true_role_goes_by_a_control_node)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_message ask = command_for_dns(&cluster);
+    tell(&cluster, OTHER_DNS, &ask);
+    expect_answer(&cluster, HM_OK, "");
+    tell(&cluster, 1, &ask);
+    expect_answer(&cluster, HM_OK, "");
+    tell(&cluster, HOST, &ask);
+    expect_answer(&cluster, HM_DENIED, "run it on");
+    assert_int_equal(commands, 2);
+    cluster.dead[0] = cluster.dead[1] = cluster.dead[2] = true;
+    tell(&cluster, OTHER_DNS, &ask);
+    expect_answer(&cluster, HM_UNREACHABLE, "the control plane did not answer");
     finish(&cluster);
 }
 

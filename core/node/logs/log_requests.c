@@ -626,7 +626,6 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
         message->kind == HM_MSG_log_change && message->log_change.what < HM_LOG_CHANGE_TRANSFER;
     bool lists = message->kind == HM_MSG_log_list;
     bool knows_nobody = !node->control.logs && node->view->members.count == 0;
-    HM_LOCAL(hm_buf, why);
     if (write && write->data.size > DATA_BYTES_MAX) {
         hm_incoming_answer_status(node, request->token, HM_TOO_LARGE,
                                   "an entry has at most %u bytes; this one has %zu", DATA_BYTES_MAX,
@@ -638,10 +637,8 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
                message->log_change.what > HM_LOG_CHANGE_SNAPSHOT) {
         hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT, "unknown change");
     } else if (asks_events(message) &&
-               !hm_permissions_command(node, &request->from, "http", &why)) {
-        hm_incoming_answer_status(node, request->token,
-                                  node->view->cluster ? HM_DENIED : HM_NOT_LEADER, "%s",
-                                  hm_buf_text(&why)); /* it would renew a session */
+               !hm_incoming_may_command(node, request->token, &request->from, "http")) {
+        return; /* it would renew a session */
     } else if (knows_nobody ||
                ((record || lists) && (!node->control.logs || node->view->cluster == 0))) {
         hm_outgoing_forward(node, request->token, message);

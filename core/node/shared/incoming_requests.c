@@ -231,6 +231,23 @@ void hm_incoming_answer_status(struct hm_node *node, uint64_t token, enum hm_sta
         &HM_MSG(answer, .status = (uint16_t)status, .reason = hm_bytes_of_text(reason)));
 }
 
+bool hm_incoming_may_command(struct hm_node *node, uint64_t token, const struct hm_id *from,
+                             const char *role)
+{
+    HM_LOCAL(hm_buf, why);
+    const struct hm_origin *origin = hm_incoming_origin(node, token);
+    if (!hm_permissions_command(node, from, role, &why)) {
+        hm_incoming_answer_status(node, token, node->view->cluster ? HM_DENIED : HM_NOT_LEADER,
+                                  "%s", hm_buf_text(&why));
+        return false;
+    }
+    if (origin && origin->is_doubted) {
+        hm_incoming_answer(node, token, &HM_MSG(ask_by_control));
+        return false;
+    }
+    return origin != NULL;
+}
+
 void hm_incoming_forget_asker(struct hm_node *node, uint64_t connection)
 {
     struct hm_incoming_requests *requests = node->incoming_requests;

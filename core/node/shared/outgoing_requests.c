@@ -241,7 +241,11 @@ static uint64_t open_call(struct hm_node *node, enum hm_call_kind kind, uint64_t
     struct hm_call *call = add_question(node, kind, user, deadline, whom);
     *hm_incoming_call_of(question) = call->id;
     hm_message_encode(&call->message, question);
-    if (!hm_id_is_none(&whom->asker)) {
+    const struct hm_member *asker = hm_members_find(&node->view->members, &whom->asker);
+    if (asker && hm_trust_is_secure(node)) {
+        hm_message_encode(&call->message,
+                          &HM_MSG(vouched_for, asker->id, asker->roles, asker->roles_count));
+    } else if (!hm_id_is_none(&whom->asker)) {
         hm_message_encode(&call->message, &HM_MSG(asked_by, .asker = whom->asker));
     }
     uint64_t id = call->id;
@@ -317,6 +321,24 @@ void hm_outgoing_on_reply(struct hm_node *node, const struct hm_peer *from,
     }
 }
 
+void hm_outgoing_on_ask_by_control(struct hm_node *node, const struct hm_peer *from,
+                                   const struct hm_message *message)
+{
+    struct hm_call *call = hm_calls_find(&node->calls, message->ask_by_control.call);
+    struct hm_whom *whom = call ? &((struct hm_node_call *)call)->whom : NULL;
+    if (whom && !whom->by_control && !node->is_control && whom->role.size &&
+        hm_outgoing_is_answer(node, from, call)) {
+        whom->by_control = true;
+        send_call(node, call);
+        return;
+    }
+    hm_outgoing_on_reply(
+        node, from,
+        &HM_MSG(answer, .call = message->ask_by_control.call, .status = HM_BUSY,
+                .reason = hm_bytes_of_text("the node that was asked has not heard of a change of "
+                                           "roles yet: ask again")));
+}
+
 void hm_outgoing_forward_answered(struct hm_node *node, struct hm_call *call,
                                   const struct hm_message *message)
 {
@@ -328,7 +350,7 @@ void hm_outgoing_forward_answered(struct hm_node *node, struct hm_call *call,
 
 void hm_outgoing_forward_expired(struct hm_node *node, const struct hm_call *call)
 {
-    const char *role = hm_call_whom(call)->role.text;
+    const char *role = hm_call_whom(call)->by_control ? "" : hm_call_whom(call)->role.text;
     hm_incoming_answer_status(node, call->user, HM_UNREACHABLE, "%s%s did not answer within %g s",
                               *role ? "nodes with role " : "the control plane", role,
                               wait_of(hm_call_whom(call)) / 1e3);
