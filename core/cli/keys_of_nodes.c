@@ -1,16 +1,21 @@
 /* `hivemind allow`, `revoke` and `control secure`: who may be in the cluster (docs/KEYS.md). */
 #include "core/cli/cli.h"
+#include "core/cli/module_loader.h"
+#include "core/conf/similar_words.h"
 #include "core/state/permits.h"
 #include "core/wire/limits.h"
 
 #include <stdio.h>
+#include <string.h>
 #include <time.h>
 
 #define WORDS_MAX 17u   /* all roles of a member, and the word "state" */
 #define AGAIN_MS  100   /* while the leader asks the members for their keys */
 #define WAIT_MS   4000u /* longer than the node waits for the leader */
 
-enum { KEY_ALL = 0x400, KEY_UNDO, KEY_NOW };
+enum { KEY_ALL = 0x400, KEY_UNDO, KEY_NOW, KEY_FORCE };
+
+static const char *const without_module[] = {HM_ROLE_LITE, "nginx", "state"};
 
 struct roles {
     struct hm_label items[WORDS_MAX];
@@ -40,6 +45,42 @@ static int ask_leader(struct hm_given *given)
         printf("%.*s", HM_TEXT(reply.answer.data));
     }
     return code;
+}
+
+static bool is_waited_for(struct hm_client *client, const char *role)
+{
+    struct hm_message list;
+    HM_LOCAL(hm_buf, word);
+    hm_buf_printf(&word, " %s ", role);
+    return hm_control_ask(&client->control, &HM_MSG(key_command, .what = HM_KEYS_LIST), WAIT_MS,
+                          HM_MSG_answer, &client->arena, &list) == HM_OK &&
+           list.answer.data.size &&
+           memmem(list.answer.data.data, list.answer.data.size, word.data, word.size);
+}
+
+/* Refuses a role that is probably misspelt. */
+static int run_allow(struct hm_given *given)
+{
+    const struct roles *own = given->own;
+    HM_LOCAL(hm_loader, loader);
+    hm_loader_add_defaults(&loader);
+    HM_AUTO(hm_module_names_fini) struct hm_module_names known = hm_loader_names(&loader);
+    HM_EACH(without_module, HM_COUNT(without_module), word) {
+        HM_APPEND(known.items, known.count) = hm_copy_text(*word);
+    }
+    HM_EACH(own->items, hm_given_option(given, KEY_FORCE) ? 0 : own->command.roles_count, role) {
+        const char *word = role->name.text, *near = NULL;
+        HM_EACH(known.items, known.count, name) {
+            near = hm_conf_nearer(word, near, *name);
+        }
+        if ((!near || strcmp(word, near) != 0) && !is_waited_for(&given->client, word)) {
+            hm_complain("no module here has role %s, and no node waits for it; `--force` takes it "
+                        "all the same%s%s%s",
+                        word, near ? "; did you mean '" : "", near ? near : "", near ? "'?" : "");
+            return EXIT_USAGE;
+        }
+    }
+    return ask_leader(given);
 }
 
 static void check_allow(struct hm_given *given, struct argp_state *state)
@@ -98,10 +139,12 @@ const struct hm_command hm_command_allow = {
              "Allow the roles to every member, now and later; without NAME"},
             {"undo", KEY_UNDO, NULL, 0,
              "With --all: take that back; members that have the roles keep them"},
+            {"force", KEY_FORCE, NULL, 0,
+             "Also a role that no module here has, and no node waits for"},
             {0}},
     .own_bytes = sizeof(struct roles),
     .check = check_allow,
-    .run = ask_leader,
+    .run = run_allow,
 };
 
 const struct hm_command hm_command_revoke = {

@@ -2,8 +2,9 @@
 """A key for each node, as operators meet it: allow, revoke, control secure, lost keys, images, letters."""
 
 import shutil
+import subprocess
 
-from cluster import hivemind, main, until
+from cluster import BUILD, hivemind, main, until
 from secure import (Secure, allow_what_it_says, done, is_served, refused, roles_of, said, set_roles,
                     voters)
 
@@ -45,6 +46,23 @@ def test_roles_wait():
         until("it is given up", lambda: roles_of(c1, "h2") == ["host"])
         set_roles(other, "host, store")
         until("it waits again", lambda: "hivemind allow h2 store" in said(other))
+
+
+def test_misspelt_roles():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        cluster.admit("h1", "host")
+        for words in ("h1", "host"), ("--all",), ("--all", "--undo"):
+            assert "did you mean 'store'?" in refused(c1, "allow", *words, "stroe")
+        assert "--force" in refused(c1, "allow", "h1", "billing")
+        done(c1, "allow", "--all", "autoscaler", "dns", "lite", "nginx", "state")
+        done(c1, "allow", "--all", "--force", "billing")
+
+        # A copy of the program finds no modules, and takes the role that a node waits for.
+        bare = [shutil.copy(BUILD / "bin/hivemind", cluster.dir), "allow", "--socket", c1.socket, "h2", "store"]
+        assert "no module here has role store" in subprocess.run(bare, capture_output=True, text=True, check=False).stderr
+        cluster.node("h2", "store").start()
+        until("it is allowed", lambda: subprocess.run(bare, capture_output=True, check=False).returncode == 0)
 
 
 def test_role_that_waits_beside_its_former_state():
