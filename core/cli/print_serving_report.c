@@ -1,5 +1,6 @@
 #include "core/cli/print_serving_report.h"
 
+#include "core/base/words.h"
 #include "core/machine/port_owner.h"
 
 #include <stdio.h>
@@ -46,8 +47,18 @@ static void print_line(const struct hm_change_report *report, const char *subjec
     print_serving(report);
 }
 
-static void complain(const struct hm_change_report *report)
+/* If the node is not let in, as after `revoke`, that is the cause, and other nodes are not. */
+static void complain(struct hm_client *client, const struct hm_change_report *report)
 {
+    struct hm_message own;
+    if (report->status == HM_NOT_COMMITTED &&
+        hm_control_ask(&client->control, &HM_MSG(status_query), PATIENCE_MS, HM_MSG_status_reply,
+                       &client->arena, &own) == HM_OK &&
+        HM_FIND(own.status_reply.facts, own.status_reply.facts_count, fact,
+                hm_text_is(fact->key, "joining.obstacle"))) {
+        hm_complain("nobody serves the change: %.*s", HM_TEXT(own.status_reply.verdict));
+        return;
+    }
     HM_EACH(report->serving, report->serving_count, role) {
         if (role->missing.size) {
             hm_complain("not served yet by %s: %.*s", role->role.text, HM_TEXT(role->missing));
@@ -79,7 +90,7 @@ int hm_change_ask(struct hm_given *given, const struct hm_message *request, cons
         hm_print_reply(given, &reply);
     } else {
         print_line(report, subject, what);
-        complain(report);
+        complain(&given->client, report);
     }
     return hm_status_exit_code((enum hm_status)report->status);
 }

@@ -119,6 +119,11 @@ def test_revoke():
         until("it is not served", lambda: not is_served(dns, "web"))
         until("it knows why", lambda: "hivemind revoke --undo h1" in said(host))
 
+        told = refused(host, "announce", "shop", "8081", "--timeout", "1s")
+        assert "hivemind revoke --undo h1" in told and "quorum" not in told and "not served yet" not in told, told
+        told = hivemind("doctor", "-c", host.file).stdout
+        assert "has revoked" in told and "\n    hivemind join --move -" in told, told
+
         # Neither a new id nor a new name helps its key.
         host.stop()
         saved = host.data.with_name("saved")

@@ -128,10 +128,11 @@ bool hm_key_commands_admit(struct hm_node *node, const struct hm_member *joiner,
     struct hm_member allowed = {0};
     struct hm_outcome refusal = {.status = HM_OK};
     if (hm_permits_find(node->view, "key", &node->signer, &arena, &permit) && permit.revoked) {
-        hm_buf_printf(why,
-                      "has revoked the key of this node; if that was a mistake, on a control "
-                      "node: hivemind revoke --undo %s",
-                      permit.name.text);
+        hm_buf_printf(
+            why,
+            "has revoked the key of this node; if that was a mistake, on a control "
+            "node: `hivemind revoke --undo %s`; otherwise here: `hivemind join --move TOKEN`",
+            permit.name.text);
         return false;
     }
     struct hm_id owner = hm_permits_key_of(node->view, &joiner->id);
