@@ -120,6 +120,14 @@ struct hm_id hm_permits_key_of(const struct hm_view *view, const struct hm_id *i
     return hm_permits_find(view, "id", id, &arena, &recorded) ? recorded.by : hm_key_id_in(id);
 }
 
+bool hm_permits_is_revoked(const struct hm_view *view, const struct hm_id *id)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    struct hm_id key = hm_permits_key_of(view, id);
+    return hm_permits_find(view, "key", &key, &arena, &permit) && permit.revoked;
+}
+
 bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *asker,
                          struct hm_role_set *roles, struct hm_member *out)
 {

@@ -52,6 +52,8 @@ size_t hm_permits_count_named(const struct hm_view *view, const struct hm_name *
 bool hm_permits_is_key_id(const struct hm_name *name);
 /* The id of the key that may speak for a node id. */
 struct hm_id hm_permits_key_of(const struct hm_view *view, const struct hm_id *id);
+/* Was that key revoked? */
+bool hm_permits_is_revoked(const struct hm_view *view, const struct hm_id *id);
 
 /* Gives the member that a node may become: `asker` without the roles that wait for `hivemind
  * allow`, which are in `roles`. False: its key has no permit, or was revoked. */

@@ -142,6 +142,23 @@ def test_revoke():
         until("it serves", lambda: is_served(dns, "web"))
 
 
+def test_nobody_is_told_to_start_a_revoked_voter():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        c2, c3 = cluster.admit("c2", "control"), cluster.admit("c3", "control")
+        until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
+        c3.kill()
+        until("it is gone", lambda: "c3" not in c1.members())
+        done(c1, "revoke", "c3")
+        revoked = f"control node c3 (127.0.0.1:{c3.port}) was revoked"
+        for told in said(c1), done(c2, "control status"), hivemind("doctor", "-c", c1.file).stdout:
+            assert revoked in told and "let another machine join" in told and "start" not in told, told
+        c2.kill()
+        until("there is no quorum", lambda: "hears no quorum" in c1.ask("control status").stdout)
+        told = hivemind("doctor", "-c", c1.file).stdout
+        assert revoked in told and "on c2:" in told and "on c3:" not in told, told
+
+
 def test_secure():
     with Secure() as cluster:
         c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()

@@ -277,6 +277,16 @@ static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbo
     /* A member with the same key would have been heard. */
     bool is_outside = (seen ? seen->heard : !quorum) && neighbour->dial == HM_CONNECTION_GREETED &&
                       doctor->paths.paths_count && !is_heard(neighbour);
+    HM_LOCAL(hm_buf, revoked);
+    hm_buf_printf(&revoked, "(%s) was revoked", HM_ADDR_TEXT(&neighbour->addr));
+    struct hm_bytes told = doctor->control.verdict;
+    if (told.size && memmem(told.data, told.size, revoked.data, revoked.size)) {
+        hm_doctor_find(doctor,
+                       "control node %s %s: let another machine join, which takes its place",
+                       hm_neighbour_name(neighbour).text, hm_buf_text(&revoked));
+        hm_doctor_fix(doctor, "hivemind token create  # for `hivemind join` on that machine");
+        return;
+    }
     if (!neighbour->is_control || neighbour->dial == HM_CONNECTION_OTHER_KEY ||
         (is_reached ? (seen ? seen->heard : !hangs) && !is_outside : is_heard(neighbour))) {
         return;

@@ -64,6 +64,8 @@ struct hm_left_behind {
  * as the state still has the events. They are fenced when they run, until they join again. */
 size_t hm_lost_voters_left_behind(const struct hm_node *node,
                                   struct hm_left_behind out[HM_RAFT_VOTERS_MAX]);
+/* Appends "control node NAME (ADDRESS) was revoked; " for each such voter. `doctor` reads that. */
+void hm_lost_voters_put_revoked(const struct hm_node *node, struct hm_buf *out);
 /* On a control node: warns when voters are missing, so that one more failure could stop the control
  * plane. Says which, and what to do. False, `text` untouched: there is nothing to warn of. */
 bool hm_lost_voters_text(const struct hm_node *node, char *text, size_t size);

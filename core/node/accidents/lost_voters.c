@@ -3,6 +3,7 @@
 #include "core/node/accidents/accidents.h"
 
 #include "core/node/shared/peers.h"
+#include "core/state/permits.h"
 
 #include <stdio.h>
 #include <time.h>
@@ -106,6 +107,21 @@ static bool is_heard(const struct hm_node *node, const struct hm_voter *voter)
     return hm_raft_progress(node->control.raft, node->now, &voter->id, &match, &heard) && heard;
 }
 
+void hm_lost_voters_put_revoked(const struct hm_node *node, struct hm_buf *out)
+{
+    size_t count = 0;
+    const struct hm_voter *voters =
+        node->control.raft ? hm_raft_voters(node->control.raft, &count) : NULL;
+    HM_EACH(voters, count, voter) {
+        struct hm_lost_voter gone = {.name = hm_name_of("?")};
+        if (voter->voting && hm_permits_is_revoked(node->view, &voter->id)) {
+            (void)hm_lost_voters_find(node, &voter->id, &gone);
+            hm_buf_printf(out, "control node %s (%s) was revoked; ", gone.name.text,
+                          HM_ADDR_TEXT(&voter->addr));
+        }
+    }
+}
+
 bool hm_lost_voters_text(const struct hm_node *node, char *text, size_t size)
 {
     char first[256];
@@ -128,7 +144,7 @@ bool hm_lost_voters_text(const struct hm_node *node, char *text, size_t size)
             continue;
         }
         voting++;
-        if (!takes_part && lost++ == 0) {
+        if (!takes_part && !hm_permits_is_revoked(node->view, &voters[i].id) && lost++ == 0) {
             first_votes = !member && is_heard(node, &voters[i]);
             without_role = member;
             describe_lost(&voters[i], member, &gone, first_votes, first, sizeof first);
@@ -137,18 +153,22 @@ bool hm_lost_voters_text(const struct hm_node *node, char *text, size_t size)
     if (lost > 1) {
         snprintf(more, sizeof more, ", and %zu more", lost - 1);
     }
+    HM_LOCAL(hm_buf, all);
+    hm_lost_voters_put_revoked(node, &all);
     if (first_votes) {
-        snprintf(text, size,
-                 "%s%s; it runs and votes, but is not let in: `hivemind status` there says why",
-                 first, more);
+        hm_buf_printf(
+            &all, "%s%s; it runs and votes, but is not let in: `hivemind status` there says why",
+            first, more);
     } else if (lost) {
-        snprintf(text, size, "%s%s: %s, or %slet another machine join, which takes its place",
-                 first, more, without_role ? "give it the role again" : "start it",
-                 without_role ? "" : "if it is gone for good, ");
+        hm_buf_printf(&all, "%s%s: %s, or %slet another machine join, which takes its place", first,
+                      more, without_role ? "give it the role again" : "start it",
+                      without_role ? "" : "if it is gone for good, ");
+    } else if (all.size) {
+        hm_buf_append_text(&all, "let another machine join, which takes its place");
     } else if (voting == 2 && !grows) {
-        snprintf(text, size,
-                 "there are only 2 voters, and when one fails nothing is committed: let another "
-                 "machine join, which becomes the third");
+        hm_buf_append_text(
+            &all, "there are only 2 voters, and when one fails nothing is committed: let another "
+                  "machine join, which becomes the third");
     }
-    return lost || (voting == 2 && !grows);
+    return all.size && snprintf(text, size, "%s", hm_buf_text(&all));
 }

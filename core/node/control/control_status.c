@@ -89,10 +89,12 @@ static enum hm_status verdict(const struct hm_node *node, const struct hm_contro
         return HM_NO_QUORUM;
     }
     if (!has_quorum) {
+        HM_LOCAL(hm_buf, revoked);
+        hm_lost_voters_put_revoked(node, &revoked);
         snprintf(text, size,
-                 "degraded: %s hears no quorum of the %zu voters; nothing is committed until a "
+                 "degraded: %s hears no quorum of the %zu voters; %snothing is committed until a "
                  "majority is back",
-                 node->config.name.text, voting);
+                 node->config.name.text, voting, hm_buf_text(&revoked));
         return HM_NO_QUORUM;
     }
     char lost[400];

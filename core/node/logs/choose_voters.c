@@ -84,14 +84,6 @@ static struct tally count_candidates(struct hm_node *node, const struct hm_upkee
     return tally;
 }
 
-static bool is_revoked(const struct hm_node *node, const struct hm_id *id)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
-    struct hm_id key = hm_permits_key_of(node->view, id);
-    return hm_permits_find(node->view, "key", &key, &arena, &permit) && permit.revoked;
-}
-
 /* A voter leaves, and those that live without it would be no majority of the others: then one that
  * has failed is removed first, while the leaver still votes, which a revoked one does not. Returns
  * that one; NULL: none. */
@@ -102,7 +94,7 @@ failed_before(const struct hm_node *node, const struct hm_upkeep *upkeep, const 
     const struct hm_voter *voters = hm_raft_voters(upkeep->raft, &count);
     bool is_majority = 2 * (tally->voting - tally->dead) > tally->voting - 1;
     return tally->leaver && tally->leaver->voting && !is_majority &&
-                   !is_revoked(node, &tally->leaver->id)
+                   !hm_permits_is_revoked(node->view, &tally->leaver->id)
                ? HM_FIND(voters, count, voter,
                          voter->voting && !hm_peers_is_control(node, &voter->id) &&
                              !is_among(upkeep->left, upkeep->left_count, &voter->id))
