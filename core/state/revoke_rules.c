@@ -238,17 +238,18 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
                            struct machine *machine, struct hm_buf *text, struct hm_outcome *out)
 {
     unsigned had = 0;
+    size_t away = 0;
     HM_EACH(machine->keys, machine->count, key) {
+        if (key->permit.away_ms && away++ < HM_PERMITS_NAMED_MAX) {
+            hm_buf_printf(text, "%s, which was at %s, stays out\n", key->permit.name.text,
+                          HM_IP_TEXT(&key->permit.addr));
+        }
         had |= hm_permits_roles_had(&key->permit);
         key->permit.revoked = true;
         key->permit.away_ms = state->time_ms;
         hm_permits_put(state, "key", &key->id, &key->permit, out);
     }
     remove_members(state, machine, text, out);
-    if (text->size == 0) {
-        hm_buf_printf(text, "%s, which was at %s, stays out\n", name->text,
-                      HM_IP_TEXT(&machine->keys[0].permit.addr));
-    }
     end_its_tokens(state, machine, text, out);
     HM_EACH(machine->keys, machine->count, key) {
         hm_state_end_token_of(state, key->id, text, out);

@@ -220,6 +220,10 @@ TEST(test_an_id_stands_for_a_key_and_its_nginx)
     assert_true(is_permitted(state, second) && is_permitted(state, key_id(102)));
     revoke_name(state, HM_ID_TEXT(&third), true);
     assert_true(is_permitted(state, key_id(104)));
+
+    struct hm_outcome both_away = revoke_name(state, HM_ID_TEXT(&third), false);
+    assert_true(says(both_away, "h2, which was at 10.0.0.4, stays out"));
+    assert_true(says(both_away, "h2-nginx, which was at 10.0.0.9, stays out"));
     free_state(state);
 }
 
