@@ -130,7 +130,8 @@ const struct hm_command hm_command_allow = {
     .doc = "Allow roles to the node NAME, and let it in if it waits for that. Without arguments, "
            "list who waits. In a secure cluster a node gets a further role only by this command, "
            "and joins only by it or by a join token. Run it on a control node.\vNAME may also be "
-           "the first 8 or more digits of the node's id. Nothing has to be done on that node. "
+           "the first 8 or more digits of the node's id, or its node_key. Nothing has to be done "
+           "on that node. "
            "A device with hivemind-lite waits for role `lite`.",
     .example = "db-2 store",
     .options =

@@ -299,7 +299,7 @@ bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *l
         return false;
     }
     hm_state_refuse(out, HM_DENIED,
-                    "this device, id %.8s, waits until this is run on a control node: `hivemind "
+                    "this device, id %s, waits until this is run on a control node: `hivemind "
                     "allow %s lite`",
                     HM_ID_TEXT(&lite->id), lite->name.text);
     return true;

@@ -20,7 +20,7 @@ def test_roles_wait():
         assert c1.members() == ["c1", "d1"]
         assert "such as c1" in refused(dns, "allow", "h1", "host")
         assert "no node h2" in refused(c1, "allow", "h2", "host")
-        assert "h1 at 127.0.0.1 may have: host" in done(c1, "allow", "h1", "host")
+        assert "h1 at 127.0.0.1 may have: host" in done(c1, "allow", host.facts()["id"][:8], "host")
         until("it serves", lambda: is_served(dns, "web"))
 
         # A file that was edited stops nothing, also with role control.
@@ -228,7 +228,7 @@ def test_key_files():
             words = listed.split("#")[0].split()[2:]
             if node is host:  # its former self has stopped, and is still a member
                 assert "2 nodes say that they are h1" in refused(c2, "allow", *words)
-                words[0] = node.facts()["id"][:8]
+                words[0] = node.facts()["node_key"]
             done(c2, "allow", *words)
             until("it is in", node.is_healthy)
         until("it votes again", lambda: voters(c1) == ["c1", "c2", "c3"] and c3.leader())

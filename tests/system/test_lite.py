@@ -2,6 +2,7 @@
 """hivemind-lite with real nodes: all DNS servers answer for its services at once; it is removed when it
 withdraws or stops sending; and it stays in service when its keeper fails."""
 
+import re
 import signal
 import subprocess
 import time
@@ -291,7 +292,8 @@ def test_a_secure_cluster_lets_devices_wait():
 
         def waits(lite, name, service):
             until("it says what it waits for", lambda: lite.said(f"`hivemind allow {name} lite`"))
-            assert f"hivemind allow {name} lite " in secure.done(c1, "allow")
+            listed = re.findall(rf"hivemind allow {name} lite .* id (\w{{32}})", secure.done(c1, "allow"))
+            assert any(map(lite.said, listed)), "the whole id, since anybody can choose its beginning"
             assert not is_served(dns, service)
 
         with device("Cam", "1", "video") as first:

@@ -285,13 +285,72 @@ TEST(test_nobody_crowds_a_waiting_machine_out)
     ask_as(&cluster, intruder, "c4");
     ask_as(&cluster, (struct voice){honest.id, intruder.key, intruder.addr}, "c5");
     command(&cluster, HM_KEYS_ALLOW, "c4", "control");
-    expect_answer(&cluster, HM_CONFLICT, "whole id");
+    expect_answer(&cluster, HM_CONFLICT, "`node_key`");
     command(&cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&honest.id), "control");
-    expect_answer(&cluster, HM_CONFLICT, "whole id");
+    expect_answer(&cluster, HM_CONFLICT, "`node_key`");
     ask_as(&cluster, honest, "c4");
     command(&cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&honest.id), "control");
     expect_answer(&cluster, HM_OK, "");
     assert_false(is_permitted(&cluster, intruder.key, NULL));
     assert_true(is_permitted(&cluster, honest.key, "control"));
+    finish(&cluster);
+}
+
+/* He takes the name of the machine, and as further names the words by which `allow` finds it. */
+TEST(test_no_name_hides_a_whole_id_or_key)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice honest = stranger(1);
+    ask_as(&cluster, honest, "c4");
+    ask_as(&cluster, stranger(2), HM_ID_TEXT(&honest.id));
+    ask_as(&cluster, stranger(3), HM_ID_TEXT(&honest.key));
+    command(&cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&honest.id), "control");
+    expect_answer(&cluster, HM_OK, "");
+    assert_true(is_permitted(&cluster, honest.key, "control"));
+    assert_false(is_permitted(&cluster, stranger(2).key, NULL));
+    finish(&cluster);
+}
+
+static void crowd(struct cluster *cluster)
+{
+    for (uint16_t i = 0; i < 300; i++) {
+        ask_as(cluster, stranger(100 + i), "filler");
+    }
+}
+
+/* The machine began with release 0.6, so its id is random, and he can wait under that, too. */
+TEST(test_a_key_is_allowed_however_many_wait)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice honest = stranger(1);
+    honest.id.bytes[15] ^= 0x55;
+    struct voice intruder = {honest.id, stranger(2).key, honest.addr};
+    ask_as(&cluster, honest, "c4");
+    crowd(&cluster);
+    command(&cluster, HM_KEYS_ALLOW, "c4", "control");
+    expect_answer(&cluster, HM_CONFLICT, "`node_key`");
+    command(&cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&honest.key), "control");
+    expect_answer(&cluster, HM_CONFLICT, "again");
+    ask_as(&cluster, honest, "c4");
+    crowd(&cluster);
+    ask_as(&cluster, intruder, HM_ID_TEXT(&honest.key));
+    command(&cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&honest.key), "control");
+    expect_answer(&cluster, HM_OK, "");
+    assert_true(is_permitted(&cluster, honest.key, "control"));
+    assert_false(is_permitted(&cluster, intruder.key, NULL));
+    finish(&cluster);
+}
+
+TEST(test_a_member_gets_a_role_however_many_wait)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice host = voice_of(&cluster, HOST);
+    crowd(&cluster);
+    command(&cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&host.key), "store");
+    expect_answer(&cluster, HM_OK, "");
+    assert_true(is_permitted(&cluster, host.key, "store"));
     finish(&cluster);
 }

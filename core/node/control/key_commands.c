@@ -25,6 +25,8 @@
 #define NAMED_MAX   8u
 #define ORPHANS_MAX 1000u /* in one answer */
 #define LETTERS_MS  1000u
+#define BY_KEY \
+    "name it by the `node_key` in its `hivemind status`, or a device by the id that it prints"
 
 /* A node that waits for `hivemind allow`. The log does not have it, or whoever has the cluster key
  * could fill the log. */
@@ -49,6 +51,7 @@ struct hm_key_commands {
     struct waiting *waiting;
     size_t waiting_count;
     hm_ms crowded_until; /* until then a node may wait that was pushed out of the list */
+    struct hm_id sought; /* what `allow` has named last in a crowd: that node is not pushed out */
     struct shown *shown;
     size_t shown_count;
     struct hm_index shown_by_id;
@@ -62,6 +65,14 @@ static bool replaces(const struct hm_node_with_key *new, const struct hm_node_wi
 {
     return new &&hm_id_equal(&new->id, &old->id) &&
            (hm_id_equal(&new->key, &old->key) || hm_id_fits(&new->id, &new->key));
+}
+
+/* Is `word` the node's key, or an id that was made of that key? Nobody else can wait under these.
+ */
+static bool is_proved_by(const struct hm_id *word, const struct hm_node_with_key *one)
+{
+    return hm_id_equal(word, &one->key) ||
+           (hm_id_equal(word, &one->id) && hm_id_fits(&one->id, &one->key));
 }
 
 static void forget_silent(struct hm_node *node, const struct hm_node_with_key *also)
@@ -79,7 +90,9 @@ static void note_waiting(struct hm_node *node, struct waiting new, struct hm_byt
         return;
     }
     if (commands->waiting_count == WAITING_MAX) {
-        struct hm_node_with_key oldest = commands->waiting[0].node;
+        const struct waiting *other = HM_FIND(commands->waiting, WAITING_MAX, one,
+                                              !is_proved_by(&commands->sought, &one->node));
+        struct hm_node_with_key oldest = (other ? other : commands->waiting)->node;
         forget_silent(node, &oldest);
         commands->crowded_until = node->now + WAITING_MS;
     }
@@ -200,11 +213,11 @@ static void list_waiting(struct hm_node *node, const struct hm_request *request)
     const struct hm_key_commands *commands = node->key_commands;
     struct hm_permit all = {0};
     HM_EACH(commands->waiting, commands->waiting_count, one) {
-        hm_buf_printf(&text, "hivemind allow %s%s    # %s at %s, id %.*s\n", one->name.text,
+        hm_buf_printf(&text, "hivemind allow %s%s    # %s at %s, id %s\n", one->name.text,
                       hm_buf_text(&one->roles),
                       hm_members_find(&node->view->members, &one->node.id) ? "a member"
                                                                            : "a new key",
-                      HM_ADDR_TEXT(&one->node.addr), ID_DIGITS, HM_ID_TEXT(&one->node.id));
+                      HM_ADDR_TEXT(&one->node.addr), HM_ID_TEXT(&one->node.id));
     }
     hm_buf_append_text(&text, text.size ? "" : "No node waits\n");
     list_orphans(node->view, &text);
@@ -218,14 +231,16 @@ static void list_waiting(struct hm_node *node, const struct hm_request *request)
 
 static bool is_named(const struct hm_name *word, const struct hm_name *name, const struct hm_id *id)
 {
-    return hm_name_equal_nocase(word, name) ||
-           (word->size >= ID_DIGITS && strncmp(HM_ID_TEXT(id), word->text, word->size) == 0);
+    return !hm_permits_is_key_id(word) &&
+           (hm_name_equal_nocase(word, name) ||
+            (word->size >= ID_DIGITS && strncmp(HM_ID_TEXT(id), word->text, word->size) == 0));
 }
 
 /* Finds the node that a person means. Anybody who has the cluster key can wait under any name, so
- * it must be one alone; otherwise `found` has the ids. */
+ * it must be one alone, or be proved by `id`, the word as an id; otherwise `found` has the ids. */
 static size_t find_named(const struct hm_node *node, const struct hm_name *word,
-                         struct hm_request_allow *allow, struct hm_buf *found)
+                         const struct hm_id *id, struct hm_request_allow *allow,
+                         struct hm_buf *found)
 {
     const struct hm_key_commands *commands = node->key_commands;
     const struct hm_members *members = &node->view->members;
@@ -235,16 +250,20 @@ static size_t find_named(const struct hm_node *node, const struct hm_name *word,
         struct waiting one =
             member ? (struct waiting){{member->id, .addr = member->addr}, member->name}
                    : commands->waiting[i - members->count];
-        if (!is_named(word, &one.name, &one.node.id) ||
+        struct hm_id owner = hm_permits_key_of(node->view, &one.node.id);
+        one.node.key = member ? owner : one.node.key;
+        bool is_proved = is_proved_by(id, &one.node);
+        if (!(is_proved || is_named(word, &one.name, &one.node.id)) ||
             one.is_lite != hm_roles_have(allow->roles, allow->roles_count, HM_ROLE_LITE)) {
             continue;
         }
-        struct hm_id owner = hm_permits_key_of(node->view, &one.node.id);
         if (member || !hm_members_find(members, &one.node.id) ||
             !hm_id_equal(&owner, &one.node.key)) {
-            one.node.key = member ? owner : one.node.key;
             allow->node = one.node;
             allow->name = one.name;
+            if (is_proved) {
+                return 1;
+            }
             if (count++ < 3) {
                 hm_buf_printf(found, "; %s is %s at %s", HM_ID_TEXT(&one.node.id),
                               member ? "the member" : "a new key", HM_IP_TEXT(&one.node.addr));
@@ -254,17 +273,13 @@ static size_t find_named(const struct hm_node *node, const struct hm_name *word,
     return count;
 }
 
-/* Could an intruder have pushed the node that is meant out of the list, and have taken its name or
- * its id? Roles host and lite are allowed all the same: hundreds of machines may wait for them. */
-static bool may_be_another(const struct hm_node *node, const struct hm_key_command *command,
-                           const struct hm_node_with_key *found)
+/* An intruder may have pushed the node that is meant out of the list, and have taken its name or
+ * its id. Roles host and lite are allowed all the same: hundreds of machines may wait for them. */
+static bool needs_proof(const struct hm_key_command *command)
 {
-    return node->now < node->key_commands->crowded_until && command->name.size &&
-           HM_FIND(command->roles, command->roles_count, role,
+    return HM_FIND(command->roles, command->roles_count, role,
                    !hm_name_is(&role->name, HM_ROLE_HOST) &&
-                       !hm_name_is(&role->name, HM_ROLE_LITE)) &&
-           !(hm_name_is(&command->name, HM_ID_TEXT(&found->id)) &&
-             hm_id_fits(&found->id, &found->key));
+                       !hm_name_is(&role->name, HM_ROLE_LITE));
 }
 
 static void allow(struct hm_node *node, const struct hm_request *request)
@@ -273,24 +288,27 @@ static void allow(struct hm_node *node, const struct hm_request *request)
     struct hm_message body = HM_MSG(request_allow, .roles = command->roles,
                                     .roles_count = command->roles_count, .undo = command->undo);
     HM_LOCAL(hm_buf, found);
+    struct hm_id id = {{0}};
+    bool is_id = hm_id_parse(command->name.text, command->name.size, &id);
     size_t count =
-        command->name.size ? find_named(node, &command->name, &body.request_allow, &found) : 1;
-    if (count == 0) {
+        command->name.size ? find_named(node, &command->name, &id, &body.request_allow, &found) : 1;
+    if (node->now < node->key_commands->crowded_until && command->name.size &&
+        (count != 1 || (needs_proof(command) && !is_proved_by(&id, &body.request_allow.node)))) {
+        node->key_commands->sought = is_id ? id : node->key_commands->sought;
+        hm_incoming_answer_status(node, request->token, HM_CONFLICT,
+                                  "more than %u nodes wait, and any may say that it is %s: " BY_KEY
+                                  ". That keeps its place when it asks next, within a minute: then "
+                                  "run the command again",
+                                  WAITING_MAX, command->name.text);
+    } else if (count == 0) {
         hm_incoming_answer_status(
             node, request->token, HM_NOT_FOUND,
             "no node %s is a member, or waits: `hivemind allow` lists who does",
             command->name.text);
     } else if (count > 1) {
         hm_incoming_answer_status(node, request->token, HM_CONFLICT,
-                                  "%zu nodes say that they are %s, so name one by the id that "
-                                  "`hivemind status` shows on its machine%s",
-                                  count, command->name.text, hm_buf_text(&found));
-    } else if (may_be_another(node, command, &body.request_allow.node)) {
-        hm_incoming_answer_status(node, request->token, HM_CONFLICT,
-                                  "more than %u nodes wait, and any may say that it is %s: name it "
-                                  "by the whole id that `hivemind status` shows on its machine, or "
-                                  "run `hivemind join TOKEN` there",
-                                  WAITING_MAX, command->name.text);
+                                  "%zu nodes say that they are %s: " BY_KEY "%s", count,
+                                  command->name.text, hm_buf_text(&found));
     } else if (!command->name.size && !command->undo &&
                hm_roles_have(command->roles, command->roles_count, "control")) {
         hm_incoming_answer_status(node, request->token, HM_DENIED,
