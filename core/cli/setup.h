@@ -56,7 +56,7 @@ struct hm_setup {
     unsigned former;     /* with a backup: the roles that this machine had; 0: unknown */
     bool control;        /* the cluster has too few control nodes */
     const char *const *zones; /* zones that DNS serves, with their sites in nginx; none: those of
-                                 the present configuration, else home.arpa */
+                                 the present configuration, else of the cluster, else home.arpa */
     size_t zone_count;
     const char *const *join; /* members, as "10.0.0.1:9610"; none: this machine founds a cluster */
     size_t join_count;

@@ -339,14 +339,15 @@ def test_nginx_comes_later():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first)
         install(second, "nginx")
-        first.run("hivemind init")
+        first.run("hivemind init --zone corp.test")
         second.run("hivemind join --role host " + first.run("hivemind token create").stdout)
         said = second.run("hivemind join").stdout
-        assert "install nginx" not in said, said
+        assert "install nginx" not in said and "NAME.corp.test" in said, said
         command = re.search("no web sites: .*`(.*)`", said)[1]
         said = second.run(command, check=False, timeout=30).stderr  # its node may not let an nginx in
         first.run(re.search("`(hivemind allow m2-nginx nginx)`", said)[1])
-        second.run(command)
+        assert "--vhost web.corp.test" in second.run(command).stdout
+        assert r"corp\.test" in second.run("nginx -T").stdout
         assert "m2-nginx" in [m["name"] for m in read(first, "members --all")["members"]]
 
 

@@ -1,16 +1,20 @@
 /* Runs the steps that make this machine a node, and prints the result. */
 #include "core/cli/setup.h"
 
+#include "core/base/json_text.h"
 #include "core/cli/print_serving_report.h"
 #include "core/cli/setup/node_and_nginx_config.h"
 #include "core/cli/setup/steps.h"
 #include "core/conf/value.h"
 #include "core/io/text_file.h"
+#include "core/machine/program.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#define ZONES_MS 5000
 
 /* ---- options ---- */
 
@@ -132,6 +136,30 @@ static int carry_out(const struct hm_setup_plan *plan)
     return code;
 }
 
+/* A node without role dns has no zones in its configuration, so a DNS server is asked for them. The
+ * names point into the result, which the caller frees. Without an answer the default stays. */
+static json_t *take_cluster_zones(struct hm_setup_plan *plan)
+{
+    const char *const argv[] = {"/proc/self/exe",
+                                "dns",
+                                "zones",
+                                "--format=json",
+                                "--socket",
+                                (const char *)plan->place.control.data,
+                                NULL};
+    HM_LOCAL(hm_program_result, said);
+    json_t *zones = hm_program_run(argv, ZONES_MS, &said) == HM_OK
+                        ? json_loads(hm_buf_text(&said.output), 0, NULL)
+                        : NULL;
+    for (size_t i = 0, count = 0; i < json_array_size(zones) && count < HM_SETUP_ZONES_MAX; i++) {
+        if (json_array_size(json_object_get(json_array_get(zones, i), "named_by"))) {
+            plan->zones[count++] = hm_json_text_at(json_array_get(zones, i), "zone");
+            plan->zone_count = count;
+        }
+    }
+    return zones;
+}
+
 int hm_setup_run(const struct hm_setup *setup)
 {
     HM_LOCAL(hm_setup_plan, plan);
@@ -143,6 +171,8 @@ int hm_setup_run(const struct hm_setup *setup)
         return EXIT_FAILED;
     }
     enum hm_status status = hm_setup_plan_make(setup, &plan, &error);
+    bool lacks_zones = plan.configured && !(plan.roles & HM_SETUP_DNS) && setup->zone_count == 0;
+    json_auto_t *zones = status == HM_OK && lacks_zones ? take_cluster_zones(&plan) : NULL;
     if (status != HM_OK) { /* errors of a configuration are lines */
         error.size -= error.size && error.data[error.size - 1] == '\n';
         hm_complain("%s", hm_buf_text(&error));
