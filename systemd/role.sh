@@ -145,7 +145,7 @@ for role; do
         [ "$role" != store ] || [ -z "$only" ] || fail "$only"
         [ "$role" != store ] || [ -n "$status" ] || ! has store ||
             fail "this machine may have the last copy of a dataset, and its node does not run: \`sudo systemctl start hivemind\`, then run this again"
-        [ -z "$place" ] || fail "role $role stands in a file of yours, $place: take it out there, then run this again"
+        [ -z "$place" ] || fail "role $role stands in $place, which this command does not change: take it out there, then run this again"
         after=$(for one in $after; do [ "$one" = "$role" ] || echo "$one"; done | xargs) ;;
     esac
 done

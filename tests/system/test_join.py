@@ -349,6 +349,8 @@ def test_nginx_comes_later():
         assert "--vhost web.corp.test" in second.run(command).stdout
         assert r"corp\.test" in second.run("nginx -T").stdout
         assert "m2-nginx" in [m["name"] for m in read(first, "members --all")["members"]]
+        said = second.run("hivemind role remove host", check=False).stderr  # `join` has written that file
+        assert "role host stands in /etc/hivemind/hivemind.yaml:" in said, said
 
 
 def voters(host):
@@ -371,7 +373,7 @@ def test_a_lost_control_node_is_replaced():
         for words, said in {"add vip dc": "nothing was changed: /etc/hivemind/hivemind.yaml:9:1: role dc needs key: write dc: ",
                             "add vap": "nothing was changed: /etc/hivemind/conf.d/roles.yaml:2:9: unknown role 'vap': did you mean 'vip'?",
                             "remove vip": "no role vip here",
-                            "remove dns": "role dns stands in a file of yours, /etc/hivemind/hivemind.yaml:9: "}.items():
+                            "remove dns": "role dns stands in /etc/hivemind/hivemind.yaml:9, "}.items():
             done = lost.run(f"hivemind role {words}", check=False)
             assert done.returncode == 1 and said in done.stderr, (words, done)
             assert not (lost.root / "etc/hivemind/conf.d/roles.yaml").exists(), words
@@ -441,7 +443,7 @@ def test_a_lost_control_node_is_replaced():
         # A vote goes only where another control node takes it. The list of roles may have a line for each.
         path = "/etc/hivemind/hivemind.yaml"
         done = lost.run("hivemind role remove control", check=False)
-        assert f"role control stands in a file of yours, {path}:9: take it out there" in done.stderr, done
+        assert f"role control stands in {path}:9, which this command does not change: take it out there" in done.stderr, done
         own = lost.read(path)
         lost.write(path, own.replace("roles: [control, dns, host, http]", "roles:\n  - control\n  - dns\n  - host\n  - http"))
         assert lost.run("hivemind role add dns http").stdout == "nothing to change\n"
