@@ -693,6 +693,21 @@ TEST(test_a_command_of_a_true_role_goes_by_a_control_node)
     finish(&cluster);
 }
 
+/* A stream says where its answers go. The node would take them for its own. */
+TEST(test_nobody_has_a_node_answer_itself)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice intruder = voice_of(&cluster, HOST);
+    intruder.addr = addr_of(DNS);
+    cluster.dead[0] = cluster.dead[1] = cluster.dead[2] = true;
+    tell(&cluster, DNS, &HM_MSG(log_delete, .name = hm_name_of("orders")));
+    say(&cluster, DNS, intruder,
+        &HM_MSG(role_ask, .call = cluster.nodes[DNS]->calls.last_id, .role = hm_name_of("dns")));
+    expect_answer(&cluster, HM_UNREACHABLE, "did not answer");
+    finish(&cluster);
+}
+
 /* It goes on running, and has the letters of its time. */
 TEST(test_a_revoked_control_node_decides_nothing)
 {

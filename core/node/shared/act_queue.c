@@ -110,8 +110,11 @@ static void send_bytes(struct hm_node *node, const struct hm_peer *to, enum way 
         return;
     }
     if (hm_addr_equal(&known.addr, &node->config.addr)) {
-        hm_put_u32(&node->mail, (uint32_t)message.size);
-        hm_buf_append(&node->mail, message.data, message.size);
+        /* Mail counts as this node's own word, and any sender can give this address as its own. */
+        if (hm_id_equal(&known.id, &node->id)) {
+            hm_put_u32(&node->mail, (uint32_t)message.size);
+            hm_buf_append(&node->mail, message.data, message.size);
+        }
         return;
     }
     struct hm_reader in = hm_reader_of(message);
