@@ -2,6 +2,7 @@
 
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
+#include "core/wire/role_records.h"
 #include "ngx_hivemind/site_rules.h"
 
 #include <string.h>
@@ -33,7 +34,7 @@ void hm_follow_note(struct hm_follow *follow, const struct hm_change_note *note)
 {
     if (note->kind == HM_CHANGE_SERVICE) {
         add_name(follow, HM_ROUTE_SERVICE, hm_name_bytes(&note->name));
-    } else if (note->kind == HM_CHANGE_VHOST) {
+    } else if (note->kind == HM_CHANGE_VHOST || hm_name_is(&note->scope, HM_SCOPE_CLOSED)) {
         add_name(follow, HM_ROUTE_VHOST, note->key);
     } else if (note->kind == HM_CHANGE_ALL) {
         follow->all = true;
@@ -56,11 +57,12 @@ static void add_all(struct hm_follow *follow, const struct hm_table *table,
     while ((name = hm_catalog_next_service(catalog, &cursor))) {
         add_name(follow, HM_ROUTE_SERVICE, hm_name_bytes(name));
     }
-    const struct hm_records *records = &view->records;
-    struct hm_name scope = hm_name_of(HM_SCOPE_VHOSTS);
-    for (size_t i = hm_records_after(records, &scope, (struct hm_bytes){0});
-         i < records->count && hm_name_equal(&records->items[i]->scope, &scope); i++) {
-        add_name(follow, HM_ROUTE_VHOST, records->items[i]->key);
+    for (int closed = 0; closed < 2; closed++) {
+        struct hm_range range =
+            hm_records_range(&view->records, closed ? HM_SCOPE_CLOSED : HM_SCOPE_VHOSTS);
+        for (size_t i = range.first; i < range.end; i++) {
+            add_name(follow, HM_ROUTE_VHOST, view->records.items[i]->key);
+        }
     }
 }
 
@@ -168,31 +170,38 @@ static void add_rules(void *context, const struct hm_catalog_instance *instance)
     hm_rules_draft_add(context, instance->service);
 }
 
-/* A site whose last instance is gone keeps the rules that it had `before`. */
-static void make_site(struct hm_bytes site, const struct hm_name *service,
-                      const struct hm_catalog *catalog, const struct hm_route *before,
-                      struct hm_buf *out)
+/* A site whose last instance is gone keeps the rules that it had `before`, which may be newer than
+ * the committed ones. A closed one keeps a route even when its name is nobody's: without a service.
+ */
+static void make_site(struct hm_bytes site, const struct hm_catalog *catalog,
+                      const struct hm_view *view, const struct hm_route *before, struct hm_buf *out)
 {
     struct hm_rules_draft draft = {.site = site};
-    struct hm_name owner = before->data ? hm_route_service(before) : (struct hm_name){0};
-    hm_catalog_instances(catalog, service, add_rules, &draft);
-    bool keeps = !draft.is_claimed && before->data && hm_name_equal(&owner, service);
-    hm_route_put_vhost(out, site, service,
+    struct hm_name service = {0}, owner = before->data ? hm_route_service(before) : service;
+    const struct hm_record *closed = hm_records_of(&view->records, HM_SCOPE_CLOSED, site);
+    if (hm_catalog_vhost(catalog, site, &service)) {
+        hm_catalog_instances(catalog, &service, add_rules, &draft);
+    } else if (closed == NULL) {
+        return;
+    }
+    bool keeps = !draft.is_claimed && owner.size && hm_name_equal(&owner, &service);
+    if (closed && !draft.is_claimed) {
+        hm_rules_add_networks(&draft.text, closed->value);
+        keeps = keeps && hm_bytes_begin(hm_route_rules(before), hm_bytes_of_text("\n" HM_ONLY_TAG));
+    }
+    hm_route_put_vhost(out, site, &service,
                        keeps ? hm_route_rules(before) : hm_rules_draft_end(&draft));
     hm_buf_fini(&draft.text);
 }
 
 /* Makes the current route of a key; empty: there is none. */
 static void make_route(struct hm_follow *follow, const struct hm_route_key *key,
-                       const struct hm_catalog *catalog, const struct hm_route *before,
-                       struct hm_buf *out)
+                       const struct hm_catalog *catalog, const struct hm_view *view,
+                       const struct hm_route *before, struct hm_buf *out)
 {
     struct hm_name name;
-    struct hm_bytes text = {key->name, key->size};
     if (key->kind == HM_ROUTE_VHOST) {
-        if (hm_catalog_vhost(catalog, text, &name)) {
-            make_site(text, &name, catalog, before, out);
-        }
+        make_site((struct hm_bytes){key->name, key->size}, catalog, view, before, out);
     } else if (hm_name_set(&name, (const char *)key->name, key->size)) {
         struct service service = {.follow = follow};
         hm_catalog_instances(catalog, &name, add_instance, &service);
@@ -209,7 +218,7 @@ static void make_route(struct hm_follow *follow, const struct hm_route_key *key,
 /* Updates the route of a key. False: the table has no memory for it. */
 static bool show_route(struct hm_follow *follow, const struct hm_route_key *key,
                        struct hm_writer *writer, const struct hm_catalog *catalog,
-                       struct hm_balance_known *known, hm_ms now)
+                       const struct hm_view *view, struct hm_balance_known *known, hm_ms now)
 {
     HM_LOCAL(hm_buf, route);
     struct hm_table_reading reading;
@@ -217,7 +226,7 @@ static bool show_route(struct hm_follow *follow, const struct hm_route_key *key,
     if (!hm_table_begin(writer->table, &reading) || !hm_table_find(&reading, key, &before)) {
         before = (struct hm_route){0};
     }
-    make_route(follow, key, catalog, &before, &route);
+    make_route(follow, key, catalog, view, &before, &route);
     (void)!hm_route_open(&after, hm_buf_view(&route));
     if (known) {
         hm_balance_changed(known, key->hash, &before, &after, now);
@@ -246,7 +255,8 @@ void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
     /* Sites come first, so that their rules hold before an instance gets requests. */
     for (int kind = HM_ROUTE_VHOST; kind >= HM_ROUTE_SERVICE; kind--) {
         HM_EACH(follow->keys, follow->count, key) {
-            if ((int)key->kind == kind && !show_route(follow, key, writer, catalog, known, now)) {
+            if ((int)key->kind == kind &&
+                !show_route(follow, key, writer, catalog, view, known, now)) {
                 add_key(&full, key); /* no memory: tried again with the next change */
             }
         }

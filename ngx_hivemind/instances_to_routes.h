@@ -25,8 +25,8 @@ void hm_follow_note(struct hm_follow *follow, const struct hm_change_note *note)
 struct hm_name hm_follow_refused(const struct hm_follow *follow, const struct hm_catalog *catalog);
 
 /* Updates the outdated routes: one for every service that is offered, and one for every committed
- * virtual host. A virtual host keeps its service while nobody offers that, so the error for its
- * requests can name the service.
+ * virtual host or rule of one. A virtual host keeps its service while nobody offers that, so the
+ * error for its requests can name the service.
  *
  * Instances with a failing check or on a suspected host become SUSPECT: they get requests after all
  * others have failed, so neither a fault of the cluster nor one of a check can empty a service.

@@ -33,16 +33,12 @@ static bool has_line(struct hm_buf *text, struct hm_buf *line)
     return at;
 }
 
-/* Adds the networks of an instance, unless another one has the same. An empty list allows nobody:
- * it stands for one that is invalid or finds no room. */
-static void add_networks(struct hm_buf *text, const struct hm_service *instance)
+/* An empty list allows nobody: it stands for one that is invalid or finds no room. */
+void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list)
 {
     HM_LOCAL(hm_buf, line);
-    hm_buf_append_text(&line, ONLY);
-    if (!hm_tags_only(instance->tags, instance->tags_count, &line)) {
-        return;
-    }
-    struct hm_bytes list = hm_bytes_of_text(hm_buf_text(&line) + strlen(ONLY));
+    hm_buf_printf(&line, ONLY "%.*s", HM_TEXT(list));
+    list = hm_bytes_of_text(hm_buf_text(&line) + strlen(ONLY));
     bool is_valid = hm_networks_find(list, NULL) != HM_LISTED_INVALID;
     if (!is_valid || (!has_line(text, &line) && text->size + line.size > LISTS_BYTES_MAX)) {
         line.size = strlen(ONLY);
@@ -55,8 +51,10 @@ void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *i
     const struct hm_domain *first = instance->vhosts;
     const struct hm_domain *claim =
         HM_FIND(first, instance->vhosts_count, one, hm_bytes_equal(one->name, draft->site));
-    if (claim || (draft->site.size == 0 && instance->vhosts_count)) {
-        add_networks(&draft->text, instance);
+    HM_LOCAL(hm_buf, list);
+    if ((claim || (draft->site.size == 0 && instance->vhosts_count)) &&
+        hm_tags_only(instance->tags, instance->tags_count, &list)) {
+        hm_rules_add_networks(&draft->text, hm_buf_view(&list));
     }
     if (claim == NULL) {
         return;

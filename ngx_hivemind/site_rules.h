@@ -19,6 +19,8 @@ struct hm_rules_draft {
 };
 
 void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance);
+/* Adds a line only= to the text of a draft, unless that has the same one. */
+void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list);
 /* Completes the text after the last instance. The caller frees `text`. */
 struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft);
 

@@ -110,10 +110,11 @@ void hm_claims_set(struct hm_claims *claims, const struct hm_id *host, const str
     }
 }
 
-bool hm_claims_held(const struct hm_claims *claims, struct hm_bytes key,
-                    const struct hm_name *owner)
+size_t hm_claims_held(const struct hm_claims *claims, struct hm_bytes key,
+                      const struct hm_name *owner)
 {
-    return find_wanted(claims, key, owner) != HM_INDEX_END;
+    uint32_t at = find_wanted(claims, key, owner);
+    return at == HM_INDEX_END ? 0 : claims->wanted[at].times;
 }
 
 static const struct hm_claim *find_claim(const struct hm_claimed *claimed, struct hm_bytes key)

@@ -123,6 +123,7 @@ static void decide_return(struct hm_state *state, const struct hm_member *known,
     emit_member(state, &changed, asker, out);
     if (ends_host && hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &asker->id)) {
         uint64_t index = out->index; /* nobody there could withdraw its services */
+        hm_state_keep_rules(state, &asker->id, out);
         hm_state_emit(state, &HM_MSG(host_removed, .host = asker->id), out);
         hm_state_change_claims(state, (struct hm_claims_change){.host = &asker->id}, out);
         out->index = index;
@@ -230,6 +231,7 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum
     }
     hm_state_emit(state, &body, out);
     if (how != HM_GOING_HELD && hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &gone)) {
+        hm_state_keep_rules(state, &gone, out);
         hm_state_emit(state, &HM_MSG(host_removed, .host = gone), out);
     }
     hm_state_displace_consumer(state, &name, how != HM_GOING_LEFT, out);

@@ -35,6 +35,7 @@ void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bo
         hm_state_forget_fallen(state, &lite->id);
     }
     hm_state_unbrake_lite(state, &lite->id, out);
+    hm_state_keep_rules(state, &lite->id, out);
     hm_state_emit(state, &HM_MSG(lite_gone, .id = lite->id, .name = lite->name, .expired = expired),
                   out);
     uint64_t index = out->index;
@@ -106,6 +107,7 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
             hm_state_remove_lite(state, &known, false, out);
         }
         hm_state_note_lite(state, asker, out);
+        hm_state_keep_rules(state, &asker->id, out);
         struct hm_message kept = HM_MSG(lite_kept, .lite = *asker, .state = request->state);
         kept.lite_kept.lite.joined = have_known ? known.joined : state->view.index + 1;
         struct hm_bytes before = hm_arena_keep(&arena, committed.config); /* the record changes */

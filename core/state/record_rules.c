@@ -36,6 +36,7 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
         hm_state_tell_refused(state, &request->state.host, claims, count, out);
     } else {
         struct hm_bytes before = hm_arena_keep(&arena, known.config); /* the record changes */
+        hm_state_keep_rules(state, &request->state.host, out);
         hm_state_emit(state, &HM_MSG(host_changed, .state = request->state), out);
         uint64_t index = out->index;
         hm_state_change_claims(state,
@@ -77,6 +78,8 @@ static bool may_write(const struct hm_state *state, const struct hm_change *chan
         hm_name_is(&change->scope, HM_SCOPE_CONSUMERS) ||
         hm_name_is(&change->scope, HM_SCOPE_LITES) || hm_name_is(&change->scope, HM_SCOPE_BRAKED) ||
         (hm_name_is(&change->scope, HM_SCOPE_PERMITS) && state->feature >= HM_FEATURE_PERMITS) ||
+        (hm_name_is(&change->scope, HM_SCOPE_CLOSED) &&
+         state->feature >= HM_FEATURE_INSIDE_SITES) ||
         change->scope.size == 0) {
         hm_state_refuse(out, HM_DENIED, "scope '%s' is not written directly", change->scope.text);
         return false;

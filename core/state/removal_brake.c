@@ -155,6 +155,7 @@ static void release(struct hm_state *state, const struct hm_id *id, const struct
     if (hm_view_lite(&state->view, name, &lite) && hm_id_equal(&lite.id, id)) {
         gone = HM_MSG(lite_gone, .id = *id, .name = lite.name, .expired = true);
     }
+    hm_state_keep_rules(state, id, out);
     hm_state_emit(state, &gone, out);
     unmark(state, id, out);
     hm_state_change_claims(state, (struct hm_claims_change){.host = id, .failed = true}, out);

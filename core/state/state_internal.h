@@ -86,6 +86,9 @@ uint32_t hm_state_limit_claims(const struct hm_state *state, const struct hm_cla
  * that is refused one keeps those that it had. */
 void hm_state_change_claims(struct hm_state *state, struct hm_claims_change change,
                             struct hm_outcome *out);
+/* Records the rules of a host's closed sites. Call it before the host's config is replaced or
+ * removed; hm_state_change_claims calls it afterwards. False: a rule has found no room. */
+bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struct hm_outcome *out);
 /* Only the refusals: for each service the first reason and what it keeps, and the first reason of
  * all. */
 void hm_state_tell_refused(struct hm_state *state, const struct hm_id *host,

@@ -17,6 +17,7 @@
  *
  * A change of claims costs one event for each virtual host that changes its owner. */
 #include "core/state/state_internal.h"
+#include "core/wire/role_records.h"
 #include "core/wire/tags.h"
 
 #include <stdio.h>
@@ -396,6 +397,62 @@ static void recall_claims(const struct hm_state *state, struct hm_claims_change 
     }
 }
 
+/* ---- rules of closed sites ----
+ * A site with the tag only= has a record with its networks, which nginx applies while the site has
+ * no instance: a `server` with that name must not open when a machine goes. Only a host that has
+ * the site alone changes or deletes the record, so the rule of the last instance stays. The record
+ * is made when the site is announced, and none gives way to another: so a lack of room is told at
+ * once, and never opens a site later. */
+
+#define CLOSED_MAX 16384u
+
+static bool keep_rule(struct hm_state *state, const struct hm_host_config *config,
+                      const struct hm_claim *claim, bool is_alone, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_buf, list);
+    bool is_listed = false, is_closed = false;
+    HM_EACH(config->services, config->services_count, one) {
+        if (hm_name_equal_nocase(&one->name, &claim->owner) &&
+            HM_FIND(one->vhosts, one->vhosts_count, site, hm_bytes_equal(site->name, claim->key))) {
+            is_listed = true;
+            is_closed = is_closed || hm_tags_only(one->tags, one->tags_count, &list);
+        }
+    }
+    struct hm_bytes networks = hm_buf_view(&list);
+    struct hm_range range = hm_records_range(&state->view.records, HM_SCOPE_CLOSED);
+    const struct hm_record *kept = hm_records_of(&state->view.records, HM_SCOPE_CLOSED, claim->key);
+    bool has_room = kept || range.end - range.first < CLOSED_MAX;
+    if (kept ? is_alone && is_listed && !(is_closed && hm_bytes_equal(kept->value, networks))
+             : is_closed && has_room) {
+        hm_state_emit_record(state, HM_SCOPE_CLOSED, claim->key, is_closed ? &networks : NULL, out);
+    }
+    return has_room || !is_closed;
+}
+
+bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_host_state known;
+    struct hm_host_config config;
+    uint32_t count;
+    const struct hm_claim *held = hm_claims_of(&state->claims, host, &count);
+    bool fit = true;
+    if (count && state->feature >= HM_FEATURE_INSIDE_SITES &&
+        hm_view_host(&state->view, host, &arena, &known) &&
+        hm_shares_read_config(known.config, &arena, &config)) {
+        HM_EACH(held, count, claim) {
+            size_t own = HM_SUM(held, count, one,
+                                hm_bytes_equal(one->key, claim->key) &&
+                                    hm_name_equal(&one->owner, &claim->owner));
+            bool is_alone = own == hm_claims_held(&state->claims, claim->key, &claim->owner);
+            fit &= !is_granted(state, claim) || keep_rule(state, &config, claim, is_alone, out);
+        }
+    }
+    return fit;
+}
+
+/* ---- changes of claims ---- */
+
 void hm_state_change_claims(struct hm_state *state, struct hm_claims_change change,
                             struct hm_outcome *out)
 {
@@ -415,6 +472,12 @@ void hm_state_change_claims(struct hm_state *state, struct hm_claims_change chan
         struct hm_allowed allowed =
             hm_state_allowed(&state->view.records, state->feature); /* a grant moves the records */
         grant(state, &allowed, change.host, &change.claims[i], out);
+    }
+    if (!hm_state_keep_rules(state, change.host, out)) {
+        snprintf(out->reason, sizeof out->reason,
+                 "a rule of --inside will end with its site, as the cluster has no room for more "
+                 "than %u; # end those of sites that are gone: docs/NGINX.md",
+                 CLOSED_MAX);
     }
     hm_state_tell_refused(state, change.host, change.claims, change.count, out);
     HM_FREE_ALL(change.old, change.old_count, one, hm_bytes_free(one->key));

@@ -38,5 +38,5 @@
 #define HM_FEATURE_ZONE_VHOSTS 6u
 
 /* ---- what all members of a role have to do ---- */
-/* nginx shows a site with the tag only= to those networks alone. */
+/* nginx shows a site with the tag only= to those networks alone, and the state keeps them. */
 #define HM_FEATURE_INSIDE_SITES 6u

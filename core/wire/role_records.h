@@ -49,3 +49,6 @@ static inline struct hm_bytes hm_order_proof(struct hm_bytes value)
 
 /* Which keys may be members, and whose secrets are exposed: core/state/permits.h. */
 #define HM_SCOPE_PERMITS "permits"
+
+/* For a virtual host with the tag only=, its networks: core/state/vhost_grants.c. */
+#define HM_SCOPE_CLOSED "vhosts_closed"

@@ -339,6 +339,9 @@ static void tell_refusals(const struct hm_host *host)
         snprintf(key, sizeof key, "failing %.*s %.*s", HM_TEXT(kind), HM_TEXT(name));
         if (own) {
             tell_refusal(host->ctx, key, &(*own)->service, container, refusal->reason);
+        } else if (refusal->reason.size && memmem(refusal->reason.data, refusal->reason.size,
+                                                  "--inside", strlen("--inside"))) {
+            hm_module_fact(host->ctx, "failing rules", "%.*s", HM_TEXT(refusal->reason));
         } else if (refusal->service.size == 0) { /* of the whole host */
             hm_module_fact(host->ctx, "failing virtual hosts",
                            "a host is granted %u; # announce the others on another machine",

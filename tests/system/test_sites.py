@@ -300,7 +300,7 @@ def test_accidents():
         announce(one, *site, "--inside")
         sites.answer("200 intra", INTRA, "/cached")
 
-        # The last instance is gone. An nginx that has lost its state knows no rule until it returns.
+        # The last instance is gone. An nginx that has lost its state gets the rule from the cluster.
         one.kill()
         sites.answer("502", INTRA)
         for proxy in sites.proxies:
@@ -309,21 +309,22 @@ def test_accidents():
         shutil.rmtree(second.dir / "state")
         second.start()
         until("it has a table", lambda: INTRA in second.get("any", "/status"))
-        slow = second.send(f"GET / HTTP/1.1\r\nHost: {INTRA}\r\nContent-Length: 1\r\n\r\n")
-        second.get("any", "/proof")  # nginx has read that by now
+        assert second.get(INTRA, "/cached", VISITOR) == "403"
         one.start()
         sites.answer("200 intra", INTRA)
-        slow.sendall(b"x")
-        assert code_of(slow) == 502
 
-        # A site is closed while requests wait for its instance.
+        # A site is closed while requests wait for its instance, or for their own body.
         announce(two, "shop", intra, "--vhost", SHOP)
         sites.answer("200 intra", SHOP)
+        slow = second.send(f"GET / HTTP/1.1\r\nHost: {SHOP}\r\nContent-Length: 1\r\n\r\n")
+        second.get("any", "/proof")  # nginx has read that by now
         assert two.ask("drain", "shop").returncode == 0
         waiting = [first.send(f"GET /patient HTTP/1.0\r\nHost: {SHOP}\r\n\r\n", source=source) for source in (VISITOR, "127.0.0.1")]
         announce(two, "shop", intra, "--vhost", SHOP, "--inside")
         assert two.ask("undrain", "shop").returncode == 0
         assert [code_of(connection) for connection in waiting] == [502, 200]
+        slow.sendall(b"x")
+        assert code_of(slow) == 502
 
         ready = (first.dir / "log").read_text().count("reconfiguring")
         first.process.send_signal(signal.SIGHUP)
@@ -349,6 +350,45 @@ def test_accidents():
         ends.set()
         visitor.join()
         assert "403" in answers and answers <= {"403", "404", "502", "closed"}, answers
+
+
+def test_a_rule_outlasts_its_site():
+    with Sites() as sites:
+        (one, two), (first, second) = sites.hosts, sites.proxies
+        intra, own = start_application("intra"), "own.example"
+
+        def is_closed():
+            for proxy in sites.proxies:
+                until("the site is gone", lambda: '"service":"intra"' not in proxy.get("any", "/status"), 40)
+                assert [proxy.get(own, source=source) for source in (VISITOR, OFFICE)] == ["403", "200 own"]
+                assert [proxy.get(INTRA, source=source) for source in (VISITOR, OFFICE)] == ["403", "502"]
+                assert proxy.get(INTRA, "/cached", VISITOR) == "403"
+
+        announce(one, "intra", intra, "--vhost", INTRA, "--vhost", own, f"--inside={OFFICE}")
+        sites.answer("200 intra", INTRA, "/cached")
+        assert one.ask("leave").returncode == 0
+        is_closed()
+        assert "until the name is announced without --inside" in (first.dir / "log").read_text()
+
+        # The service returns without its sites. One nginx is restarted, and the other one is new.
+        announce(two, "intra", intra)
+        for proxy in sites.proxies:
+            proxy.stop()
+        shutil.rmtree(second.dir / "state")
+        for proxy in sites.proxies:
+            proxy.__enter__()
+        is_closed()
+
+        # Taking the name opens nothing. Announcing it does, and it stays open without the service.
+        announce(sites.control, "other", 0, "--vhost", own, "--take")
+        is_closed()
+        announce(two, "other", intra, "--vhost", own)
+        sites.answer("200 own", own, source=VISITOR)
+        assert two.ask("withdraw", "other").returncode == 0
+        for proxy in sites.proxies:
+            until("the site is gone", lambda: own not in proxy.get("any", "/status"), 40)
+        sites.answer("200 own", own, source=VISITOR)
+        sites.answer("403", INTRA, source=VISITOR)
 
 
 def test_sessions():

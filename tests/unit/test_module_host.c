@@ -214,6 +214,10 @@ TEST(what_the_log_lets_it_keep_is_asked_for)
     ctx.module->status(&ctx);
     assert_non_null(
         strstr(fixture_text(&ctx.facts), "failing virtual hosts=a host is granted 1024"));
+    refusal = (struct hm_claim_refusal){.reason = hm_bytes_of_text("no room for --inside")};
+    refuse(&ctx, &refusals);
+    ctx.module->status(&ctx);
+    assert_non_null(strstr(fixture_text(&ctx.facts), "failing rules=no room for --inside"));
     fixture_init(&again, &hm_host_module, true);
     hm_buf_append(&again.kept, ctx.kept.data, ctx.kept.size);
     assert_int_equal(fixture_start(&again, NEEDED, &error), HM_OK);

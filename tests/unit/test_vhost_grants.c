@@ -556,7 +556,7 @@ static void check_claims(const struct hm_claims *claims, struct hm_bytes key,
     assert_int_equal(hm_claims_next_owner(claims, key, &next), held[0] || held[1]);
     assert_true(hm_name_equal(&next, &first));
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(hm_claims_held(claims, key, &owners[i]), held[i]);
+        assert_int_equal(hm_claims_held(claims, key, &owners[i]) > 0, held[i]);
     }
 }
 
@@ -581,4 +581,113 @@ TEST(test_the_table_says_what_hosts_ask_for)
         }
     }
     hm_claims_fini(&claims);
+}
+
+/* ---- rules of closed sites ---- */
+
+/* The host announces service wiki with this tag, for `count` sites from s`first`.test on. */
+static struct hm_outcome announce_wiki(struct hm_state *state, uint8_t number, const char *tag,
+                                       unsigned first, uint32_t count)
+{
+    static uint64_t seq;
+    static char names[HM_VHOSTS_MAX][16];
+    struct hm_domain sites[HM_VHOSTS_MAX];
+    struct hm_claim claims[HM_VHOSTS_MAX];
+    struct hm_label label = {hm_name_of(tag)};
+    struct hm_service wiki = {.name = hm_name_of("wiki"),
+                              .port = 80,
+                              .tags = &label,
+                              .tags_count = 1,
+                              .vhosts = sites,
+                              .vhosts_count = count};
+    HM_LOCAL(hm_buf, config);
+    for (unsigned i = 0; i < count; i++) {
+        snprintf(names[i], sizeof names[i], "s%u.test", first + i);
+        sites[i].name = hm_bytes_of_text(names[i]);
+        claims[i] = (struct hm_claim){sites[i].name, wiki.name};
+    }
+    hm_message_encode(&config, &HM_MSG(host_config, .services = &wiki, .services_count = 1));
+    struct hm_host_state host = {
+        .host = id_of(number), .version = {1, ++seq}, .config = hm_buf_view(&config)};
+    return apply(state, number, 0,
+                 &HM_MSG(request_host, .state = host, .claims = claims, .claims_count = count));
+}
+
+static const char *rule_of(const struct hm_state *state, const char *vhost)
+{
+    static char text[64];
+    const struct hm_record *record =
+        hm_records_of(&hm_state_view(state)->records, "vhosts_closed", hm_bytes_of_text(vhost));
+    if (record) {
+        snprintf(text, sizeof text, "%.*s", HM_TEXT(record->value));
+    }
+    return record ? text : "open";
+}
+
+TEST(test_the_rule_of_the_last_instance_stays)
+{
+    for (int fails = 0; fails < 2; fails++) {
+        struct hm_state *state = founded();
+        join(state, 2, "a");
+        join(state, 3, "b");
+        announce_wiki(state, 3, "only=128.0.0.0/1", 0, 1);
+        announce_wiki(state, 2, "only=inside", 0, 1);
+        announce_wiki(state, 3, "open", 0, 1);
+        assert_string_not_equal(rule_of(state, "s0.test"), "open");
+        announce_wiki(state, 3, "open", 0, 0);
+        if (fails) {
+            fail_host(state, 2);
+        } else {
+            announce_wiki(state, 2, "open", 0, 0);
+        }
+        release_at(state, 3 * RESERVED_MS);
+        assert_string_equal(owner_of(state, "s0.test"), "nobody");
+        assert_string_equal(rule_of(state, "s0.test"), "inside");
+        struct hm_change change = {hm_name_of("vhosts_closed"), hm_bytes_of_text("s0.test")};
+        struct hm_message write = write_of(&change, NULL);
+        assert_int_equal(apply(state, 1, 1, &write).status, HM_DENIED);
+        announce_wiki(state, 3, "open", 0, 1);
+        assert_string_equal(rule_of(state, "s0.test"), "open");
+        free_state(state);
+    }
+}
+
+TEST(test_a_site_that_all_its_instances_have_opened_stays_open)
+{
+    struct hm_state *state = founded();
+    join(state, 2, "a");
+    join(state, 3, "b");
+    for (uint8_t i = 0; i < 4; i++) {
+        announce_wiki(state, 2 + i % 2, i < 2 ? "only=inside" : "open", 0, 1);
+    }
+    fail_host(state, 2);
+    fail_host(state, 3);
+    assert_string_equal(rule_of(state, "s0.test"), "open");
+    free_state(state);
+}
+
+TEST(test_no_rule_is_pushed_out)
+{
+    struct hm_state *state = founded();
+    join(state, 2, "a");
+    join(state, 3, "b");
+    announce_wiki(state, 2, "only=inside", 0, 1);
+    for (unsigned first = 1; first <= 16384; first += HM_VHOSTS_MAX) {
+        struct hm_outcome outcome = announce_wiki(state, 3, "only=inside", first, HM_VHOSTS_MAX);
+        assert_int_equal(strstr(outcome.reason, "no room") != NULL, first + HM_VHOSTS_MAX > 16384);
+    }
+    assert_string_equal(rule_of(state, "s16384.test"), "open");
+    announce_wiki(state, 2, "only=10.0.0.1", 0, 1);
+    fail_host(state, 2);
+    assert_string_equal(rule_of(state, "s0.test"), "10.0.0.1");
+    free_state(state);
+}
+
+TEST(test_rules_are_kept_from_their_feature_level_on)
+{
+    struct hm_state *state = founded_at(HM_FEATURE_INSIDE_SITES - 1);
+    join(state, 2, "a");
+    announce_wiki(state, 2, "only=inside", 0, 1);
+    assert_string_equal(rule_of(state, "s0.test"), "open");
+    free_state(state);
 }
