@@ -4,25 +4,12 @@
 #include "core/base/words.h"
 #include "core/conf/networks.h"
 
-#include <strings.h>
+#include <string.h>
 
 #define REDIRECT "\n" HM_REDIRECT_TAG
 #define ONLY     "\n" HM_ONLY_TAG
 /* The rest is for an empty list and a redirect. */
 #define LISTS_BYTES_MAX (HM_SITE_RULES_BYTES - 512)
-
-static bool is_redirected(const struct hm_service *instance, struct hm_bytes site)
-{
-    const size_t prefix = strlen(HM_REDIRECT_TAG);
-    char tag[HM_TAG_BYTES_MAX + 1];
-    for (uint32_t at = 0; hm_tags_next(instance->tags, instance->tags_count, &at, tag);) {
-        if (strlen(tag) == prefix + site.size && strncmp(tag, HM_REDIRECT_TAG, prefix) == 0 &&
-            strncasecmp(tag + prefix, (const char *)site.data, site.size) == 0) {
-            return true;
-        }
-    }
-    return false;
-}
 
 static bool has_line(struct hm_buf *text, struct hm_buf *line)
 {
@@ -60,7 +47,7 @@ void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *i
         return;
     }
     draft->is_claimed = true;
-    if (claim == first || !is_redirected(instance, draft->site) ||
+    if (claim == first || !hm_tags_redirect(instance->tags, instance->tags_count, draft->site) ||
         !hm_name_is_domain(first->name)) {
         draft->is_served = true;
     } else if (draft->target.size == 0) {

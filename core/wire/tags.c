@@ -4,6 +4,7 @@
 
 #include <stdio.h>
 #include <string.h>
+#include <strings.h>
 
 /* A long tag is cut into labels: each but the last ends with this, and each but the first begins
  * with it. So none of them is equal to another tag. */
@@ -70,6 +71,21 @@ bool hm_tags_next(const struct hm_label *tags, uint32_t count, uint32_t *at,
     }
     out[size] = '\0';
     return found;
+}
+
+bool hm_tags_redirect(const struct hm_label *tags, uint32_t count, struct hm_bytes vhost)
+{
+    const size_t prefix = strlen(HM_REDIRECT_TAG);
+    char tag[HM_TAG_BYTES_MAX + 1];
+    for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
+        size_t size = strlen(tag), end = prefix + vhost.size;
+        if ((size == end || (size == end + 1 && tag[end] == '.')) &&
+            strncmp(tag, HM_REDIRECT_TAG, prefix) == 0 &&
+            strncasecmp(tag + prefix, (const char *)vhost.data, vhost.size) == 0) {
+            return true;
+        }
+    }
+    return false;
 }
 
 bool hm_tags_only(const struct hm_label *tags, uint32_t count, struct hm_buf *list)

@@ -24,6 +24,8 @@ struct hm_addr hm_tags_address(const struct hm_label *tags, uint32_t count);
 
 /* With the tag redirect=NAME the virtual host NAME of an instance leads to its first one. */
 #define HM_REDIRECT_TAG "redirect="
+/* Is there such a tag for this virtual host? Case and a last dot do not matter. */
+bool hm_tags_redirect(const struct hm_label *tags, uint32_t count, struct hm_bytes vhost);
 
 /* With tags only=NETWORK,.. nginx shows the virtual hosts of an instance to these networks alone
  * (core/conf/networks.h). */

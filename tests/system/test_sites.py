@@ -178,6 +178,10 @@ def test_redirect():
         for name in SHOP, "second.example":
             sites.answer("200 shop", name)
 
+        # A tag names its site in the same ways as `vhosts` does.
+        announce(two, "dot", other, "--vhost", "main.example", "--vhost", "dot.example", "--tag", "redirect=DOT.example.")
+        sites.answer("308 http://main.example/", "dot.example")
+
         # Machines that disagree, while the redirect is turned round.
         for option in "--vhost", "--redirect":
             announce(two, "shop", shop, "--vhost", WWW, option, SHOP)
