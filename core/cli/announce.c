@@ -326,6 +326,13 @@ static bool warn_unserved(const struct hm_instance_view *before, const struct hm
         hm_complain("%s at port %u had --inside: to keep that, announce it with --inside=%.*s",
                     now->service.text, now->addr.port, HM_TEXT(networks));
     }
+    if (before && now && before->vhosts_count && now->vhosts_count &&
+        !hm_bytes_equal(before->vhosts->name, now->vhosts->name) &&
+        hm_tags_redirect(before->tags, before->tags_count, now->vhosts->name) &&
+        hm_tags_redirect(now->tags, now->tags_count, before->vhosts->name)) {
+        hm_complain("browsers keep the opposite redirect for an hour, and go in a circle: announce "
+                    "both names with --vhost until then");
+    }
     for (uint32_t i = 0; before && now && i < before->vhosts_count; i++) {
         if (!HM_FIND(now->vhosts, now->vhosts_count, site,
                      hm_bytes_equal(site->name, before->vhosts[i].name))) {

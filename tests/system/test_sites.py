@@ -181,6 +181,8 @@ def test_redirect():
         # A tag names its site in the same ways as `vhosts` does.
         announce(two, "dot", other, "--vhost", "main.example", "--vhost", "dot.example", "--tag", "redirect=DOT.example.")
         sites.answer("308 http://main.example/", "dot.example")
+        turned = "dot", other, "--vhost", "dot.example", "--redirect", "main.example"
+        assert "in a circle" in announce(two, *turned) and "in a circle" not in announce(two, *turned)
 
         # Machines that disagree, while the redirect is turned round.
         for option in "--vhost", "--redirect":
