@@ -185,7 +185,7 @@ static void make_site(struct hm_bytes site, const struct hm_catalog *catalog,
         return;
     }
     bool keeps = !draft.is_claimed && owner.size && hm_name_equal(&owner, &service);
-    if (closed && !draft.is_claimed) {
+    if (closed && !draft.has_audience) {
         hm_rules_add_networks(&draft.text, closed->value);
         keeps = keeps && hm_bytes_begin(hm_route_rules(before), hm_bytes_of_text("\n" HM_ONLY_TAG));
     }

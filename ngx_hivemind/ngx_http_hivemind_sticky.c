@@ -3,19 +3,18 @@
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
 
 #define NAME_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
-/* The longest text of a cookie, or of its variable's name. */
-#define TEXT_BYTES 160
+#define TEXT_BYTES   160 /* the longest text of a cookie */
+#define DIGITS       16
 
 bool ngx_http_hivemind_set_sticky(ngx_conf_t *cf, struct ngx_http_hivemind_sticky *sticky,
                                   ngx_str_t argument)
 {
-    u_char text[TEXT_BYTES];
     const char *name = (char *)argument.data + 7;
     if (argument.len <= 7 || argument.len > 7 + HM_NAME_MAX ||
         ngx_strncmp(argument.data, "sticky=", 7) != 0 || name[strspn(name, NAME_LETTERS)]) {
         return false;
     }
-    ngx_str_t variable = {ngx_sprintf(text, "cookie_%s", name) - text, text};
+    ngx_str_t variable = ngx_string("http_cookie");
     *sticky = (struct ngx_http_hivemind_sticky){name, ngx_http_get_variable_index(cf, &variable)};
     return sticky->index != NGX_ERROR;
 }
@@ -24,9 +23,18 @@ uint64_t ngx_http_hivemind_read_cookie(ngx_http_request_t *r,
                                        const struct ngx_http_hivemind_sticky *sticky)
 {
     const ngx_http_variable_value_t *value = ngx_http_get_indexed_variable(r, sticky->index);
-    struct hm_name digits;
-    bool has = value && !value->not_found && hm_name_set(&digits, (char *)value->data, value->len);
-    return has ? strtoull(digits.text, NULL, 16) : 0;
+    size_t size = strlen(sticky->name), all = value && !value->not_found ? value->len : 0;
+    for (size_t at = 0; at + size + DIGITS < all; at++) {
+        const u_char *name = value->data + at;
+        char digits[DIGITS + 1] = "";
+        if ((at == 0 || name[-1] == ' ' || name[-1] == ';') && name[size] == '=' &&
+            memcmp(name, sticky->name, size) == 0 &&
+            strspn(memcpy(digits, name + size + 1, DIGITS), "0123456789abcdef") == DIGITS &&
+            (at + size + 1 + DIGITS == all || name[size + 1 + DIGITS] == ';')) {
+            return strtoull(digits, NULL, 16);
+        }
+    }
+    return 0;
 }
 
 ngx_table_elt_t *ngx_http_hivemind_write_cookie(ngx_http_request_t *r,

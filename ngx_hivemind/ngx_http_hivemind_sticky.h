@@ -9,14 +9,15 @@
 
 struct ngx_http_hivemind_sticky {
     const char *name; /* of the cookie; NULL: the upstream has none */
-    ngx_int_t index;  /* of the variable $cookie_NAME */
+    ngx_int_t index;  /* of the variable $http_cookie */
 };
 
 /* Parses the parameter, which ends with a 0. False: it is another one, or the name is none. */
 bool ngx_http_hivemind_set_sticky(ngx_conf_t *cf, struct ngx_http_hivemind_sticky *sticky,
                                   ngx_str_t argument);
 
-/* The number in the request's cookie; 0: there is none. */
+/* The number in the request's cookie; 0: there is none. Cookies of that name with another form, as
+ * a parent domain may have set them, are passed over. */
 uint64_t ngx_http_hivemind_read_cookie(ngx_http_request_t *r,
                                        const struct ngx_http_hivemind_sticky *sticky);
 

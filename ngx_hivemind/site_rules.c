@@ -39,14 +39,15 @@ void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *i
     const struct hm_domain *claim =
         HM_FIND(first, instance->vhosts_count, one, hm_bytes_equal(one->name, draft->site));
     HM_LOCAL(hm_buf, list);
-    if ((claim || (draft->site.size == 0 && instance->vhosts_count)) &&
-        hm_tags_only(instance->tags, instance->tags_count, &list)) {
+    enum hm_audience audience = hm_tags_only(instance->tags, instance->tags_count, &list);
+    if ((claim || (draft->site.size == 0 && instance->vhosts_count)) && audience == HM_FOR_LISTED) {
         hm_rules_add_networks(&draft->text, hm_buf_view(&list));
     }
     if (claim == NULL) {
         return;
     }
     draft->is_claimed = true;
+    draft->has_audience = draft->has_audience || audience != HM_FOR_UNSAID;
     if (claim == first || !hm_tags_redirect(instance->tags, instance->tags_count, draft->site) ||
         !hm_name_is_domain(first->name)) {
         draft->is_served = true;

@@ -13,6 +13,7 @@
 struct hm_rules_draft {
     struct hm_bytes site;   /* empty: all of the service */
     bool is_claimed;        /* by an instance */
+    bool has_audience;      /* such an instance has a tag only= */
     bool is_served;         /* an instance has it as a site of its own, so it leads nowhere else */
     struct hm_bytes target; /* where the first instance that redirects it leads; borrowed */
     struct hm_buf text;

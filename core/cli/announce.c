@@ -24,7 +24,8 @@ enum {
     KEY_LABEL,
     KEY_ADDRESS,
     KEY_REDIRECT,
-    KEY_INSIDE
+    KEY_INSIDE,
+    KEY_PUBLIC
 };
 
 struct arguments {
@@ -42,6 +43,7 @@ static const struct argp_option options[] = {
      "A virtual host that leads visitors to the first --vhost; can be repeated"},
     {"inside", KEY_INSIDE, "NETWORK,..", OPTION_ARG_OPTIONAL,
      "nginx shows the virtual hosts only to private addresses, and to these networks"},
+    {"public", KEY_PUBLIC, 0, 0, "End the rule of an earlier --inside for the virtual hosts"},
     {"tag", 't', "WORD", 0, "A tag, which is any text; can be repeated"},
     {"weight", KEY_WEIGHT, "N", 0,
      "Share of the traffic relative to other instances, 1 to 655 (1)"},
@@ -181,6 +183,9 @@ static void take_option(struct hm_given *given, int key, char *text, struct argp
         hm_buf_printf(&tag, HM_ONLY_TAG "inside%s%s", text ? "," : "", text ? text : "");
         add_tag(own, "--inside", hm_buf_text(&tag), state);
         break;
+    case KEY_PUBLIC:
+        add_tag(own, "--public", HM_ONLY_TAG HM_ONLY_ANYBODY, state);
+        break;
     case 't':
         add_tag(own, "--tag", text, state);
         break;
@@ -315,16 +320,9 @@ find_own(struct hm_given *given, const struct hm_announce *announce, struct hm_a
 static bool warn_unserved(const struct hm_instance_view *before, const struct hm_instance_view *now)
 {
     HM_LOCAL(hm_buf, lost);
-    HM_LOCAL(hm_buf, networks);
     if (now && hm_bytes_equal(now->reason, hm_bytes_of_text("draining"))) {
         hm_complain("%s is drained: it gets no new requests until `hivemind undrain`",
                     now->service.text);
-    }
-    if (before && now && now->vhosts_count &&
-        hm_tags_only(before->tags, before->tags_count, &networks) &&
-        !hm_tags_only(now->tags, now->tags_count, &networks)) {
-        hm_complain("%s at port %u had --inside: to keep that, announce it with --inside=%.*s",
-                    now->service.text, now->addr.port, HM_TEXT(networks));
     }
     if (before && now && before->vhosts_count && now->vhosts_count &&
         !hm_bytes_equal(before->vhosts->name, now->vhosts->name) &&

@@ -110,11 +110,10 @@ void hm_claims_set(struct hm_claims *claims, const struct hm_id *host, const str
     }
 }
 
-size_t hm_claims_held(const struct hm_claims *claims, struct hm_bytes key,
-                      const struct hm_name *owner)
+bool hm_claims_held(const struct hm_claims *claims, struct hm_bytes key,
+                    const struct hm_name *owner)
 {
-    uint32_t at = find_wanted(claims, key, owner);
-    return at == HM_INDEX_END ? 0 : claims->wanted[at].times;
+    return find_wanted(claims, key, owner) != HM_INDEX_END;
 }
 
 static const struct hm_claim *find_claim(const struct hm_claimed *claimed, struct hm_bytes key)

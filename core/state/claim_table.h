@@ -21,9 +21,9 @@ struct hm_claims {
 /* Replaces the keys that a host asks for; an empty list: none. Copied. */
 void hm_claims_set(struct hm_claims *claims, const struct hm_id *host, const struct hm_claim *list,
                    uint32_t count);
-/* How many times hosts ask for this key for this owner. */
-size_t hm_claims_held(const struct hm_claims *claims, struct hm_bytes key,
-                      const struct hm_name *owner);
+/* Does any host ask for this key for this owner? */
+bool hm_claims_held(const struct hm_claims *claims, struct hm_bytes key,
+                    const struct hm_name *owner);
 /* The owner that the first host in order of ids asks this key for; false when nobody asks. */
 bool hm_claims_next_owner(const struct hm_claims *claims, struct hm_bytes key,
                           struct hm_name *owner);

@@ -70,6 +70,48 @@ static bool tell_reserved(const struct hm_state *state, const struct hm_allowed 
     return true;
 }
 
+/* For whom the instances of a config say that a claimed site is; `list` gets their networks. */
+static enum hm_audience audience_of(const struct hm_host_config *config,
+                                    const struct hm_claim *claim, struct hm_buf *list)
+{
+    enum hm_audience most = HM_FOR_UNSAID;
+    HM_EACH(config->services, config->services_count, one) {
+        if (most != HM_FOR_LISTED && hm_name_equal_nocase(&one->name, &claim->owner) &&
+            HM_FIND(one->vhosts, one->vhosts_count, site, hm_bytes_equal(site->name, claim->key))) {
+            enum hm_audience its = hm_tags_only(one->tags, one->tags_count, list);
+            most = its > most ? its : most;
+        }
+    }
+    return most;
+}
+
+static bool read_config(const struct hm_state *state, const struct hm_id *host,
+                        struct hm_arena *arena, struct hm_host_config *out)
+{
+    struct hm_host_state known;
+    return hm_view_host(&state->view, host, arena, &known) &&
+           hm_shares_read_config(known.config, arena, out);
+}
+
+/* Is the site closed by a rule of which the host says nothing? */
+static bool tell_closed(const struct hm_state *state, const struct hm_id *host,
+                        const struct hm_claim *claim, char *reason)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, list);
+    struct hm_host_config config;
+    if (!hm_records_of(&state->view.records, HM_SCOPE_CLOSED, claim->key) ||
+        !read_config(state, host, &arena, &config) ||
+        audience_of(&config, claim, &list) != HM_FOR_UNSAID) {
+        return false;
+    }
+    snprintf(reason, HM_REASON_BYTES,
+             "%.*s was announced with --inside, and stays closed: say --inside again, or --public "
+             "(the tag " HM_ONLY_TAG HM_ONLY_ANYBODY ") to open it",
+             hm_state_shown(claim->key), (const char *)claim->key.data);
+    return true;
+}
+
 /* Writes why a claim is refused; false: it is not. */
 static bool tell_why(const struct hm_state *state, const struct hm_allowed *allowed,
                      const struct hm_id *host, const struct hm_claim *claim, char *reason)
@@ -177,7 +219,8 @@ void hm_state_tell_refused(struct hm_state *state, const struct hm_id *host,
     }
     for (uint32_t i = 0; i < count; i++) {
         if (is_told(refusals, &claims[i].owner) ||
-            !tell_why(state, &allowed, host, &claims[i], reason)) {
+            !(tell_why(state, &allowed, host, &claims[i], reason) ||
+              tell_closed(state, host, &claims[i], reason))) {
             continue;
         }
         name_others(state, &allowed, host, claims + i, count - i, reason);
@@ -398,54 +441,43 @@ static void recall_claims(const struct hm_state *state, struct hm_claims_change 
 }
 
 /* ---- rules of closed sites ----
- * A site with the tag only= has a record with its networks, which nginx applies while the site has
- * no instance: a `server` with that name must not open when a machine goes. Only a host that has
- * the site alone changes or deletes the record, so the rule of the last instance stays. The record
- * is made when the site is announced, and none gives way to another: so a lack of room is told at
- * once, and never opens a site later. */
+ * A site with the tag only= has a record with its networks, which nginx applies while no instance
+ * has such a tag: a site must not open when a machine goes, or another service gets the name. Only
+ * the tag only=anybody deletes the record. Each host writes its list before it changes or goes, so
+ * the rule of the last instance stays. The record is made when the site is announced, and none
+ * gives way to another: so a lack of room is told at once, and never opens a site later. */
 
 #define CLOSED_MAX 16384u
 
 static bool keep_rule(struct hm_state *state, const struct hm_host_config *config,
-                      const struct hm_claim *claim, bool is_alone, struct hm_outcome *out)
+                      const struct hm_claim *claim, struct hm_outcome *out)
 {
     HM_LOCAL(hm_buf, list);
-    bool is_listed = false, is_closed = false;
-    HM_EACH(config->services, config->services_count, one) {
-        if (hm_name_equal_nocase(&one->name, &claim->owner) &&
-            HM_FIND(one->vhosts, one->vhosts_count, site, hm_bytes_equal(site->name, claim->key))) {
-            is_listed = true;
-            is_closed = is_closed || hm_tags_only(one->tags, one->tags_count, &list);
-        }
-    }
+    enum hm_audience audience = audience_of(config, claim, &list);
     struct hm_bytes networks = hm_buf_view(&list);
     struct hm_range range = hm_records_range(&state->view.records, HM_SCOPE_CLOSED);
     const struct hm_record *kept = hm_records_of(&state->view.records, HM_SCOPE_CLOSED, claim->key);
     bool has_room = kept || range.end - range.first < CLOSED_MAX;
-    if (kept ? is_alone && is_listed && !(is_closed && hm_bytes_equal(kept->value, networks))
-             : is_closed && has_room) {
-        hm_state_emit_record(state, HM_SCOPE_CLOSED, claim->key, is_closed ? &networks : NULL, out);
+    if (audience == HM_FOR_ANYBODY && kept) {
+        hm_state_emit_record(state, HM_SCOPE_CLOSED, claim->key, NULL, out);
+    } else if (audience == HM_FOR_LISTED &&
+               (kept ? !hm_bytes_equal(kept->value, networks) : has_room)) {
+        hm_state_emit_record(state, HM_SCOPE_CLOSED, claim->key, &networks, out);
     }
-    return has_room || !is_closed;
+    return has_room || audience != HM_FOR_LISTED;
 }
 
 bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_host_state known;
     struct hm_host_config config;
     uint32_t count;
     const struct hm_claim *held = hm_claims_of(&state->claims, host, &count);
     bool fit = true;
     if (count && state->feature >= HM_FEATURE_INSIDE_SITES &&
-        hm_view_host(&state->view, host, &arena, &known) &&
-        hm_shares_read_config(known.config, &arena, &config)) {
+        read_config(state, host, &arena, &config)) {
         HM_EACH(held, count, claim) {
-            size_t own = HM_SUM(held, count, one,
-                                hm_bytes_equal(one->key, claim->key) &&
-                                    hm_name_equal(&one->owner, &claim->owner));
-            bool is_alone = own == hm_claims_held(&state->claims, claim->key, &claim->owner);
-            fit &= !is_granted(state, claim) || keep_rule(state, &config, claim, is_alone, out);
+            fit &= !is_granted(state, claim) || keep_rule(state, &config, claim, out);
         }
     }
     return fit;

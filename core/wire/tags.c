@@ -88,15 +88,18 @@ bool hm_tags_redirect(const struct hm_label *tags, uint32_t count, struct hm_byt
     return false;
 }
 
-bool hm_tags_only(const struct hm_label *tags, uint32_t count, struct hm_buf *list)
+enum hm_audience hm_tags_only(const struct hm_label *tags, uint32_t count, struct hm_buf *list)
 {
     char tag[HM_TAG_BYTES_MAX + 1];
     bool found = false;
+    hm_buf_clear(list);
     for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
         if (strncmp(tag, HM_ONLY_TAG, strlen(HM_ONLY_TAG)) == 0) {
             hm_buf_printf(list, "%s%s", found ? "," : "", tag + strlen(HM_ONLY_TAG));
             found = true;
         }
     }
-    return found;
+    return !found                                            ? HM_FOR_UNSAID
+           : strcmp(hm_buf_text(list), HM_ONLY_ANYBODY) == 0 ? HM_FOR_ANYBODY
+                                                             : HM_FOR_LISTED;
 }

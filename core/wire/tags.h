@@ -28,12 +28,14 @@ struct hm_addr hm_tags_address(const struct hm_label *tags, uint32_t count);
 bool hm_tags_redirect(const struct hm_label *tags, uint32_t count, struct hm_bytes vhost);
 
 /* With tags only=NETWORK,.. nginx shows the virtual hosts of an instance to these networks alone
- * (core/conf/networks.h). */
-#define HM_ONLY_TAG "only="
+ * (core/conf/networks.h). The rule stays with the names, until an instance has only=anybody. */
+#define HM_ONLY_TAG     "only="
+#define HM_ONLY_ANYBODY "anybody"
 #define HM_ONLY_TOO_EARLY \
     "an nginx of an older release would show the site to everybody: upgrade all members first"
-/* Appends the networks of all such tags as one list. False: there is no such tag. */
-bool hm_tags_only(const struct hm_label *tags, uint32_t count, struct hm_buf *list);
+enum hm_audience { HM_FOR_UNSAID, HM_FOR_ANYBODY, HM_FOR_LISTED };
+/* For whom the tags say that an instance is. `list` gets the networks of all of them. */
+enum hm_audience hm_tags_only(const struct hm_label *tags, uint32_t count, struct hm_buf *list);
 
 /* Reads the tag at label `*at`, and moves `*at` behind it. False: there are no more. */
 HM_MUST_USE bool hm_tags_next(const struct hm_label *tags, uint32_t count, uint32_t *at,

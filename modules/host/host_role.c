@@ -313,7 +313,10 @@ static void tell_refusal(struct hm_module_ctx *ctx, const char *key,
             HM_TEXT(why), service->name.text, HM_TEXT(site));
     } else {
         hm_module_fact(ctx, key, "%.*s; # %s", HM_TEXT(why),
-                       in_container ? "change its label" : "announce it with another --vhost");
+                       in_container ? "change its label"
+                       : memmem(why.data, why.size, "--public", strlen("--public"))
+                           ? "announce it with one of these"
+                           : "announce it with another --vhost");
     }
 }
 

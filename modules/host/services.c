@@ -52,7 +52,8 @@ struct hm_host_service *hm_host_service_new(const struct hm_service *service, co
     }
     own->place = hm_copy_text(place);
     HM_LOCAL(hm_buf, networks);
-    own->is_inside = copy->vhosts_count && hm_tags_only(copy->tags, copy->tags_count, &networks);
+    own->is_inside = copy->vhosts_count &&
+                     hm_tags_only(copy->tags, copy->tags_count, &networks) == HM_FOR_LISTED;
     bool is_named = copy->vhosts_count && copy->vhosts[0].name.data[0] != '*';
     const char *host = is_named ? (const char *)copy->vhosts[0].name.data : NULL; /* has a 0 */
     own->plan = plan ? hm_check_plan_copy(plan) : hm_check_plan_of_tags(service, host);
@@ -191,7 +192,7 @@ bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *w
     }
     /* Without virtual hosts a tag only= that names no networks is text like any other. */
     HM_LOCAL(hm_buf, list);
-    if (hm_tags_only(service->tags, service->tags_count, &list)) {
+    if (hm_tags_only(service->tags, service->tags_count, &list) == HM_FOR_LISTED) {
         bool is_list =
             hm_networks_find(hm_bytes_of_text(hm_buf_text(&list)), NULL) != HM_LISTED_INVALID;
         if (is_list != (service->vhosts_count > 0)) {

@@ -130,7 +130,7 @@ static void read_tags(const json_t *body, struct hm_http_registration *out,
     }
     /* The host refuses this, too, but only after the former service of the ID was withdrawn. */
     HM_LOCAL(hm_buf, list);
-    if (hm_tags_only(out->announce.tags, out->announce.tags_count, &list) &&
+    if (hm_tags_only(out->announce.tags, out->announce.tags_count, &list) == HM_FOR_LISTED &&
         hm_networks_find(hm_buf_view(&list), NULL) != HM_LISTED_INVALID) {
         refuse(refusal, 400,
                "the tag " HM_ONLY_TAG " needs a virtual host, and Consul's API gives none: "

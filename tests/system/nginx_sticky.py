@@ -74,6 +74,9 @@ def test_cookie(nginx, ports):
     for wrong in "", "0", "zz", "f" * 16, "1" * 500:
         visitor = Visitor(nginx, cookie=f"srv={wrong}")
         assert visitor.home in ports and visitor.told, wrong
+    own = visitor.told.split(";")[0]
+    for cookies in f"srv=old; {own}; a=b", f"SRV={'f' * 16};{own}", f"xsrv={'f' * 16}; srv={'f' * 17}; {own}":
+        expect(Visitor(nginx, cookie=cookies).told, None, "cookies of others are passed over")
     expect([bool(Visitor(nginx, "/cached").told) for _ in range(2)], [True, False], "no cookie comes from the cache")
 
 

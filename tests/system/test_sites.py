@@ -244,15 +244,21 @@ def test_who_is_inside():
         sites.answer("200 intra", INTRA, "/real", PROXY, Client="10.0.0.1")
 
         # Each instance that says something has to allow the visitor.
-        announce(two, *site)
+        announce(two, *site, "--public")
         sites.answer("403", INTRA, source=VISITOR)
         announce(two, *site, f"--inside={VISITOR},{OFFICE_6},{GATEWAY}")
         for source, answer in (OFFICE, "403"), (VISITOR, "403"), (GATEWAY, "403"), (OFFICE_6, "200 intra"):
             sites.answer(answer, INTRA, source=source)
-        said = announce(one, *site)
-        assert f"had --inside: to keep that, announce it with --inside=inside,{OFFICE}" in said, said
+        assert "stays closed" in announce(one, *site, code=1)
         sites.answer("200 intra", INTRA, source=GATEWAY)
-        announce(two, *site)
+
+        # A refused announcement keeps the site without the tag, and so does one that forgets it.
+        announce(one, "shop", 1, "--vhost", SHOP)
+        assert one.ask("withdraw", "intra").returncode == 0
+        announce(two, *site[:2], "--vhost", SHOP, code=1)
+        announce(two, *site, code=1)
+        sites.answer("403", INTRA, source="172.32.0.9")
+        announce(two, *site, "--public")
         sites.answer("200 intra", INTRA, source="172.32.0.9")
 
 
@@ -374,7 +380,7 @@ def test_a_rule_outlasts_its_site():
         sites.answer("200 intra", INTRA, "/cached")
         assert one.ask("leave").returncode == 0
         is_closed()
-        assert "until the name is announced without --inside" in (first.dir / "log").read_text()
+        assert "until the name is announced with --public" in (first.dir / "log").read_text()
 
         # The service returns without its sites. One nginx is restarted, and the other one is new.
         announce(two, "intra", intra)
@@ -385,10 +391,14 @@ def test_a_rule_outlasts_its_site():
             proxy.__enter__()
         is_closed()
 
-        # Taking the name opens nothing. Announcing it does, and it stays open without the service.
+        # Neither taking the name opens it, nor announcing it. --public does, and it stays open without the service.
         announce(sites.control, "other", 0, "--vhost", own, "--take")
         is_closed()
-        announce(two, "other", intra, "--vhost", own)
+        assert f"{own} was announced with --inside, and stays closed" in announce(two, "other", intra, "--vhost", own, code=1)
+        assert "stays closed" in two.ask("doctor").stdout
+        sites.answer("200 own", own, source=OFFICE)
+        sites.answer("403", own, source=VISITOR)
+        announce(two, "other", intra, "--vhost", own, "--public")
         sites.answer("200 own", own, source=VISITOR)
         assert two.ask("withdraw", "other").returncode == 0
         for proxy in sites.proxies:
@@ -429,7 +439,8 @@ def test_sessions():
         stay()
         reload()
         stay()
-        assert sites.hosts[0].ask("undrain").returncode == 0
+        undrained = sites.hosts[0].ask("undrain")
+        assert undrained.returncode == 0, undrained
 
         def ask(door):
             with socket.create_connection(("127.0.0.1", door), DEADLINE_S) as session, contextlib.suppress(ConnectionError):

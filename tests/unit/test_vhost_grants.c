@@ -556,7 +556,7 @@ static void check_claims(const struct hm_claims *claims, struct hm_bytes key,
     assert_int_equal(hm_claims_next_owner(claims, key, &next), held[0] || held[1]);
     assert_true(hm_name_equal(&next, &first));
     for (int i = 0; i < 2; i++) {
-        assert_int_equal(hm_claims_held(claims, key, &owners[i]) > 0, held[i]);
+        assert_int_equal(hm_claims_held(claims, key, &owners[i]), held[i]);
     }
 }
 
@@ -646,7 +646,9 @@ TEST(test_the_rule_of_the_last_instance_stays)
         struct hm_change change = {hm_name_of("vhosts_closed"), hm_bytes_of_text("s0.test")};
         struct hm_message write = write_of(&change, NULL);
         assert_int_equal(apply(state, 1, 1, &write).status, HM_DENIED);
-        announce_wiki(state, 3, "open", 0, 1);
+        assert_non_null(strstr(announce_wiki(state, 3, "open", 0, 1).reason, "stays closed"));
+        assert_string_equal(rule_of(state, "s0.test"), "inside");
+        announce_wiki(state, 3, "only=anybody", 0, 1);
         assert_string_equal(rule_of(state, "s0.test"), "open");
         free_state(state);
     }
@@ -658,7 +660,7 @@ TEST(test_a_site_that_all_its_instances_have_opened_stays_open)
     join(state, 2, "a");
     join(state, 3, "b");
     for (uint8_t i = 0; i < 4; i++) {
-        announce_wiki(state, 2 + i % 2, i < 2 ? "only=inside" : "open", 0, 1);
+        announce_wiki(state, 2 + i % 2, i < 2 ? "only=inside" : "only=anybody", 0, 1);
     }
     fail_host(state, 2);
     fail_host(state, 3);
