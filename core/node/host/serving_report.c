@@ -19,6 +19,7 @@
 #define ROLES_MAX 16u
 /* If no control node has listed the consumers by then, those that this node knows are asked. */
 #define WHO_MS           500u
+#define SOON_MS          100u
 #define AGAIN_MS         1000u
 #define CHANGE_WAITS_MAX 256u
 #define WAIT_MS          55000u /* less than the 60 s for which a request is remembered */
@@ -137,12 +138,12 @@ void hm_serving_report_begin(struct hm_node *node, uint64_t token, struct hm_ver
 }
 
 /* A consumer that starts again, as nginx's node does at a reload, forgets the question. So it is
- * repeated, and held there only until the next one. */
+ * repeated, at first soon, as a command waits for a second, and held there for AGAIN_MS alone. */
 void hm_serving_report_ask(struct hm_node *node, struct hm_call *call)
 {
     hm_act_send_bytes(node, &call->peer, hm_buf_view(&call->message));
     call->attempt++;
-    hm_calls_try_at(&node->calls, call, node->now + AGAIN_MS);
+    hm_calls_try_at(&node->calls, call, node->now + hm_min(SOON_MS * call->attempt, AGAIN_MS));
 }
 
 static void ask_version(struct hm_node *node, struct hm_change_wait *wait, size_t role,
