@@ -10,19 +10,33 @@
  * may not have its network. */
 #define FIRST_HOSTS 2u
 
-/* Visitors of sites come to port 80: an nginx at another one is left out while one has that. */
-static void see_port(void *context, const struct hm_module_instance *instance)
+/* How well an nginx serves visitors of sites. It passes its check also while it waits for `hivemind
+ * allow`, and has no routes. And visitors come to port 80. */
+static unsigned fitness_of(const struct hm_module_ctx *ctx, const struct hm_addr *nginx)
+{
+    const struct hm_module_record *record;
+    struct hm_addr addr;
+    bool is_member = false;
+    for (size_t at = 0;
+         !is_member && (record = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &at));) {
+        is_member =
+            hm_role_of_consumer(record, HM_NGINX_ROLE, &addr) && hm_addr_same_ip(&addr, nginx);
+    }
+    return 2u * is_member + (nginx->port == HM_SITES_PORT);
+}
+
+static void see_fitness(void *context, const struct hm_module_instance *instance)
 {
     struct hm_vip_standing *standing = context;
-    if (instance->served && instance->healthy && instance->addr->port == HM_SITES_PORT) {
-        standing->port = HM_SITES_PORT;
+    if (instance->served && instance->healthy) {
+        standing->fitness = hm_max(standing->fitness, fitness_of(standing->ctx, instance->addr));
     }
 }
 
 static void see_instance(void *context, const struct hm_module_instance *instance)
 {
     struct hm_vip_standing *standing = context;
-    if (standing->port && instance->addr->port != standing->port) {
+    if (standing->fitness && fitness_of(standing->ctx, instance->addr) < standing->fitness) {
         return;
     }
     const struct hm_vips *vips = hm_module_state(standing->ctx);
@@ -56,7 +70,7 @@ struct hm_vip_standing hm_vip_stand(struct hm_module_ctx *ctx, const struct hm_a
     struct hm_vip_standing standing = {
         .ctx = ctx, .seed = hm_hash(0, ip), .host = host, .below = below};
     if (hm_name_is(service, HM_SITES_SERVICE)) {
-        hm_module_instances(ctx, service, see_port, &standing);
+        hm_module_instances(ctx, service, see_fitness, &standing);
     }
     hm_module_instances(ctx, service, see_instance, &standing);
     return standing;

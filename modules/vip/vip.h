@@ -163,7 +163,7 @@ struct hm_vip_standing {
     struct hm_name first; /* of those that can and have a lower rank; empty: there is none */
     uint64_t rank;        /* of `first` */
     struct hm_name last;  /* seen */
-    uint16_t port;        /* the others are left out; 0: none are */
+    unsigned fitness;     /* of the best nginx: the others are left out; 0: none are */
 };
 
 struct hm_vip_standing hm_vip_stand(struct hm_module_ctx *ctx, const struct hm_addr *vip,

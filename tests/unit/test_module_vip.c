@@ -119,7 +119,7 @@ void hm_module_instances(const struct hm_module_ctx *ctx, const struct hm_name *
 {
     (void)ctx;
     for (size_t i = 0; i < MACHINES; i++) {
-        struct hm_addr addr = {.family = 4, .port = world.machines[i].port};
+        struct hm_addr addr = {4, {10, 0, 1, (uint8_t)i}, world.machines[i].port};
         each(context, &(struct hm_module_instance){.service = service,
                                                    .host = &world.machines[i].name,
                                                    .addr = &addr,
@@ -462,6 +462,22 @@ TEST(test_sites_want_port_80)
         world.machines[i].port = 8080;
     }
     assert_true(hm_vip_stand(ctx, &vip, &sites, &host, 0).passes);
+    tear_down();
+}
+
+TEST(test_sites_want_an_nginx_that_is_let_in)
+{
+    const struct hm_addr vip = {.family = 4};
+    const struct hm_name sites = hm_name_of(HM_SITES_SERVICE);
+    struct hm_label role = {hm_name_of("nginx")};
+    HM_LOCAL(hm_buf, value);
+    set_up();
+    struct hm_module_ctx *ctx = &world.machines[1].ctx;
+    hm_message_encode(&value, &HM_MSG(consumer, .addr = {4, {10, 0, 1, 1}, 9611}, .roles = &role,
+                                      .roles_count = 1));
+    put_record(&world.machines[1], HM_SCOPE_CONSUMERS, "w1-nginx", hm_buf_view(&value));
+    assert_false(hm_vip_stand(ctx, &vip, &sites, &world.machines[0].name, 0).passes);
+    assert_true(hm_vip_stand(ctx, &vip, &sites, &world.machines[1].name, 0).passes);
     tear_down();
 }
 
