@@ -124,6 +124,7 @@ rights)
     exit
     ;;
 esac
+case "$verb $* " in add*" nginx "*) fail "nginx is a node of its own: install libnginx-mod-http-hivemind, then run \`sudo hivemind init --roles nginx\`" ;; esac
 [ "$(id -u)" = 0 ] || fail "only root changes the roles of a machine: \`sudo hivemind role $verb $*\`"
 [ -e /etc/hivemind/hivemind.yaml ] || fail "this machine has no node: \`hivemind join -\` sets it up with roles, then \`hivemind role $verb $*\` goes on"
 ! grep -qsvE '^(#|roles: \[)' "$file" ||

@@ -9,6 +9,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 
 #define BATCH_MAX       256u /* changes in one event */
 #define TOKEN_ROLES_MAX 8u   /* what a request for a token holds */
@@ -320,6 +321,21 @@ bool hm_permits_revoke_lite(struct hm_state *state, const struct hm_name *name,
     return permit || is_there;
 }
 
+/* The key of the machine of an nginx that has come without that one's letter, so that `revoke`
+ * finds it: that of the member with its address and the first part of its name; else `other`. */
+static struct hm_id machine_of(const struct hm_state *state, const struct hm_name *nginx,
+                               const struct hm_addr *addr, struct hm_id other)
+{
+    const struct hm_members *members = &state->view.members;
+    struct hm_name name = {0};
+    (void)!hm_name_set(&name, nginx->text, nginx->size - hm_min(nginx->size, strlen("-nginx")));
+    const struct hm_member *member = hm_members_find_name(members, &name);
+    name = hm_permits_nginx_of(&name);
+    return member && hm_name_equal_nocase(&name, nginx) && hm_addr_same_ip(&member->addr, addr)
+               ? hm_permits_key_of(&state->view, &member->id)
+               : other;
+}
+
 /* ---- secure ---- */
 
 void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *request,
@@ -370,6 +386,7 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
             struct hm_role_set held = hm_permits_wanted(*one);
             struct hm_role_set roles = held;
             struct hm_permit permit = {.name = (*one)->name, .addr = (*one)->addr};
+            permit.by = machine_of(state, &permit.name, &permit.addr, permit.by);
             (void)hm_permits_find(&state->view, "key", &key, &batch->arena, &permit);
             hm_role_set_add(&roles, permit.roles, permit.roles_count);
             if (round == 0 || roles.count > permit.roles_count) {
@@ -506,6 +523,7 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
     struct hm_role_set roles = {.count = 0};
     struct hm_permit permit = {.name = request->name,
                                .by = hm_permits_key_of(&state->view, &state->origin)};
+    permit.by = machine_of(state, &request->name, &request->node.addr, permit.by);
     const struct hm_id *key = &request->node.key;
     bool is_lite = hm_roles_have(request->roles, request->roles_count, HM_ROLE_LITE);
     hm_role_set_add(&roles, request->roles, request->undo ? 0 : request->roles_count);

@@ -148,12 +148,34 @@ static void end_its_tokens(struct hm_state *state, const struct machine *machine
         }
     }
     hm_buf_append_text(text, count ? "The join tokens that it made have ended\n" : "");
+}
+
+/* Names the keys that the machine has let in, and those that may be its nginx. */
+static void tell_other_keys(struct hm_state *state, const struct machine *machine,
+                            struct hm_buf *text)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    const struct machine_key *own =
+        HM_FIND(machine->keys, machine->count, one, !is_of(machine, &one->permit.by));
+    const struct hm_name *name = &(own ? own : machine->keys)->permit.name;
+    const struct hm_member *member = hm_members_find_name(&state->view.members, name);
+    struct hm_id successor =
+        member ? hm_permits_key_of(&state->view, &member->id) : (struct hm_id){{1}};
+    struct hm_name nginx = hm_permits_nginx_of(name);
     struct hm_range keys = hm_permits_range(&state->view, "key");
-    count = 0;
+    size_t count = 0, others = 0;
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
         struct hm_id key;
-        if (hm_permits_read(state->view.records.items[i], &arena, &permit, &key) &&
-            !permit.revoked && is_of(machine, &permit.by) && count++ < HM_PERMITS_NAMED_MAX) {
+        if (!hm_permits_read(state->view.records.items[i], &arena, &permit, &key) ||
+            permit.revoked) {
+            continue;
+        }
+        if (!is_of(machine, &permit.by) && hm_name_equal_nocase(&permit.name, &nginx) &&
+            !hm_id_equal(&permit.by, &successor) && others++ < HM_PERMITS_NAMED_MAX) {
+            hm_buf_printf(text, "%s at %s is not out; if that is its nginx: `hivemind revoke %s`\n",
+                          permit.name.text, HM_IP_TEXT(&permit.addr), HM_ID_TEXT(&key));
+        } else if (is_of(machine, &permit.by) && count++ < HM_PERMITS_NAMED_MAX) {
             struct hm_name word = word_for(state, &key, &permit.name);
             hm_buf_printf(text, "It has let %s at %s in; if you did not: `hivemind revoke %s`\n",
                           permit.name.text, HM_IP_TEXT(&permit.addr), word.text);
@@ -251,6 +273,7 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
     }
     remove_members(state, machine, text, out);
     end_its_tokens(state, machine, text, out);
+    tell_other_keys(state, machine, text);
     HM_EACH(machine->keys, machine->count, key) {
         hm_state_end_token_of(state, key->id, text, out);
     }

@@ -198,6 +198,27 @@ static void admit_nginx(struct hm_state *state, uint32_t key)
     assert_int_equal(join_as(state, nginx.id, "h2-nginx", &host, 1).status, HM_OK);
 }
 
+/* A machine is stolen, and its successor has the name. Its nginx had come by `hivemind allow`. */
+TEST(test_an_nginx_that_was_allowed_goes_with_its_machine)
+{
+    for (uint8_t address = 2; address < 4; address++) {
+        struct hm_state *state = secured();
+        struct hm_id stolen = key_id(2), nginx = node_id(102, address);
+        admit(state, 2, 2, "h2");
+        decide(state, &HM_MSG(request_allow, {nginx, key_id(102), member_of(address, "").addr},
+                              hm_name_of("h2-nginx"), &host, 1));
+        decide(state, &HM_MSG(request_leave, node_id(2, 2)));
+        admit(state, 4, 4, "h2");
+        admit_nginx(state, 4);
+        struct hm_outcome outcome = revoke_name(state, HM_ID_TEXT(&stolen), false);
+        assert_int_equal(says(outcome, "h2-nginx at 10.0.0.3 is not out"), address == 3);
+        assert_false(says(outcome, "10.0.0.9"));
+        assert_int_equal(is_permitted(state, key_id(102)), address == 3);
+        assert_true(is_permitted(state, key_id(104)));
+        free_state(state);
+    }
+}
+
 TEST(test_an_id_stands_for_a_key_and_its_nginx)
 {
     struct hm_state *state = secured();
