@@ -689,7 +689,31 @@ TEST(test_a_command_of_a_true_role_goes_by_a_control_node)
     assert_int_equal(commands, 2);
     cluster.dead[0] = cluster.dead[1] = cluster.dead[2] = true;
     tell(&cluster, OTHER_DNS, &ask);
-    expect_answer(&cluster, HM_UNREACHABLE, "the control plane did not answer");
+    expect_answer(&cluster, HM_UNREACHABLE, "by way of the control node at");
+    finish(&cluster);
+}
+
+/* A plain host believes the members that anybody tells it. */
+TEST(test_a_host_lends_nobody_its_membership)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    HM_LOCAL(hm_buf, body);
+    struct voice ghost = stranger(1);
+    const struct hm_view *view = view_of(&cluster, OTHER);
+    struct hm_member member = join_of(&cluster, ghost, "ghost", &control).join.member;
+    hm_message_encode(&body, &HM_MSG(member_joined, member));
+    say(&cluster, OTHER, ghost,
+        &HM_MSG(feed_event, .feed = HM_FEED_MEMBERS,
+                .event = {.index = FORGED_INDEX,
+                          .epoch = view->epoch,
+                          .members_position = view->members_position + 1,
+                          .body = hm_buf_view(&body)}));
+    assert_non_null(hm_members_find(&view->members, &ghost.id));
+    uint64_t index = view_of(&cluster, 0)->index;
+    say(&cluster, OTHER, ghost, &HM_MSG(log_create, .call = 1, .name = hm_name_of("orders")));
+    run_for(&cluster, 1000);
+    assert_int_equal(view_of(&cluster, 0)->index, index);
     finish(&cluster);
 }
 

@@ -350,10 +350,12 @@ void hm_outgoing_forward_answered(struct hm_node *node, struct hm_call *call,
 
 void hm_outgoing_forward_expired(struct hm_node *node, const struct hm_call *call)
 {
-    const char *role = hm_call_whom(call)->by_control ? "" : hm_call_whom(call)->role.text;
-    hm_incoming_answer_status(node, call->user, HM_UNREACHABLE, "%s%s did not answer within %g s",
-                              *role ? "nodes with role " : "the control plane", role,
-                              wait_of(hm_call_whom(call)) / 1e3);
+    const struct hm_whom *whom = hm_call_whom(call);
+    hm_incoming_answer_status(
+        node, call->user, HM_UNREACHABLE, "%s%s did not answer within %g s%s%s",
+        whom->role.size ? "nodes with role " : "the control plane", whom->role.text,
+        wait_of(whom) / 1e3, whom->by_control ? ", by way of the control node at " : "",
+        whom->by_control ? HM_ADDR_TEXT(&call->peer.addr) : "");
 }
 
 static void tick_calls(struct hm_node *node)
