@@ -571,14 +571,17 @@ void hm_state_end_token_of(struct hm_state *state, struct hm_id key, struct hm_b
             continue;
         }
         uint32_t id = hm_state_token_id(token.public_key);
-        if (find_record(view, key_of(&use, id, &machine)) &&
-            !end_of(&token, count_uses(view, record), state->time_ms)) {
+        /* Also one that is used up: it still lets in the keys for which its uses were taken. */
+        if (find_record(view, key_of(&use, id, &machine)) && !end_of(&token, 0, state->time_ms)) {
             hm_state_revoke_token(state, id, out); /* replaces the record, and moves none */
-            hm_buf_printf(
-                text,
-                "Token %08x, by which it came, has ended: machines that need it get another one by "
-                "`hivemind token create`, and `hivemind token list` shows who else came by it\n",
-                id);
+            if (text && token.uses > 1) {
+                hm_buf_printf(text,
+                              "Token %08x, by which it came, has ended: machines that need it get "
+                              "another one by "
+                              "`hivemind token create`, and `hivemind token list` shows who else "
+                              "came by it\n",
+                              id);
+            }
         }
     }
 }

@@ -19,7 +19,8 @@ uint32_t hm_state_token_id(struct hm_bytes public_key);
 bool hm_state_refuses_enroll(const struct hm_state *state, const struct hm_request_enroll *request,
                              uint64_t time_ms, struct hm_outcome *out);
 
-/* If this key has come by a token that lets further keys in, revokes that, and appends a line. */
+/* Revokes the token by which this key has come. If that was for several machines, `text` gets a
+ * line, unless it is NULL. */
 void hm_state_end_token_of(struct hm_state *state, struct hm_id key, struct hm_buf *text,
                            struct hm_outcome *out);
 

@@ -149,6 +149,7 @@ static void drop_key(struct hm_state *state, const struct hm_record *record, str
         }
     }
     drop_record(state, record, out);
+    hm_state_end_token_of(state, key, NULL, out); /* it would let the key in anew, with any roles */
 }
 
 /* When there are too many permits, the one goes that was away for longest, unless it is that of a

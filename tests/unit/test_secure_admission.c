@@ -202,6 +202,34 @@ TEST(test_nobody_waits_under_the_id_of_another)
     finish(&cluster);
 }
 
+TEST(test_an_id_is_nobody_s_name)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_id silent = stranger(1).id;
+    ask_as(&cluster, stranger(2), HM_ID_TEXT(&silent));
+    command(&cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&silent), "control");
+    expect_answer(&cluster, HM_NOT_FOUND, "");
+    finish(&cluster);
+}
+
+TEST(test_a_use_that_a_revoked_host_has_reserved_ends)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node_key token = make_token(&cluster, 0, 1, 2);
+    struct voice host = voice_of(&cluster, HOST), first = stranger(1), spare = stranger(2);
+    assert_true(token_counts(&cluster, first, "h8", &token));
+    submit(&cluster, leader_of(&cluster), host, host.id,
+           &HM_MSG(request_enroll, .public_key = public_of(&token),
+                   .machine = hm_enroll_machine_of(spare.key), .name = hm_name_of("h9")));
+    run_for(&cluster, 100);
+    command(&cluster, HM_KEYS_REVOKE, "h8", NULL);
+    expect_answer(&cluster, HM_OK, "");
+    assert_false(token_counts(&cluster, spare, "h9", &token));
+    finish(&cluster);
+}
+
 /* The intruder has a host, and lets a key of his in with the id that he has seen in a join. */
 TEST(test_a_token_takes_the_id_of_nobody_who_waits)
 {

@@ -302,6 +302,29 @@ TEST(test_who_was_away_for_longest_makes_room)
     free_state(state);
 }
 
+/* Its token would take it for a new key: with the roles that it asks for, and not revoked. */
+TEST(test_a_key_that_makes_room_does_not_return_by_its_token)
+{
+    struct hm_state *state = secured();
+    const uint8_t public_key[32] = {7};
+    struct hm_request_admit admission = {
+        {.kind = HM_LETTER_JOINS, .key = key_id(2), .signer = {public_key, sizeof public_key}},
+        member_of(2, "h2")};
+    admission.member.id = node_id(2, 2);
+    struct hm_message request = {.kind = HM_MSG_request_admit, .request_admit = admission};
+    assert_int_equal(
+        decide(state, &HM_MSG(request_token, .token = 7, .uses = 1, .lasts_ms = 3600000,
+                              .public_key = admission.letter.signer))
+            .status,
+        HM_OK);
+    assert_int_equal(decide(state, &request).status, HM_OK);
+    fill(state, 100, &host);
+    admit(state, 6, 6, "h6");
+    assert_false(is_permitted(state, key_id(2)));
+    assert_int_equal(decide(state, &request).status, HM_DENIED);
+    free_state(state);
+}
+
 /* Without a permit the member that has stayed could not be revoked. */
 TEST(test_a_key_stays_while_one_of_its_ids_is_a_member)
 {

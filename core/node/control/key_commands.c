@@ -231,8 +231,9 @@ static void list_waiting(struct hm_node *node, const struct hm_request *request)
 
 static bool is_named(const struct hm_name *word, const struct hm_name *name, const struct hm_id *id)
 {
+    struct hm_id whole; /* anybody can have another's id as his name */
     return !hm_permits_is_key_id(word) &&
-           (hm_name_equal_nocase(word, name) ||
+           ((hm_name_equal_nocase(word, name) && !hm_id_parse(word->text, word->size, &whole)) ||
             (word->size >= ID_DIGITS && strncmp(HM_ID_TEXT(id), word->text, word->size) == 0));
 }
 
