@@ -3,12 +3,15 @@
 #include "core/base/words.h"
 #include "core/state/state_internal.h"
 #include "core/wire/host_config.h"
+#include "core/wire/role_records.h"
 
 #include <stdio.h>
 
 /* How many scopes requests may create: eight of HM_SCOPES_MAX are for those that the core itself
  * writes. */
 #define SCOPES_WRITTEN_MAX (HM_SCOPES_MAX - 8u)
+/* Scopes never end, so those of other modules leave room for all of hivemind's own. */
+#define SCOPES_OF_OTHERS_MAX (HM_SCOPES_MAX - 48u)
 /* DNS zones grow until all records together have so many bytes, half of what fits a snapshot. The
  * other half is for what the cluster cannot do without: hosts, VIPs, certificates. */
 #define ZONES_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 2)
@@ -192,7 +195,10 @@ void hm_decide_write(struct hm_state *state, const struct hm_request_write *requ
             return;
         }
         scopes += opens_scope(state, request, i);
-        if (opens_scope(state, request, i) && scopes > SCOPES_WRITTEN_MAX) {
+        bool is_own =
+            hm_scope_writer(&request->changes[i].scope) || state->feature < HM_FEATURE_OWN_SCOPES;
+        if (opens_scope(state, request, i) &&
+            scopes > (is_own ? SCOPES_WRITTEN_MAX : SCOPES_OF_OTHERS_MAX)) {
             hm_state_refuse(out, HM_FULL, "there are %zu scopes already",
                             state->view.records.scope_count);
             return;

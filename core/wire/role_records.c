@@ -1,6 +1,27 @@
 #include "core/wire/role_records.h"
 
+#include "core/base/search.h"
 #include "core/base/words.h"
+
+static const struct writer {
+    const char *scope;
+    const char *role;
+} writers[] = {
+    {"logs", "control"},     {"log.ids", "control"},  {"dc", "dc"},
+    {"gips", "dc"},          {"zones", "dns"},        {"zones_named", "dns"},
+    {"zones_consul", "dns"}, {"zone_options", "dns"}, {"zone_records", "dns"},
+    {"zone_files", "dns"},   {"zone_updates", "dns"}, {"dns_keys", "dns"},
+    {"vhosts_allow", "dns"}, {"datasets", "store"},   {"orders", "autoscaler"},
+    {HM_VIP_SCOPE, "vip"},   {"https", "nginx"},      {"key_sessions", "http"},
+    {"keys", "http"},        {"key_delays", "http"},
+};
+
+const char *hm_scope_writer(const struct hm_name *scope)
+{
+    const struct writer *found =
+        HM_FIND(writers, HM_COUNT(writers), writer, hm_name_is(scope, writer->scope));
+    return found ? found->role : NULL;
+}
 
 bool hm_vip_record_read(struct hm_bytes value, struct hm_vip_record *out)
 {

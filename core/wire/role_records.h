@@ -52,3 +52,7 @@ static inline struct hm_bytes hm_order_proof(struct hm_bytes value)
 
 /* For a virtual host with the tag only=, its networks: core/state/vhost_grants.c. */
 #define HM_SCOPE_CLOSED "vhosts_closed"
+
+/* The role whose members write the records of a scope, as may those with role control. NULL: it is
+ * of another module than hivemind's own, and any writer that `auth` lets pass may write it. */
+const char *hm_scope_writer(const struct hm_name *scope);

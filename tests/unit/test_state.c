@@ -448,11 +448,13 @@ TEST(test_scopes_are_bounded)
     struct hm_message write = {.kind = HM_MSG_request_write,
                                .request_write = {.changes = changes, .changes_count = 256}};
     assert_int_equal(apply(state, 1, 1, &write).status, HM_FULL);
-    write.request_write.changes_count = HM_SCOPES_MAX - 8;
+    write.request_write.changes_count = HM_SCOPES_MAX - 48;
     assert_int_equal(apply(state, 1, 2, &write).status, HM_OK);
     assert_int_equal(apply(state, 1, 3, &write).status, HM_OK); /* they are there now */
     write = write_of(&changes[255], NULL);
     assert_int_equal(apply(state, 1, 4, &write).status, HM_FULL);
+    changes[255].scope = hm_name_of("zone_records");
+    assert_int_equal(apply(state, 1, 5, &write).status, HM_OK);
     join(state, 2, "a");
     assert_int_equal(change_host(state, 2, 1, "v.test", "web").status, HM_OK);
     assert_string_equal(owner_of(state, "v.test"), "web");

@@ -65,28 +65,6 @@ static struct hm_id owner_of(const struct hm_message *request)
 
 /* ---- who may write records ---- */
 
-/* The role whose members write the records of a scope, as may those with role control. Any writer
- * that `auth` lets pass may write the scopes of other modules. */
-static const struct writer {
-    const char *scope;
-    const char *role;
-} writers[] = {
-    {"logs", "control"},     {"log.ids", "control"},  {"dc", "dc"},
-    {"gips", "dc"},          {"zones", "dns"},        {"zones_named", "dns"},
-    {"zones_consul", "dns"}, {"zone_options", "dns"}, {ZONE_RECORDS, "dns"},
-    {"zone_files", "dns"},   {"zone_updates", "dns"}, {"dns_keys", "dns"},
-    {"vhosts_allow", "dns"}, {"datasets", "store"},   {"orders", "autoscaler"},
-    {HM_VIP_SCOPE, "vip"},   {"https", "nginx"},      {"key_sessions", "http"},
-    {"keys", "http"},        {"key_delays", "http"},
-};
-
-static const char *writer_of(const struct hm_name *scope)
-{
-    const struct writer *found =
-        HM_FIND(writers, HM_COUNT(writers), writer, hm_name_is(scope, writer->scope));
-    return found ? found->role : NULL;
-}
-
 /* A node makes itself the holder of a VIP, or nobody, or writes the record as it is, which has the
  * holder run its command again. */
 static bool may_change_vip(const struct hm_node *node, const struct hm_member *member,
@@ -104,7 +82,7 @@ static bool may_change_vip(const struct hm_node *node, const struct hm_member *m
 static bool may_change(const struct hm_node *node, const struct hm_member *member,
                        const struct hm_change *change)
 {
-    const char *role = writer_of(&change->scope);
+    const char *role = hm_scope_writer(&change->scope);
     if (!role || hm_member_has_role(member, "control")) {
         return true;
     }
@@ -132,7 +110,7 @@ static bool may_write(const struct hm_node *node, const struct hm_member *member
 
 bool hm_permissions_has_roles(const struct hm_request_write *write)
 {
-    return !HM_FIND(write->changes, write->changes_count, change, !writer_of(&change->scope));
+    return !HM_FIND(write->changes, write->changes_count, change, !hm_scope_writer(&change->scope));
 }
 
 /* ---- who may read them ---- */
@@ -151,7 +129,7 @@ void hm_permissions_hide_values(const struct hm_node *node, const struct hm_id *
     uint32_t count =
         body.kind == HM_MSG_records_changed ? body.records_changed.changes_count : is_one;
     for (uint32_t i = 0; i < count; i++) {
-        changes[i].value.size *= !writer_of(&changes[i].scope);
+        changes[i].value.size *= !hm_scope_writer(&changes[i].scope);
     }
     if (count) {
         hm_message_encode(&shown, &body);

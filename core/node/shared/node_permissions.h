@@ -8,7 +8,7 @@
  * yet, so it cannot decide, even if it is the leader. */
 HM_MUST_USE enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *from,
                                                  const struct hm_submit *submit);
-/* Are all records of this write those of scopes for which node_permissions.c names a role? `auth`
+/* Are all records of this write those of scopes for which hm_scope_writer names a role? `auth`
  * judges the others. */
 HM_MUST_USE bool hm_permissions_has_roles(const struct hm_request_write *write);
 /* Leaves the values of records that belong to a role out of an event that is for this node, unless
