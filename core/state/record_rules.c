@@ -11,7 +11,8 @@
  * writes. */
 #define SCOPES_WRITTEN_MAX (HM_SCOPES_MAX - 8u)
 /* Scopes never end, so those of other modules leave room for all of hivemind's own. */
-#define SCOPES_OF_OTHERS_MAX (HM_SCOPES_MAX - 48u)
+#define SCOPES_OF_OTHERS_MAX  (HM_SCOPES_MAX - 48u)
+#define HM_FEATURE_OWN_SCOPES 6u /* the feature level from which they do */
 /* DNS zones grow until all records together have so many bytes, half of what fits a snapshot. The
  * other half is for what the cluster cannot do without: hosts, VIPs, certificates. */
 #define ZONES_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 2)

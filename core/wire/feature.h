@@ -34,8 +34,6 @@
 #define HM_FEATURE_ZONE_BYTES 5u
 /* A cluster can be secure: keys of nodes need permits. */
 #define HM_FEATURE_PERMITS 6u
-/* Records of other modules cannot take the scopes that hivemind's roles need. */
-#define HM_FEATURE_OWN_SCOPES 6u
 /* A zone's own name is granted as a virtual host like any other name in the zone. */
 #define HM_FEATURE_ZONE_VHOSTS 6u
 

@@ -449,8 +449,7 @@ TEST(test_scopes_are_bounded)
                                .request_write = {.changes = changes, .changes_count = 256}};
     assert_int_equal(apply(state, 1, 1, &write).status, HM_FULL);
     write.request_write.changes_count = HM_SCOPES_MAX - 48;
-    assert_int_equal(apply(state, 1, 2, &write).status, HM_OK);
-    assert_int_equal(apply(state, 1, 3, &write).status, HM_OK); /* they are there now */
+    assert_true(apply(state, 1, 2, &write).status == HM_OK && !apply(state, 1, 3, &write).status);
     write = write_of(&changes[255], NULL);
     assert_int_equal(apply(state, 1, 4, &write).status, HM_FULL);
     changes[255].scope = hm_name_of("zone_records");
