@@ -111,6 +111,7 @@ unit_tests = [
   ['rings', ['test_rings.c'], [engine]],
   ['role_asks', ['test_role_asks.c'], [modules, node_cluster]],
   ['secure_admission', ['test_secure_admission.c'], [node_cluster]],
+  ['secure_images', ['test_secure_images.c'], [node_cluster]],
   ['secure_members', ['test_secure_members.c'], [node_cluster]],
   ['seal', ['test_seal.c'], [wire]],
   ['sessions', ['test_sessions.c'], [state]],

@@ -41,11 +41,13 @@ static void publish_huge(struct hm_module_ctx *ctx)
                              &(struct hm_host_config){.services = services, .services_count = 8});
 }
 
+bool indexes_repeat;
+
 static void note_event(struct hm_module_ctx *ctx, const struct hm_module_event *event)
 {
     struct told *told = hm_module_state(ctx);
     char name[16] = "?";
-    assert_true(event->index > told->last || told->last >= FORGED_INDEX);
+    assert_true(event->index > told->last || told->last >= FORGED_INDEX || indexes_repeat);
     told->last = event->index;
     if (event->kind == HM_EVENT_USER) {
         snprintf(name, sizeof name, "%.*s", (int)event->name.size, (const char *)event->name.data);

@@ -20,6 +20,8 @@ struct told {
     uint64_t last; /* index */
 };
 
+extern bool indexes_repeat; /* a test has set the log back, so events may come with old indexes */
+
 /* Roles control, dns (a consumer) and host (which serves "web"). */
 extern const struct hm_module control_module;
 extern const struct hm_module dns_module;

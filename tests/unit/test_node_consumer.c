@@ -601,7 +601,7 @@ TEST(test_false_events_are_found_out)
         range.feed_range.events_count = knows_another[i];
         hm_node_tick(world.node, world.now);
         world.now += 60000;
-        for (size_t answers = 0; answers < 3 && world.pull_call == call; answers++) {
+        for (size_t answers = 0; answers < 4 && world.pull_call == call; answers++) {
             world.fed_by = 0;
             PASS_UNTIL(&world, world.fed_by == CONTROL_1 || world.fed_by == CONTROL_2);
             say(&world, world.fed_by, &range);

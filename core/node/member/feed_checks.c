@@ -17,7 +17,8 @@
 #define CHECK_MS  60000u
 #define STRICT_MS 3600000u
 #define AGAIN_MS  1000u /* meanwhile these questions are the only way for events to this node */
-#define AHEAD     3u    /* a control node may be cut off, and behind this node */
+#define AHEAD     4u    /* a control node may be cut off, and behind this node */
+#define BACK      64u   /* so many events that were found true are read again */
 #define SETTLE_MS 2000u /* after a revocation, until all control nodes have applied it */
 /* A consumer from which a revocation was hidden learns of it by its next check. */
 #define REVOKED_MS (2 * CHECK_MS)
@@ -52,6 +53,20 @@ static void ask_control(struct hm_node *node, uint8_t number, const struct hm_pe
         *good = first; /* the feed has begun anew, or has dropped events */
     }
     hm_act_send(node, control, &HM_MSG(feed_pull, .feed = number, .after = *good));
+}
+
+/* Control nodes that have come back from older images give positions to other events. This is a
+ * question of its own, as a control node that no longer holds these events tells none. */
+static void ask_back(struct hm_node *node, uint8_t number, const struct hm_peer *control)
+{
+    const struct feed_check *check = &node->feed_checks->items[number];
+    const struct hm_feed *feed = &node->feeds[number];
+    if (check->good.position >= feed->first_held && !check->ahead &&
+        node->now >= node->strict_until) {
+        uint64_t held = check->good.position - feed->first_held + 1;
+        struct hm_place after = hm_feed_place_at(feed, check->good.position - hm_min(held, BACK));
+        hm_act_send(node, control, &HM_MSG(feed_pull, .feed = number, .after = after));
+    }
 }
 
 /* Goes by the record, since a bootstrap can take the place of its event. What a start or a restored
@@ -110,6 +125,7 @@ static void tick_checks(struct hm_node *node)
         }
         if (is_checked(node, i)) {
             ask_control(node, i, &control);
+            ask_back(node, i, &control);
         }
     }
 }
@@ -121,20 +137,20 @@ static hm_ms checks_deadline(const struct hm_node *node)
                   checks->renew_at ? checks->renew_at : HM_NEVER);
 }
 
+/* Renews members and records alike: a feed that has begun anew lately holds no event that could
+ * differ. */
 static void begin_anew(struct hm_node *node, uint8_t number)
 {
-    bool state = number == HM_FEED_STATE;
     hm_act_log(node, HM_LOG_WARN, "false events",
                "feed=%s reason=\"the control plane has others: a machine was broken into\" "
                "next=\"begins anew, and believes only control nodes for an hour\"",
-               state ? "state" : "members");
-    node->feed_checks->items[number] = (struct feed_check){0};
-    node->strict_until = node->now + STRICT_MS;
-    if (state) {
-        hm_bootstrap_start(node, false);
-    } else {
-        hm_known_members_want_fresh(node, 0);
+               number == HM_FEED_STATE ? "state" : "members");
+    HM_EACH(node->feed_checks->items, HM_FEED_COUNT, check) {
+        *check = (struct feed_check){0};
     }
+    node->strict_until = node->now + STRICT_MS;
+    hm_known_members_want_fresh(node, 0);
+    hm_bootstrap_start(node, false);
 }
 
 void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,

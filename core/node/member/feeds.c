@@ -5,13 +5,9 @@
 #include "core/node/consumer/first_copy.h"
 #include "core/node/member/known_members.h"
 #include "core/node/shared/act_queue.h"
-#include "core/node/shared/node_permissions.h"
 #include "core/node/shared/phase.h"
 
 #define LEAP_EVENTS 1000u /* who is further behind in member events fetches a fresh slice */
-/* How long a host relies on what other hosts have told about members, up to twice as long at
- * random: then it asks the control plane. */
-#define RENEW_MS 600000u
 
 void hm_feeds_on_message(struct hm_node *node, const struct hm_peer *from,
                          const struct hm_message *message)
@@ -21,16 +17,10 @@ void hm_feeds_on_message(struct hm_node *node, const struct hm_peer *from,
     if (number != HM_FEED_MEMBERS && (number != HM_FEED_STATE || !node->carries_state)) {
         return;
     }
-    struct hm_feed *feed = &node->feeds[number];
-    struct hm_place before = hm_feed_place(feed);
     if (message->kind == HM_MSG_feed_range) {
         hm_feed_checks_on_range(node, from, &message->feed_range);
     }
-    (void)hm_feed_input(feed, node->now, from, message);
-    if (hm_feed_is_ahead(hm_feed_place(feed), before) &&
-        !hm_permissions_has_rights(node, &from->id)) {
-        hm_known_members_want_fresh(node, RENEW_MS);
-    }
+    (void)hm_feed_input(&node->feeds[number], node->now, from, message);
 }
 
 static void apply_event(struct hm_node *node, struct hm_bytes bytes)

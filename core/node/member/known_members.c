@@ -15,7 +15,8 @@
 #include <string.h>
 
 #define CATCH_UP_MS 3000u
-/* Longer than all hosts take to renew what they know (feeds.c): nobody repeats the lie then. */
+/* Longer than all hosts take to renew what they know (slice_refresh.c): nobody repeats the lie
+ * then. */
 #define DOUBT_MS 3600000u
 
 /* ---- who is kept ---- */
@@ -361,6 +362,9 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
     struct hm_place ours = hm_feed_place(&node->feeds[HM_FEED_MEMBERS]);
     if (node->is_control || !hm_feed_is_ahead(ours, digest->members_place)) {
         return false;
+    }
+    if (node->consumes && node->phase == HM_PHASE_MEMBER && slices->fresh_can_wait) {
+        return true; /* its checks ask several control nodes before it goes back (feed_checks.c) */
     }
     slices->outrun_since = slices->outrun_since ? slices->outrun_since : node->now;
     if (!digest->whole || node->now < slices->outrun_since + CATCH_UP_MS) {

@@ -15,6 +15,9 @@
 #define FRESH_TRIES     6u
 #define FRESH_SELDOM_MS 5000u
 #define CUT_OFF_MS      10000u /* restarts and most network problems are shorter */
+/* How long a node relies on the members that it knows, up to twice as long at random. A host may
+ * have told false events, or all control nodes may have come back from older images. */
+#define RENEW_MS 600000u
 
 /* Asks a control node, or now and then an address under join:. While this node was cut off, the
  * control plane may have moved: then none of the known addresses answers, and names under join:
@@ -108,6 +111,14 @@ bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *di
     return true;
 }
 
+/* A node whose list is not confirmed asks sooner (follow_trust.c). */
+static void plan_renewal(struct hm_node *node)
+{
+    if (node->trust->is_confirmed || !hm_trust_is_secure(node)) {
+        hm_known_members_want_fresh(node, RENEW_MS);
+    }
+}
+
 static hm_ms fresh_slice_deadline(const struct hm_node *node)
 {
     return node->slices->fresh_at;
@@ -117,4 +128,5 @@ const struct hm_part hm_part_slice_refresh = {
     .phases = HM_IN(MEMBER),
     .tick = tick_fresh_slice,
     .deadline = fresh_slice_deadline,
+    .settle = plan_renewal,
 };

@@ -1,0 +1,86 @@
+/* All control nodes of a secure cluster come back from older images, while the others run on. The
+ * images are the control nodes of a twin cluster, which has the same past up to some moment. */
+#include "core/node/consumer/first_copy.h"
+#include "tests/unit/secure_world.h"
+
+#define CHECKED_MS 70000u   /* consumers have compared their events */
+#define RENEWED_MS 1220000u /* all nodes have taken the members anew */
+
+static void emit_events(struct cluster *cluster, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        do_on(cluster, 0, &HM_MSG(emit, .name = hm_bytes_of_text("on"), .timeout_ms = 1000));
+    }
+}
+
+static void set_back(struct cluster *cluster, struct cluster *twin)
+{
+    run_for(twin, cluster->now > twin->now ? cluster->now - twin->now : 0);
+    cluster->now = twin->now;
+    indexes_repeat = true;
+    for (size_t i = 0; i < 3; i++) {
+        struct hm_node *lost = cluster->nodes[i];
+        cluster->nodes[i] = twin->nodes[i];
+        twin->nodes[i] = lost;
+    }
+}
+
+static bool knows(const struct cluster *cluster, size_t number, size_t member)
+{
+    return hm_members_find(&view_of(cluster, number)->members, &cluster->nodes[member]->id) != NULL;
+}
+
+/* The revocation of a host is lost. Its event has made all nodes fetch the members, so they hold no
+ * event of that feed to compare; and the log soon has more events than they. */
+static void lose_revocation(struct cluster *cluster, struct cluster *twin, bool bootstraps)
+{
+    begin(cluster);
+    begin(twin);
+    revoke_node(cluster, HOST);
+    run_for(cluster, 2000);
+    for (size_t i = DNS; i <= OTHER_DNS && bootstraps; i++) {
+        hm_bootstrap_start(cluster->nodes[i], false);
+    }
+    run_for(cluster, CHECKED_MS);
+    assert_false(knows(cluster, DNS, HOST) || knows(cluster, OTHER, HOST));
+    set_back(cluster, twin);
+    emit_events(cluster, 10);
+}
+
+TEST(test_false_records_renew_the_members_too)
+{
+    struct cluster cluster, twin;
+    lose_revocation(&cluster, &twin, false);
+    run_for(&cluster, CHECKED_MS);
+    assert_true(knows(&cluster, DNS, HOST));
+    assert_int_equal(instances(&cluster, DNS, "web"), 2);
+    finish(&cluster);
+    finish(&twin);
+}
+
+TEST(test_members_are_renewed_though_no_event_differs)
+{
+    struct cluster cluster, twin;
+    lose_revocation(&cluster, &twin, true);
+    run_for(&cluster, RENEWED_MS);
+    assert_true(knows(&cluster, OTHER, HOST));
+    assert_true(knows(&cluster, DNS, HOST));
+    finish(&cluster);
+    finish(&twin);
+}
+
+/* The lost event was true when it was compared, and another one has its position now. */
+TEST(test_events_that_were_compared_are_compared_again)
+{
+    struct cluster cluster, twin;
+    begin(&cluster);
+    begin(&twin);
+    emit_events(&cluster, 1);
+    run_for(&cluster, 2 * CHECKED_MS);
+    set_back(&cluster, &twin);
+    do_on(&cluster, 0, &HM_MSG(emit, .name = hm_bytes_of_text("other"), .timeout_ms = 1000));
+    run_for(&cluster, CHECKED_MS);
+    assert_true(cluster.nodes[DNS]->strict_until > cluster.now);
+    finish(&cluster);
+    finish(&twin);
+}
