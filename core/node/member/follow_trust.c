@@ -198,7 +198,9 @@ static void tick_trust(struct hm_node *node)
         return;
     }
     trust->look_at = hm_trust_is_secure(node) || trust->asks_left ? node->now + LOOK_MS : HM_NEVER;
-    trust->asks_left = hm_feed_is_ahead(trust->wanted, trust->date) ? trust->asks_left : 0;
+    if (trust->asks_left < ASKS && !hm_feed_is_ahead(trust->wanted, trust->date)) {
+        trust->asks_left = 0; /* it has asked once, as the list may be ahead of the log */
+    }
     bool waits = hm_follow_trust_waits(node, &roles);
     if (hm_trust_is_secure(node) && follow_control(node)) {
         return;

@@ -107,7 +107,8 @@ struct hm_message hm_trust_list(const struct hm_node *node, uint64_t call)
 {
     const struct hm_trust *trust = node->trust;
     return HM_MSG(trusted_nodes, .call = call, .cluster = trust->cluster, .date = trust->date,
-                  .own = trust->key.id, .nodes = trust->nodes, .nodes_count = trust->count);
+                  .own = trust->key.id, .nodes = trust->nodes, .nodes_count = trust->count,
+                  .revoked = node->trust->revoked, .revoked_count = trust->revoked_count);
 }
 
 void hm_trust_keep(struct hm_node *node)
@@ -124,13 +125,22 @@ void hm_trust_keep(struct hm_node *node)
 
 void hm_trust_take(struct hm_node *node, const struct hm_trusted_nodes *list)
 {
-    if (list->nodes_count && hm_feed_is_ahead(list->date, node->trust->date)) {
+    struct hm_trust *trust = node->trust;
+    if (list->nodes_count && hm_feed_is_ahead(list->date, trust->date)) {
         if (!hm_trust_is_secure(node)) {
             hm_act_log(node, HM_LOG_INFO, "cluster is secure", "key=%s",
                        HM_ID_TEXT(&node->trust->key.id));
         }
         set_list(node->trust, list);
         hm_trust_keep(node);
+        return;
+    }
+    HM_EACH(list->revoked, list->revoked_count, key) {
+        const struct hm_node_with_key *found = hm_trust_find_key(node, &key->id);
+        if (found && trust->count > 1) {
+            trust->nodes[found - trust->nodes] = trust->nodes[--trust->count];
+            hm_trust_keep(node);
+        }
     }
 }
 
@@ -148,24 +158,28 @@ static void add_control_nodes(const struct hm_node *node, struct hm_trusted_node
 void hm_trust_renew(struct hm_node *node)
 {
     HM_LOCAL(hm_arena, arena);
+    struct hm_trust *trust = node->trust;
     const struct hm_view *view = node->view;
     struct hm_node_with_key nodes[TRUSTED_MAX];
     struct hm_peer consumers[TRUSTED_MAX - CONTROLS_MAX];
     struct hm_trusted_nodes list = {
         .cluster = view->cluster, .date = {view->epoch, view->index}, .nodes = nodes};
-    if (!node->trust->is_outdated || !node->control.state ||
-        !hm_feed_is_ahead(list.date, node->trust->date) ||
+    if (!trust->is_outdated || !node->control.state || !hm_feed_is_ahead(list.date, trust->date) ||
         !hm_state_is_secure(node->control.state)) {
         return;
     }
+    trust->revoked_count = 0;
     add_control_nodes(node, &list);
     struct hm_range keys = hm_permits_range(view, "key");
     for (size_t i = keys.first; i < keys.end && list.nodes_count < CONTROLS_MAX; i++) {
         struct hm_permit permit;
         struct hm_id key;
-        if (hm_permits_read(view->records.items[i], &arena, &permit, &key) && !permit.revoked &&
-            hm_roles_have(permit.roles, permit.roles_count, "control") &&
-            !HM_FIND(nodes, list.nodes_count, one, hm_id_equal(&one->key, &key))) {
+        bool is_control = hm_permits_read(view->records.items[i], &arena, &permit, &key) &&
+                          hm_roles_have(permit.roles, permit.roles_count, "control");
+        if (is_control && permit.revoked && trust->revoked_count < HM_COUNT(trust->revoked)) {
+            trust->revoked[trust->revoked_count++].id = key;
+        } else if (is_control && !permit.revoked &&
+                   !HM_FIND(nodes, list.nodes_count, one, hm_id_equal(&one->key, &key))) {
             nodes[list.nodes_count++] =
                 (struct hm_node_with_key){.key = key, .addr = permit.addr, .control = true};
         }
@@ -179,8 +193,8 @@ void hm_trust_renew(struct hm_node *node)
         }
     }
     hm_trust_take(node, &list);
-    node->trust->is_outdated = node->trust->is_confirmed = false;
-    node->trust->letters_at = node->trust->look_at = node->now;
+    trust->is_outdated = trust->is_confirmed = false;
+    trust->letters_at = trust->look_at = node->now;
 }
 
 /* ---- who speaks ---- */

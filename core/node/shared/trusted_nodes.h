@@ -13,6 +13,8 @@ struct hm_trust {
     struct hm_buf letter;           /* message signed_letter, which goes with joins; may be empty */
     struct hm_node_with_key *nodes; /* the list; none: the cluster is open, or none was told yet */
     uint32_t count;
+    struct hm_node_ref revoked[64]; /* on a control node: revoked keys that had role control */
+    uint32_t revoked_count;
     uint64_t cluster;
     struct hm_place date; /* epoch and index of the last event that the list covers */
     struct hm_id owner;   /* key id of the node that wrote the file of the list */
@@ -36,7 +38,8 @@ HM_MUST_USE enum hm_status hm_trust_recall(struct hm_node *node, const struct hm
 bool hm_trust_has_lost_key(struct hm_node *node);
 /* Writes the file of the list, if there is one. */
 void hm_trust_keep(struct hm_node *node);
-/* Replaces the list, unless `list` is older. */
+/* Replaces the list by a younger one. Any other only takes the keys out that it calls revoked: the
+ * log may have been set back. The date stays, so that no old letter counts again. */
 void hm_trust_take(struct hm_node *node, const struct hm_trusted_nodes *list);
 /* On a control node: makes the list of the log, if it is outdated. */
 void hm_trust_renew(struct hm_node *node);
