@@ -252,7 +252,9 @@ static bool choose_key(struct restore *restore, const struct hm_backup_check *ch
 static void tell_of_keys(bool is_believed)
 {
     puts(is_believed
-             ? "  the node has the key of a control node, so the members follow by themselves"
+             ? "  the node has the key of a control node, so the members follow by themselves, "
+               "unless that node has since left, given up role control or been revoked: then each "
+               "needs `hivemind join TOKEN`, with a token from here"
              : "  the node lacks the key of a control node, " HM_NODE_KEY_FILE
                " beside the backup: "
                "each other machine needs `hivemind join TOKEN`, with a token from here");
