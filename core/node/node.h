@@ -128,7 +128,7 @@ enum hm_act_kind {
      * the machine; with `status` HM_OK also the cluster key. */
     HM_ACT_ENROLLED,
     /* The node has stopped; `status` says why (HM_OK: it was asked to; HM_STALE: put its control
-     * data aside and start a new node; HM_NOT_READY: start it again). */
+     * data aside and start a new node; HM_NOT_READY, HM_CONFLICT: start it again). */
     HM_ACT_STOPPED,
 };
 

@@ -221,10 +221,11 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
     }
     bool was_put_aside = rejoins && !identified;
     enum hm_status status = was_put_aside ? take_identity(node, rejoins->content, error) : HM_OK;
-    if (status == HM_OK && hm_trust_has_lost_key(node)) {
+    if (status == HM_OK && (hm_trust_has_lost_key(node) || hm_id_is_none(&node->id))) {
         const struct hm_trust *trust = node->trust;
-        if (journal && !HM_FIND(trust->nodes, trust->count, one,
-                                one->control && !hm_id_equal(&one->key, &trust->owner))) {
+        if (journal && trust->count &&
+            !HM_FIND(trust->nodes, trust->count, one,
+                     one->control && !hm_id_equal(&one->key, &trust->owner))) {
             hm_buf_printf(error, "file " HM_NODE_KEY_FILE " is gone, or has another key, and no "
                                  "other control node could let this one in: copy the file from "
                                  "the daily backup, /var/backups/hivemind, for the node's user; "

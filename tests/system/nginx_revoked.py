@@ -30,7 +30,7 @@ def secrets(nginx):
     return re.findall(".{64}", next((nginx.dir / "state").rglob("nginx-keys")).read_bytes().hex())
 
 
-def add_nginx(cluster, stack, name):
+def add_nginx(cluster, stack, name, waits=True):
     (cluster.dir / name).mkdir()
     nginx, control = Nginx(cluster.dir / name), cluster.nodes["c1"]
     (nginx.dir / "key").write_text(cluster.key.read_text())
@@ -39,7 +39,7 @@ def add_nginx(cluster, stack, name):
     nginx.write(CONFIG.replace("test-nginx", name).rstrip()[:-1] + SERVERS + PROOF + "}\n")
     nginx.start()
     stack.callback(nginx.stop)
-    until("it is allowed", lambda: control.ask("allow", name, "nginx").returncode == 0)
+    until("it is allowed", lambda: not waits or control.ask("allow", name, "nginx").returncode == 0)
     return nginx
 
 
@@ -99,6 +99,25 @@ def test_nginx_is_revoked(cluster, stack):
     assert "by a new account" in https(first, "account", "--new")
 
 
+def test_image_from_before_the_keys(cluster, stack):
+    cluster.dir.chmod(0o755)
+    control = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
+    nginx = add_nginx(cluster, stack, "front", waits=False)
+
+    def status():
+        return hivemind("status", "--socket", nginx.dir / "node.sock").stdout
+    until("it is in", lambda: status().startswith("healthy"))
+    done(control, "control secure", "--now")
+    until("it knows", lambda: list((nginx.dir / "state").rglob("trusted")))
+    nginx.stop()
+    for name in "node.key", "trusted":
+        next((nginx.dir / "state").rglob(name)).unlink()
+    nginx.start()
+    until("it waits", lambda: "hivemind allow front nginx" in status())
+    done(control, "allow", re.search(r"node_key\s+(\w+)", status())[1], "nginx")
+    until("it is in again", lambda: status().startswith("healthy"), 60)
+
+
 def main():
     if "HIVEMIND_TEST_PRIVATE_MOUNTS" not in os.environ and not rights.why_not("mounts"):
         os.environ["HIVEMIND_TEST_PRIVATE_MOUNTS"] = "yes"
@@ -109,9 +128,10 @@ def main():
         sys.exit(77)
     for private in "/run", "/dev/shm":
         subprocess.run(["mount", "-t", "tmpfs", "none", private], check=True)
-    with Secure() as cluster, contextlib.ExitStack() as stack:
-        test_nginx_is_revoked(cluster, stack)
-    print("ok nginx_is_revoked")
+    for test in test_image_from_before_the_keys, test_nginx_is_revoked:
+        with Secure() as cluster, contextlib.ExitStack() as stack:
+            test(cluster, stack)
+        print("ok", test.__name__[5:])
 
 
 if __name__ == "__main__":

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A key for each node, as operators meet it: allow, revoke, control secure, lost keys, images, letters."""
 
+import re
 import shutil
 import subprocess
 
@@ -184,6 +185,37 @@ def test_secure():
         assert is_served(dns, "shop") and host.facts()["id"] == before
         allow_what_it_says(c1, silent.start())
         until("it is in", silent.is_healthy)
+
+
+def test_images_from_before_the_keys():
+    """A data directory of release 0.6 has the id of a member, and neither `node.key` nor `trusted`."""
+    with Secure() as cluster:
+        c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
+        _, c3, dns, host, late = others = [cluster.node(*what).start() for what in (
+            ("c2", "control"), ("c3", "control"), ("d1", "dns"), ("h1", "host", WEB), ("h2", "host"))]
+        until("all are in", lambda: all(node.is_healthy() for node in others) and len(voters(c1)) == 3)
+        for node in others[1:]:
+            node.stop()
+            shutil.copytree(node.data, f"{node.data}.image", ignore=shutil.ignore_patterns("node.key"))
+            until("it is back", node.start().is_healthy)
+        done(c1, "control secure", "--now")
+        for node in host, late, dns, c3:
+            before = node.facts()["id"]
+            if node is late:
+                node.kill()
+                until("it is gone", lambda: "h2" not in c1.members())
+            else:
+                node.stop()
+            shutil.rmtree(node.data)
+            shutil.copytree(f"{node.data}.image", node.data)
+            node.start()
+            until(f"{node.name} is another", lambda: node.facts().get("id", before) != before)
+            words = until("it waits", lambda: re.search(r"hivemind allow \S+ ([\w ]+)", said(node)))[1].split()
+            done(c1, "allow", node.facts()["node_key"], *words)
+            until(f"{node.name} is in", node.is_healthy, 60)
+        until("it votes again", lambda: voters(c1) == ["c1", "c2", "c3"] and c3.leader())
+        done(host, "announce", "shop", "8081")
+        until("both are served", lambda: is_served(dns, "web") and is_served(dns, "shop"))
 
 
 def test_key_files():

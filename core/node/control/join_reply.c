@@ -5,6 +5,7 @@
 #include "core/node/accidents/accidents.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/trusted_nodes.h"
+#include "core/state/permits.h"
 
 static bool is_in(const struct hm_joined *digest, const struct hm_id *id)
 {
@@ -75,9 +76,20 @@ void hm_join_reply_send(struct hm_node *node, const struct hm_join *join, enum h
     HM_LOCAL(hm_arena, arena);
     const struct hm_peer joiner = {join->member.id, join->member.addr};
     hm_trust_renew(node);
-    if (status == HM_OK && node->is_control && hm_trust_is_secure(node)) {
+    if (node->is_control && hm_trust_is_secure(node)) {
         struct hm_message list = hm_trust_list(node, join->call);
-        hm_act_send(node, &joiner, &list);
+        struct hm_permit permit;
+        struct hm_id owner = hm_permits_key_of(node->view, &joiner.id);
+        bool is_owned = hm_permits_find(node->view, "key", &owner, &arena, &permit);
+        list.trusted_nodes.own = is_owned ? owner : (struct hm_id){{0}};
+        if (status == HM_OK) {
+            hm_act_send_stream(node, &joiner, &list);
+        }
+        /* No stream goes to another key under an id with rights (hm_node_believes). */
+        if (is_owned && (join->hops || !node->is_proved)) {
+            list.trusted_nodes.nodes_count = 0;
+            hm_act_send(node, &joiner, &list);
+        }
     }
     if (status == HM_OK) {
         fill_digest(node, join, &arena, digest);

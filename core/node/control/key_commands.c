@@ -155,7 +155,8 @@ bool hm_key_commands_admit(struct hm_node *node, const struct hm_member *joiner,
         return true;
     }
     bool lacks = hm_permits_put_lacking(joiner, &allowed, &roles);
-    if (node->is_proved || !hm_members_find(&node->view->members, &joiner->id)) {
+    /* Under the id of another key nobody waits: the answer makes the joiner take another id. */
+    if (node->is_proved || !hm_permits_find(node->view, "key", &owner, &arena, &permit)) {
         const struct hm_node_with_key asker = {joiner->id, node->signer, joiner->addr};
         forget_silent(node, &asker);
         if ((lacks || !is_in) && hm_name_is_label(&joiner->name) &&

@@ -202,7 +202,8 @@ static uint32_t update_known(struct hm_node *node, struct hm_address *out)
 static void keep_identity(struct hm_node *node, struct hm_address *controls, uint32_t count)
 {
     HM_LOCAL(hm_buf, bytes);
-    hm_data_put_identity(&bytes, &(struct hm_node_identity){.id = node->id,
+    struct hm_id id = node->gives_up_id ? (struct hm_id){{0}} : node->id;
+    hm_data_put_identity(&bytes, &(struct hm_node_identity){.id = id,
                                                             .name = node->config.name,
                                                             .cluster = node->cluster,
                                                             .boot = node->boot,
