@@ -29,10 +29,12 @@ static int ask_leader(struct hm_given *given)
                                  .key_command = ((struct roles *)given->own)->command};
     struct hm_message reply;
     request.key_command.timeout_ms = given->options.timeout_ms;
+    request.key_command.first = true;
     int code;
     do {
         code = hm_client_ask(&given->client, &request, given->options.timeout_ms + WAIT_MS,
                              HM_MSG_answer, &reply);
+        request.key_command.first = false;
     } while (code == EXIT_OK && reply.answer.status == HM_BUSY &&
              nanosleep(&(struct timespec){.tv_nsec = AGAIN_MS * 1000000L}, NULL) == 0);
     if (code == EXIT_OK && reply.answer.status != HM_OK) {

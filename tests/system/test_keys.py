@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A key for each node, as operators meet it: allow, revoke, control secure, lost keys, images, letters."""
 
+import contextlib
 import re
 import shutil
 import subprocess
@@ -216,6 +217,18 @@ def test_images_from_before_the_keys():
         until("it votes again", lambda: voters(c1) == ["c1", "c2", "c3"] and c3.leader())
         done(host, "announce", "shop", "8081")
         until("both are served", lambda: is_served(dns, "web") and is_served(dns, "shop"))
+
+
+def test_secure_after_one_that_was_interrupted():
+    with Secure() as cluster:
+        c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
+        host = cluster.node("h1", "host").start()
+        until("it is in", host.is_healthy)
+        host.stop()
+        with contextlib.suppress(subprocess.TimeoutExpired):  # the leader waits 3 s for the host
+            subprocess.run([c1.program, "control", "secure", "--socket", c1.socket], timeout=2, check=False)
+        until("it is back", host.start().is_healthy)
+        assert "with 2 of its 2 members" in done(c1, "control secure", "--now")
 
 
 def test_key_files():

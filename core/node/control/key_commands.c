@@ -371,12 +371,12 @@ static uint64_t secret_call(const struct hm_node *node, const struct hm_id *id)
 }
 
 /* Asks the members for their keys, at the addresses in the log. Returns how many may yet answer. */
-static size_t survey(struct hm_node *node)
+static size_t survey(struct hm_node *node, bool anew)
 {
     struct hm_key_commands *commands = node->key_commands;
     const struct hm_members *members = &node->view->members;
     size_t open = 0;
-    if (node->now >= commands->surveyed_at + SURVEY_MS) {
+    if (anew || node->now >= commands->surveyed_at + SURVEY_MS) {
         forget_shown(commands);
     }
     commands->surveyed_at = node->now;
@@ -430,7 +430,7 @@ static void secure(struct hm_node *node, const struct hm_request *request)
                                   lost[0] ? lost : "one is leaving: run this again");
         return;
     }
-    if (survey(node) > 0) {
+    if (survey(node, command->first) > 0) {
         hm_incoming_answer_status(node, request->token, HM_BUSY,
                                   "members are asked for their keys");
         return;
