@@ -403,7 +403,12 @@ static size_t survey(struct hm_node *node, bool anew)
 /* Why a member would be put out; NULL: it would stay. */
 static const char *fault_of(const struct hm_member *member, const struct shown *shown)
 {
-    return member->feature < HM_FEATURE_PERMITS   ? "runs the earlier release"
+    /* The log has the release of the last join. A control node joins after it has written its key.
+     */
+    const char *earlier = hm_member_has_role(member, "control")
+                              ? "runs the earlier release, or cannot write its disk"
+                              : "runs the earlier release";
+    return member->feature < HM_FEATURE_PERMITS   ? earlier
            : !shown || hm_id_is_none(&shown->key) ? "does not answer"
            : shown->differs                       ? "has shown two keys, as two machines would"
                                                   : NULL;
