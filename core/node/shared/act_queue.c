@@ -109,16 +109,20 @@ static void send_bytes(struct hm_node *node, const struct hm_peer *to, enum way 
     if (hm_addr_is_none(&to->addr) && !hm_peers_find(node, &to->id, &known)) {
         return;
     }
-    if (hm_addr_equal(&known.addr, &node->config.addr)) {
-        /* Mail counts as this node's own word, and any sender can give this address as its own. */
-        if (hm_id_equal(&known.id, &node->id)) {
-            hm_put_u32(&node->mail, (uint32_t)message.size);
-            hm_buf_append(&node->mail, message.data, message.size);
-        }
-        return;
-    }
     struct hm_reader in = hm_reader_of(message);
     enum hm_message_kind kind = (enum hm_message_kind)hm_get_varint(&in);
+    /* Mail counts as this node's own word, so the id decides: any sender can give this address as
+     * its own, and after a move the log has another one. Copies of this node are asked there. */
+    bool is_here = hm_addr_equal(&known.addr, &node->config.addr);
+    if (hm_id_equal(&known.id, &node->id) &&
+        (is_here || (kind != HM_MSG_moved_ask && kind != HM_MSG_moved_tell))) {
+        hm_put_u32(&node->mail, (uint32_t)message.size);
+        hm_buf_append(&node->mail, message.data, message.size);
+        return;
+    }
+    if (is_here) {
+        return;
+    }
     bool stream = way == BY_STREAM || hm_message_class(kind) != HM_CLASS_DATAGRAM ||
                   needs_stream(node, &to->id, kind);
     HM_LOCAL(hm_buf, payload);
