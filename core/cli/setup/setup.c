@@ -172,7 +172,7 @@ int hm_setup_run(const struct hm_setup *setup)
     }
     enum hm_status status = hm_setup_plan_make(setup, &plan, &error);
     bool lacks_zones = plan.configured && !(plan.roles & HM_SETUP_DNS) && setup->zone_count == 0;
-    json_auto_t *zones = status == HM_OK && lacks_zones ? take_cluster_zones(&plan) : NULL;
+    json_t *zones = status == HM_OK && lacks_zones ? take_cluster_zones(&plan) : NULL;
     if (status != HM_OK) { /* errors of a configuration are lines */
         error.size -= error.size && error.data[error.size - 1] == '\n';
         hm_complain("%s", hm_buf_text(&error));
@@ -183,5 +183,6 @@ int hm_setup_run(const struct hm_setup *setup)
         code = hm_setup_check_restore(&plan);
         code = code == EXIT_OK ? carry_out(&plan) : code;
     }
+    json_decref(zones);
     return code;
 }
