@@ -343,7 +343,7 @@ def test_many_at_once():
                 f"hivemind.{j}": f"large-{i}-{j} {tags} " + " ".join(f"--vhost {k}.{i}.{j}.{below}" for k in range(64))
                 for j in range(8)})
         engine.run("small", ports[1], {"hivemind": "small --vhost small.example"}, listens=False, Health={"Status": "healthy"})
-        until("the small one is served", lambda: services(node, "small") == {ports[1]: "served"})
+        until("the small one is served", lambda: services(node, "small") == {ports[1]: "served"}, 90)  # after 160 large labels
         until("it has its virtual host", lambda: node.json("services", "small")[0]["vhosts"] == ["small.example"])
         assert "shorten this label" in node.facts()["failing container large-19"], node.facts()
         assert list(services(node).values()) == ["served"] * len(ports)
