@@ -183,9 +183,6 @@ static void take_option(struct hm_given *given, int key, char *text, struct argp
         hm_buf_printf(&tag, HM_ONLY_TAG "inside%s%s", text ? "," : "", text ? text : "");
         add_tag(own, "--inside", hm_buf_text(&tag), state);
         break;
-    case KEY_PUBLIC:
-        add_tag(own, "--public", HM_ONLY_TAG HM_ONLY_ANYBODY, state);
-        break;
     case 't':
         add_tag(own, "--tag", text, state);
         break;
@@ -228,6 +225,12 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
     }
     if (hm_given_option(given, KEY_INSIDE) && sites == 0) {
         argp_error(state, "--inside needs --vhost: it closes sites at nginx, and not the port");
+    }
+    if (hm_given_option(given, KEY_PUBLIC)) {
+        if (sites == 0 || hm_given_option(given, KEY_INSIDE)) {
+            argp_error(state, "--public needs --vhost, the sites to open, and no --inside");
+        }
+        add_tag(own, "--public", HM_ONLY_TAG HM_ONLY_ANYBODY, state); /* as the last one */
     }
     if (own->takes && own->announce.vhosts_count == 0) {
         argp_error(state, "--take needs --vhost: the virtual hosts to take over");
@@ -316,6 +319,12 @@ find_own(struct hm_given *given, const struct hm_announce *announce, struct hm_a
                : NULL;
 }
 
+static bool has_site(const struct hm_instance_view *instance, struct hm_bytes name)
+{
+    return HM_FIND(instance->vhosts, instance->vhosts_count, site,
+                   hm_bytes_equal(site->name, name));
+}
+
 /* Warns of visitors whom the service does not get, or no longer. True: of those of a site. */
 static bool warn_unserved(const struct hm_instance_view *before, const struct hm_instance_view *now)
 {
@@ -332,8 +341,7 @@ static bool warn_unserved(const struct hm_instance_view *before, const struct hm
                     "both names with --vhost until then");
     }
     for (uint32_t i = 0; before && now && i < before->vhosts_count; i++) {
-        if (!HM_FIND(now->vhosts, now->vhosts_count, site,
-                     hm_bytes_equal(site->name, before->vhosts[i].name))) {
+        if (!has_site(now, before->vhosts[i].name)) {
             hm_buf_printf(&lost, " --vhost %.*s", HM_TEXT(before->vhosts[i].name));
         }
     }
@@ -394,6 +402,21 @@ static void warn_mixed(struct hm_given *given, const struct hm_announce *announc
                         "another name",
                         announce->service.text, other->host.text, HM_TEXT(other->vhosts->name),
                         announce->service.text);
+        }
+        HM_LOCAL(hm_buf, list);
+        enum hm_audience audience = hm_tags_only(announce->tags, announce->tags_count, &list);
+        other = HM_FIND(reply.instances_reply.instances, reply.instances_reply.instances_count, one,
+                        audience != HM_FOR_UNSAID && !hm_addr_equal(&one->addr, addr) &&
+                            has_site(one, own.vhosts->name) &&
+                            (hm_tags_only(one->tags, one->tags_count, &list) == HM_FOR_LISTED) !=
+                                (audience == HM_FOR_LISTED));
+        if (other) {
+            hm_complain(audience == HM_FOR_LISTED
+                            ? "%s on %s has the site without --inside: it is closed there, too, "
+                              "until --public, also after `hivemind withdraw`"
+                            : "%s on %s has the site with --inside: it stays closed until that "
+                              "says --public, too",
+                        announce->service.text, other->host.text);
         }
     }
 }
@@ -488,6 +511,12 @@ static int run_announce(struct hm_given *given)
     HM_LOCAL(hm_arena, new);
     const struct hm_instance_view *before = find_own(given, &own->announce, &old);
     code = hm_change_ask(given, &request, own->announce.service.text, "", &report);
+    if (hm_given_option(given, KEY_PUBLIC) && request.announce.tags_count && report.index) {
+        /* The rule has ended. The tag would end later ones, too, as at the next boot. */
+        struct hm_message reply;
+        request.announce.tags_count--;
+        (void)ask_quietly(given, &request, HM_MSG_change_report, &reply);
+    }
     if (!given->options.json && !hm_addr_is_none(&report.addr)) {
         bool hints = own->announce.vhosts_count == 0 && has_role(&report, "nginx");
         bool has_dns = has_role(&report, "dns");

@@ -6,7 +6,7 @@
 
 #define HM_NO_NETWORKS                                                                          \
     " is no list of networks: write them with commas, as in 203.0.113.7,2001:db8:1::/48, with " \
-    "zeros behind a prefix"
+    "zeros behind a prefix; only=anybody alone opens a site"
 
 /* How a list has an address. */
 enum hm_listed {

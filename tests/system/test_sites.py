@@ -244,9 +244,10 @@ def test_who_is_inside():
         sites.answer("200 intra", INTRA, "/real", PROXY, Client="10.0.0.1")
 
         # Each instance that says something has to allow the visitor.
-        announce(two, *site, "--public")
+        second = site[0], start_application("intra"), *site[2:]
+        assert "stays closed until that says --public" in announce(two, *second, "--public")
         sites.answer("403", INTRA, source=VISITOR)
-        announce(two, *site, f"--inside={VISITOR},{OFFICE_6},{GATEWAY}")
+        announce(two, *second, f"--inside={VISITOR},{OFFICE_6},{GATEWAY}")
         for source, answer in (OFFICE, "403"), (VISITOR, "403"), (GATEWAY, "403"), (OFFICE_6, "200 intra"):
             sites.answer(answer, INTRA, source=source)
         assert "stays closed" in announce(one, *site, code=1)
@@ -255,11 +256,18 @@ def test_who_is_inside():
         # A refused announcement keeps the site without the tag, and so does one that forgets it.
         announce(one, "shop", 1, "--vhost", SHOP)
         assert one.ask("withdraw", "intra").returncode == 0
-        announce(two, *site[:2], "--vhost", SHOP, code=1)
-        announce(two, *site, code=1)
+        announce(two, *second[:2], "--vhost", SHOP, code=1)
+        announce(two, *second, code=1)
         sites.answer("403", INTRA, source="172.32.0.9")
-        announce(two, *site, "--public")
+        announce(two, *second, "--public")
         sites.answer("200 intra", INTRA, source="172.32.0.9")
+
+        # That has ended one rule, and ends no later one.
+        assert "it is closed there, too" in announce(one, *site, "--inside")
+        assert one.ask("withdraw", "intra").returncode == 0
+        assert two.ask("drain").returncode == 0 == two.ask("undrain").returncode
+        sites.answer("403", INTRA, source="172.32.0.9")
+        assert "--public needs --vhost" in announce(two, *second[:2], "--public", code=2)
 
 
 def test_no_way_around():
