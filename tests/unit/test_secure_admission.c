@@ -1,5 +1,6 @@
 /* How an intruder tries to get a key into a secure cluster: by letters, by tokens, after `revoke`,
  * and in the place of a machine that waits for `allow`. */
+#include "core/node/control/proposals.h"
 #include "core/wire/enroll_frames.h"
 #include "tests/unit/secure_world.h"
 
@@ -51,6 +52,17 @@ static bool token_counts(struct cluster *cluster, struct voice from, const char 
 static uint64_t entries(const struct cluster *cluster)
 {
     return hm_raft_last_index(cluster->nodes[leader_of(cluster)]->control.raft);
+}
+
+/* As the leader does when it has reached a joiner. */
+static void commit_join(struct cluster *cluster, struct hm_member member)
+{
+    HM_LOCAL(hm_buf, body);
+    hm_message_encode(&body, &HM_MSG(request_join, member));
+    assert_int_equal(hm_proposals_propose(cluster->nodes[leader_of(cluster)], &member.id, 0,
+                                          hm_buf_view(&body), &(struct hm_pending){0}),
+                     HM_OK);
+    run_for(cluster, 200);
 }
 
 /* ---- letters and tokens ---- */
@@ -239,9 +251,7 @@ TEST(test_a_token_takes_the_id_of_nobody_who_waits)
     struct voice honest = stranger(1);
     struct voice intruder = {honest.id, stranger(2).key, addr_of(OUTSIDE - 1)};
     assert_true(token_counts(&cluster, intruder, "c4", &token));
-    submit(&cluster, leader_of(&cluster), intruder, intruder.id,
-           &HM_MSG(request_join, join_of(&cluster, intruder, "c4", &control).join.member));
-    run_for(&cluster, 10);
+    commit_join(&cluster, join_of(&cluster, intruder, "c4", &control).join.member);
     ask_as(&cluster, honest, "c4");
     command(&cluster, HM_KEYS_ALLOW, "c4", "control");
     expect_answer(&cluster, HM_CONFLICT, "2 nodes say that they are c4");
@@ -285,14 +295,10 @@ TEST(test_revoke_takes_no_nginx_of_another_machine)
     assert_true(token_counts(&cluster, intruder, "web", &token));
     struct hm_id key = stranger(1).key;
     struct hm_message join = join_of(&cluster, intruder, HM_ID_TEXT(&key), &host_role);
-    submit(&cluster, leader_of(&cluster), intruder, intruder.id,
-           &HM_MSG(request_join, join.join.member));
-    run_for(&cluster, 10);
+    commit_join(&cluster, join.join.member);
     assert_null(member_with(&cluster, intruder.id));
     join.join.member.name = hm_name_of("evil");
-    submit(&cluster, leader_of(&cluster), intruder, intruder.id,
-           &HM_MSG(request_join, join.join.member));
-    run_for(&cluster, 10);
+    commit_join(&cluster, join.join.member);
     command(&cluster, HM_KEYS_REVOKE, "evil", NULL);
     expect_answer(&cluster, HM_OK, "");
     assert_false(is_permitted(&cluster, intruder.key, NULL));

@@ -714,6 +714,29 @@ TEST(test_a_host_lends_nobody_its_membership)
     say(&cluster, OTHER, ghost, &HM_MSG(log_create, .call = 1, .name = hm_name_of("orders")));
     run_for(&cluster, 1000);
     assert_int_equal(view_of(&cluster, 0)->index, index);
+
+    /* Nor does it send its own requests to him. */
+    for (int i = 0; i < 40; i++) {
+        tell(&cluster, OTHER,
+             i % 2 ? &HM_MSG(log_list) : &HM_MSG(log_query, .name = hm_name_of("orders")));
+        struct hm_calls *calls = &cluster.nodes[OTHER]->calls;
+        assert_false(hm_id_equal(&hm_calls_find(calls, calls->last_id)->peer.id, &ghost.id));
+    }
+    finish(&cluster);
+}
+
+TEST(test_a_host_gives_itself_no_address)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice host = voice_of(&cluster, HOST);
+    struct hm_member wish = *member_with(&cluster, host.id);
+    wish.addr = addr_of(OUTSIDE);
+    wish.boot++;
+    submit(&cluster, leader_of(&cluster), host, host.id,
+           &HM_MSG(request_join, .member = wish, .cluster = view_of(&cluster, 0)->cluster));
+    run_for(&cluster, 10);
+    assert_true(hm_addr_equal(&member_with(&cluster, host.id)->addr, &host.addr));
     finish(&cluster);
 }
 

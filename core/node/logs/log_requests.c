@@ -334,8 +334,7 @@ static bool next_stop(struct hm_node *node, const struct hm_call *call, const st
 {
     const char *role = hm_named_logs_role_of(log);
     if (!node->control.logs) {
-        return (role && hm_peers_pick_with_role(node, role, call->attempt, out)) ||
-               hm_peers_pick_control(node, call->attempt, out);
+        return hm_outgoing_pick_control(node, role, call->attempt, out);
     }
     if (!named || hm_named_logs_is_kept_out(node, named)) {
         return pick_carrier(node, log, call->attempt, out);
@@ -458,7 +457,7 @@ static bool is_meant(struct hm_node *node, struct hm_call *call, const struct hm
 static void ask_number(struct hm_node *node, struct hm_call *call, const struct hm_name *name)
 {
     struct hm_peer to;
-    if (hm_peers_pick_control(node, call->attempt, &to)) {
+    if (hm_outgoing_pick_control(node, NULL, call->attempt, &to)) {
         call->peer = to;
         hm_calls_try_at(&node->calls, call, node->now + REMOTE_MS);
         hm_act_send(node, &to, &HM_MSG(log_list, .call = call->id, .name = *name, .hops = 1));

@@ -201,6 +201,12 @@ static enum hm_status judge(const struct hm_node *node, const struct hm_id *sess
     if (who == LEADER) { /* it may have handed its leadership over meanwhile */
         return hm_permissions_is_control(node, session) ? HM_OK : HM_DENIED;
     }
+    /* Others join by a message `join`, for which the leader checks their address. */
+    if (request->kind == HM_MSG_request_join && hm_trust_is_secure(node) &&
+        !hm_permissions_is_control(node, session) &&
+        !(member && hm_addr_equal(&member->addr, &request->request_join.member.addr))) {
+        return HM_DENIED;
+    }
     if (who == OWNER) {
         return HM_OK;
     }

@@ -35,6 +35,17 @@ static bool is_submit(const struct hm_node *node, const struct hm_call *call)
     return hooks_of(node, call)->submitted != NULL;
 }
 
+bool hm_outgoing_pick_control(struct hm_node *node, const char *role, uint32_t attempt,
+                              struct hm_peer *out)
+{
+    bool found = (role && hm_peers_pick_with_role(node, role, attempt, out)) ||
+                 hm_peers_pick_control(node, attempt, out);
+    return found && hm_trust_is_secure(node) && !node->is_control &&
+                   !hm_permissions_is_control(node, &out->id)
+               ? hm_trust_pick_control(node, out)
+               : found;
+}
+
 static bool pick(struct hm_node *node, const struct hm_whom *whom, uint32_t attempt,
                  struct hm_peer *out)
 {
@@ -56,7 +67,7 @@ static bool pick(struct hm_node *node, const struct hm_whom *whom, uint32_t atte
     } else if (whom->role.size && hm_peers_pick_with_role(node, whom->role.text, attempt, out)) {
         return true;
     }
-    return !whom->is_direct && hm_peers_pick_control(node, attempt, out);
+    return !whom->is_direct && hm_outgoing_pick_control(node, NULL, attempt, out);
 }
 
 /* Sends a call to a control node or a node with the wanted role, a different one at each try. A

@@ -46,6 +46,11 @@ void hm_outgoing_forward_to_whom(struct hm_node *node, uint64_t token, const str
  * expires at once and has no message. */
 uint64_t hm_outgoing_ask_whom(struct hm_node *node, enum hm_call_kind kind, uint64_t user,
                               const struct hm_whom *whom, struct hm_message *question);
+/* A control node to send a request to, if possible one with `role`, which may be NULL. In a secure
+ * cluster it is a trusted one: anybody can tell a host of a member with role control. False: none
+ * is known. */
+bool hm_outgoing_pick_control(struct hm_node *node, const char *role, uint32_t attempt,
+                              struct hm_peer *out);
 /* Why no node could be asked: the status, and a sentence in `reason`. */
 enum hm_status hm_outgoing_why_nobody(const struct hm_node *node, struct hm_buf *reason);
 void hm_outgoing_on_reply(struct hm_node *node, const struct hm_peer *from,
