@@ -134,6 +134,27 @@ static int compare_ids(const void *a, const void *b)
     return hm_id_compare(a, b);
 }
 
+size_t hm_permits_end_tokens(struct hm_state *state, struct hm_id maker, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    size_t count = 0;
+    for (size_t at = 0;; at++) { /* a revocation replaces a record, and moves none */
+        struct hm_range tokens = hm_permits_range(&state->view, "token");
+        if (tokens.first + at >= tokens.end) {
+            return count;
+        }
+        const struct hm_record *record = state->view.records.items[tokens.first + at];
+        unsigned token;
+        char key[16];
+        if (hm_permits_read(record, &arena, &permit, NULL) && hm_id_equal(&permit.by, &maker) &&
+            hm_text_copy(record->key, key, sizeof key) && sscanf(key, "token/%x", &token) == 1) {
+            hm_state_revoke_token(state, token, out);
+            count++;
+        }
+    }
+}
+
 /* Removes a permit, and the records of the random ids of its key. */
 static void drop_key(struct hm_state *state, const struct hm_record *record, struct hm_outcome *out)
 {
@@ -149,6 +170,7 @@ static void drop_key(struct hm_state *state, const struct hm_record *record, str
         }
     }
     drop_record(state, record, out);
+    hm_permits_end_tokens(state, key, out);       /* `revoke` cannot find them any more */
     hm_state_end_token_of(state, key, NULL, out); /* it would let the key in anew, with any roles */
 }
 

@@ -7,8 +7,6 @@
 #include "core/state/state_internal.h"
 #include "core/wire/limits.h"
 
-#include <stdio.h>
-
 /* The keys of a machine with their permits. */
 struct machine {
     struct machine_key {
@@ -67,6 +65,12 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
     struct hm_range keys = hm_permits_range(view, "key");
     struct machine_key one;
     struct hm_id id;
+    if (hm_id_parse(name->text, name->size, &id)) { /* first, as anybody can have it as his name */
+        find_by_key(view, hm_permits_key_of(view, &id), revoked, machine);
+        if (machine->count) {
+            return;
+        }
+    }
     for (size_t i = 0; i < HM_COUNT(members); i++) {
         const struct hm_member *member = hm_members_find_name(&view->members, &names[i]);
         members[i] = member ? hm_permits_key_of(view, &member->id) : members[i];
@@ -87,9 +91,6 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
             }
             HM_APPEND(machine->keys, machine->count) = one;
         }
-    }
-    if (machine->count == 0 && hm_id_parse(name->text, name->size, &id)) {
-        find_by_key(view, hm_permits_key_of(view, &id), revoked, machine);
     }
 }
 
@@ -125,29 +126,6 @@ static struct hm_name word_for(const struct hm_state *state, const struct hm_id 
                    !hm_id_equal(&one->id, key) && !hm_id_equal(&one->permit.by, key))
                ? hm_name_of(HM_ID_TEXT(key))
                : *name;
-}
-
-static void end_its_tokens(struct hm_state *state, const struct machine *machine,
-                           struct hm_buf *text, struct hm_outcome *out)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
-    size_t count = 0;
-    for (size_t at = 0;; at++) { /* a revocation replaces a record, and moves none */
-        struct hm_range tokens = hm_permits_range(&state->view, "token");
-        if (tokens.first + at >= tokens.end) {
-            break;
-        }
-        const struct hm_record *record = state->view.records.items[tokens.first + at];
-        unsigned token;
-        char key[16];
-        if (hm_permits_read(record, &arena, &permit, NULL) && is_of(machine, &permit.by) &&
-            hm_text_copy(record->key, key, sizeof key) && sscanf(key, "token/%x", &token) == 1) {
-            hm_state_revoke_token(state, token, out);
-            count++;
-        }
-    }
-    hm_buf_append_text(text, count ? "The join tokens that it made have ended\n" : "");
 }
 
 /* Names the keys that the machine has let in, and those that may be its nginx. */
@@ -272,7 +250,10 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
         hm_permits_put(state, "key", &key->id, &key->permit, out);
     }
     remove_members(state, machine, text, out);
-    end_its_tokens(state, machine, text, out);
+    hm_buf_append_text(
+        text, HM_SUM(machine->keys, machine->count, key, hm_permits_end_tokens(state, key->id, out))
+                  ? "The join tokens that it made have ended\n"
+                  : "");
     tell_other_keys(state, machine, text);
     HM_EACH(machine->keys, machine->count, key) {
         hm_state_end_token_of(state, key->id, text, out);

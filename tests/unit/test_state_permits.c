@@ -325,6 +325,40 @@ TEST(test_a_key_that_makes_room_does_not_return_by_its_token)
     free_state(state);
 }
 
+TEST(test_the_tokens_of_a_key_that_makes_room_end)
+{
+    struct hm_state *state = secured();
+    const uint8_t public_key[32] = {7};
+    const struct hm_bytes signer = {public_key, sizeof public_key};
+    allow(state, node_id(2, 2), 2, "h2", &host);
+    decide(state, &HM_MSG(request_token, .token = 7, .uses = 1, .lasts_ms = 3600000,
+                          .public_key = signer));
+    hm_permits_put(state, "token/00000007", NULL, &(struct hm_permit){.by = key_id(2)},
+                   &(struct hm_outcome){0});
+    fill(state, 100, &host);
+    admit(state, 6, 6, "h6");
+    struct hm_member member = member_of(3, "h3");
+    member.id = node_id(3, 3);
+    assert_int_equal(
+        decide(state,
+               &HM_MSG(request_admit, {.kind = HM_LETTER_JOINS, .key = key_id(3), .signer = signer},
+                       member))
+            .status,
+        HM_DENIED);
+    free_state(state);
+}
+
+TEST(test_a_decoy_with_an_id_as_its_name_is_not_revoked)
+{
+    struct hm_state *state = secured();
+    struct hm_id intruder = node_id(2, 2);
+    admit(state, 2, 2, "h2");
+    admit(state, 3, 3, HM_ID_TEXT(&intruder));
+    revoke_name(state, HM_ID_TEXT(&intruder), false);
+    assert_true(!is_permitted(state, key_id(2)) && is_permitted(state, key_id(3)));
+    free_state(state);
+}
+
 /* Without a permit the member that has stayed could not be revoked. */
 TEST(test_a_key_stays_while_one_of_its_ids_is_a_member)
 {
