@@ -511,11 +511,17 @@ static int run_announce(struct hm_given *given)
     HM_LOCAL(hm_arena, new);
     const struct hm_instance_view *before = find_own(given, &own->announce, &old);
     code = hm_change_ask(given, &request, own->announce.service.text, "", &report);
-    if (hm_given_option(given, KEY_PUBLIC) && request.announce.tags_count && report.index) {
-        /* The rule has ended. The tag would end later ones, too, as at the next boot. */
+    if (hm_given_option(given, KEY_PUBLIC) && request.announce.tags_count &&
+        !hm_addr_is_none(&report.addr)) {
+        /* The tag would end later rules, too, as at the next boot. */
         struct hm_message reply;
         request.announce.tags_count--;
-        (void)ask_quietly(given, &request, HM_MSG_change_report, &reply);
+        request.announce.timeout_ms /= 2; /* so that the report comes in time, whatever it says */
+        if (!ask_quietly(given, &request, HM_MSG_change_report, &reply)) {
+            hm_complain("the tag only=anybody may stay: announce it once more, without --public");
+        } else if (report.status == HM_NOT_COMMITTED) {
+            hm_complain("--public needs a quorum, and is not kept: repeat it when there is one");
+        }
     }
     if (!given->options.json && !hm_addr_is_none(&report.addr)) {
         bool hints = own->announce.vhosts_count == 0 && has_role(&report, "nginx");

@@ -267,6 +267,10 @@ def test_who_is_inside():
         assert one.ask("withdraw", "intra").returncode == 0
         assert two.ask("drain").returncode == 0 == two.ask("undrain").returncode
         sites.answer("403", INTRA, source="172.32.0.9")
+        sites.control.signal(signal.SIGSTOP)
+        assert "is not kept" in announce(two, *second, "--public", "--timeout", "1s", code=5)
+        sites.control.signal(signal.SIGCONT)
+        until("the tag is gone", lambda: not two.json("services", "intra")[0]["tags"])
         assert "--public needs --vhost" in announce(two, *second[:2], "--public", code=2)
 
 
