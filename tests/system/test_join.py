@@ -178,6 +178,8 @@ def test_founder_without_data():
             until("the others know its address", lambda n=n: f"10.9.0.{n + 10}" in hosts[n % 3].run(
                 "hivemind members", check=False).stdout, 40)
         until("nobody asks it any more", lambda: len(read(hosts[0], "members --all")["members"]) == 3)
+        until("nobody still connects to it, which would show it the way", lambda: not any(
+            other.run("ss -Htn state syn-sent dst 10.9.0.4").stdout for other in hosts), 60)
         host.start()
         until("it finds nobody", lambda: "nobody under `join` has answered" in host.run(
             "hivemind status", check=False).stdout)
