@@ -230,7 +230,8 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
         if (sites == 0 || hm_given_option(given, KEY_INSIDE)) {
             argp_error(state, "--public needs --vhost, the sites to open, and no --inside");
         }
-        add_tag(own, "--public", HM_ONLY_TAG HM_ONLY_ANYBODY, state); /* as the last one */
+        /* This has to be the last tag, which run_announce drops afterwards. */
+        add_tag(own, "--public", HM_ONLY_TAG HM_ONLY_ANYBODY, state);
     }
     if (own->takes && own->announce.vhosts_count == 0) {
         argp_error(state, "--take needs --vhost: the virtual hosts to take over");
@@ -384,6 +385,26 @@ static bool has_other_sites(const struct hm_instance_view *one,
     return !fits;
 }
 
+/* Warns of another instance of the site that contradicts --inside or --public. */
+static void warn_other_audience(const struct hm_announce *announce, const struct hm_addr *addr,
+                                const struct hm_instances_reply *all)
+{
+    HM_LOCAL(hm_buf, list);
+    enum hm_audience audience = hm_tags_only(announce->tags, announce->tags_count, &list);
+    bool closes = audience == HM_FOR_LISTED;
+    const struct hm_instance_view *other =
+        HM_FIND(all->instances, all->instances_count, one,
+                !hm_addr_equal(&one->addr, addr) && has_site(one, announce->vhosts->name) &&
+                    (hm_tags_only(one->tags, one->tags_count, &list) == HM_FOR_LISTED) != closes);
+    if (other && audience != HM_FOR_UNSAID) {
+        hm_complain(closes ? "%s on %s has the site without --inside: it is closed there, too, "
+                             "until --public, also after `hivemind withdraw`"
+                           : "%s on %s has the site with --inside: it stays closed until that "
+                             "says --public, too",
+                    announce->service.text, other->host.text);
+    }
+}
+
 /* Warns when another machine has announced another site's program by the same name. */
 static void warn_mixed(struct hm_given *given, const struct hm_announce *announce,
                        const struct hm_addr *addr)
@@ -403,21 +424,7 @@ static void warn_mixed(struct hm_given *given, const struct hm_announce *announc
                         announce->service.text, other->host.text, HM_TEXT(other->vhosts->name),
                         announce->service.text);
         }
-        HM_LOCAL(hm_buf, list);
-        enum hm_audience audience = hm_tags_only(announce->tags, announce->tags_count, &list);
-        other = HM_FIND(reply.instances_reply.instances, reply.instances_reply.instances_count, one,
-                        audience != HM_FOR_UNSAID && !hm_addr_equal(&one->addr, addr) &&
-                            has_site(one, own.vhosts->name) &&
-                            (hm_tags_only(one->tags, one->tags_count, &list) == HM_FOR_LISTED) !=
-                                (audience == HM_FOR_LISTED));
-        if (other) {
-            hm_complain(audience == HM_FOR_LISTED
-                            ? "%s on %s has the site without --inside: it is closed there, too, "
-                              "until --public, also after `hivemind withdraw`"
-                            : "%s on %s has the site with --inside: it stays closed until that "
-                              "says --public, too",
-                        announce->service.text, other->host.text);
-        }
+        warn_other_audience(announce, addr, &reply.instances_reply);
     }
 }
 
@@ -513,7 +520,7 @@ static int run_announce(struct hm_given *given)
     code = hm_change_ask(given, &request, own->announce.service.text, "", &report);
     if (hm_given_option(given, KEY_PUBLIC) && request.announce.tags_count &&
         !hm_addr_is_none(&report.addr)) {
-        /* The tag would end later rules, too, as at the next boot. */
+        /* Announces once more without the tag, which would end later rules of the site, too. */
         struct hm_message reply;
         request.announce.tags_count--;
         request.announce.timeout_ms /= 2; /* so that the report comes in time, whatever it says */

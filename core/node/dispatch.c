@@ -61,9 +61,9 @@ struct row {
     enum hm_sender from; /* which members may send it */
     bool command;        /* of the cluster's own, which changes what others have: see
                             hm_permissions_command */
-    /* A request that is never forwarded, so a plain host of a secure cluster takes it from whom it
-     * holds for a member. Anybody with the cluster key can tell it of false ones. */
-    bool harmless;
+    /* The request is never forwarded in this node's own name. A plain host of a secure cluster
+     * takes all others from control nodes alone: anybody can tell it of false members. */
+    bool not_forwarded;
     bool passing; /* also accepted from unknown nodes when this node does not know all members */
 };
 
@@ -161,7 +161,7 @@ static const struct row rows[] = {
     [HM_MSG_join] = {.request = hm_join_requests_on_join,
                      .peers = true,
                      .strangers = true,
-                     .harmless = true},
+                     .not_forwarded = true},
     /* Accepted from removed members, which are told that they were removed, and whose leave may be
      * committed without an answer because the leader died. */
     [HM_MSG_submit] = {.request = hm_proposals_on_submit, .peers = true, .strangers = true},
@@ -170,11 +170,11 @@ static const struct row rows[] = {
                              .peers = true},
     [HM_MSG_version_query] = {.request = hm_serving_report_on_query,
                               .peers = true,
-                              .harmless = true},
+                              .not_forwarded = true},
     [HM_MSG_status_query] = {.request = hm_commands_on_status_query,
                              .peers = true,
                              .fenced = true,
-                             .harmless = true},
+                             .not_forwarded = true},
     [HM_MSG_settings_query] = {.request = hm_node_on_settings_query, .fenced = true},
     [HM_MSG_instances_query] = {.request = hm_commands_on_instances_query, .peers = true},
     [HM_MSG_metrics_query] = {.request = hm_metrics_on_query, .fenced = true},
@@ -184,9 +184,9 @@ static const struct row rows[] = {
     [HM_MSG_keepalive] = {.request = hm_lite_hosts_on_keepalive,
                           .peers = true,
                           .strangers = true,
-                          .harmless = true},
+                          .not_forwarded = true},
     /* Handled by roles alone. */
-    [HM_MSG_role_ask] = {.peers = true, .harmless = true},
+    [HM_MSG_role_ask] = {.peers = true, .not_forwarded = true},
     [HM_MSG_zones_query] = {.peers = true},
     [HM_MSG_zone_forget] = {.peers = true},
     [HM_MSG_announce] = {.role = "host"},
@@ -197,7 +197,7 @@ static const struct row rows[] = {
     [HM_MSG_checks_query] = {.request = hm_check_failures_on_query,
                              .peers = true,
                              .passing = true,
-                             .harmless = true},
+                             .not_forwarded = true},
     [HM_MSG_checks_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_paths] = {.request = hm_connectivity_on_paths},
     [HM_MSG_path_datagram] = {.message = hm_connectivity_on_path},
@@ -493,7 +493,7 @@ void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
                                    .asker = node->asker,
                                    .is_doubted = hm_trust_is_secure(node) && !node->is_control &&
                                                  !own && !node->is_vouched};
-        if (origin.is_doubted && !node->carries_state && !row->harmless) {
+        if (origin.is_doubted && !node->carries_state && !row->not_forwarded) {
             node->dropped++;
             return;
         }

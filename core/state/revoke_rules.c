@@ -139,7 +139,7 @@ static void tell_other_keys(struct hm_state *state, const struct machine *machin
     const struct hm_name *name = &(own ? own : machine->keys)->permit.name;
     const struct hm_member *member = hm_members_find_name(&state->view.members, name);
     struct hm_id successor =
-        member ? hm_permits_key_of(&state->view, &member->id) : (struct hm_id){{1}};
+        member ? hm_permits_key_of(&state->view, &member->id) : (struct hm_id){{0}};
     struct hm_name nginx = hm_permits_nginx_of(name);
     struct hm_range keys = hm_permits_range(&state->view, "key");
     size_t count = 0, others = 0;
@@ -150,7 +150,7 @@ static void tell_other_keys(struct hm_state *state, const struct machine *machin
             continue;
         }
         if (!is_of(machine, &permit.by) && hm_name_equal_nocase(&permit.name, &nginx) &&
-            !hm_id_equal(&permit.by, &successor) && others++ < HM_PERMITS_NAMED_MAX) {
+            !(member && hm_id_equal(&permit.by, &successor)) && others++ < HM_PERMITS_NAMED_MAX) {
             hm_buf_printf(text, "%s at %s is not out; if that is its nginx: `hivemind revoke %s`\n",
                           permit.name.text, HM_IP_TEXT(&permit.addr), HM_ID_TEXT(&key));
         } else if (is_of(machine, &permit.by) && count++ < HM_PERMITS_NAMED_MAX) {

@@ -44,7 +44,7 @@ static void pass_on(struct hm_module_ctx *ctx, struct hm_vip_request *request)
                     : hm_role_has_member(ctx, "vip", host)
                         ? "that host has no healthy instance of"
                         : "that is no living host with role vip, as it takes for",
-                    service->text, standing.fitness % 2 ? " at port 80" : "");
+                    service->text, standing.fitness & HM_VIP_AT_PORT_80 ? " at port 80" : "");
     } else if (vips->passed.token || hm_module_ask(ctx, &ask, &number) != HM_OK) {
         hm_vip_tell(ctx, &request->token, HM_BUSY, "", "another VIP is being changed: try again");
     } else {

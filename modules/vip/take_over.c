@@ -10,8 +10,8 @@
  * may not have its network. */
 #define FIRST_HOSTS 2u
 
-/* How well an nginx serves visitors of sites. It passes its check also while it waits for `hivemind
- * allow`, and has no routes. And visitors come to port 80. */
+/* How well an nginx serves visitors of sites, who come to port 80. One that waits for `hivemind
+ * allow` passes its check, but has no routes. */
 static unsigned fitness_of(const struct hm_module_ctx *ctx, const struct hm_addr *nginx)
 {
     const struct hm_module_record *record;
@@ -22,7 +22,8 @@ static unsigned fitness_of(const struct hm_module_ctx *ctx, const struct hm_addr
         is_member =
             hm_role_of_consumer(record, HM_NGINX_ROLE, &addr) && hm_addr_same_ip(&addr, nginx);
     }
-    return 2u * is_member + (nginx->port == HM_SITES_PORT);
+    return (is_member ? HM_VIP_IS_MEMBER : 0u) |
+           (nginx->port == HM_SITES_PORT ? HM_VIP_AT_PORT_80 : 0u);
 }
 
 static void see_fitness(void *context, const struct hm_module_instance *instance)

@@ -152,6 +152,9 @@ void hm_vip_follow_records(struct hm_module_ctx *ctx);
 #define HM_VIP_PROBE_MS 30u  /* for the answer of a stranger that has the address of a new VIP */
 #define HM_VIP_NEXT_MS  500u /* how long the next host waits for the one before it to take a VIP */
 
+/* Bits of the fitness of an nginx for the VIP of all sites; the higher sum is the better one. */
+enum { HM_VIP_AT_PORT_80 = 1, HM_VIP_IS_MEMBER = 2 };
+
 struct hm_vip_standing {
     struct hm_module_ctx *ctx;
     uint64_t seed; /* of the VIP, so that each has an order of its own (rendezvous hashing) */

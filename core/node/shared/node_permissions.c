@@ -12,9 +12,6 @@
 
 #include <string.h>
 
-/* Scopes with a rule of their own. */
-#define ZONE_RECORDS "zone_records"
-
 /* Who may submit a request to the log, by its kind. A kind without a row is refused: the leader
  * proposes such requests itself, as those that remove failed members. */
 enum who {
@@ -87,7 +84,7 @@ static bool may_change(const struct hm_node *node, const struct hm_member *membe
         return true;
     }
     /* Addresses of a federation's names, which role dc has DNS answer. */
-    if (hm_name_is(&change->scope, ZONE_RECORDS) && change->key.size > 4 &&
+    if (hm_name_is(&change->scope, "zone_records") && change->key.size > 4 &&
         memcmp(change->key.data + change->key.size - 4, " gip", 4) == 0 &&
         hm_member_has_role(member, "dc")) {
         return true;
