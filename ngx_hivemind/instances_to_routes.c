@@ -172,25 +172,32 @@ static void add_rules(void *context, const struct hm_catalog_instance *instance)
 
 /* A site whose last instance is gone keeps the rules that it had `before`, which may be newer than
  * the committed ones. A closed one keeps a route even when its name is nobody's: without a service.
- */
-static void make_site(struct hm_bytes site, const struct hm_catalog *catalog,
-                      const struct hm_view *view, const struct hm_route *before, struct hm_buf *out)
+ * A rule that the records have lost by a recovery or a restore holds until they have it again. */
+static void make_site(const struct hm_follow *follow, struct hm_bytes site,
+                      const struct hm_catalog *catalog, const struct hm_view *view,
+                      const struct hm_route *before, struct hm_buf *out)
 {
-    struct hm_rules_draft draft = {.site = site};
+    struct hm_rules_draft draft = {.site = site, .recoveries = follow->recoveries};
     struct hm_name service = {0}, owner = before->data ? hm_route_service(before) : service;
+    struct hm_bytes had = before->data ? hm_route_rules(before) : (struct hm_bytes){0};
     const struct hm_record *closed = hm_records_of(&view->records, HM_SCOPE_CLOSED, site);
     if (hm_catalog_vhost(catalog, site, &service)) {
         hm_catalog_instances(catalog, &service, add_rules, &draft);
-    } else if (closed == NULL) {
-        return;
     }
-    bool keeps = !draft.is_claimed && owner.size && hm_name_equal(&owner, &service);
+    uint64_t then = follow->recoveries;
+    struct hm_bytes old = hm_rules_before_recovery(had, &then);
+    bool keeps = !draft.is_claimed && owner.size && hm_name_equal(&owner, &service) && !old.data;
     if (closed && !draft.has_audience) {
         hm_rules_add_networks(&draft.text, closed->value);
-        keeps = keeps && hm_bytes_begin(hm_route_rules(before), hm_bytes_of_text("\n" HM_ONLY_TAG));
+        keeps = keeps && hm_bytes_begin(had, hm_bytes_of_text("\n" HM_ONLY_TAG));
+    } else if (old.data && !closed && !draft.is_opened) {
+        hm_rules_add_networks(&draft.text, old);
+        draft.recoveries = then;
+        follow->lost(site, old);
     }
-    hm_route_put_vhost(out, site, &service,
-                       keeps ? hm_route_rules(before) : hm_rules_draft_end(&draft));
+    if (service.size || draft.text.size) {
+        hm_route_put_vhost(out, site, &service, keeps ? had : hm_rules_draft_end(&draft));
+    }
     hm_buf_fini(&draft.text);
 }
 
@@ -201,7 +208,7 @@ static void make_route(struct hm_follow *follow, const struct hm_route_key *key,
 {
     struct hm_name name;
     if (key->kind == HM_ROUTE_VHOST) {
-        make_site((struct hm_bytes){key->name, key->size}, catalog, view, before, out);
+        make_site(follow, (struct hm_bytes){key->name, key->size}, catalog, view, before, out);
     } else if (hm_name_set(&name, (const char *)key->name, key->size)) {
         struct service service = {.follow = follow};
         hm_catalog_instances(catalog, &name, add_instance, &service);
@@ -247,11 +254,16 @@ void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
                     const struct hm_catalog *catalog, const struct hm_view *view,
                     struct hm_balance_known *known, hm_ms now)
 {
-    if (follow->all) {
+    uint64_t recoveries = view->state_epoch / HM_EPOCH_RECOVERY;
+    if (follow->all || follow->recoveries != recoveries) {
+        follow->recoveries = recoveries;
         add_all(follow, writer->table, catalog, view);
     }
-    struct hm_follow full = {
-        .own = follow->own, .links = follow->links, .link_count = follow->link_count};
+    struct hm_follow full = {.own = follow->own,
+                             .links = follow->links,
+                             .link_count = follow->link_count,
+                             .recoveries = recoveries,
+                             .lost = follow->lost};
     /* Sites come first, so that their rules hold before an instance gets requests. */
     for (int kind = HM_ROUTE_VHOST; kind >= HM_ROUTE_SERVICE; kind--) {
         HM_EACH(follow->keys, follow->count, key) {

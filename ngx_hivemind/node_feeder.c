@@ -5,6 +5,7 @@
 #include "core/io/descriptors_and_timers.h"
 #include "core/io/follow_address.h"
 #include "core/wire/role_ask.h"
+#include "core/wire/role_records.h"
 #include "ngx_hivemind/certificate_orders.h"
 #include "ngx_hivemind/feeder.h"
 #include "ngx_hivemind/instances_to_routes.h"
@@ -81,6 +82,17 @@ static void look_at_networks(struct hm_feeder *feeder, const struct hm_addr *own
         follow->all = true;
         hm_timer_set(feeder->show, 0);
     }
+}
+
+/* Gives the rule of a site back to the cluster. The write is refused if the rule is there by then.
+ */
+static void on_lost(struct hm_bytes site, struct hm_bytes networks)
+{
+    struct hm_module_change change = {hm_name_of(HM_SCOPE_CLOSED), site, true, networks};
+    hm_module_log(only->https.ctx, HM_LOG_WARN, "rule of --inside is given back to the cluster",
+                  "site=%.*s", HM_TEXT(site));
+    hm_module_write(only->https.ctx,
+                    &(struct hm_module_write){.changes = &change, .changes_count = 1}, HM_NEVER);
 }
 
 static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
@@ -326,6 +338,7 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     feeder->sink = *sink;
     feeder->modules[0] = &role;
     feeder->counts = config->counts;
+    feeder->follow.lost = on_lost;
     feeder->https.writer = sink->certificates;
     feeder->https.are_shown = config->certificates;
     feeder->show = hm_timer_open(loop, on_show, feeder);

@@ -4,11 +4,13 @@
 #include "core/base/words.h"
 #include "core/conf/networks.h"
 
+#include <stdlib.h>
 #include <string.h>
 
-#define REDIRECT "\n" HM_REDIRECT_TAG
-#define ONLY     "\n" HM_ONLY_TAG
-/* The rest is for an empty list and a redirect. */
+#define REDIRECT   "\n" HM_REDIRECT_TAG
+#define ONLY       "\n" HM_ONLY_TAG
+#define RECOVERIES "\nrecoveries="
+/* The rest is for an empty list and the other lines. */
 #define LISTS_BYTES_MAX (HM_SITE_RULES_BYTES - 512)
 
 static bool has_line(struct hm_buf *text, struct hm_buf *line)
@@ -48,6 +50,7 @@ void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *i
     }
     draft->is_claimed = true;
     draft->has_audience = draft->has_audience || audience != HM_FOR_UNSAID;
+    draft->is_opened = draft->is_opened || audience == HM_FOR_ANYBODY;
     if (claim == first || !hm_tags_redirect(instance->tags, instance->tags_count, draft->site) ||
         !hm_name_is_domain(first->name)) {
         draft->is_served = true;
@@ -56,8 +59,23 @@ void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *i
     }
 }
 
+struct hm_bytes hm_rules_before_recovery(struct hm_bytes rules, uint64_t *recoveries)
+{
+    char text[HM_SITE_RULES_BYTES];
+    const char *line = hm_text_copy(rules, text, sizeof text) ? strstr(text, RECOVERIES) : NULL;
+    uint64_t then = line ? strtoull(line + strlen(RECOVERIES), NULL, 10) : *recoveries;
+    if (then == *recoveries || strstr(text, ONLY) != text) {
+        return (struct hm_bytes){0};
+    }
+    *recoveries = then;
+    return (struct hm_bytes){rules.data + strlen(ONLY), strcspn(text + strlen(ONLY), "\n")};
+}
+
 struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft)
 {
+    if (draft->site.size && draft->text.size) {
+        hm_buf_printf(&draft->text, RECOVERIES "%llu", (unsigned long long)draft->recoveries);
+    }
     if (draft->target.size && !draft->is_served) {
         hm_buf_printf(&draft->text, REDIRECT "%.*s", HM_TEXT(draft->target));
     }

@@ -1,7 +1,9 @@
 /* The rules of a site, which follow from the tags of its instances (core/wire/tags.h). They stand
  * as text in its route, each behind a line break: "\nonly=inside\nredirect=shop.example". A
  * visitor has to be allowed by each line only=. The route of a service has these lines of all its
- * sites, for upstreams with service=, which do not know which site a request is for. */
+ * sites, for upstreams with service=, which do not know which site a request is for. A closed site
+ * also has a line "recoveries=N", the number of recoveries and restores of the records when the
+ * route was made. */
 #pragma once
 
 #include "core/wire/tags.h"
@@ -14,14 +16,19 @@ struct hm_rules_draft {
     struct hm_bytes site;   /* empty: all of the service */
     bool is_claimed;        /* by an instance */
     bool has_audience;      /* such an instance has a tag only= */
+    bool is_opened;         /* such a tag is only=anybody */
     bool is_served;         /* an instance has it as a site of its own, so it leads nowhere else */
     struct hm_bytes target; /* where the first instance that redirects it leads; borrowed */
+    uint64_t recoveries;
     struct hm_buf text;
 };
 
 void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance);
 /* Adds a line only= to the text of a draft, unless that has the same one. */
 void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list);
+/* The first list of a site's rules if they are from before a recovery, so that the cluster may
+ * have lost it; otherwise `data` is NULL. `recoveries` gets their number then. */
+struct hm_bytes hm_rules_before_recovery(struct hm_bytes rules, uint64_t *recoveries);
 /* Completes the text after the last instance. The caller frees `text`. */
 struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft);
 

@@ -177,6 +177,12 @@ static void take_option(struct hm_given *given, int key, char *text, struct argp
         add_vhost(own, key == KEY_REDIRECT, text, state);
         break;
     case KEY_INSIDE:
+        if (!text && state->next < state->argc && strpbrk(state->argv[state->next], ".:") &&
+            hm_networks_find(hm_bytes_of_text(state->argv[state->next]), NULL) !=
+                HM_LISTED_INVALID) {
+            argp_error(state, "networks follow --inside without a blank: --inside=%s",
+                       state->argv[state->next]);
+        }
         if (text && hm_networks_find(hm_bytes_of_text(text), NULL) == HM_LISTED_INVALID) {
             argp_error(state, "--inside=%s" HM_NO_NETWORKS, text);
         }
@@ -396,7 +402,11 @@ static void warn_other_audience(const struct hm_announce *announce, const struct
         HM_FIND(all->instances, all->instances_count, one,
                 !hm_addr_equal(&one->addr, addr) && has_site(one, announce->vhosts->name) &&
                     (hm_tags_only(one->tags, one->tags_count, &list) == HM_FOR_LISTED) != closes);
-    if (other && audience != HM_FOR_UNSAID) {
+    if (other && closes && hm_tags_only(other->tags, other->tags_count, &list) == HM_FOR_ANYBODY) {
+        hm_complain("%s on %s has the site with only=anybody, and opens it whenever this instance "
+                    "is gone: take that tag out",
+                    announce->service.text, other->host.text);
+    } else if (other && audience != HM_FOR_UNSAID) {
         hm_complain(closes ? "%s on %s has the site without --inside: it is closed there, too, "
                              "until --public, also after `hivemind withdraw`"
                            : "%s on %s has the site with --inside: it stays closed until that "

@@ -71,7 +71,7 @@ static bool conditions_hold(const struct hm_state *state, const struct hm_reques
 }
 
 /* May a request_write change this scope? Scopes of the core are changed only by requests of their
- * own. */
+ * own. The rule of a site may be added, as nginx does after a restore, but not changed. */
 static bool may_write(const struct hm_state *state, const struct hm_change *change,
                       struct hm_outcome *out)
 {
@@ -82,8 +82,8 @@ static bool may_write(const struct hm_state *state, const struct hm_change *chan
         hm_name_is(&change->scope, HM_SCOPE_CONSUMERS) ||
         hm_name_is(&change->scope, HM_SCOPE_LITES) || hm_name_is(&change->scope, HM_SCOPE_BRAKED) ||
         (hm_name_is(&change->scope, HM_SCOPE_PERMITS) && state->feature >= HM_FEATURE_PERMITS) ||
-        (hm_name_is(&change->scope, HM_SCOPE_CLOSED) &&
-         state->feature >= HM_FEATURE_INSIDE_SITES) ||
+        (hm_name_is(&change->scope, HM_SCOPE_CLOSED) && state->feature >= HM_FEATURE_INSIDE_SITES &&
+         hm_records_find(&state->view.records, &change->scope, change->key)) ||
         change->scope.size == 0) {
         hm_state_refuse(out, HM_DENIED, "scope '%s' is not written directly", change->scope.text);
         return false;

@@ -106,8 +106,8 @@ static bool tell_closed(const struct hm_state *state, const struct hm_id *host,
         return false;
     }
     snprintf(reason, HM_REASON_BYTES,
-             "%.*s was announced with --inside, and stays closed: say --inside again, or --public "
-             "(the tag " HM_ONLY_TAG HM_ONLY_ANYBODY ") to open it",
+             "%.*s stays closed by an earlier --inside: say that again, or --public (the "
+             "tag " HM_ONLY_TAG HM_ONLY_ANYBODY ") to open it",
              hm_state_shown(claim->key), (const char *)claim->key.data);
     return true;
 }
@@ -153,7 +153,8 @@ static void name_others(const struct hm_state *state, const struct hm_allowed *a
     for (uint32_t i = 1; i < count; i++) {
         struct hm_bytes key = claims[i].key;
         if (!hm_name_equal(&claims[i].owner, &claims->owner) ||
-            !tell_why(state, allowed, host, &claims[i], why)) {
+            !(tell_why(state, allowed, host, &claims[i], why) ||
+              tell_closed(state, host, &claims[i], why))) {
             continue;
         }
         if (more || used + key.size + REST_BYTES > HM_REASON_BYTES) {
@@ -244,6 +245,38 @@ void hm_state_tell_refused(struct hm_state *state, const struct hm_id *host,
 
 /* ---- grants ---- */
 
+#define CLOSED_MAX 16384u /* rules of closed sites, see below */
+
+static bool has_room_for_rule(const struct hm_state *state)
+{
+    struct hm_range range = hm_records_range(&state->view.records, HM_SCOPE_CLOSED);
+    return range.end - range.first < CLOSED_MAX;
+}
+
+/* A new name begins with the rule of the wildcard that has answered for it so far, which is the
+ * nearest one: to announce it opens nothing. */
+static void inherit_rule(struct hm_state *state, struct hm_bytes name, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_buf, text);
+    const struct hm_records *records = &state->view.records;
+    bool looks = state->feature >= HM_FEATURE_INSIDE_SITES && has_room_for_rule(state) &&
+                 !hm_records_of(records, HM_SCOPE_CLOSED, name);
+    for (size_t at = 1; looks && at < name.size; at++) {
+        if (name.data[at] != '.') {
+            continue;
+        }
+        hm_buf_clear(&text);
+        hm_buf_printf(&text, "*%.*s", (int)(name.size - at), (const char *)name.data + at);
+        const struct hm_record *rule = hm_records_of(records, HM_SCOPE_CLOSED, hm_buf_view(&text));
+        looks = !rule && !hm_state_find_vhost(state, hm_buf_view(&text));
+        if (rule) {
+            hm_buf_set(&text, rule->value);
+            struct hm_bytes networks = hm_buf_view(&text);
+            hm_state_emit_record(state, HM_SCOPE_CLOSED, name, &networks, out);
+        }
+    }
+}
+
 static void grant(struct hm_state *state, const struct hm_allowed *allowed,
                   const struct hm_id *host, const struct hm_claim *claim, struct hm_outcome *out)
 {
@@ -258,6 +291,8 @@ static void grant(struct hm_state *state, const struct hm_allowed *allowed,
         }
         is_free = is_free || !hm_name_equal(&reserved.service, &claim->owner);
         hm_state_emit_record(state, HM_SCOPE_RESERVED, claim->key, NULL, out);
+    } else if (is_free) {
+        inherit_rule(state, claim->key, out);
     }
     if (is_free) {
         hm_state_emit_record(state, HM_SCOPE_VHOSTS, claim->key, &owner, out);
@@ -447,17 +482,14 @@ static void recall_claims(const struct hm_state *state, struct hm_claims_change 
  * the rule of the last instance stays. The record is made when the site is announced, and none
  * gives way to another: so a lack of room is told at once, and never opens a site later. */
 
-#define CLOSED_MAX 16384u
-
 static bool keep_rule(struct hm_state *state, const struct hm_host_config *config,
                       const struct hm_claim *claim, struct hm_outcome *out)
 {
     HM_LOCAL(hm_buf, list);
     enum hm_audience audience = audience_of(config, claim, &list);
     struct hm_bytes networks = hm_buf_view(&list);
-    struct hm_range range = hm_records_range(&state->view.records, HM_SCOPE_CLOSED);
     const struct hm_record *kept = hm_records_of(&state->view.records, HM_SCOPE_CLOSED, claim->key);
-    bool has_room = kept || range.end - range.first < CLOSED_MAX;
+    bool has_room = kept || has_room_for_rule(state);
     if (audience == HM_FOR_ANYBODY && kept) {
         hm_state_emit_record(state, HM_SCOPE_CLOSED, claim->key, NULL, out);
     } else if (audience == HM_FOR_LISTED &&

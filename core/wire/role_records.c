@@ -13,7 +13,7 @@ static const struct writer {
     {"zone_files", "dns"},   {"zone_updates", "dns"}, {"dns_keys", "dns"},
     {"vhosts_allow", "dns"}, {"datasets", "store"},   {"orders", "autoscaler"},
     {HM_VIP_SCOPE, "vip"},   {"https", "nginx"},      {"key_sessions", "http"},
-    {"keys", "http"},        {"key_delays", "http"},
+    {"keys", "http"},        {"key_delays", "http"},  {HM_SCOPE_CLOSED, "nginx"},
 };
 
 const char *hm_scope_writer(const struct hm_name *scope)

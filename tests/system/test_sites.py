@@ -141,7 +141,7 @@ class Sites(contextlib.ExitStack):
         with contextlib.ExitStack() as stack:
             cluster = stack.enter_context(Cluster())
             control, dns, *ports = free_ports(4)
-            self.control = cluster.add("c1", control, "control, dns", f"control: {{bootstrap: true}}\ndns: {{listen: ['127.0.0.1:{dns}'], "
+            self.control = cluster.add("c1", control, "control, dns, host", f"control: {{bootstrap: true}}\ndns: {{listen: ['127.0.0.1:{dns}'], "
                                        "zones: [{name: example}], vhosts_allow: [example, '*.example', '*.lab.example']}\n").start()
             until("the control node is ready", self.control.is_healthy)
             self.hosts = [cluster.add(f"h{i}", port, "host", f"join: ['127.0.0.1:{control}']\n").start() for i, port in enumerate(ports)]
@@ -279,7 +279,7 @@ def test_no_way_around():
         one, two = sites.hosts
         intra, shop, proxy = start_application("intra"), start_application("shop"), sites.proxies[0]
         announce(one, "intra", intra, "--vhost", INTRA, "--vhost", "own.example", "--vhost", "*.lab.example", "--inside")
-        announce(two, "intra", shop, "--vhost", SHOP, "--vhost", "open.lab.example", "--vhost", "*.example")
+        announce(two, "intra", shop, "--vhost", SHOP, "--vhost", "open.lab.example", "--vhost", "*.example", "--public")
         for name in f"{INTRA}:80", f"{INTRA}.", f"{INTRA}.:80", INTRA.upper(), "a.lab.example", "a.b.lab.example":
             sites.answer("200 intra", name)
             sites.answer("403", name, source=VISITOR)
@@ -406,7 +406,7 @@ def test_a_rule_outlasts_its_site():
         # Neither taking the name opens it, nor announcing it. --public does, and it stays open without the service.
         announce(sites.control, "other", 0, "--vhost", own, "--take")
         is_closed()
-        assert f"{own} was announced with --inside, and stays closed" in announce(two, "other", intra, "--vhost", own, code=1)
+        assert f"{own} stays closed by an earlier --inside" in announce(two, "other", intra, "--vhost", own, code=1)
         assert "stays closed" in two.ask("doctor").stdout
         sites.answer("200 own", own, source=OFFICE)
         sites.answer("403", own, source=VISITOR)
@@ -417,6 +417,58 @@ def test_a_rule_outlasts_its_site():
             until("the site is gone", lambda: own not in proxy.get("any", "/status"), 40)
         sites.answer("200 own", own, source=VISITOR)
         sites.answer("403", INTRA, source=VISITOR)
+
+
+def test_rules_outlast_a_restore():
+    """nginx keeps the rules that are younger than the backup, and gives them back to the cluster."""
+    with Sites() as sites:
+        (one, two), (first, second), control = sites.hosts, sites.proxies, sites.control
+        intra, own, backup = start_application("intra"), "own.example", control.data.parent / "backup"
+        announce(control, "wiki", intra, "--vhost", INTRA)
+        assert control.ask("control backup", backup).returncode == 0
+        announce(control, "wiki", intra, "--vhost", INTRA, "--inside")
+        announce(one, "intra", intra, "--vhost", own, f"--inside={OFFICE}")
+        announce(one, "shop", intra, "--vhost", SHOP, "--inside")
+        announce(one, "shop", intra, "--vhost", SHOP, "--public")
+        assert one.ask("leave").returncode == 0
+        second.stop()
+        control.stop()
+        shutil.rmtree(control.data)
+        assert system.hivemind("control", "restore", backup, "-c", control.file, "--yes").returncode == 0
+        control.start()
+
+        def is_back():
+            assert [first.get(site, source=VISITOR) for site in (own, INTRA)] == ["403", "403"]
+            return control.ask("events").stdout.count("vhosts_closed") == 2
+        until("the rules are back", is_back, 40)
+        assert "given back to the cluster" in (first.dir / "log").read_text()
+        shutil.rmtree(second.dir / "state")
+        second.__enter__()
+        for site, source, wanted in (own, VISITOR, "403"), (own, OFFICE, "200 own"), (INTRA, VISITOR, "403"):
+            sites.answer(wanted, site, source=source)
+        until("the host has followed", lambda: two.ask("announce", "shop", str(intra), "--vhost", SHOP).returncode == 0, 40)
+        announce(control, "wiki", intra, "--vhost", INTRA, "--public")
+        for site in SHOP, INTRA:
+            sites.answer("200 intra", site, source=VISITOR)
+
+
+def test_names_below_a_closed_wildcard():
+    """A new name begins with the rule of the wildcard that has answered for it so far."""
+    with Sites() as sites:
+        (one, two), app, names = sites.hosts, start_application("app"), ("a.lab.example", "b.c.lab.example")
+        announce(two, "old", app, "--vhost", "old.lab.example")
+        announce(one, "lab", app, "--vhost", "*.lab.example", f"--inside={OFFICE}")
+        told = announce(two, "new", app, "--vhost", names[0], "--vhost", names[1], code=1)
+        assert "stays closed" in told and all(name in told for name in names), told
+        for name in names:
+            sites.answer("200 app", name, source=OFFICE)
+            sites.answer("403", name, source=VISITOR)
+        announce(two, "new", app, "--vhost", names[0], "--public")
+        for name in names[0], "old.lab.example":
+            sites.answer("200 app", name, source=VISITOR)
+        announce(two, "new", app, "--vhost", names[0], "--tag", "only=anybody")
+        assert "has the site with only=anybody" in announce(one, "new", app + 1, "--vhost", names[0], "--inside")
+        assert f"--inside={OFFICE}" in announce(one, "new", app, "--vhost", names[0], "--inside", OFFICE, code=2)
 
 
 def test_sessions():

@@ -646,6 +646,8 @@ TEST(test_the_rule_of_the_last_instance_stays)
         struct hm_change change = {hm_name_of("vhosts_closed"), hm_bytes_of_text("s0.test")};
         struct hm_message write = write_of(&change, NULL);
         assert_int_equal(apply(state, 1, 1, &write).status, HM_DENIED);
+        change.present = true;
+        assert_int_equal(apply(state, 1, 2, &write).status, HM_DENIED);
         assert_non_null(strstr(announce_wiki(state, 3, "open", 0, 1).reason, "stays closed"));
         assert_string_equal(rule_of(state, "s0.test"), "inside");
         announce_wiki(state, 3, "only=anybody", 0, 1);
