@@ -100,7 +100,7 @@ static uint32_t draw_of_site(const struct choice *choice, uint32_t first, uint32
 }
 
 /* Draws an endpoint by weight. Returns its number within its state. */
-static uint32_t draw_instance(const struct choice *choice, enum hm_table_state state)
+static inline uint32_t draw_instance(const struct choice *choice, enum hm_table_state state)
 {
     uint32_t first = first_of(&choice->service, state), count = choice->service.counts[state];
     uint32_t weights = choice->service.weights[state];
@@ -131,29 +131,30 @@ static bool is_less_busy(const struct choice *choice, const struct hm_table_endp
 
 static bool choose_by_draws(struct choice *choice)
 {
-    bool found = false;
     uint32_t count = choice->service.counts[HM_TABLE_PASSING];
+    uint32_t first = count, busy = 0; /* the first one drawn, and its requests in flight */
     for (int i = 0; i < DRAWS_MAX && count > 0; i++) {
         struct hm_table_endpoint drawn;
         uint32_t number = draw_instance(choice, HM_TABLE_PASSING);
-        if (!hm_route_endpoint(&choice->service, number, &drawn) || is_out(choice, &drawn)) {
+        if (number == first && (count == 1 || busy <= ALONE_MAX)) {
+            return true;
+        }
+        if (number == first || !hm_route_endpoint(&choice->service, number, &drawn) ||
+            is_out(choice, &drawn)) {
             continue;
         }
-        if (found) {
+        if (first < count) {
             choice->others = !hm_addr_equal(&drawn.addr, &choice->endpoint.addr);
-            if (!choice->others && count > 1 &&
-                *busy_at(choice->balance, &drawn.addr) > ALONE_MAX) {
-                continue;
-            }
-            if (is_less_busy(choice, &drawn, &choice->endpoint)) {
+            if (busy && is_less_busy(choice, &drawn, &choice->endpoint)) {
                 choice->endpoint = drawn;
             }
             return true;
         }
         choice->endpoint = drawn;
-        found = true;
+        first = number;
+        busy = *busy_at(choice->balance, &drawn.addr);
     }
-    return found;
+    return first < count;
 }
 
 /* Chooses by the router's scores. */
@@ -258,11 +259,11 @@ static bool has_others(const struct choice *choice)
     if (choice->service.endpoint_count == 1) {
         return false;
     }
+    if (choice->tries->count + 1 == HM_BALANCE_TRIES || choice->others) {
+        return choice->tries->count + 1 < HM_BALANCE_TRIES;
+    }
     struct hm_balance_tries tries = *choice->tries;
     tries.tried[tries.count++] = choice->endpoint.addr;
-    if (tries.count == HM_BALANCE_TRIES || choice->others) {
-        return tries.count < HM_BALANCE_TRIES;
-    }
     struct choice next = *choice;
     next.tries = &tries;
     return choose_in_turn(&next, HM_TABLE_PASSING) || choose_in_turn(&next, HM_TABLE_SUSPECT);
@@ -320,16 +321,17 @@ enum hm_status hm_balance_find_vhost(const struct hm_table *table, enum hm_route
     return HM_BUSY;
 }
 
-/* Finds the route of a service, and gives the hash of its name. */
-static bool find_service(const struct hm_table_reading *reading, const struct hm_name *name,
-                         uint64_t *hash, struct hm_route *route)
+/* Finds the route of the target's service. The worker keeps the last key, as that is hashed. */
+static bool find_service(const struct hm_table_reading *reading, struct choice *choice)
 {
-    struct hm_route_key key;
-    if (!hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(name))) {
-        return false;
+    struct hm_balance *balance = choice->balance;
+    const struct hm_name *name = &choice->target->service;
+    if (!hm_name_equal(name, &balance->keyed) &&
+        hm_route_key_set(&balance->key, HM_ROUTE_SERVICE, hm_name_bytes(name))) {
+        balance->keyed = *name;
     }
-    *hash = key.hash;
-    return hm_table_find(reading, &key, route);
+    choice->hash = name->size ? balance->key.hash : 0;
+    return name->size && hm_table_find(reading, &balance->key, &choice->service);
 }
 
 enum hm_balance_standing hm_balance_standing(const struct hm_table *table,
@@ -338,10 +340,11 @@ enum hm_balance_standing hm_balance_standing(const struct hm_table *table,
 {
     struct hm_table_reading reading;
     for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
-        uint64_t hash;
+        struct hm_route_key key;
         struct hm_route route;
         struct hm_table_endpoint endpoint;
-        bool there = find_service(&reading, &target->service, &hash, &route) &&
+        bool there = hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&target->service)) &&
+                     hm_table_find(&reading, &key, &route) &&
                      hm_route_find(&route, addr, &endpoint);
         if (hm_table_end(&reading)) {
             return !there             ? HM_BALANCE_GONE
@@ -358,9 +361,8 @@ static enum hm_status find_choice(const struct hm_table *table, struct choice *c
 {
     struct hm_table_reading reading;
     for (int i = 0; i < HM_TABLE_ATTEMPTS && hm_table_begin(table, &reading); i++) {
-        bool there =
-            find_service(&reading, &choice->target->service, &choice->hash, &choice->service) &&
-            (first_of(&choice->service, HM_TABLE_DRAINING) > 0 || choice->target->cookie);
+        bool there = find_service(&reading, choice) &&
+                     (first_of(&choice->service, HM_TABLE_DRAINING) > 0 || choice->target->cookie);
         bool found = false;
         if (there) {
             struct hm_table_endpoint any;

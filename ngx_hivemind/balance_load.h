@@ -34,6 +34,8 @@ struct hm_balance {
     /* Requests in flight, by a hash of the endpoint. Endpoints may share a number, which makes the
      * choice slightly worse, but never wrong. */
     uint32_t busy[HM_BALANCE_CELLS];
+    struct hm_name keyed;    /* the service of the last choice, */
+    struct hm_route_key key; /* and the key of its route */
     /* Those of the last choice by a router. */
     struct hm_score scores[HM_SCORES_MAX];
     size_t score_count;

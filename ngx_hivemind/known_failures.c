@@ -13,16 +13,20 @@ static void *find_mark(void *marks, size_t size, uint64_t hash, bool take)
 {
     uint8_t *set =
         (uint8_t *)marks + hash % (HM_BALANCE_MARKS / HM_BALANCE_WAYS) * HM_BALANCE_WAYS * size;
-    struct hm_balance_mark *oldest = (void *)set;
-    for (uint8_t *at = set; at < set + HM_BALANCE_WAYS * size; at += size) {
-        struct hm_balance_mark *mark = (void *)at;
+#pragma GCC unroll 4
+    for (size_t i = 0; i < HM_BALANCE_WAYS; i++) {
+        struct hm_balance_mark *mark = (void *)(set + i * size);
         if (mark->who == hash) {
             return mark;
         }
-        oldest = mark->used_at < oldest->used_at ? mark : oldest;
     }
     if (!take) {
         return NULL;
+    }
+    struct hm_balance_mark *oldest = (void *)set;
+    for (size_t i = 1; i < HM_BALANCE_WAYS; i++) {
+        struct hm_balance_mark *mark = (void *)(set + i * size);
+        oldest = mark->used_at < oldest->used_at ? mark : oldest;
     }
     memset(oldest, 0, size);
     oldest->who = hash;

@@ -1,5 +1,6 @@
 #include "ngx_hivemind/ngx_hivemind_upstream.h"
 
+#include "core/base/hash.h"
 #include "core/base/socket_address.h"
 #include "core/conf/value.h"
 
@@ -17,6 +18,8 @@
  * again (after 0.2, 0.6, 1.4 and 3 s), or to hear whether the other side lives (one a second). */
 #define SILENT_RETRANSMITS 4
 #define SILENT_PROBES      3
+
+#define SHOWN_MAX 1024u /* addresses that a worker keeps in nginx's forms */
 
 static struct sockaddr_in nowhere = {.sin_family = AF_INET};
 ngx_addr_t ngx_hivemind_nobody = {(struct sockaddr *)&nowhere, sizeof nowhere,
@@ -129,22 +132,35 @@ bool ngx_hivemind_set_target(const struct ngx_hivemind_upstream *upstream, ngx_s
 static ngx_int_t show_endpoint(ngx_peer_connection_t *pc, struct ngx_hivemind_peer *peer,
                                const struct hm_addr *addr)
 {
-    struct sockaddr_storage *storage = ngx_palloc(peer->pool, sizeof *storage);
-    ngx_str_t *name = ngx_palloc(peer->pool, sizeof *name);
-    char *text = ngx_pnalloc(peer->pool, HM_ADDR_TEXT_BYTES);
-    if (storage == NULL || name == NULL || text == NULL) {
+    static struct shown {
+        struct hm_addr addr;
+        struct sockaddr_in6 socket; /* or a sockaddr_in */
+        socklen_t socket_size;
+        ngx_str_t name;
+        char text[HM_ADDR_TEXT_BYTES];
+    } recent[SHOWN_MAX];
+    struct shown *known = &recent[hm_hash_addr(addr) % SHOWN_MAX];
+    struct shown *own = ngx_palloc(peer->pool, sizeof *own);
+    if (own == NULL) {
         return NGX_ERROR;
     }
-    pc->socklen = hm_socket_address(addr, 0, storage);
-    if (addr->family == 4) {
-        ngx_memcpy(((struct sockaddr_in *)storage)->sin_zero, &peer->kind, sizeof peer->kind);
-    } else {
-        ((struct sockaddr_in6 *)storage)->sin6_flowinfo = (uint32_t)peer->kind;
+    if (!hm_addr_equal(&known->addr, addr)) {
+        struct sockaddr_storage storage;
+        known->addr = *addr;
+        known->socket_size = hm_socket_address(addr, 0, &storage);
+        ngx_memcpy(&known->socket, &storage, known->socket_size);
+        known->name.len = ngx_strlen(hm_addr_format(addr, known->text));
     }
-    pc->sockaddr = (struct sockaddr *)storage;
-    name->data = (u_char *)hm_addr_format(addr, text);
-    name->len = ngx_strlen(text);
-    pc->name = name;
+    *own = *known;
+    if (addr->family == 4) {
+        ngx_memcpy(((struct sockaddr_in *)&own->socket)->sin_zero, &peer->kind, sizeof peer->kind);
+    } else {
+        own->socket.sin6_flowinfo = (uint32_t)peer->kind;
+    }
+    own->name.data = (u_char *)own->text;
+    pc->sockaddr = (struct sockaddr *)&own->socket;
+    pc->socklen = own->socket_size;
+    pc->name = &own->name;
     return NGX_OK;
 }
 

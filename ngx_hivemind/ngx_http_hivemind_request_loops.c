@@ -10,7 +10,7 @@
 
 #define HEADER     "CDN-Loop"
 #define MARK_START "hivemind;round="
-#define MARK_BYTES 64
+#define MARK_BYTES (sizeof MARK_START "1;code=" + 16) /* with its zero */
 
 bool ngx_http_hivemind_has_header(ngx_http_request_t *r, const char *name, const char *text)
 {
@@ -41,7 +41,7 @@ static ngx_int_t insert_mark(ngx_pool_t *pool, ngx_buf_t *head, u_char *place, c
     }
     u_char *at = ngx_cpymem(text, head->pos, place - head->pos);
     at = ngx_cpymem(at, "\r\n" HEADER ": ", sizeof HEADER + 3);
-    at = ngx_cpymem(at, mark, ngx_strlen(mark));
+    at = ngx_cpymem(at, mark, MARK_BYTES - 1);
     head->end = head->last = ngx_cpymem(at, place, head->last - place);
     head->start = head->pos = text;
     return NGX_OK;
@@ -54,7 +54,7 @@ static ngx_int_t mark_request(ngx_http_request_t *r, char *mark)
 {
     static u_char name[] = "cdn-loop";
     ngx_http_upstream_t *u = r->upstream;
-    bool is_proxy = ngx_strcmp(u->conf->module.data, "proxy") == 0;
+    bool is_proxy = u->conf->module.len == 5 && memcmp(u->conf->module.data, "proxy", 5) == 0;
     if (!is_proxy && ngx_strcmp(u->conf->module.data, "grpc") != 0) {
         return NGX_OK; /* nginx is no server of other protocols */
     }

@@ -168,7 +168,7 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
      * Otherwise it would be replaced by a 502, for want of another endpoint. */
     request->tries_left = pc->tries;
     pc->tries = peer->tries.others ? pc->tries : 1;
-    request->session = peer->kind ^ hm_hash_addr(&endpoint.addr);
+    request->session = request->upstream->ssl ? peer->kind ^ hm_hash_addr(&endpoint.addr) : 0;
     pc->cached = 0;
     pc->connection = NULL;
     return NGX_OK;

@@ -270,6 +270,7 @@ bool hm_route_open(struct hm_route *route, struct hm_bytes bytes)
         .service_size = (uint8_t)(kind >> 24),
     };
     uint64_t count = 0; /* in 64 bits: the sum of 32-bit numbers cannot overflow */
+#pragma GCC unroll 3
     for (unsigned state = 0; state < HM_TABLE_STATES; state++) {
         found.counts[state] = word_at(bytes.data, ROUTE_COUNTS + state);
         found.weights[state] = word_at(bytes.data, ROUTE_WEIGHTS + state);
@@ -344,19 +345,26 @@ bool hm_route_endpoint(const struct hm_route *route, uint32_t number, struct hm_
         host > route->size || host_size + location_size > route->size - host) {
         return false;
     }
-    *out = (struct hm_table_endpoint){
-        .addr = {.family = (uint8_t)family, .port = (uint16_t)port},
-        .weight = weight & HM_TABLE_WEIGHT_MAX,
-        .failing = weight >> 16 & 1,
-        .state = (enum hm_table_state)state,
-        .removed = port >> 20 & 1,
-        .unseen = port >> 22 & 1,
-        .host = {.size = (uint8_t)host_size},
-        .is_located = location_size > 0,
-    };
-    memcpy(out->addr.ip, at, hm_addr_ip_bytes(&out->addr));
+    /* Field by field, as a request reads several: to clear the whole struct takes twice as long. */
+    out->addr = (struct hm_addr){.family = (uint8_t)family, .port = (uint16_t)port};
+    out->weight = weight & HM_TABLE_WEIGHT_MAX;
+    out->failing = weight >> 16 & 1;
+    out->state = (enum hm_table_state)state;
+    out->removed = port >> 20 & 1;
+    out->unseen = port >> 22 & 1;
+    out->host = (struct hm_name){.size = (uint8_t)host_size};
+    out->is_located = location_size > 0;
+    out->location = (struct hm_location){0};
+    out->sites = (struct hm_bytes){0};
+    out->is_split = false;
+    memcpy(out->addr.ip, at, 4);
+    if (family == 6) {
+        memcpy(out->addr.ip, at, 16);
+    }
     memcpy(out->host.text, route->data + host, host_size);
-    memcpy(&out->location, route->data + host + host_size, location_size);
+    if (out->is_located) {
+        memcpy(&out->location, route->data + host + host_size, sizeof out->location);
+    }
     uint32_t rest = route->size - host - host_size - location_size, sites = 0;
     const uint8_t *text = route->data + route->size - rest;
     if (port >> 23 & 1 && rest >= sizeof sites) {

@@ -92,7 +92,7 @@ static uint64_t spread(uint64_t number)
 uint64_t hm_hash_addr(const struct hm_addr *addr)
 {
     uint64_t first = spread(load_word(addr->ip) + addr->port * 0x9e3779b97f4a7c15u);
-    return spread(first ^ load_word(addr->ip + 8));
+    return addr->family == 4 ? first : spread(first ^ load_word(addr->ip + 8));
 }
 
 uint64_t hm_hash_name_nocase(const struct hm_name *name)

@@ -10,7 +10,8 @@ uint64_t hm_hash(uint64_t seed, struct hm_bytes bytes);
 /* The same under a key, whose 16 bytes are two numbers, lowest byte first: good for secrets. */
 uint64_t hm_siphash(const uint64_t key[2], struct hm_bytes bytes);
 uint64_t hm_hash_id(uint64_t seed, const struct hm_id *id);
-/* A tenth of the instructions: nginx's workers call it some ten times for a request. */
+/* A tenth of the instructions: nginx's workers call it some ten times for a request. Its values are
+ * in no file or message, but in the cookies of sticky=. */
 uint64_t hm_hash_addr(const struct hm_addr *addr);
 /* Over the lower-case form, for names that are compared without case. */
 uint64_t hm_hash_name_nocase(const struct hm_name *name);

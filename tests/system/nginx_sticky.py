@@ -143,7 +143,7 @@ def test_addresses(nginx):
     # Other releases have to write the same.
     expect(nginx.feed("endpoint web 127.0.0.1:1 1 draining h"), "ok")
     before = nginx.log().count("connect() failed")
-    Visitor(nginx, cookie="srv=f0199cce35ed5573")
+    Visitor(nginx, cookie="srv=f0199cce35ed6985")
     expect(nginx.log().count("connect() failed") - before, 1, "the cookie of 127.0.0.1:1 at host h")
 
 
