@@ -74,6 +74,10 @@ void hm_store_call(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t
                                     const struct hm_reply *))
 {
     struct hm_store *store = hm_module_state(ctx);
+    if (job->peer >= job->dataset->record.dataset.replicas_count) { /* it has fewer by now */
+        answered(ctx, job, &(struct hm_reply){.status = HM_UNREACHABLE});
+        return;
+    }
     struct hm_ask ask = {.role = HM_STORE_ROLE,
                          .node = job->dataset->record.dataset.replicas[job->peer].node,
                          .number = number,
