@@ -183,6 +183,8 @@ void hm_swim_forget(struct hm_swim *swim, hm_ms now, const struct hm_id *id);
 size_t hm_swim_unwell(const struct hm_swim *swim, struct hm_id *out, size_t most);
 /* Highest incarnation heard of a watched node; of this node its own; else 0. */
 uint64_t hm_swim_incarnation(const struct hm_swim *swim, const struct hm_id *id);
+/* Where a node is probed; NULL: it is not. */
+const struct hm_addr *hm_swim_address(const struct hm_swim *swim, const struct hm_id *id);
 /* How much longer a stopping node may be away, in seconds, rounded up; 0: it is not stopping, or
  * its grace is over. */
 uint16_t hm_swim_grace(const struct hm_swim *swim, hm_ms now, const struct hm_id *id);

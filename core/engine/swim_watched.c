@@ -197,6 +197,12 @@ size_t hm_swim_unwell(const struct hm_swim *swim, struct hm_id *out, size_t most
     return count;
 }
 
+const struct hm_addr *hm_swim_address(const struct hm_swim *swim, const struct hm_id *id)
+{
+    const struct hm_swim_member *member = hm_swim_find(swim, id);
+    return member ? &member->peer.addr : NULL;
+}
+
 uint64_t hm_swim_incarnation(const struct hm_swim *swim, const struct hm_id *id)
 {
     if (hm_id_equal(id, &swim->config.self.id)) {

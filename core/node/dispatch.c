@@ -61,8 +61,9 @@ struct row {
     enum hm_sender from; /* which members may send it */
     bool command;        /* of the cluster's own, which changes what others have: see
                             hm_permissions_command */
-    /* The request is never forwarded in this node's own name. A plain host of a secure cluster
-     * takes all others from control nodes alone: anybody can tell it of false members. */
+    /* The request is never forwarded in this node's own name. Outside the control plane of a secure
+     * cluster all others are taken from control nodes alone: a node can be told of false members.
+     */
     bool not_forwarded;
     bool passing; /* also accepted from unknown nodes when this node does not know all members */
 };
@@ -167,7 +168,8 @@ static const struct row rows[] = {
     [HM_MSG_submit] = {.request = hm_proposals_on_submit, .peers = true, .strangers = true},
     [HM_MSG_records_pull] = {.request = hm_bootstrap_on_pull,
                              .from = HM_FROM_READER,
-                             .peers = true},
+                             .peers = true,
+                             .not_forwarded = true},
     [HM_MSG_version_query] = {.request = hm_serving_report_on_query,
                               .peers = true,
                               .not_forwarded = true},
@@ -187,8 +189,8 @@ static const struct row rows[] = {
                           .not_forwarded = true},
     /* Handled by roles alone. */
     [HM_MSG_role_ask] = {.peers = true, .not_forwarded = true},
-    [HM_MSG_zones_query] = {.peers = true},
-    [HM_MSG_zone_forget] = {.peers = true},
+    [HM_MSG_zones_query] = {.peers = true, .not_forwarded = true},
+    [HM_MSG_zone_forget] = {.peers = true, .not_forwarded = true},
     [HM_MSG_announce] = {.role = "host"},
     [HM_MSG_withdraw] = {.role = "host"},
     [HM_MSG_drain] = {.role = "host"},
@@ -493,7 +495,7 @@ void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
                                    .asker = node->asker,
                                    .is_doubted = hm_trust_is_secure(node) && !node->is_control &&
                                                  !own && !node->is_vouched};
-        if (origin.is_doubted && !node->carries_state && !row->not_forwarded) {
+        if (origin.is_doubted && !row->not_forwarded) {
             node->dropped++;
             return;
         }

@@ -9,6 +9,7 @@
 #include "core/node/control/proposals.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/node_permissions.h"
+#include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "core/state/permits.h"
@@ -27,7 +28,8 @@
 struct hm_waiting_join {
     struct hm_peer peer;
     uint64_t call;
-    bool is_probed; /* false: the leader admits the joiner without testing whether it is reached */
+    uint64_t secret; /* of the tests at its address; 0: the cluster is open */
+    bool is_probed;  /* false: the leader admits the joiner without testing whether it is reached */
     struct hm_joiner_probe reach;
     struct hm_former_address former;
     bool reached;   /* the leader reaches the joiner over UDP and TCP: its join may be proposed */
@@ -85,7 +87,7 @@ static void pass_on(struct hm_node *node, const struct hm_join *join)
 {
     struct hm_peer control;
     if (join->hops >= HOPS_MAX || is_without_leader(node) ||
-        !hm_peers_pick_control(node, join->hops, &control)) {
+        !hm_outgoing_pick_control(node, NULL, join->hops, &control)) {
         hm_join_reply_send(node, join, HM_NO_QUORUM,
                            "the control plane has no quorum, so nobody can be let in");
         return;
@@ -208,10 +210,11 @@ static void refuse_unreached(struct hm_node *node, const struct hm_waiting_join 
 static bool try_joiner(struct hm_node *node, struct hm_waiting_join *waiting)
 {
     struct hm_join_requests *joins = node->join_requests;
+    uint64_t call =
+        waiting->secret ? waiting->secret << 32 | (uint32_t)waiting->call : waiting->call;
     enum hm_reach_result result =
-        waiting->is_probed
-            ? hm_joiner_reach_try(node, &waiting->peer, waiting->call, &waiting->reach)
-            : HM_REACH_GOOD;
+        waiting->is_probed ? hm_joiner_reach_try(node, &waiting->peer, call, &waiting->reach)
+                           : HM_REACH_GOOD;
     if (result == HM_REACH_OPEN) {
         hm_ms next = hm_min(waiting->reach.next_at, waiting->reach.until);
         joins->reach_at = hm_min(next, joins->reach_at);
@@ -258,7 +261,8 @@ void hm_join_requests_on_reached(struct hm_node *node, const struct hm_peer *fro
     }
     for (size_t i = 0; i < joins->count && hm_node_is_leader(node); i++) {
         struct hm_waiting_join *waiting = &joins->items[i];
-        if (hm_id_equal(&waiting->peer.id, &from->id) && !waiting->reached) {
+        if (hm_id_equal(&waiting->peer.id, &from->id) && !waiting->reached &&
+            (!waiting->secret || message->reached.call >> 32 == waiting->secret)) {
             hm_joiner_reach_note(node, &waiting->reach, message->reached.stream);
             (void)try_joiner(node, waiting);
             tick_joins(node);
@@ -350,20 +354,24 @@ static void note_refused(struct hm_node *node, const struct hm_addr *addr, const
 static void let_wait(struct hm_node *node, const struct hm_join *join)
 {
     struct hm_join_requests *joins = node->join_requests;
-    struct hm_waiting_join *waiting = NULL;
-    for (size_t i = 0; i < joins->count; i++) {
-        if (hm_id_equal(&joins->items[i].peer.id, &join->member.id)) {
-            waiting = &joins->items[i]; /* it asks again; the answer will be for its latest call */
-            hm_bytes_free(waiting->join);
-        }
+    struct hm_waiting_join *waiting =
+        HM_FIND(joins->items, joins->count, one, hm_id_equal(&one->peer.id, &join->member.id));
+    bool is_elsewhere = !waiting || !hm_addr_equal(&waiting->peer.addr, &join->member.addr);
+    if (waiting && waiting->batch && is_elsewhere) {
+        return; /* that address is tested when it asks again, after this batch */
     }
-    if (!waiting) {
+    if (waiting) {
+        hm_bytes_free(waiting->join); /* it asks again; the answer will be for its latest call */
+    } else {
         waiting = &HM_APPEND(joins->items, joins->count);
         *waiting = (struct hm_waiting_join){.peer.id = join->member.id};
     }
     struct hm_buf bytes = {0};
     hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_join, .join = *join});
-    if (waiting->batch == 0 && !hm_addr_equal(&waiting->peer.addr, &join->member.addr)) {
+    if (is_elsewhere) {
+        /* Bit 62 of a call stays clear, by which the joiner knows such a number. */
+        waiting->secret =
+            hm_trust_is_secure(node) ? 1 + hm_random_below(&node->random, (1u << 30) - 1) : 0;
         waiting->reach = (struct hm_joiner_probe){0};
         waiting->former = (struct hm_former_address){0};
         waiting->reached = false;

@@ -172,9 +172,13 @@ void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *reque
     if (status == HM_OK || (status == HM_NOT_LEADER && pass_on(node, request->message))) {
         return;
     }
-    status = status == HM_NOT_LEADER ? HM_NO_QUORUM : status;
-    struct hm_peer to = {submit->session, pending.joiner.addr};
-    refuse(node, &to, submit, status, refusal.reason[0] ? refusal.reason : hm_status_text(status));
+    /* Anybody can name a session and a call, and that node would believe the refusal. */
+    if (hm_id_equal(&request->from, &submit->session) ||
+        hm_permissions_is_control(node, &request->from)) {
+        status = status == HM_NOT_LEADER ? HM_NO_QUORUM : status;
+        refuse(node, &(struct hm_peer){submit->session, pending.joiner.addr}, submit, status,
+               refusal.reason[0] ? refusal.reason : hm_status_text(status));
+    }
 }
 
 static void free_proposals(struct hm_node *node)

@@ -2,6 +2,7 @@
  * (core/engine/failure_decision.h), and proposes its decisions to the log. */
 #include "core/node/control/propose_removals.h"
 
+#include "core/base/hash.h"
 #include "core/node/accidents/accidents.h"
 #include "core/node/control/proposals.h"
 #include "core/node/shared/act_queue.h"
@@ -72,15 +73,24 @@ static struct hm_report report_in(const struct hm_message *message)
                                            : message->report;
 }
 
+uint64_t hm_failures_mark_of(const struct hm_addr *probed)
+{
+    return hm_hash(probed->port, (struct hm_bytes){probed->ip, hm_addr_ip_bytes(probed)});
+}
+
 /* Is the report about an earlier membership of the target, before it was removed and joined again?
  * A report names the join that it is about (0: the observer was only asked) and the incarnation of
- * the target, which begins with the number of its start (0: the observer has not heard it yet). */
+ * the target, which begins with the number of its start (0: the observer has not heard it yet).
+ * Nor does a report count that has the mark of another address than the log's. */
 static bool is_of_former_life(const struct hm_node *node, const struct hm_report *report)
 {
     uint64_t boot = report->incarnation >> 32;
     const struct hm_member *known = hm_members_find(&node->view->members, &report->target);
-    return known &&
-           ((report->joined && report->joined != known->joined) || (boot && boot < known->boot));
+    uint64_t joined = report->joined;
+    if (known && joined && joined != known->joined) {
+        joined ^= hm_failures_mark_of(&known->addr);
+    }
+    return known && ((joined && joined != known->joined) || (boot && boot < known->boot));
 }
 
 /* Is the report only about a target that has announced its stop? Control nodes know of the

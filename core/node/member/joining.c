@@ -338,7 +338,10 @@ void hm_joining_on_reach(struct hm_node *node, const struct hm_peer *from,
 {
     bool stream = message->kind == HM_MSG_reach_stream;
     uint64_t call = stream ? message->reach_stream.call : message->reach_datagram.call;
-    if (!hm_joining_is_own_call(node, call)) {
+    /* The leader of a secure cluster has a secret in the upper half, which only this address hears.
+     */
+    uint64_t last = node->joining->last_call;
+    if (!hm_joining_is_own_call(node, call >> 62 ? call : last - (uint32_t)(last - call))) {
         return;
     }
     /* A cluster exists there, even if its answer to the join cannot get through. */
@@ -568,6 +571,7 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_peer *from,
     }
     if (digest->status != HM_OK) {
         HM_LOCAL(hm_buf, why);
+        node->trust->is_awaited |= digest->status == HM_REMOVED;
         hm_buf_append(&why, digest->reason.data, digest->reason.size);
         if (digest->status == HM_NAME_TAKEN) {
             /* By default a node has the host name of its machine, up to the first dot, which may be

@@ -11,6 +11,7 @@
 #include "core/node/shared/data_directory.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/roles.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #include <string.h>
 
@@ -291,8 +292,11 @@ static void refresh_slices(struct hm_node *node)
 void hm_known_members_on_slice(struct hm_node *node, const struct hm_peer *from,
                                const struct hm_message *message)
 {
-    if (node->is_control && message->kind == HM_MSG_slice_tell) {
-        return; /* a control node has the rings of all members */
+    /* A control node has the rings of all members. Others with all records ask a control node in a
+     * secure cluster: whom they know as a member has rights there. */
+    if (message->kind == HM_MSG_slice_tell &&
+        (node->is_control || (node->carries_state && hm_trust_is_secure(node)))) {
+        return;
     }
     if (message->kind == HM_MSG_slice_tell) {
         /* Keeps the members that the answer names, for their names and addresses; those that do not

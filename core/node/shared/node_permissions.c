@@ -353,7 +353,8 @@ bool hm_node_believes(const struct hm_node *node, const struct hm_id *id,
                       const struct hm_id *key_id)
 {
     return !hm_trust_is_secure(node) || hm_trust_is_key_of(node, id, key_id) ||
-           !knows_key(node, id) || !hm_permissions_has_rights(node, id);
+           !knows_key(node, id) ||
+           !(hm_permissions_has_rights(node, id) || hm_trust_find_id(node, id));
 }
 
 /* ---- Raft, and other messages between nodes ---- */
@@ -380,9 +381,7 @@ bool hm_permissions_is_control(const struct hm_node *node, const struct hm_id *i
          * could have asked for the random id of a voter that was lost. */
         struct hm_id key = hm_trust_key_of(node, id);
         /* Other nodes do not go by the record of a random id, which may be false. */
-        bool is_sure =
-            node->is_control || hm_id_fits(id, &key) ||
-            HM_FIND(node->trust->nodes, node->trust->count, one, hm_id_equal(&one->id, id));
+        bool is_sure = node->is_control || hm_id_fits(id, &key) || hm_trust_find_id(node, id);
         return (is_sure && hm_trust_is_control(node, &key)) ||
                (hm_raft_voter(node->control.raft, id) && hm_id_fits(id, &key));
     }

@@ -161,7 +161,7 @@ void hm_trust_renew(struct hm_node *node)
     struct hm_trust *trust = node->trust;
     const struct hm_view *view = node->view;
     struct hm_node_with_key nodes[TRUSTED_MAX];
-    struct hm_peer consumers[TRUSTED_MAX - CONTROLS_MAX];
+    uint32_t others[TRUSTED_MAX - CONTROLS_MAX];
     struct hm_trusted_nodes list = {
         .cluster = view->cluster, .date = {view->epoch, view->index}, .nodes = nodes};
     if (!trust->is_outdated || !node->control.state || !hm_feed_is_ahead(list.date, trust->date) ||
@@ -185,8 +185,10 @@ void hm_trust_renew(struct hm_node *node)
         }
         hm_arena_clear(&arena);
     }
-    size_t count = hm_peers_consumers(node, &node->id, consumers, HM_COUNT(consumers));
-    HM_EACH(consumers, count, one) {
+    size_t count =
+        hm_rings_beside(&view->members.state_rings, 0, &node->id, true, others, HM_COUNT(others));
+    HM_EACH(others, count, number) {
+        const struct hm_member *one = hm_members_at(&view->members, *number);
         if (!hm_peers_is_control(node, &one->id)) {
             nodes[list.nodes_count++] =
                 (struct hm_node_with_key){one->id, hm_permits_key_of(view, &one->id), one->addr};
@@ -203,6 +205,12 @@ const struct hm_node_with_key *hm_trust_find_key(const struct hm_node *node,
                                                  const struct hm_id *key)
 {
     return HM_FIND(node->trust->nodes, node->trust->count, one, hm_id_equal(&one->key, key));
+}
+
+const struct hm_node_with_key *hm_trust_find_id(const struct hm_node *node, const struct hm_id *id)
+{
+    return HM_FIND(node->trust->nodes, node->trust->count, one,
+                   !hm_id_is_none(id) && hm_id_equal(&one->id, id));
 }
 
 bool hm_trust_is_control(const struct hm_node *node, const struct hm_id *key)
@@ -237,9 +245,8 @@ bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out)
 
 struct hm_id hm_trust_key_of(const struct hm_node *node, const struct hm_id *id)
 {
-    const struct hm_node_with_key *listed =
-        HM_FIND(node->trust->nodes, node->trust->count, one, hm_id_equal(&one->id, id));
-    return listed && !hm_id_is_none(id) ? listed->key : hm_permits_key_of(node->view, id);
+    const struct hm_node_with_key *listed = hm_trust_find_id(node, id);
+    return listed ? listed->key : hm_permits_key_of(node->view, id);
 }
 
 bool hm_trust_is_key_of(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key)

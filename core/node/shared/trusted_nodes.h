@@ -18,6 +18,7 @@ struct hm_trust {
     uint64_t cluster;
     struct hm_place date; /* epoch and index of the last event that the list covers */
     struct hm_id owner;   /* key id of the node that wrote the file of the list */
+    bool is_awaited;      /* a secure cluster has told this node to wait for `allow` */
     bool is_outdated;     /* this control node has applied events that may change the list */
     bool is_confirmed;    /* a control node has let this node in since it made the list itself */
     /* The configuration has role control, and the list does not allow it: the node works without it
@@ -50,7 +51,8 @@ static inline bool hm_trust_is_secure(const struct hm_node *node)
 {
     return node->trust->count > 0;
 }
-/* The entry of the list with this key; NULL: there is none. */
+/* The entry of the list with this node id, or with this key; NULL: there is none. */
+const struct hm_node_with_key *hm_trust_find_id(const struct hm_node *node, const struct hm_id *id);
 const struct hm_node_with_key *hm_trust_find_key(const struct hm_node *node,
                                                  const struct hm_id *key);
 /* May this key have role control? */

@@ -1,0 +1,160 @@
+/* Whoever has the cluster key can tell a plain host false members, and whoever has all records can
+ * tell them to his like (docs/INTRUDERS.md). Nothing that counts may follow from such a view. */
+#include "core/node/control/propose_removals.h"
+#include "core/wire/role_ask.h"
+#include "tests/unit/secure_world.h"
+
+/* Tells a node the next event of feed `members`. */
+static void tell_event(struct cluster *cluster, size_t to, struct voice from,
+                       const struct hm_message *event)
+{
+    HM_LOCAL(hm_buf, body);
+    const struct hm_view *view = view_of(cluster, to);
+    hm_message_encode(&body, event);
+    say(cluster, to, from,
+        &HM_MSG(feed_event, .feed = HM_FEED_MEMBERS,
+                .event = {.index = FORGED_INDEX,
+                          .epoch = view->epoch,
+                          .members_position = view->members_position + 1,
+                          .body = hm_buf_view(&body)}));
+}
+
+static const struct hm_call *last_call(struct cluster *cluster, size_t number)
+{
+    struct hm_calls *calls = &cluster->nodes[number]->calls;
+    return hm_calls_find(calls, calls->last_id);
+}
+
+TEST(test_a_slice_makes_nobody_a_member)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice ghost = stranger(1);
+    struct hm_member member = {.id = ghost.id, .name = hm_name_of("ghost"), .addr = ghost.addr};
+    say(&cluster, DNS, ghost,
+        &HM_MSG(slice_tell, .position = UINT64_C(1) << 40, .members = &member, .members_count = 1));
+    assert_null(hm_members_find(&view_of(&cluster, DNS)->members, &ghost.id));
+    finish(&cluster);
+}
+
+TEST(test_a_dns_server_lends_nobody_its_rights)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice other = voice_of(&cluster, OTHER_DNS);
+    struct hm_member wish = *member_with(&cluster, other.id);
+    wish.roles = &(struct hm_label){hm_name_of("control")};
+    wish.roles_count = 1;
+    tell_event(&cluster, DNS, other, &HM_MSG(member_changed, wish));
+    assert_true(hm_peers_is_control(cluster.nodes[DNS], &other.id));
+    uint64_t index = view_of(&cluster, 0)->index;
+    submit(&cluster, DNS, other, id_of(&cluster, DNS),
+           &HM_MSG(request_emit, .name = hm_bytes_of_text("deploy")));
+    say(&cluster, DNS, other, &HM_MSG(log_create, .call = 1, .name = hm_name_of("orders")));
+    run_for(&cluster, 1000);
+    assert_int_equal(view_of(&cluster, 0)->index, index);
+    finish(&cluster);
+}
+
+TEST(test_a_host_asks_no_false_member_of_a_role)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice ghost = stranger(1);
+    struct hm_label dns = {hm_name_of("dns")};
+    tell_event(&cluster, OTHER, ghost,
+               &HM_MSG(member_joined, join_of(&cluster, ghost, "ghost", &dns).join.member));
+    assert_non_null(hm_members_find(&view_of(&cluster, OTHER)->members, &ghost.id));
+    size_t direct = 0;
+    for (int i = 0; i < 40; i++) {
+        tell(&cluster, OTHER,
+             &HM_MSG(role_ask, .role = dns.name, .node = i % 2 ? ghost.id : (struct hm_id){{0}}));
+        const struct hm_id *asked = &last_call(&cluster, OTHER)->peer.id;
+        assert_false(hm_id_equal(asked, &ghost.id));
+        direct += !hm_peers_is_control(cluster.nodes[0], asked);
+    }
+    assert_true(direct > 0); /* true ones are asked without a control node */
+
+    /* Nor does he get what is meant for a true one, by telling his address for it. */
+    struct hm_member moved = *member_with(&cluster, id_of(&cluster, DNS));
+    moved.feeds = 0;
+    tell_event(&cluster, OTHER, ghost, &HM_MSG(member_changed, moved));
+    assert_false(hm_node_believes(cluster.nodes[OTHER], &moved.id, &ghost.key));
+    finish(&cluster);
+}
+
+/* An observer is told that a member is where nothing answers. */
+TEST(test_a_report_counts_for_the_address_in_the_log_alone)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_member moved = *member_with(&cluster, id_of(&cluster, HOST));
+    moved.addr = addr_of(OUTSIDE);
+    tell_event(&cluster, OTHER, stranger(1), &HM_MSG(member_changed, moved));
+    struct hm_failure_decision *decision = &cluster.nodes[leader_of(&cluster)]->failures->decision;
+    run_for(&cluster, 20000);
+    assert_int_equal(hm_swim_state(&cluster.nodes[OTHER]->swim, &moved.id), HM_SWIM_STATE_GONE);
+    assert_int_equal(decision->count, 0); /* a voice that counts would keep its inquiry open */
+    cluster.dead[HOST] = true;
+    run_for(&cluster, 10000);
+    assert_null(member_with(&cluster, moved.id));
+    finish(&cluster);
+}
+
+TEST(test_nobody_has_the_request_of_another_refused)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    HM_LOCAL(hm_buf, body);
+    hm_message_encode(&body, &HM_MSG(request_emit, .name = hm_bytes_of_text("deploy")));
+    size_t leader = leader_of(&cluster);
+    tell(&cluster, leader, &HM_MSG(emit, .name = hm_bytes_of_text("deploy")));
+    say(&cluster, leader, stranger(1),
+        &HM_MSG(submit, .call = last_call(&cluster, leader)->id, .session = id_of(&cluster, leader),
+                .request = hm_buf_view(&body)));
+    expect_answer(&cluster, HM_OK, "");
+    finish(&cluster);
+}
+
+TEST(test_a_joiner_answers_only_what_it_has_heard_at_its_address)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t leader = leader_of(&cluster);
+    struct voice host = voice_of(&cluster, HOST);
+    struct hm_message join =
+        HM_MSG(join, .call = 7, .cluster = 0, .member = *member_with(&cluster, host.id));
+    join.join.member.addr = addr_of(OUTSIDE);
+    join.join.member.boot++;
+    cluster.dead[HOST] = true;
+    for (int i = 0; i < 200; i++) {
+        say(&cluster, leader, host, &join);
+        say(&cluster, leader, host, &HM_MSG(reached, .call = 7, .stream = true));
+        say(&cluster, leader, host, &HM_MSG(reached, .call = 7));
+        run_for(&cluster, 50);
+        assert_null(
+            hm_members_find_addr(&view_of(&cluster, leader)->members, &join.join.member.addr));
+    }
+    finish(&cluster);
+}
+
+static void fail_to_ask(struct hm_node *, const struct hm_addr *)
+{
+    fail_msg("it asks there");
+}
+
+TEST(test_nobody_calls_a_node_away_that_waits_for_allow)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t number = cluster.count;
+    start(&cluster, "new", &host_module, false);
+    run_for(&cluster, 3000);
+    struct hm_node *node = cluster.nodes[number];
+    assert_string_equal(hm_joining_obstacle(node), "allow");
+    struct hm_upward watched = *node->upward;
+    watched.asks = fail_to_ask;
+    node->upward = &watched;
+    say(&cluster, number, stranger(1), &HM_MSG(rival, .cluster = 7, .addr = addr_of(OUTSIDE)));
+    finish(&cluster);
+}
