@@ -167,33 +167,19 @@ static bool read_nginx_files(struct join *own)
     HM_LOCAL(hm_buf, text);
     struct hm_bytes line;
     (void)hm_text_read(HM_SETUP_NGINX_NODE, &text);
-    (void)hm_text_read(HM_SETUP_NGINX_SITES, &text);
     struct hm_bytes rest = hm_buf_view(&text);
     while (hm_text_line(&rest, &line)) {
         struct hm_bytes word = hm_text_word(&line);
         bool members = hm_text_is(word, "join");
-        bool zones = hm_text_is(word, "server_name") && own->setup.zone_count == 0;
-        while ((members || zones) && (word = hm_text_word(&line)).size > 1) {
+        while (members && own->setup.join_count < HM_ENROLL_CONTROLS_MAX &&
+               (word = hm_text_word(&line)).size > 1) {
+            char *out = own->controls[own->setup.join_count];
             word.size -= word.data[word.size - 1] == ';';
-            if (members && own->setup.join_count < HM_ENROLL_CONTROLS_MAX) {
-                char *out = own->controls[own->setup.join_count];
-                (void)hm_text_copy(word, out, sizeof *own->controls);
-                own->join[own->setup.join_count++] = out;
-            } else if (zones && own->setup.zone_count < HM_SETUP_ZONES_MAX) {
-                char *out = own->enrolled.zones[own->setup.zone_count];
-                /* "~(^|\.)\Kcorp\.internal$"; a file of release 0.5 has ".corp.internal" */
-                const uint8_t *before =
-                    *word.data == '~' ? memchr(word.data, 'K', word.size) : NULL;
-                size_t size = 0;
-                for (size_t i = before ? (size_t)(before - word.data) + 1 : 1; i < word.size; i++) {
-                    out[size] = (char)word.data[i];
-                    size += size < HM_ENROLL_ZONE_BYTES - 1 && !strchr("\\$", out[size]);
-                }
-                out[size] = '\0';
-                own->zones[own->setup.zone_count++] = out;
-            }
+            (void)hm_text_copy(word, out, sizeof *own->controls);
+            own->join[own->setup.join_count++] = out;
         }
     }
+    own->setup.zone_count = hm_setup_read_nginx_zones(own->enrolled.zones, own->zones);
     own->setup.join = own->join;
     own->setup.zones = own->zones;
     return own->setup.join_count > 0 && own->setup.zone_count > 0;

@@ -92,6 +92,9 @@ HM_MUST_USE enum hm_status hm_setup_parse_address(const char *text, struct hm_ad
 /* Parses "web:8080". False, with a sentence in `error`. */
 bool hm_setup_parse_service(const char *text, struct hm_setup_service *out, struct hm_buf *error);
 
+/* Reads the zones from the file that an earlier run wrote for nginx, and returns their count.
+ * `zones` then points into `names`. Both have room for HM_SETUP_ZONES_MAX. */
+size_t hm_setup_read_nginx_zones(char names[][HM_DOMAIN_MAX + 1], const char **zones);
 /* Says that the file gets only the first zones of a cluster that has HM_SETUP_ZONES_MAX or more. */
 void hm_setup_tell_zones(const struct hm_setup *setup);
 

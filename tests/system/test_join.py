@@ -354,6 +354,16 @@ def test_nginx_comes_later():
         said = second.run("hivemind role remove host", check=False).stderr  # `join` has written that file
         assert "role host stands in /etc/hivemind/hivemind.yaml:" in said, said
 
+        # nginx keeps its zones when no DNS server tells them.
+        first.run("systemctl stop hivemind")
+        for command in "hivemind join --dry-run", "systemctl stop hivemind; hivemind join --dry-run":
+            assert r"corp\.test" in second.run(command).stdout
+        # The node is asked once it runs.
+        first.run("systemctl start hivemind")
+        second.run("rm /etc/nginx/conf.d/hivemind.conf")
+        assert "NAME.corp.test" in second.run("hivemind join").stdout
+        assert r"corp\.test" in second.run("nginx -T").stdout
+
 
 def voters(host):
     told = json.loads(host.run("hivemind control status --format json", check=False).stdout or "{}")

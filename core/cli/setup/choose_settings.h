@@ -46,6 +46,7 @@ struct hm_setup_plan {
     unsigned adds;  /* those that a restore adds to the present configuration */
     const char *zones[HM_SETUP_ZONES_MAX];
     size_t zone_count;
+    char zone_names[HM_SETUP_ZONES_MAX][HM_DOMAIN_MAX + 1]; /* of those that no configuration has */
     uint16_t http_port;
     bool https; /* nginx serves the sites at port 443, too */
 

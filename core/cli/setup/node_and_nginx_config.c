@@ -1,6 +1,7 @@
 #include "core/cli/setup/node_and_nginx_config.h"
 
 #include "core/base/hash.h"
+#include "core/base/words.h"
 #include "core/conf/quote.h"
 #include "core/io/daemon.h"
 #include "core/io/text_file.h"
@@ -232,6 +233,32 @@ static void write_zone(const char *zone, struct hm_buf *out)
         hm_buf_printf(out, "%s%c", *zone == '.' ? "\\" : "", *zone);
     }
     hm_put_u8(out, '$');
+}
+
+size_t hm_setup_read_nginx_zones(char names[][HM_DOMAIN_MAX + 1], const char **zones)
+{
+    HM_LOCAL(hm_buf, text);
+    (void)hm_text_read(HM_SETUP_NGINX_SITES, &text);
+    struct hm_bytes rest = hm_buf_view(&text), line, word;
+    size_t count = 0;
+    while (count == 0 && hm_text_line(&rest, &line)) {
+        bool has_zones = hm_text_is(hm_text_word(&line), "server_name");
+        while (has_zones && count < HM_SETUP_ZONES_MAX && (word = hm_text_word(&line)).size > 1) {
+            /* "~(^|\.)\Kcorp\.internal$"; a file of release 0.5 has ".corp.internal" */
+            const uint8_t *at = *word.data == '.' ? word.data : memchr(word.data, 'K', word.size);
+            size_t size = 0;
+            while (at && ++at < word.data + word.size) {
+                names[count][size] = (char)*at;
+                size += size < HM_DOMAIN_MAX && !strchr("\\$;", *at);
+            }
+            names[count][size] = '\0';
+            if (size) {
+                zones[count] = names[count];
+                count++;
+            }
+        }
+    }
+    return count;
 }
 
 void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf *out)

@@ -64,6 +64,37 @@ void hm_setup_tell_zones(const struct hm_setup *setup)
             HM_SETUP_ZONES_MAX);
 }
 
+/* A node without role dns has no zones in its configuration, so a DNS server is asked for them.
+ * Without an answer nginx keeps the zones that it has. */
+static void take_cluster_zones(struct hm_setup_plan *plan)
+{
+    if (!plan->configured || plan->roles & HM_SETUP_DNS || plan->asked->zone_count) {
+        return;
+    }
+    size_t kept = hm_setup_read_nginx_zones(plan->zone_names, plan->zones);
+    plan->zone_count = kept ? kept : plan->zone_count;
+    const char *const argv[] = {"/proc/self/exe",
+                                "dns",
+                                "zones",
+                                "--format=json",
+                                "--socket",
+                                (const char *)plan->place.control.data,
+                                NULL};
+    HM_LOCAL(hm_program_result, said);
+    json_t *zones = hm_program_run(argv, ZONES_MS, &said) == HM_OK
+                        ? json_loads(hm_buf_text(&said.output), 0, NULL)
+                        : NULL;
+    for (size_t i = 0, count = 0; i < json_array_size(zones) && count < HM_SETUP_ZONES_MAX; i++) {
+        if (json_array_size(json_object_get(json_array_get(zones, i), "named_by"))) {
+            snprintf(plan->zone_names[count], sizeof *plan->zone_names, "%s",
+                     hm_json_text_at(json_array_get(zones, i), "zone"));
+            plan->zones[count] = plan->zone_names[count];
+            plan->zone_count = ++count;
+        }
+    }
+    json_decref(zones);
+}
+
 /* ---- --dry-run ---- */
 
 static void print_file(const char *path, struct hm_buf *text)
@@ -109,7 +140,7 @@ static void print_files(const struct hm_setup_plan *plan)
 
 /* ---- running the steps ---- */
 
-static int carry_out(const struct hm_setup_plan *plan)
+static int carry_out(struct hm_setup_plan *plan)
 {
     static int (*const first[])(struct hm_setup_steps * steps) = {
         hm_setup_step_port,          hm_setup_step_web_port, hm_setup_step_user,
@@ -122,7 +153,8 @@ static int carry_out(const struct hm_setup_plan *plan)
     for (size_t i = 0; i < HM_COUNT(first) && code == EXIT_OK; i++) {
         code = first[i](&steps);
     }
-    if (code == EXIT_OK) { /* neither step depends on the other */
+    if (code == EXIT_OK) {        /* neither step depends on the other */
+        take_cluster_zones(plan); /* only now does the node run */
         int nginx = hm_setup_step_nginx(&steps);
         int resolver = hm_setup_step_resolver(&steps);
         code = nginx != EXIT_OK ? nginx : resolver;
@@ -136,30 +168,6 @@ static int carry_out(const struct hm_setup_plan *plan)
     return code;
 }
 
-/* A node without role dns has no zones in its configuration, so a DNS server is asked for them. The
- * names point into the result, which the caller frees. Without an answer the default stays. */
-static json_t *take_cluster_zones(struct hm_setup_plan *plan)
-{
-    const char *const argv[] = {"/proc/self/exe",
-                                "dns",
-                                "zones",
-                                "--format=json",
-                                "--socket",
-                                (const char *)plan->place.control.data,
-                                NULL};
-    HM_LOCAL(hm_program_result, said);
-    json_t *zones = hm_program_run(argv, ZONES_MS, &said) == HM_OK
-                        ? json_loads(hm_buf_text(&said.output), 0, NULL)
-                        : NULL;
-    for (size_t i = 0, count = 0; i < json_array_size(zones) && count < HM_SETUP_ZONES_MAX; i++) {
-        if (json_array_size(json_object_get(json_array_get(zones, i), "named_by"))) {
-            plan->zones[count++] = hm_json_text_at(json_array_get(zones, i), "zone");
-            plan->zone_count = count;
-        }
-    }
-    return zones;
-}
-
 int hm_setup_run(const struct hm_setup *setup)
 {
     HM_LOCAL(hm_setup_plan, plan);
@@ -171,18 +179,16 @@ int hm_setup_run(const struct hm_setup *setup)
         return EXIT_FAILED;
     }
     enum hm_status status = hm_setup_plan_make(setup, &plan, &error);
-    bool lacks_zones = plan.configured && !(plan.roles & HM_SETUP_DNS) && setup->zone_count == 0;
-    json_t *zones = status == HM_OK && lacks_zones ? take_cluster_zones(&plan) : NULL;
     if (status != HM_OK) { /* errors of a configuration are lines */
         error.size -= error.size && error.data[error.size - 1] == '\n';
         hm_complain("%s", hm_buf_text(&error));
         code = hm_status_exit_code(status);
     } else if (setup->dry_run) {
+        take_cluster_zones(&plan);
         print_files(&plan);
     } else {
         code = hm_setup_check_restore(&plan);
         code = code == EXIT_OK ? carry_out(&plan) : code;
     }
-    json_decref(zones);
     return code;
 }
