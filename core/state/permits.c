@@ -95,19 +95,6 @@ bool hm_permits_find(const struct hm_view *view, const char *word, const struct 
                            arena, out, NULL);
 }
 
-size_t hm_permits_count_named(const struct hm_view *view, const struct hm_name *name)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_range keys = hm_permits_range(view, "key");
-    struct hm_permit permit;
-    size_t count = 0;
-    for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
-        count += hm_permits_read(view->records.items[i], &arena, &permit, NULL) &&
-                 hm_name_equal_nocase(&permit.name, name);
-    }
-    return count;
-}
-
 bool hm_permits_is_key_id(const struct hm_name *name)
 {
     return name->size == HM_ID_TEXT_BYTES - 1 && strncmp(name->text, "00000000", 8) == 0;

@@ -46,8 +46,6 @@ bool hm_permits_read(const struct hm_record *record, struct hm_arena *arena, str
 /* The record WORD/ID, or with an `id` of NULL the record WORD. False: there is none. */
 bool hm_permits_find(const struct hm_view *view, const char *word, const struct hm_id *id,
                      struct hm_arena *arena, struct hm_permit *out);
-/* How many keys were let in under this name. */
-size_t hm_permits_count_named(const struct hm_view *view, const struct hm_name *name);
 /* Does the name look like the id of a key? No node may have it: `revoke` takes both. */
 bool hm_permits_is_key_id(const struct hm_name *name);
 /* The id of the key that may speak for a node id. */

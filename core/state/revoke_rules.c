@@ -14,6 +14,7 @@ struct machine {
         struct hm_permit permit;
     } * keys;
     size_t count;
+    struct hm_name first_nginx; /* name of the nginx, by the first name of the machine's member */
     struct hm_arena arena;
 };
 
@@ -54,8 +55,8 @@ static void find_by_key(const struct hm_view *view, struct hm_id key, bool revok
 }
 
 /* A machine has the key of the member with its name, all keys that were let in under that name, so
- * that another name does not save an intruder, and the same of its nginx. The nginx of a first name
- * that two keys have had may be the other one's, unless this key has let it in. */
+ * that another name does not save an intruder, and the same of its nginx. Anybody can choose a
+ * first name, so the nginx of that name counts only if its permit names this key. */
 static void find_machine(const struct hm_state *state, const struct hm_name *name, bool revoked,
                          struct machine *machine)
 {
@@ -75,15 +76,13 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
         const struct hm_member *member = hm_members_find_name(&view->members, &names[i]);
         members[i] = member ? hm_permits_key_of(view, &member->id) : members[i];
     }
-    bool is_shared = false; /* another key has had the member's first name, too */
     if (hm_permits_find(view, "key", &members[0], &machine->arena, &one.permit)) {
-        names[2] = hm_permits_nginx_of(&one.permit.name);
-        is_shared = hm_permits_count_named(view, &one.permit.name) > 1;
+        machine->first_nginx = names[2] = hm_permits_nginx_of(&one.permit.name);
     }
     for (size_t i = keys.first; i < keys.end; i++) {
         if (hm_permits_read(view->records.items[i], &machine->arena, &one.permit, &one.id) &&
             one.permit.revoked == revoked &&
-            (HM_FIND(names, is_shared && !hm_id_equal(&one.permit.by, &members[0]) ? 2 : 3, its,
+            (HM_FIND(names, hm_id_equal(&one.permit.by, &members[0]) ? 3 : 2, its,
                      hm_name_equal_nocase(its, &one.permit.name)) ||
              HM_FIND(members, HM_COUNT(members), its, hm_id_equal(its, &one.id)))) {
             if (!hm_name_equal_nocase(&one.permit.name, name)) { /* so that --undo finds it */
@@ -149,7 +148,9 @@ static void tell_other_keys(struct hm_state *state, const struct machine *machin
             permit.revoked) {
             continue;
         }
-        if (!is_of(machine, &permit.by) && hm_name_equal_nocase(&permit.name, &nginx) &&
+        if (!is_of(machine, &permit.by) &&
+            (hm_name_equal_nocase(&permit.name, &nginx) ||
+             hm_name_equal_nocase(&permit.name, &machine->first_nginx)) &&
             !(member && hm_id_equal(&permit.by, &successor)) && others++ < HM_PERMITS_NAMED_MAX) {
             hm_buf_printf(text, "%s at %s is not out; if that is its nginx: `hivemind revoke %s`\n",
                           permit.name.text, HM_IP_TEXT(&permit.addr), HM_ID_TEXT(&key));
@@ -281,24 +282,31 @@ static void take_back(struct hm_state *state, struct machine *machine, struct hm
     }
 }
 
-/* A name means no single machine if an earlier key has had it that is not revoked, as that of a
- * replaced disk. Today's key is the member's, or the one that was there last. A key that it has let
- * in itself is part of the machine. */
-static bool refuses_name(const struct hm_state *state, const struct hm_name *name,
-                         const struct machine *machine, struct hm_outcome *out)
+/* The key of the member with this name, or the key with this name that was there last. All zero:
+ * the name is an id, or that of a machine with nginx alone. */
+static struct machine_key key_of_today(const struct hm_state *state, const struct hm_name *name,
+                                       const struct machine *machine)
 {
-    const struct machine_key *last = NULL;
+    const struct hm_member *member = hm_members_find_name(&state->view.members, name);
+    struct hm_id key = member ? hm_permits_key_of(&state->view, &member->id) : (struct hm_id){{0}};
+    struct machine_key last = {0};
     HM_EACH(machine->keys, machine->count, one) {
+        if (hm_id_equal(&one->id, &key)) {
+            return *one;
+        }
         if (hm_name_equal_nocase(&one->permit.name, name) &&
-            (!last || one->permit.away_ms > last->permit.away_ms)) {
-            last = one;
+            (hm_id_is_none(&last.id) || one->permit.away_ms > last.permit.away_ms)) {
+            last = *one;
         }
     }
-    if (!last) {
-        return false;
-    }
-    const struct hm_member *member = hm_members_find_name(&state->view.members, name);
-    struct hm_id key = member ? hm_permits_key_of(&state->view, &member->id) : last->id;
+    return last;
+}
+
+/* A name means no single machine if an earlier key than today's `key` has had it that is not
+ * revoked, as that of a replaced disk. A key that it has let in itself is part of the machine. */
+static bool refuses_name(const struct hm_name *name, struct hm_id key,
+                         const struct machine *machine, struct hm_outcome *out)
+{
     const struct machine_key *earlier =
         HM_FIND(machine->keys, machine->count, one,
                 !hm_id_equal(&one->id, &key) && !hm_id_equal(&one->permit.by, &key) &&
@@ -343,8 +351,16 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
                         name);
         return;
     }
-    if (!request->undo && refuses_name(state, &request->name, &machine, out)) {
-        return;
+    struct machine_key today = key_of_today(state, &request->name, &machine);
+    if (!request->undo && !hm_id_is_none(&today.id)) {
+        if (refuses_name(&request->name, today.id, &machine, out)) {
+            return;
+        }
+        /* The name alone does not make an nginx this machine's: anybody can choose that. */
+        HM_KEEP(machine.keys, machine.count, one,
+                hm_name_equal_nocase(&one->permit.name, &request->name) ||
+                    hm_id_equal(&one->permit.by, &today.id) ||
+                    hm_addr_same_ip(&one->permit.addr, &today.permit.addr));
     }
     if (is_of(&machine, &own)) {
         hm_state_refuse(out, HM_DENIED,

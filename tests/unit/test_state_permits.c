@@ -54,6 +54,17 @@ static void admit(struct hm_state *state, uint32_t key, uint8_t number, const ch
     assert_int_equal(join_as(state, node_id(key, number), name, &host, 1).status, HM_OK);
 }
 
+/* Lets the machine with `key` admit its nginx, whose key is 100 more. */
+static void admit_nginx(struct hm_state *state, uint32_t key)
+{
+    struct hm_node_with_key nginx = {node_id(key + 100, 9), key_id(key + 100)};
+    struct hm_permit permit = {
+        .name = hm_name_of("h2-nginx"), .by = key_id(key), .roles = &host, .roles_count = 1};
+    struct hm_outcome outcome = {0};
+    hm_permits_put(state, "key", &nginx.key, &permit, &outcome);
+    assert_int_equal(join_as(state, nginx.id, "h2-nginx", &host, 1).status, HM_OK);
+}
+
 static struct hm_outcome revoke_name(struct hm_state *state, const char *name, bool undo)
 {
     return decide(state, &HM_MSG(request_revoke, hm_name_of(name), undo));
@@ -153,9 +164,9 @@ TEST(test_a_revocation_ends_all_ids_and_names_of_a_machine)
 {
     struct hm_state *state = secured();
     admit(state, 2, 2, "h2");
-    admit(state, 3, 3, "h2-nginx");
+    admit_nginx(state, 2);
     admit(state, 4, 4, "h4");
-    join_as(state, node_id(2, 9), "copy", &host, 1);
+    join_as(state, node_id(2, 7), "copy", &host, 1);
     join_as(state, node_id(2, 2), "renamed", &host, 1);
     assert_int_equal(revoke_name(state, "c1", false).status, HM_DENIED);
     assert_true(says(revoke_name(state, "h2", false), "renamed at 10.0.0.2 is out"));
@@ -187,17 +198,6 @@ TEST(test_the_name_of_a_replaced_machine_does_not_end_its_successor)
     free_state(state);
 }
 
-/* Lets the machine with `key` admit its nginx, whose key is 100 more. */
-static void admit_nginx(struct hm_state *state, uint32_t key)
-{
-    struct hm_node_with_key nginx = {node_id(key + 100, 9), key_id(key + 100)};
-    struct hm_permit permit = {
-        .name = hm_name_of("h2-nginx"), .by = key_id(key), .roles = &host, .roles_count = 1};
-    struct hm_outcome outcome = {0};
-    hm_permits_put(state, "key", &nginx.key, &permit, &outcome);
-    assert_int_equal(join_as(state, nginx.id, "h2-nginx", &host, 1).status, HM_OK);
-}
-
 /* A machine is stolen, and its successor has the name. Its nginx had come by `hivemind allow`. */
 TEST(test_an_nginx_that_was_allowed_goes_with_its_machine)
 {
@@ -217,6 +217,36 @@ TEST(test_an_nginx_that_was_allowed_goes_with_its_machine)
         assert_true(is_permitted(state, key_id(104)));
         free_state(state);
     }
+}
+
+/* An nginx is a member without a machine h2, and an intruder lets a key in under that name. */
+TEST(test_a_name_takes_no_nginx_of_another_machine_along)
+{
+    static const char *const names[] = {"h2", "innocent"};
+    HM_EACH(names, HM_COUNT(names), name) {
+        struct hm_state *state = secured();
+        admit(state, 3, 3, "h2-nginx");
+        admit(state, 2, 2, "h2");
+        join_as(state, node_id(2, 2), *name, &host, 1);
+        assert_true(says(revoke_name(state, *name, false), "h2-nginx at 10.0.0.3 is not out"));
+        assert_true(!is_permitted(state, key_id(2)) && is_permitted(state, key_id(3)));
+        /* A machine may have nginx alone. */
+        assert_true(says(revoke_name(state, "h2", false), "h2-nginx at 10.0.0.3 is out"));
+        revoke_name(state, "h2", true);
+        assert_true(!is_permitted(state, key_id(2)) && is_permitted(state, key_id(3)));
+        free_state(state);
+    }
+}
+
+/* The nginx was allowed before the node of its machine, so its permit names no machine. */
+TEST(test_a_name_takes_the_nginx_at_its_address_along)
+{
+    struct hm_state *state = secured();
+    decide(state, &HM_MSG(request_allow, {node_id(3, 3), key_id(3), member_of(2, "").addr},
+                          hm_name_of("h2-nginx"), &host, 1));
+    admit(state, 2, 2, "h2");
+    assert_true(says(revoke_name(state, "h2", false), "h2-nginx, which was at 10.0.0.2, stays"));
+    free_state(state);
 }
 
 TEST(test_an_id_stands_for_a_key_and_its_nginx)
