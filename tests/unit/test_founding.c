@@ -321,10 +321,9 @@ TEST(test_one_with_hosts_goes_on)
         assert_false(cluster.stopped[i]);
         assert_int_equal(members(&cluster, i), 2);
     }
-    expect_status(&cluster, 0,
-                  "healthy, but there is another cluster with the same key: that of c2");
-    expect_status(&cluster, 2,
-                  "healthy, but there is another cluster with the same key: that of c1");
+    expect_status(&cluster, 0, "healthy, but c2 at ");
+    expect_status(&cluster, 2, "healthy, but c1 at ");
+    expect_status(&cluster, 0, "Anybody with the cluster key can say so: look whether");
     finish(&cluster);
 }
 

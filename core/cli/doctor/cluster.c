@@ -370,7 +370,8 @@ void hm_check_rivals(struct hm_doctor *doctor)
     const char *rival = hm_doctor_fact(doctor, "rival");
     if (rival) {
         hm_doctor_find(doctor, "%s", rival);
-        hm_doctor_fix(doctor, "# choose the cluster that is to end; then, on each of its nodes:");
+        hm_doctor_fix(doctor, "# if there is none, move nothing: `hivemind help cluster-key`");
+        hm_doctor_fix(doctor, "# else choose the one that is to end; then, on each of its nodes:");
         hm_doctor_fix(doctor, "# systemctl stop hivemind; cd /var/lib/hivemind; "
                               "mv $(hostname -s) old; systemctl start hivemind");
     }

@@ -230,13 +230,16 @@ bool hm_other_cluster_text(const struct hm_node *node, char *text, size_t size)
     if (!is_heard(node)) {
         return false;
     }
-    snprintf(text, size,
-             hm_other_cluster_gives_way(node)
-                 ? "healthy, but this cluster has control nodes alone, and gives way to another "
-                   "one with the same key: that of %s at %s"
-                 : "healthy, but there is another cluster with the same key: that of %s at %s; to "
-                   "make them one, start its nodes with empty data directories",
-             rival->name.text, hm_addr_format(&rival->addr, addr));
+    snprintf(
+        text, size,
+        hm_other_cluster_gives_way(node)
+            ? "healthy, but this cluster has control nodes alone, and gives way to another "
+              "one with the same key: that of %s at %s"
+            : "healthy, but %s at %s is said to lead another cluster with the same key. "
+              "Anybody with the cluster key can say so: look whether that machine is yours, "
+              "and `hivemind status --all` there shows another `cluster` than here. Only then, "
+              "to make them one, start its nodes with empty data directories",
+        rival->name.text, hm_addr_format(&rival->addr, addr));
     return true;
 }
 
