@@ -693,6 +693,31 @@ TEST(test_a_command_of_a_true_role_goes_by_a_control_node)
     finish(&cluster);
 }
 
+/* The command is not sent again by itself, as it may have been done. */
+TEST(test_a_repeated_command_goes_by_another_control_node)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_message ask = command_for_dns(&cluster);
+    struct hm_calls *calls = &cluster.nodes[OTHER_DNS]->calls;
+    struct hm_id silent = {{0}};
+    for (size_t i = 0; i < 20; i++) {
+        tell(&cluster, OTHER_DNS, &ask);
+        uint64_t call = calls->last_id;
+        while (!hm_call_whom(hm_calls_find(calls, call))->by_control) {
+            step(&cluster);
+        }
+        assert_false(hm_id_equal(&hm_calls_find(calls, call)->peer.id, &silent));
+        silent = hm_calls_find(calls, call)->peer.id;
+        cluster.no_streams[OTHER_DNS] = true; /* the answer is lost */
+        expect_answer(&cluster, HM_UNREACHABLE, "by way of the control node at");
+        cluster.no_streams[OTHER_DNS] = false;
+        assert_int_equal(commands, i + 1);
+        run_for(&cluster, 3000);
+    }
+    finish(&cluster);
+}
+
 /* A plain host believes the members that anybody tells it. */
 TEST(test_a_host_lends_nobody_its_membership)
 {

@@ -15,6 +15,7 @@
  * once. */
 #define REFUSED_MS      5u
 #define HASTY_TRIES     20u
+#define PICKS_MAX       32u /* random picks of a control node, until one is not the silent one */
 #define FORWARD_MS      5000u
 #define LEAVE_MS        5000u
 #define COMMAND_MS      5000u
@@ -23,6 +24,9 @@
 
 struct hm_outgoing_requests {
     uint64_t seq; /* number of the last request in the log session */
+    /* The last control node by way of which no answer came. It may be cut off from the role. That
+     * question is not sent again, since it may have been done, but later ones go another way. */
+    struct hm_id silent;
 };
 
 static const struct hm_call_hooks *hooks_of(const struct hm_node *node, const struct hm_call *call)
@@ -61,7 +65,13 @@ static bool pick(struct hm_node *node, const struct hm_whom *whom, uint32_t atte
         return true;
     }
     if (whom->by_control) {
-        return hm_trust_pick_control(node, out);
+        bool found;
+        unsigned picks = 0;
+        do {
+            found = hm_trust_pick_control(node, out);
+        } while (found && hm_id_equal(&out->id, &node->outgoing_requests->silent) &&
+                 ++picks < PICKS_MAX);
+        return found;
     }
     if (!hm_id_is_none(&whom->node)) {
         if (hm_id_equal(&whom->node, &node->id)) {
@@ -386,6 +396,9 @@ static void tick_calls(struct hm_node *node)
             continue;
         }
         uint64_t id = call->id;
+        if (hm_call_whom(call)->by_control) {
+            node->outgoing_requests->silent = call->peer.id;
+        }
         if (hooks_of(node, call)->expired) {
             hooks_of(node, call)->expired(node, call);
         }
