@@ -200,12 +200,6 @@ void hm_modules_written(struct hm_node *node, const struct hm_call *call,
     struct hm_module_ctx *ctx = &node->modules[call->user];
     struct hm_reply reply = {
         .status = (enum hm_status)answer->status, .reason = answer->reason, .index = answer->index};
-    if (answer->status == HM_SESSION_EXPIRED) {
-        /* The log's own reason is about sessions, which modules do not have. */
-        reply.reason = hm_bytes_of_text("this node was removed from the cluster meanwhile, so it "
-                                        "is not known whether the change was made: look, and try "
-                                        "again");
-    }
     if (ctx->module->written) {
         ctx->module->written(ctx, answer->call, &reply);
     }

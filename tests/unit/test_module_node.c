@@ -4,6 +4,7 @@
 #include "core/node/catalog/catalog.h"
 #include "core/node/modules.h"
 #include "core/node/shared/module_inside.h"
+#include "core/node/shared/outgoing_requests.h"
 #include "modules/modules.h"
 #include "tests/unit/test.h"
 
@@ -570,10 +571,11 @@ TEST(a_write_of_a_node_that_was_removed)
     start_pair(&pair);
     run_until(&pair, both_are_answered);
     writer.answered = 0;
-    hm_modules_written(pair.nodes[0], &(struct hm_call){.user = 3},
-                       &(struct hm_submitted){.call = writer.numbers[0],
-                                              .status = HM_SESSION_EXPIRED,
-                                              .reason = hm_bytes_of_text("request 7 is old")});
+    writer.numbers[0] = hm_calls_add(&pair.nodes[0]->calls, HM_CALL_WRITE, 3, HM_NEVER)->id;
+    hm_outgoing_on_submitted(pair.nodes[0], NULL,
+                             &HM_MSG(submitted, .call = writer.numbers[0],
+                                     .status = HM_SESSION_EXPIRED,
+                                     .reason = hm_bytes_of_text("request 7 is old")));
     assert_int_equal(writer.answers[0].status, HM_SESSION_EXPIRED);
     assert_non_null(strstr(writer.reason, "this node was removed from the cluster"));
     finish(&pair);

@@ -718,6 +718,23 @@ TEST(test_a_repeated_command_goes_by_another_control_node)
     finish(&cluster);
 }
 
+/* The host has not heard of either when it sends the request. */
+TEST(test_a_request_from_before_a_return_says_why_it_ends)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    cluster.no_streams[OTHER] = cluster.no_datagrams[OTHER] = true;
+    revoke_node(&cluster, OTHER);
+    tell(&cluster, leader_of(&cluster),
+         &HM_MSG(key_command, .what = HM_KEYS_REVOKE, .undo = true,
+                 .name = cluster.configs[OTHER].name, .timeout_ms = 5000));
+    expect_answer(&cluster, HM_OK, "");
+    tell(&cluster, OTHER, &HM_MSG(emit, .name = hm_bytes_of_text("on"), .timeout_ms = 20000));
+    cluster.no_streams[OTHER] = cluster.no_datagrams[OTHER] = false;
+    expect_answer(&cluster, HM_SESSION_EXPIRED, "this node was removed from the cluster");
+    finish(&cluster);
+}
+
 /* A plain host believes the members that anybody tells it. */
 TEST(test_a_host_lends_nobody_its_membership)
 {

@@ -248,8 +248,14 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_peer *from,
         }
         return;
     }
+    struct hm_submitted told = *answer;
+    if (told.status == HM_SESSION_EXPIRED) { /* commands and modules know nothing of sessions */
+        told.reason = hm_bytes_of_text(
+            "this node was removed from the cluster meanwhile, or made many later requests, so it "
+            "is not known whether the change was made: look, and try again");
+    }
     hm_calls_take(&node->calls, call);
-    hooks->submitted(node, call, answer);
+    hooks->submitted(node, call, &told);
     hm_call_free(call);
 }
 
