@@ -36,7 +36,11 @@ static void pass_on(struct hm_module_ctx *ctx, struct hm_vip_request *request)
     ask.node = search.id;
     request->rank = host->size || !next.first.size ? 0 : standing.rank;
     ask.timeout_ms = request->rank ? HM_VIP_NEXT_MS : 0;
-    if (host->size ? !standing.passes : !standing.first.size) {
+    if (host->size && standing.is_outside) {
+        hm_vip_tell(ctx, &request->token, HM_DENIED, "",
+                    "the nginx of that host is no member: `hivemind allow` on a control node shows "
+                    "whether it waits for that");
+    } else if (host->size ? !standing.passes : !standing.first.size) {
         hm_vip_tell(ctx, &request->token, HM_DENIED, "",
                     "%s service %s%s; `hivemind role list` and `hivemind services` show who has "
                     "what",

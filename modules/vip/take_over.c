@@ -37,7 +37,10 @@ static void see_fitness(void *context, const struct hm_module_instance *instance
 static void see_instance(void *context, const struct hm_module_instance *instance)
 {
     struct hm_vip_standing *standing = context;
-    if (standing->fitness && fitness_of(standing->ctx, instance->addr) < standing->fitness) {
+    unsigned fitness = standing->fitness ? fitness_of(standing->ctx, instance->addr) : 0;
+    if (fitness < standing->fitness) {
+        standing->is_outside |= standing->fitness & ~fitness & HM_VIP_IS_MEMBER &&
+                                hm_name_equal_nocase(instance->host, standing->host);
         return;
     }
     const struct hm_vips *vips = hm_module_state(standing->ctx);

@@ -161,6 +161,7 @@ struct hm_vip_standing {
     const struct hm_name *host;
     bool passes;          /* `host` can have the VIP, */
     bool is_suspect;      /* and its machine may be gone, or keep the VIP without the role */
+    bool is_outside;      /* `host` is left out, as its nginx is no member */
     unsigned before;      /* hosts that can, and come before it */
     uint64_t below;       /* a rank: suspected hosts have the lower ones, and `host` the lowest */
     struct hm_name first; /* of those that can and have a lower rank; empty: there is none */

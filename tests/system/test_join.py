@@ -365,6 +365,21 @@ def test_nginx_comes_later():
         assert r"corp\.test" in second.run("nginx -T").stdout
 
 
+def test_no_vip_for_an_nginx_that_waits():
+    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
+        install(first, "nginx")
+        install(second, "nginx")
+        first.run("hivemind init --roles control,dns,host,nginx,vip; hivemind allow --all vip; hivemind vip add 10.9.0.100 --service nginx-sites")
+        second.run("hivemind join --role host " + first.run("hivemind token create").stdout)
+        second.run("hivemind role add vip")
+        assert "hivemind allow m2-nginx nginx" in second.run("hivemind init --roles nginx", check=False, timeout=30).stderr
+        until("it passes its check", lambda: re.search("m2 .*passing", first.run("hivemind services nginx-sites").stdout))
+        said = first.run("hivemind vip move 10.9.0.100 m2", check=False).stderr
+        assert "the nginx of that host is no member" in said and "`hivemind allow`" in said, said
+        first.run("hivemind allow m2-nginx nginx")
+        until("it moves", lambda: first.run("hivemind vip move 10.9.0.100 m2", check=False).returncode == 0)
+
+
 def voters(host):
     told = json.loads(host.run("hivemind control status --format json", check=False).stdout or "{}")
     return sorted(node["addr"].split(":")[0] for node in told.get("nodes", []) if node["votes"])
