@@ -50,6 +50,31 @@ def test_roles_wait():
         until("it waits again", lambda: "hivemind allow h2 store" in said(other))
 
 
+def test_doctor_names_who_waits():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        c2 = cluster.admit("c2", "control")
+
+        def told(node):
+            return " ".join(hivemind("doctor", "-c", node.file).stdout.split())
+
+        assert "hivemind allow" not in told(c1)
+        cluster.node("control", "host").start()
+        until("it is named", lambda: "wait for `hivemind allow`: control;" in told(c2))
+        assert "let another machine join" in told(c2)
+        c3 = cluster.node("c3", "control").start()
+        until("it is named", lambda: "c3" in told(c1))
+        assert "let another machine join" not in told(c1), told(c1)
+
+        allow_what_it_says(c1, c3)
+        until("all vote", lambda: len(voters(c1)) == 3)
+        done(c3, "leave")
+        until("two vote", lambda: "only 2 voters, and when one fails nothing is committed: let another machine join" in told(c1))
+        cluster.node("c4", "control").start()
+        until("it is named", lambda: "nothing is committed: allow the waiting c4, which" in told(c1))
+        assert "token create" not in told(c1), told(c1)
+
+
 def test_misspelt_roles():
     with Secure() as cluster:
         c1 = cluster.found()

@@ -1,13 +1,16 @@
 /* Checks of the node's membership and of the control plane. */
+#include "core/base/words.h"
 #include "core/cli/doctor/doctor.h"
 #include "core/cli/setup.h"
 #include "core/node/control/restore.h"
+#include "core/wire/limits.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
+#define NAMES_BYTES 200u /* a list of names in a finding ends after so many */
 #define UPGRADE \
     "apt-get install --only-upgrade '*hivemind*'; hivemind doctor  # says what to restart"
 
@@ -203,6 +206,31 @@ static int compare_keys(const void *a, const void *b)
     return hm_id_compare(&first, &second);
 }
 
+/* Appends the names of the first nodes that wait for `hivemind allow`, with `role` unless that is
+ * NULL. False: none waits, or this is not root on a control node that has a quorum. */
+static bool find_waiting(struct hm_doctor *doctor, const char *role, struct hm_buf *names)
+{
+    struct hm_message list;
+    bool told =
+        is_fact(doctor, "secure", "yes") && doctor->has_control &&
+        doctor->control.status == HM_OK &&
+        hm_doctor_ask(doctor, &HM_MSG(key_command, .what = HM_KEYS_LIST), HM_MSG_answer, &list);
+    struct hm_bytes rest = told ? list.answer.data : (struct hm_bytes){0}, line;
+    /* The lines are "hivemind allow NAME ROLE.. # remark". */
+    while (names->size < NAMES_BYTES && hm_text_line(&rest, &line)) {
+        if (hm_text_is(hm_text_word(&line), "hivemind") &&
+            hm_text_is(hm_text_word(&line), "allow")) {
+            struct hm_bytes name = hm_text_word(&line), word = name;
+            while (role && (word = hm_text_word(&line)).size && !hm_text_is(word, role)) {
+            }
+            if (word.size) {
+                hm_buf_printf(names, "%s%.*s", names->size ? ", " : "", HM_TEXT(name));
+            }
+        }
+    }
+    return names->size > 0;
+}
+
 /* On control nodes alone, where the commands work that it names. */
 void hm_check_node_keys(struct hm_doctor *doctor)
 {
@@ -215,6 +243,12 @@ void hm_check_node_keys(struct hm_doctor *doctor)
     if (is_fact(doctor, "secure", "no")) {
         hm_doctor_note(doctor, "the cluster is open: whoever has the cluster key joins, with any "
                                "name and role; `hivemind control secure` tells what ends that");
+    } else if (find_waiting(doctor, NULL, &names)) {
+        hm_doctor_note(doctor,
+                       "these wait for `hivemind allow`: %s; without arguments it prints the "
+                       "commands. Anybody with the cluster key can wait: allow only your own",
+                       hm_buf_text(&names));
+        hm_buf_clear(&names);
     }
     struct hm_member_view *all = reply.members_reply.members;
     size_t count = reply.members_reply.members_count;
@@ -244,18 +278,27 @@ static void check_voter_count(struct hm_doctor *doctor)
     bool quorum = doctor->has_control && doctor->control.status == HM_OK;
     size_t count = quorum ? doctor->control.nodes_count : 0;
     size_t voting = HM_SUM(doctor->control.nodes, count, node, node->voting);
+    HM_LOCAL(hm_buf, third);
+    bool waits = count == 2 && find_waiting(doctor, "control", &third);
+    const char *advice = waits ? "allow the waiting " : "let another machine join";
     if (voting == 1 && count == 1) {
         hm_doctor_note(doctor,
                        "%s is the only control node: while it is away nothing is committed; with "
                        "three control nodes one may fail",
                        doctor->control.nodes[0].name.text);
     } else if (voting == 1 && count == 2) { /* two machines are all that some people own */
-        hm_doctor_note(doctor, "only 1 of the 2 control nodes votes, and when it fails nothing is "
-                               "committed: let another machine join, and all three vote");
+        hm_doctor_note(doctor,
+                       "only 1 of the 2 control nodes votes, and when it fails nothing is "
+                       "committed: %s%s, and all three vote",
+                       advice, hm_buf_text(&third));
     } else if (voting == 2 && count == 2) {
-        hm_doctor_find(doctor, "there are only 2 voters, and when one fails nothing is committed: "
-                               "let another machine join, which becomes the third");
-        hm_doctor_fix(doctor, "hivemind token create  # for `hivemind join` on that machine");
+        hm_doctor_find(doctor,
+                       "there are only 2 voters, and when one fails nothing is committed: "
+                       "%s%s, which becomes the third",
+                       advice, hm_buf_text(&third));
+        hm_doctor_fix(
+            doctor, waits ? "hivemind allow  # prints the command; run that if the machine is yours"
+                          : "hivemind token create  # for `hivemind join` on that machine");
     }
 }
 
