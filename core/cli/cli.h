@@ -24,6 +24,9 @@ struct hm_options {
 /* A child parser for argp. Its input is a struct hm_options. */
 extern const struct argp hm_options_argp;
 
+/* Can a node of this machine have the role? If not, `hint` may get "; did you mean ..?". */
+bool hm_role_is_known(const char *word, struct hm_buf *hint);
+
 /* Parse the value of an option or argument. `what` names it in the message. A bad value ends the
  * program with a usage error. */
 uint64_t hm_option_number(struct argp_state *state, const char *text, const char *what,

@@ -60,25 +60,35 @@ static bool is_waited_for(struct hm_client *client, const char *role)
            memmem(list.answer.data.data, list.answer.data.size, word.data, word.size);
 }
 
+bool hm_role_is_known(const char *word, struct hm_buf *hint)
+{
+    const char *near = NULL;
+    HM_LOCAL(hm_loader, loader);
+    hm_loader_add_defaults(&loader);
+    HM_AUTO(hm_module_names_fini) struct hm_module_names known = hm_loader_names(&loader);
+    HM_EACH(without_module, HM_COUNT(without_module), name) {
+        HM_APPEND(known.items, known.count) = hm_copy_text(*name);
+    }
+    HM_EACH(known.items, known.count, name) {
+        near = hm_conf_nearer(word, near, *name);
+    }
+    if (near) {
+        hm_buf_printf(hint, "; did you mean '%s'?", near);
+    }
+    return near && strcmp(word, near) == 0;
+}
+
 /* Refuses a role that is probably misspelt. */
 static int run_allow(struct hm_given *given)
 {
     const struct roles *own = given->own;
-    HM_LOCAL(hm_loader, loader);
-    hm_loader_add_defaults(&loader);
-    HM_AUTO(hm_module_names_fini) struct hm_module_names known = hm_loader_names(&loader);
-    HM_EACH(without_module, HM_COUNT(without_module), word) {
-        HM_APPEND(known.items, known.count) = hm_copy_text(*word);
-    }
     HM_EACH(own->items, hm_given_option(given, KEY_FORCE) ? 0 : own->command.roles_count, role) {
-        const char *word = role->name.text, *near = NULL;
-        HM_EACH(known.items, known.count, name) {
-            near = hm_conf_nearer(word, near, *name);
-        }
-        if ((!near || strcmp(word, near) != 0) && !is_waited_for(&given->client, word)) {
+        HM_LOCAL(hm_buf, hint);
+        const char *word = role->name.text;
+        if (!hm_role_is_known(word, &hint) && !is_waited_for(&given->client, word)) {
             hm_complain("no module here has role %s, and no node waits for it; `--force` takes it "
-                        "all the same%s%s%s",
-                        word, near ? "; did you mean '" : "", near ? near : "", near ? "'?" : "");
+                        "all the same%s",
+                        word, hm_buf_text(&hint));
             return EXIT_USAGE;
         }
     }

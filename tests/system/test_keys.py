@@ -84,6 +84,9 @@ def test_misspelt_roles():
         assert "--force" in refused(c1, "allow", "h1", "billing")
         done(c1, "allow", "--all", "autoscaler", "dns", "lite", "nginx", "state")
         done(c1, "allow", "--all", "--force", "billing")
+        made = c1.ask("token create", "--roles", "host,stroe")  # the new machine may have more modules
+        assert made.returncode == 0 and "did you mean 'store'?" in made.stderr, made
+        assert "no module" not in c1.ask("token create", "--roles", "control,dns,host,nginx").stderr
 
         # A copy of the program finds no modules, and takes the role that a node waits for.
         bare = [shutil.copy(BUILD / "bin/hivemind", cluster.dir), "allow", "--socket", c1.socket, "h2", "store"]
