@@ -189,9 +189,9 @@ static int find_roles(struct hm_given *given, const char *name, struct hm_token_
     return code;
 }
 
-/* Prints the command that announces a service, for a root shell, although another host wrote the
+/* Appends the command that announces a service, for a root shell, although another host wrote the
  * service. A check stays a tag, since `--check` would take the path of a program for a command. */
-static void print_announce(const struct hm_service *service)
+static void put_announce(const struct hm_service *service, struct hm_buf *lines)
 {
     HM_LOCAL(hm_buf, line);
     char text[HM_TAG_BYTES_MAX + 1];
@@ -214,14 +214,15 @@ static void print_announce(const struct hm_service *service)
         hm_text_put_word(&line, text);
     }
     hm_utf8_make_plain(line.data, line.size);
-    fprintf(stderr, "%s%s\n", hm_buf_text(&line),
-            lacks_check ? "  # its check stood in a file: add --check" : "");
+    hm_buf_printf(lines, "%s%s\n", hm_buf_text(&line),
+                  lacks_check ? "  # its check stood in a file: add --check" : "");
 }
 
 /* A successor has no programs yet, so people announce its services when those run. */
 static void tell_services(struct hm_given *given, const char *name)
 {
     HM_LOCAL(hm_buf, bytes);
+    HM_LOCAL(hm_buf, lines);
     HM_LOCAL(hm_arena, arena);
     struct hm_message config;
     if (read_events(given, name, &bytes) != EXIT_OK ||
@@ -229,13 +230,15 @@ static void tell_services(struct hm_given *given, const char *name)
         hm_complain("the cluster's events do not tell any more what %s announced", name);
         return;
     }
-    hm_complain("on the new machine, once its programs run, announce what %s did, if anything:",
-                name);
     HM_EACH(config.host_config.services, config.host_config.services_count, service) {
         /* `join` writes the service of nginx. */
         if (hm_name_is_service(&service->name) && !hm_name_is(&service->name, HM_SITES_SERVICE)) {
-            print_announce(service);
+            put_announce(service, &lines);
         }
+    }
+    if (lines.size) {
+        hm_complain("on the new machine, once its programs run, announce what %s did:", name);
+        fputs(hm_buf_text(&lines), stderr);
     }
 }
 

@@ -250,7 +250,7 @@ def test_like_tells_the_services():
         words = subprocess.run(["sh", "-c", "printf '%s\\n' " + lines[1]], capture_output=True, text=True, check=True).stdout.splitlines()
         tags[-1] = "turned ??? round"
         assert words == ["hivemind", "announce", "shop", "8080", "--weight=3", "--vhost=*.shop.example", *(f"--tag={tag}" for tag in tags)], words
-        assert "do not tell" not in control.ask("token create", "--like", "h2").stderr, "it is known to have nothing"
+        assert "announce" not in control.ask("token create", "--like", "h2").stderr, "it is known to have nothing"
         successor.ask(*shlex.split(lines[1])[1:])
         until("the successor has the same", lambda: lines[1] in control.ask("token create", "--like", "h2").stderr)
         assert "announce" not in control.ask("token create", "--like", "c1").stderr, "it has no role host"
