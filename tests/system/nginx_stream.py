@@ -21,7 +21,9 @@ from nginx import (CONFIG, DEADLINE_S, MODULE, Nginx, TlsServer, alive, endpoint
 STREAM = os.path.abspath(sys.argv[2])
 NGINX_STREAM = "/usr/lib/nginx/modules/ngx_stream_module.so"
 LOAD = f"load_module {NGINX_STREAM}; load_module %(module)s; load_module {STREAM};"
-DOORS = "plain", "closing", "limited", "clock", "named", "tls", "udp"
+DOORS = "plain", "closing", "limited", "clock", "named", "tls", "udp", "syslog"
+MANUAL = (pathlib.Path(__file__).resolve().parents[2] / "docs/NGINX.md").read_text()
+SYSLOG = re.search(r"listen 514 udp; proxy_pass syslog;(.*?)}", MANUAL)[1]
 # One worker, so that all sessions are looked after at the same moment.
 BOTH = CONFIG.replace("load_module %(module)s;", LOAD).replace("worker_processes 2", "worker_processes 1").replace(
     "upstream zoned", """upstream plain { hivemind service=db; } upstream closing { hivemind service=db close=failing; }
@@ -42,6 +44,7 @@ stream {
     server { listen 127.0.0.1:%(named)d; proxy_pass named; ssl_preread on; }
     server { listen 127.0.0.1:%(tls)d; proxy_pass plain; proxy_ssl on; }
     server { listen 127.0.0.1:%(udp)d udp; proxy_pass closing; }
+    server { listen 127.0.0.1:%(syslog)d udp; proxy_pass plain; """ + SYSLOG + """ }
 }
 """
 
@@ -184,6 +187,19 @@ def test_udp(nginx, one, two):
     until("a client that never pauses comes to the other one", moved)
 
 
+def test_syslog(nginx, one, two):
+    """The manual's server, for senders that take a new port for each line, as `logger` does."""
+    port, = free_ports(1)
+    nginx.feed(db(port))
+    with socket.socket(type=socket.SOCK_DGRAM) as collector:
+        collector.bind(("127.0.0.1", port))
+        collector.settimeout(DEADLINE_S)
+        for line in range(int(re.search(r"worker_connections (\d+)", BOTH)[1])):
+            with socket.socket(type=socket.SOCK_DGRAM) as sender:
+                sender.sendto(b"%d" % line, ("127.0.0.1", nginx.values["syslog"]))
+            expect(collector.recv(100), b"%d" % line)
+
+
 def ask_by_name(nginx, name, source="127.0.0.1"):
     """What the instance behind nginx has heard as the name in the handshake; None: nginx has closed the connection."""
     with contextlib.suppress(ssl.SSLError, ConnectionError), ssl._create_unverified_context().wrap_socket(
@@ -267,7 +283,7 @@ def main():
         nginx.write(BOTH)
         try:
             nginx.start()
-            for test in test_tcp, test_udp, test_tls, test_close:
+            for test in test_tcp, test_udp, test_syslog, test_tls, test_close:
                 test(nginx, *servers)
                 print("ok", test.__name__[5:], flush=True)
             assert "[alert]" not in nginx.log()
