@@ -223,8 +223,9 @@ uint64_t hm_balance_cookie(const struct hm_table_endpoint *endpoint)
 /* Chooses the endpoint that has the request's session, also while it drains or its host is
  * suspected. Failures of other requests count only if it took no connection: one broken page must
  * not end all sessions. Where no endpoint has the cookie's address, a passing one with its host and
- * port does. */
-static bool choose_by_cookie(struct choice *choice)
+ * port does. One that fails its check, or that only the brake keeps, is chosen as a `last_resort`.
+ */
+static bool choose_by_cookie(struct choice *choice, bool last_resort)
 {
     uint64_t cookie = choice->target->cookie;
     struct hm_table_endpoint endpoint;
@@ -235,7 +236,8 @@ static bool choose_by_cookie(struct choice *choice)
         is_exact = difference == 0;
         if (is_exact || (difference >> 16 == 0 && endpoint.state == HM_TABLE_PASSING)) {
             choice->endpoint = endpoint;
-            found = !endpoint.failing && !endpoint.removed && !is_out(choice, &endpoint);
+            found = (last_resort || !(endpoint.failing || endpoint.removed)) &&
+                    !is_out(choice, &endpoint);
         }
     }
     choice->worst = ALIVE;
@@ -277,9 +279,10 @@ static bool choose_endpoint(struct choice *choice)
     choice->worst = ALIVE;
     choice->others = false;
     bool is_routed = choice->target->router.counts;
-    if ((choice->target->cookie && choose_by_cookie(choice)) || choose_answered(choice) ||
+    if ((choice->target->cookie && choose_by_cookie(choice, false)) || choose_answered(choice) ||
         (is_routed ? choose_by_score(choice, HM_TABLE_PASSING) : choose_by_draws(choice)) ||
         choose_in_turn(choice, HM_TABLE_PASSING) || choose_before_suspects(choice) ||
+        (choice->target->cookie && choose_by_cookie(choice, true)) ||
         (is_routed && choose_by_score(choice, HM_TABLE_SUSPECT)) ||
         choose_in_turn(choice, HM_TABLE_SUSPECT)) {
         choice->others = has_others(choice);

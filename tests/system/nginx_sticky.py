@@ -92,8 +92,10 @@ def test_states(nginx, ports):
         stay(visitors, state)
         feed(nginx, ports)
         stay(visitors, f"after {state}")
-    feed(nginx, ports, "draining", "draining")
-    stay(visitors, "all drain")
+    visitors += crowd(nginx, ports) + crowd(nginx, ports, path="/")
+    for states in ("failing", "failing"), ("braked", "braked"), ("failing", "suspect"), ("draining", "draining"):
+        feed(nginx, ports, *states)
+        stay(visitors, f"none passes: {states}")
     for cookie in None, "srv=1":
         stranger = Visitor(nginx, cookie=cookie)
         expect((stranger.home, stranger.told), (502, None))
@@ -119,6 +121,9 @@ def test_failures(nginx):
     third.home = third.ask()
     stay([third], "its instance refuses connections")
     expect(third.home, ports[1])
+    ports.append(start_backend())
+    feed(nginx, ports, "passing", "failing")
+    stay([third] * 10, "the only one that passes refuses connections")
 
 
 def test_addresses(nginx):
