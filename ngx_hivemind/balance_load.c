@@ -348,7 +348,8 @@ enum hm_balance_standing hm_balance_standing(const struct hm_table *table,
         struct hm_table_endpoint endpoint;
         bool there = hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&target->service)) &&
                      hm_table_find(&reading, &key, &route) &&
-                     hm_route_find(&route, addr, &endpoint);
+                     hm_route_find(&route, addr, &endpoint) &&
+                     hm_endpoint_serves(&endpoint, target->site);
         if (hm_table_end(&reading)) {
             return !there             ? HM_BALANCE_GONE
                    : endpoint.removed ? HM_BALANCE_BRAKED

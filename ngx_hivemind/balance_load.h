@@ -78,7 +78,7 @@ enum hm_balance_standing {
     HM_BALANCE_GOOD,    /* also while it drains, or its host is only suspected */
     HM_BALANCE_FAILING, /* its check fails, or nothing listens on its port */
     HM_BALANCE_BRAKED,  /* its host was removed, and only the removal brake keeps it */
-    HM_BALANCE_GONE,    /* the service does not have it any more */
+    HM_BALANCE_GONE,    /* the service, or the target's site, does not have it any more */
 };
 
 enum hm_balance_standing hm_balance_standing(const struct hm_table *table,

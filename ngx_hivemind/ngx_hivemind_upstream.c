@@ -244,13 +244,26 @@ static bool is_silent(struct ngx_hivemind_peer *peer, ngx_connection_t *connecti
            (info.tcpi_retransmits >= SILENT_RETRANSMITS || info.tcpi_probes >= SILENT_PROBES);
 }
 
+/* What a request like this one would be for now: its site may have gone to another service. */
+static struct hm_balance_target current_target(const struct ngx_hivemind_peer *peer)
+{
+    struct hm_balance_target target = peer->target;
+    struct hm_bytes host = {peer->value.data, peer->value.len};
+    if (peer->conf->by_vhost &&
+        hm_balance_find_vhost(&ngx_hivemind_table, HM_ROUTE_VHOST, host, &target.service,
+                              &target.site) == HM_NOT_FOUND) {
+        target.service = (struct hm_name){0};
+    }
+    return target;
+}
+
 /* True if close=failing ends the try. New requests go to failing endpoints while none passes, as a
  * check may be wrong everywhere: those under way stay there for as long. */
 static bool is_taken_out(const struct ngx_hivemind_peer *peer)
 {
     return peer->standing == HM_BALANCE_GONE ||
            (peer->standing != HM_BALANCE_GOOD &&
-            hm_balance_has_passing(&ngx_hivemind_balance, &ngx_hivemind_table, peer->target,
+            hm_balance_has_passing(&ngx_hivemind_balance, &ngx_hivemind_table, current_target(peer),
                                    ngx_current_msec));
 }
 
@@ -263,8 +276,9 @@ void ngx_hivemind_look_after(struct ngx_hivemind_peer *peer, bool is_connected, 
         hm_balance_late(&ngx_hivemind_balance, &peer->target, &peer->tries, ngx_current_msec);
     }
     if (peer->generation != table.generation) {
+        const struct hm_balance_target target = current_target(peer);
         peer->generation = table.generation;
-        peer->standing = hm_balance_standing(&ngx_hivemind_table, &peer->target,
+        peer->standing = hm_balance_standing(&ngx_hivemind_table, &target,
                                              &peer->tries.tried[peer->tries.count - 1]);
     }
     if (connection == NULL || !table.current) {

@@ -21,7 +21,7 @@ from nginx import (CONFIG, DEADLINE_S, MODULE, Nginx, TlsServer, alive, endpoint
 STREAM = os.path.abspath(sys.argv[2])
 NGINX_STREAM = "/usr/lib/nginx/modules/ngx_stream_module.so"
 LOAD = f"load_module {NGINX_STREAM}; load_module %(module)s; load_module {STREAM};"
-DOORS = "plain", "closing", "limited", "clock", "named", "tls", "udp", "syslog"
+DOORS = "plain", "closing", "limited", "clock", "named", "tls", "udp", "site", "syslog"
 MANUAL = (pathlib.Path(__file__).resolve().parents[2] / "docs/NGINX.md").read_text()
 SYSLOG = re.search(r"listen 514 udp; proxy_pass syslog;(.*?)}", MANUAL)[1]
 # One worker, so that all sessions are looked after at the same moment.
@@ -44,6 +44,8 @@ stream {
     server { listen 127.0.0.1:%(named)d; proxy_pass named; ssl_preread on; }
     server { listen 127.0.0.1:%(tls)d; proxy_pass plain; proxy_ssl on; }
     server { listen 127.0.0.1:%(udp)d udp; proxy_pass closing; }
+    upstream site { hivemind vhost=mq.example close=failing; }
+    server { listen 127.0.0.1:%(site)d; proxy_pass site; }
     server { listen 127.0.0.1:%(syslog)d udp; proxy_pass plain; """ + SYSLOG + """ }
 }
 """
@@ -258,6 +260,16 @@ def test_close(nginx, one, two):
         closing, plain = begin()
     said = f'has taken 127.0.0.1:{one.port} out of service "db": close=failing ends the connection [a-z ]*, client'
     expect(len(re.findall(said, nginx.log())), 3 * 6, "each at once, also those with a rate limit")
+    # With vhost= sessions follow the name, although their instance lives on.
+    both = db(one.port), endpoint(one.port, "renamed"), endpoint(two.port, "new")
+    for last in ["vhost mq.example new"], []:
+        nginx.feed(*both, "vhost mq.example db")
+        named = Session(nginx, "site")
+        expect(named.port(), one.port)
+        change(*both, "vhost mq.example renamed")
+        expect(named.ask(), one.port, "the name still leads there")
+        nginx.feed(*both, *last)
+        until(f"the name has left the instance: {last}", lambda: not named.is_open())
     asked = one.asked
     poll = Session(nginx, f"/closing/events/poll/{one.port}")
     until("it waits", lambda: one.asked > asked)

@@ -383,6 +383,21 @@ TEST(knows_what_was_removed, set_up, tear_down)
     }
 }
 
+TEST(who_lost_the_site_is_gone, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    const uint32_t site = 7;
+    const struct hm_table_endpoint endpoint = {.addr = {.family = 4, .ip = {10}, .port = 80},
+                                               .sites = {(const uint8_t *)&site, sizeof site}};
+    struct hm_draft draft = {0};
+    hm_draft_add(&draft, &endpoint);
+    assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
+    for (fixture->target.site = site; fixture->target.site <= site + 1; fixture->target.site++) {
+        assert_int_equal(hm_balance_standing(&fixture->table, &fixture->target, &endpoint.addr),
+                         fixture->target.site == site ? HM_BALANCE_GOOD : HM_BALANCE_GONE);
+    }
+}
+
 /* Two instances restart one after the other: the second one is down when the first one, which
  * is believed dead, has just started again. */
 TEST(who_refused_before_is_asked_again, set_up, tear_down)
