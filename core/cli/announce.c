@@ -229,6 +229,12 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
         argp_error(state, "--redirect needs --vhost: the site that visitors are led to, which is "
                           "the first one and no wildcard");
     }
+    HM_EACH(own->vhosts + sites, own->redirects, redirect) {
+        if (HM_FIND(own->vhosts, sites, site, hm_bytes_equal(site->name, redirect->name))) {
+            argp_error(state, "--redirect %.*s is a --vhost, too: a name is served or redirected",
+                       HM_TEXT(redirect->name));
+        }
+    }
     if (hm_given_option(given, KEY_INSIDE) && sites == 0) {
         argp_error(state, "--inside needs --vhost: it closes sites at nginx, and not the port");
     }
@@ -348,8 +354,10 @@ static bool warn_unserved(const struct hm_instance_view *before, const struct hm
                     "both names with --vhost until then");
     }
     for (uint32_t i = 0; before && now && i < before->vhosts_count; i++) {
-        if (!has_site(now, before->vhosts[i].name)) {
-            hm_buf_printf(&lost, " --vhost %.*s", HM_TEXT(before->vhosts[i].name));
+        struct hm_bytes name = before->vhosts[i].name;
+        if (!has_site(now, name)) {
+            bool redirects = i > 0 && hm_tags_redirect(before->tags, before->tags_count, name);
+            hm_buf_printf(&lost, " --%s %.*s", redirects ? "redirect" : "vhost", HM_TEXT(name));
         }
     }
     if (lost.size) {

@@ -169,6 +169,7 @@ def test_redirect():
         shop, other = start_application("shop"), start_application("other")
         for wrong in (), ("--vhost", f"*.{SHOP}"):
             assert "--redirect needs --vhost" in announce(one, "shop", shop, "--redirect", WWW, *wrong, code=2)
+        assert "is a --vhost, too" in announce(one, "shop", shop, "--redirect", WWW.upper(), "--vhost", SHOP, "--vhost", WWW, code=2)
         announce(one, "shop", shop, "--redirect", WWW, "--vhost", SHOP, "--redirect", "Old.example", "--vhost", "second.example")
         sites.answer(f"308 http://{SHOP}/a%20b?c=%0d", WWW, "/a%20b?c=%0d")
         assert sites.proxies[0].headers["Cache-Control"] == "max-age=3600"
@@ -183,6 +184,7 @@ def test_redirect():
         sites.answer("308 http://main.example/", "dot.example")
         turned = "dot", other, "--vhost", "dot.example", "--redirect", "main.example"
         assert "in a circle" in announce(two, *turned) and "in a circle" not in announce(two, *turned)
+        assert "with --vhost dot.example --redirect main.example as well" in announce(two, "dot", other)
 
         # Machines that disagree, while the redirect is turned round.
         for option in "--vhost", "--redirect":
