@@ -223,7 +223,7 @@ uint64_t hm_balance_cookie(const struct hm_table_endpoint *endpoint)
 /* Chooses the endpoint that has the request's session, also while it drains or its host is
  * suspected. Failures of other requests count only if it took no connection: one broken page must
  * not end all sessions. Where no endpoint has the cookie's address, a passing one with its host and
- * port does. One that fails its check, or that only the brake keeps, is chosen as a `last_resort`.
+ * port does. A suspect that fails its check, or that only the brake keeps, is a `last_resort`.
  */
 static bool choose_by_cookie(struct choice *choice, bool last_resort)
 {
@@ -236,7 +236,8 @@ static bool choose_by_cookie(struct choice *choice, bool last_resort)
         is_exact = difference == 0;
         if (is_exact || (difference >> 16 == 0 && endpoint.state == HM_TABLE_PASSING)) {
             choice->endpoint = endpoint;
-            found = (last_resort || !(endpoint.failing || endpoint.removed)) &&
+            bool is_good = !endpoint.failing && !endpoint.removed;
+            found = (is_good || (last_resort && endpoint.state == HM_TABLE_SUSPECT)) &&
                     !is_out(choice, &endpoint);
         }
     }
