@@ -196,6 +196,9 @@ static void put_announce(const struct hm_service *service, struct hm_buf *lines)
     HM_LOCAL(hm_buf, line);
     char text[HM_TAG_BYTES_MAX + 1];
     bool lacks_check = service->checked;
+    if (!hm_name_is_service(&service->name) || hm_name_is(&service->name, HM_SITES_SERVICE)) {
+        return; /* `join` writes the service of nginx */
+    }
     hm_buf_printf(&line, "  hivemind announce %s %u", service->name.text, service->port);
     if (service->weight / HM_SHOW_WEIGHT_UNIT > 1) {
         hm_buf_printf(&line, " --weight=%u", service->weight / HM_SHOW_WEIGHT_UNIT);
@@ -214,8 +217,38 @@ static void put_announce(const struct hm_service *service, struct hm_buf *lines)
         hm_text_put_word(&line, text);
     }
     hm_utf8_make_plain(line.data, line.size);
-    hm_buf_printf(lines, "%s%s\n", hm_buf_text(&line),
-                  lacks_check ? "  # its check stood in a file: add --check" : "");
+    struct hm_addr address = hm_tags_address(service->tags, service->tags_count);
+    hm_buf_printf(&line, "%s%s%s\n",
+                  lacks_check ? "  # its check stood in a file: add --check" : "",
+                  hm_addr_is_none(&address) ? "" : "  # is own-address still right?",
+                  service->draining ? "  # it was drained, or not ready" : "");
+    if (!strstr(hm_buf_text(lines), hm_buf_text(&line))) { /* the state has it for each address */
+        hm_buf_append(lines, line.data, line.size);
+    }
+}
+
+/* Appends the commands for the instances that a member has in the state. */
+static void put_instances(struct hm_given *given, const struct hm_id *host, struct hm_buf *lines)
+{
+    struct hm_message reply;
+    if (hm_client_ask(&given->client, &HM_MSG(instances_query), 0, HM_MSG_instances_reply,
+                      &reply) != EXIT_OK) {
+        return;
+    }
+    HM_EACH(reply.instances_reply.instances, reply.instances_reply.instances_count, one) {
+        const struct hm_service service = {
+            one->service,
+            one->addr.port,
+            one->weight,
+            .tags = one->tags,
+            .tags_count = one->tags_count,
+            .vhosts = one->vhosts,
+            .vhosts_count = one->vhosts_count,
+            .draining = hm_bytes_begin(one->reason, hm_bytes_of_text("draining"))};
+        if (hm_id_equal(&one->host_id, host)) {
+            put_announce(&service, lines);
+        }
+    }
 }
 
 /* A successor has no programs yet, so people announce its services when those run. */
@@ -225,16 +258,18 @@ static void tell_services(struct hm_given *given, const char *name)
     HM_LOCAL(hm_buf, lines);
     HM_LOCAL(hm_arena, arena);
     struct hm_message config;
-    if (read_events(given, name, &bytes) != EXIT_OK ||
-        hm_message_decode_only(hm_buf_view(&bytes), HM_MSG_host_config, &arena, &config) != HM_OK) {
-        hm_complain("the cluster's events do not tell any more what %s announced", name);
-        return;
-    }
-    HM_EACH(config.host_config.services, config.host_config.services_count, service) {
-        /* `join` writes the service of nginx. */
-        if (hm_name_is_service(&service->name) && !hm_name_is(&service->name, HM_SITES_SERVICE)) {
+    /* A config in the events is the newest one, and tells which services have a check in a file. */
+    if (read_events(given, name, &bytes) == EXIT_OK &&
+        hm_message_decode_only(hm_buf_view(&bytes), HM_MSG_host_config, &arena, &config) == HM_OK) {
+        HM_EACH(config.host_config.services, config.host_config.services_count, service) {
             put_announce(service, &lines);
         }
+    } else {
+        put_instances(given, &((struct hm_token_wish *)given->own)->like, &lines);
+        hm_complain(lines.size
+                        ? "%s may have checks in its files, which the lines below lack"
+                        : "the cluster does not know any more what %s announced, if anything",
+                    name);
     }
     if (lines.size) {
         hm_complain("on the new machine, once its programs run, announce what %s did:", name);

@@ -256,5 +256,36 @@ def test_like_tells_the_services():
         assert "announce" not in control.ask("token create", "--like", "c1").stderr, "it has no role host"
 
 
+def test_like_a_machine_that_ran_quietly():
+    """The events of a machine are gone when others have changed enough. A member's services are in the state."""
+    with Cluster() as cluster:
+        ports = free_ports(3)
+        control = cluster.add("c1", ports[0], "control", "control: {bootstrap: true}\n")
+        join_line = f"join: ['127.0.0.1:{ports[0]}']\n"
+        quiet = cluster.add("h1", ports[1], "host", join_line + """addresses: [127.0.0.1, 127.0.0.2]
+services: [{name: mail, port: 25, tags: [own-address=127.0.0.9]}, {name: shop, port: 80, weight: 3, vhosts: [shop.example]}]\n""")
+        large = [{"name": f"s{i}", "port": 1, "tags": [letter * 250 for letter in "abc"]} for i in range(60)]
+        busy = cluster.add("h2", ports[2], "host", join_line + f"services: {json.dumps(large)}\n")
+        for node in control, quiet, busy:
+            node.start()
+            until(f"{node.name} is ready", node.is_healthy)
+        assert quiet.ask("drain", "shop").returncode == 0
+
+        def like():
+            return control.ask("token create", "--like", "h1").stderr
+
+        def lines():
+            return sorted(line for line in like().splitlines() if line.startswith("  hivemind "))
+
+        wanted = ["  hivemind announce mail 25 --tag=own-address=127.0.0.9  # is own-address still right?",
+                  "  hivemind announce shop 80 --weight=3 --vhost=shop.example  # it was drained, or not ready"]
+        assert lines() == wanted, like()
+        for change in range(120):  # more than HM_STATE_EVENTS_BYTES_MAX
+            assert busy.ask("announce", "shop", 80, "--tag", f"t{change}").returncode == 0
+        assert lines() == wanted and "checks in its files" in like(), like()
+        quiet.kill()
+        until("the limit is named", lambda: "does not know any more what h1 announced" in like())
+
+
 if __name__ == "__main__":
     main()
