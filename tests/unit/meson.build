@@ -87,6 +87,7 @@ unit_tests = [
   ['ngx_balance', ['test_ngx_balance.c'], [ngx_table, base]],
   ['ngx_counts', ['test_ngx_counts.c'], [ngx_table, base]],
   ['ngx_routes', ['test_ngx_routes.c'], [ngx_table, node]],
+  ['ngx_sessions', ['test_ngx_sessions.c'], [ngx_table, base]],
   ['ngx_table', ['test_ngx_table.c'], [ngx_table, base]],
   ['node', ['test_node.c'], [node_cluster]],
   ['node_consumer', ['test_node_consumer.c', 'consumer_world.c'], [node]],

@@ -383,34 +383,6 @@ TEST(knows_what_was_removed, set_up, tear_down)
     }
 }
 
-/* An instance that drains and fails, or has closed its port, is no last resort. */
-TEST(no_cookie_leads_to_who_fails_and_is_not_served, set_up, tear_down)
-{
-    struct fixture *fixture = *given;
-    struct hm_table_endpoint endpoint = {
-        .addr = {.family = 4, .ip = {10}, .port = 80}, .state = HM_TABLE_DRAINING, .failing = true};
-    struct hm_draft draft = {0};
-    hm_draft_add(&draft, &endpoint);
-    assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
-    fixture->target.cookie = hm_balance_cookie(&endpoint);
-    assert_int_equal(choose(fixture, &(struct hm_balance_tries){0}, &endpoint), HM_NOT_FOUND);
-}
-
-TEST(who_lost_the_site_is_gone, set_up, tear_down)
-{
-    struct fixture *fixture = *given;
-    const uint32_t site = 7;
-    const struct hm_table_endpoint endpoint = {.addr = {.family = 4, .ip = {10}, .port = 80},
-                                               .sites = {(const uint8_t *)&site, sizeof site}};
-    struct hm_draft draft = {0};
-    hm_draft_add(&draft, &endpoint);
-    assert_int_equal(put_service(&fixture->writer, "web", &draft), HM_OK);
-    for (fixture->target.site = site; fixture->target.site <= site + 1; fixture->target.site++) {
-        assert_int_equal(hm_balance_standing(&fixture->table, &fixture->target, &endpoint.addr),
-                         fixture->target.site == site ? HM_BALANCE_GOOD : HM_BALANCE_GONE);
-    }
-}
-
 /* Two instances restart one after the other: the second one is down when the first one, which
  * is believed dead, has just started again. */
 TEST(who_refused_before_is_asked_again, set_up, tear_down)
