@@ -175,14 +175,15 @@ static void drop_key(struct hm_state *state, const struct hm_record *record, str
 }
 
 /* When there are too many permits, the one goes that was away for longest, unless it is that of a
- * control node, or another id of its key is a member. False: none can go. */
+ * control node, or another id of its key is a member. Those go last that know what `revoke` has
+ * replaced. False: none can go. */
 static bool make_room(struct hm_state *state, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_members *members = &state->view.members;
     struct hm_range keys = hm_permits_range(&state->view, "key");
     const struct hm_record *oldest = NULL;
-    uint64_t oldest_ms = UINT64_MAX;
+    uint64_t lowest = UINT64_MAX;
     if (keys.end - keys.first < HM_PERMITS_MAX) {
         return true;
     }
@@ -194,11 +195,14 @@ static bool make_room(struct hm_state *state, struct hm_outcome *out)
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
         struct hm_permit permit;
         struct hm_id key;
-        if (hm_permits_read(state->view.records.items[i], &arena, &permit, &key) &&
-            permit.away_ms && permit.away_ms < oldest_ms && !may_control(&permit) &&
+        if (!hm_permits_read(state->view.records.items[i], &arena, &permit, &key)) {
+            continue;
+        }
+        uint64_t rank = permit.away_ms + ((uint64_t)(hm_permits_roles_had(&permit) != 0) << 62);
+        if (permit.away_ms && rank < lowest && !may_control(&permit) &&
             !bsearch(&key, used, members->count, sizeof *used, compare_ids)) {
             oldest = state->view.records.items[i];
-            oldest_ms = permit.away_ms;
+            lowest = rank;
         }
     }
     if (oldest) {

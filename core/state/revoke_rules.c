@@ -67,7 +67,8 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
     struct machine_key one;
     struct hm_id id;
     if (hm_id_parse(name->text, name->size, &id)) { /* first, as anybody can have it as his name */
-        find_by_key(view, hm_permits_key_of(view, &id), revoked, machine);
+        find_by_key(view, hm_permits_is_key_id(name) ? id : hm_permits_key_of(view, &id), revoked,
+                    machine);
         if (machine->count) {
             return;
         }
@@ -321,6 +322,25 @@ static bool refuses_name(const struct hm_name *name, struct hm_id key,
     return earlier != NULL;
 }
 
+/* Anybody can have the id of another as his name, and nobody knows which of the two is meant. */
+static bool refuses_word(const struct hm_state *state, const struct hm_name *word,
+                         const struct machine *machine, struct hm_outcome *out)
+{
+    const struct hm_member *named = hm_members_find_name(&state->view.members, word);
+    struct hm_id key = named ? hm_permits_key_of(&state->view, &named->id) : (struct hm_id){{0}};
+    struct hm_id id;
+    bool refuses = named && !is_of(machine, &key) && !hm_permits_is_key_id(word) &&
+                   hm_id_parse(word->text, word->size, &id);
+    if (refuses) {
+        id = hm_permits_key_of(&state->view, &id);
+        hm_state_refuse(out, HM_CONFLICT,
+                        "this is the name of one node and the id of another: `hivemind revoke %s` "
+                        "puts out the one with that name, and `hivemind revoke %s` the other",
+                        HM_ID_TEXT(&key), HM_ID_TEXT(&id));
+    }
+    return refuses;
+}
+
 void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *request,
                       struct hm_outcome *out)
 {
@@ -349,6 +369,9 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
                                       : "no node %s is known, or it is revoked already: `hivemind "
                                         "members --all` and `hivemind events` have the names",
                         name);
+        return;
+    }
+    if (!request->undo && refuses_word(state, &request->name, &machine, out)) {
         return;
     }
     struct machine_key today = key_of_today(state, &request->name, &machine);

@@ -378,14 +378,44 @@ TEST(test_the_tokens_of_a_key_that_makes_room_end)
     free_state(state);
 }
 
-TEST(test_a_decoy_with_an_id_as_its_name_is_not_revoked)
+/* Either could be the intruder. */
+TEST(test_a_word_that_is_both_a_name_and_an_id_is_refused)
 {
     struct hm_state *state = secured();
     struct hm_id intruder = node_id(2, 2);
     admit(state, 2, 2, "h2");
     admit(state, 3, 3, HM_ID_TEXT(&intruder));
-    revoke_name(state, HM_ID_TEXT(&intruder), false);
-    assert_true(!is_permitted(state, key_id(2)) && is_permitted(state, key_id(3)));
+    struct hm_outcome outcome = revoke_name(state, HM_ID_TEXT(&intruder), false);
+    assert_int_equal(outcome.status, HM_CONFLICT);
+    for (uint32_t i = 2; i <= 3; i++) {
+        struct hm_id key = key_id(i);
+        assert_true(is_permitted(state, key) && strstr(outcome.reason, HM_ID_TEXT(&key)));
+    }
+    free_state(state);
+}
+
+TEST(test_the_id_of_a_key_means_no_node_that_has_it_as_its_id)
+{
+    struct hm_state *state = secured();
+    struct hm_id sleeper = key_id(3);
+    allow(state, sleeper, 2, "decoy", &host);
+    allow(state, node_id(3, 3), 3, "h3", &host);
+    revoke_name(state, HM_ID_TEXT(&sleeper), false);
+    assert_true(is_permitted(state, key_id(2)) && !is_permitted(state, sleeper));
+    free_state(state);
+}
+
+/* Without its permit `revoke` would not have the secret drawn anew. */
+TEST(test_who_knows_secrets_makes_room_last)
+{
+    struct hm_state *state = secured();
+    struct hm_label dns = {hm_name_of("dns")};
+    allow(state, node_id(2, 2), 2, "d2", &dns);
+    join_as(state, node_id(2, 2), "d2", &dns, 1);
+    decide(state, &HM_MSG(request_leave, node_id(2, 2)));
+    fill(state, 100, &host);
+    admit(state, 6, 6, "h6");
+    assert_true(is_permitted(state, key_id(2)));
     free_state(state);
 }
 
