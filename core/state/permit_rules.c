@@ -105,7 +105,8 @@ static bool may_control(const struct hm_permit *permit)
 uint8_t hm_permits_roles_had(const struct hm_permit *permit)
 {
     static const char *const by_bit[] = {"dns", "nginx", "dc", "http"};
-    unsigned had = permit->had | (may_control(permit) ? HM_HAD_DNS | HM_HAD_NGINX : 0);
+    unsigned had =
+        permit->had | (may_control(permit) ? HM_HAD_DNS | HM_HAD_NGINX | HM_HAD_CONTROL : 0);
     for (unsigned i = 0; i < HM_COUNT(by_bit); i++) {
         had |= (unsigned)hm_roles_have(permit->roles, permit->roles_count, by_bit[i]) << i;
     }

@@ -6,7 +6,14 @@
 #define HM_PERMITS_NAMED_MAX 8u /* nodes, zones or sites that the answer to a command names */
 
 /* The roles whose machines know secrets, as bits. HM_HAD_STATE: any that may pass records on. */
-enum { HM_HAD_DNS = 1, HM_HAD_NGINX = 2, HM_HAD_DC = 4, HM_HAD_HTTP = 8, HM_HAD_STATE = 16 };
+enum {
+    HM_HAD_DNS = 1,
+    HM_HAD_NGINX = 2,
+    HM_HAD_DC = 4,
+    HM_HAD_HTTP = 8,
+    HM_HAD_STATE = 16,
+    HM_HAD_CONTROL = 32
+};
 
 /* Writes the record WORD/ID, or with an `id` of NULL the record WORD, unless it is so already. */
 void hm_permits_put(struct hm_state *state, const char *word, const struct hm_id *id,

@@ -204,6 +204,24 @@ def test_becomes_secure():
             until("both serve it", lambda: is_served(d1, "alone") and is_served(d2, "alone"))
 
 
+def test_the_only_voter_with_a_random_id_leaves():
+    """Its key is no control node's from then on, while it still has to hand its votes over."""
+    with Secure() as cluster:
+        c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None)
+        c2 = cluster.node("c2", "control")
+        for node in c1, c2:
+            node.program = LAST
+            until(f"{node.name} is ready", node.start().is_healthy)
+        for node in c1, c2:
+            restart(node, HIVEMIND)
+            until(f"{node.name} is back", node.is_healthy)
+        done(c1, "log create", "orders")
+        until("it is secure", lambda: c1.ask("control secure", "--now").returncode == 0 and c2.facts()["secure"] == "yes")
+        until("it leaves", lambda: c1.ask("leave").returncode == 0)
+        until("the other goes on alone", lambda: c2.ask("emit", "on").returncode == 0 and voters(c2) == ["c2"])
+        until("so does its named log", lambda: c2.ask("log append", "orders", "one").returncode == 0)
+
+
 def test_sites_beside_an_older_nginx():
     """It shows the site itself at a name that redirects, and gets no site that is for the inside."""
     module = LAST.parents[2] / "ngx_hivemind" / "ngx_hivemind.so"

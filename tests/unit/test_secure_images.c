@@ -1,6 +1,7 @@
 /* All control nodes of a secure cluster come back from older images, while the others run on. The
  * images are the control nodes of a twin cluster, which has the same past up to some moment. */
 #include "core/node/consumer/first_copy.h"
+#include "core/node/logs/named_logs.h"
 #include "tests/unit/secure_world.h"
 
 #define CHECKED_MS 70000u   /* consumers have compared their events */
@@ -127,4 +128,27 @@ TEST(test_an_older_list_brings_no_revoked_control_node_back)
     }
     finish(&cluster);
     finish(&twin);
+}
+
+/* The permit of its key loses role control at once, and each log removes it in its own time. */
+TEST(test_the_only_voter_hands_all_logs_over_when_it_leaves)
+{
+    const struct hm_name orders = hm_name_of("orders");
+    struct cluster cluster = {.has_keys = true, .as_owner = true};
+    start(&cluster, "c1", &control_module, true);
+    run_for(&cluster, 1000);
+    do_on(&cluster, 0, &HM_MSG(log_create, .name = orders));
+    start(&cluster, "c2", &control_module, false);
+    run_for(&cluster, 3000);
+    for (int i = 0; !hm_trust_is_secure(cluster.nodes[1]); i++) {
+        assert_true(i < 5);
+        command(&cluster, HM_KEYS_SECURE, "", NULL);
+        run_for(&cluster, 1000);
+    }
+    tell(&cluster, 0, &HM_MSG(leave));
+    run_for(&cluster, 20);
+    hm_named_logs_find(cluster.nodes[0], &orders)->upkeep.look_at = cluster.now + 1000;
+    run_for(&cluster, 15000);
+    do_on(&cluster, 1, &HM_MSG(log_write, .name = orders, .data = hm_bytes_of_text("one")));
+    finish(&cluster);
 }

@@ -348,8 +348,10 @@ static bool is_from_participant(struct hm_node *node, const struct hm_peer *from
 void hm_event_log_on_message(struct hm_node *node, const struct hm_peer *from,
                              const struct hm_message *message)
 {
+    const struct hm_participant *log =
+        node->control.logs ? hm_logs_find(node->control.logs, message->append.log) : NULL;
     if (node->control.logs && hm_trust_is_secure(node) &&
-        !hm_permissions_is_control(node, &from->id)) {
+        !hm_permissions_raft(node, &from->id, log ? hm_participant_raft(log) : NULL)) {
         hm_trust_ask(node, from); /* it may have come while this node was away */
         node->dropped++;
     } else if (!node->control.logs || node->phase == HM_PHASE_FENCED || awaits_identity(node) ||

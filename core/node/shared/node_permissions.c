@@ -6,6 +6,7 @@
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/trusted_nodes.h"
+#include "core/state/permit_rules.h"
 #include "core/state/permits.h"
 #include "core/wire/role_ask.h"
 #include "core/wire/role_records.h"
@@ -373,17 +374,32 @@ void hm_permissions_meet_control(struct hm_node *node, const struct hm_id *id)
     }
 }
 
+/* A control node that leaves loses its role first, and its vote in each log afterwards. Any key
+ * could have asked for the random id of a voter that was lost, so that one needs a former role. */
+static bool is_true_voter(const struct hm_node *node, const struct hm_raft *raft,
+                          const struct hm_id *id)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    if (!hm_raft_voter(raft, id)) {
+        return false;
+    }
+    struct hm_id key = hm_trust_key_of(node, id);
+    return !hm_trust_is_secure(node) || hm_id_fits(id, &key) ||
+           (hm_permits_find(node->view, "key", &key, &arena, &permit) &&
+            permit.had & HM_HAD_CONTROL);
+}
+
 bool hm_permissions_is_control(const struct hm_node *node, const struct hm_id *id)
 {
     const struct hm_member *member = hm_members_find(&node->view->members, id);
     if (hm_trust_is_secure(node)) {
-        /* A control node also goes by its log, where the list may not know of a voter yet. Any key
-         * could have asked for the random id of a voter that was lost. */
+        /* A control node also goes by its log, where the list may not know of a voter yet. */
         struct hm_id key = hm_trust_key_of(node, id);
         /* Other nodes do not go by the record of a random id, which may be false. */
         bool is_sure = node->is_control || hm_id_fits(id, &key) || hm_trust_find_id(node, id);
         return (is_sure && hm_trust_is_control(node, &key)) ||
-               (hm_raft_voter(node->control.raft, id) && hm_id_fits(id, &key));
+               is_true_voter(node, node->control.raft, id);
     }
     return (member ? hm_member_has_role(member, "control") : is_met(&node->control, id)) ||
            hm_raft_voter(node->control.raft, id) != NULL;
@@ -404,8 +420,7 @@ bool hm_permissions_tells_members(const struct hm_node *node, const struct hm_id
 
 bool hm_permissions_raft(struct hm_node *node, const struct hm_id *from, const struct hm_raft *raft)
 {
-    bool may = (hm_raft_voter(raft, from) && !hm_trust_is_secure(node)) ||
-               hm_permissions_is_control(node, from);
+    bool may = is_true_voter(node, raft, from) || hm_permissions_is_control(node, from);
     if (may) {
         hm_permissions_meet_control(node, from);
     }
