@@ -226,7 +226,7 @@ do_build() {
         ;;
     fuzz)
         need $compiler $libraries $fuzzing
-        CC=clang configure $dir -Db_sanitize=address,undefined -Db_lundef=false -Doptimization=1 \
+        CC=clang configure $dir -Db_sanitize=address,undefined -Db_lundef=false -Doptimization="${HIVEMIND_FUZZ_OPTIMIZATION:-1}" \
             -Dfuzz=true "$strict"
         ;;
     *) usage_error "build: no kind \"$kind\": plain, tests, san (gcc, sanitizers), fuzz (clang, fuzzers)" ;;

@@ -10,6 +10,7 @@ cd "$(dirname "$0")/.."
 exec </dev/null
 logs=build-san/logs
 fuzz_seconds=0 # they try their corpora, which are the same for everybody
+export HIVEMIND_FUZZ_OPTIMIZATION=0 # for that they need not be fast, and are compiled in half the time
 simulations=(sim scenario) # suites of programs that only compute
 # Suites; `plain..`: what cannot run under sanitizers, such as Debian's nginx, and long simulations.
 left_out=("${simulations[@]}" plain plain_simulations plain_full full)
@@ -17,7 +18,7 @@ shipped=(plain) # suites that run in the build that is shipped
 if [ "${1:-}" = --full ]; then
     left_out=("${simulations[@]}" plain plain_simulations plain_full)
     shipped+=(plain_full)
-    fuzz_seconds=30
+    fuzz_seconds=30 HIVEMIND_FUZZ_OPTIMIZATION=1
 fi
 
 mkdir -p "$logs"
@@ -194,13 +195,13 @@ if [ "${1:-}" = --full ]; then
 fi
 beside programs "simulations" build --num-processes 2 --suite=plain_simulations
 programs "tests of what is shipped" build --num-processes 3 "${shipped[@]/#/--suite=}"
-wait
-again
 # Most tests have no CAP_SYS_ADMIN, unless they name a need for it (tests/system/rights.py). These two begin with all rights.
 if unshare --mount true 2>/dev/null; then
     step "nginx without CAP_SYS_ADMIN" meson test -C build --no-rebuild --logbase fewer-rights --timeout-multiplier 3 \
         --print-errorlogs --wrapper "$PWD/tests/fewer_rights.sh" nginx nginx_cluster
 fi
+wait
+again
 
 passed=$(grep -c '^ok ' "$results")
 failed=$(grep -c '^FAIL ' "$results")

@@ -136,8 +136,9 @@ unit_tests = [
   ['wire', ['test_wire.c'], [wire_random]],
 ]
 # Warnings are errors here also under sanitizers: `./build.sh test` compiles these tests in no other build.
+# The tests' own code is not optimized, which would take longer than all of them run.
 foreach t : unit_tests
-  program = executable('test_' + t[0], t[1], dependencies: t[2] + [unit_test], override_options: ['werror=true'])
+  program = executable('test_' + t[0], t[1], dependencies: t[2] + [unit_test], override_options: ['werror=true', 'optimization=0'])
   test(t[0], fewer_rights, args: program, suite: 'unit', timeout: 90)
 endforeach
 
