@@ -89,7 +89,7 @@ static void look_at_networks(struct hm_feeder *feeder, const struct hm_addr *own
 static void on_lost(struct hm_bytes site, struct hm_bytes networks)
 {
     struct hm_module_change change = {hm_name_of(HM_SCOPE_CLOSED), site, true, networks};
-    hm_module_log(only->https.ctx, HM_LOG_WARN, "rule of --inside is given back to the cluster",
+    hm_module_log(only->https.ctx, HM_LOG_ERROR, "rule of --inside is given back to the cluster",
                   "site=%.*s", HM_TEXT(site));
     hm_module_write(only->https.ctx,
                     &(struct hm_module_write){.changes = &change, .changes_count = 1}, HM_NEVER);

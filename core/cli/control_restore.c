@@ -258,7 +258,8 @@ static void tell_of_keys(bool is_believed)
              : "  the node lacks the key of a control node, " HM_NODE_KEY_FILE
                " beside the backup: "
                "each other machine needs `hivemind join TOKEN`, with a token from here");
-    puts("  repeat each `hivemind revoke`, `allow` and `announce --inside` that came after the "
+    puts("  repeat each `hivemind revoke`, `allow`, `announce --inside` and `--public` that came "
+         "after the "
          "backup; machines "
          "that joined since need `hivemind join TOKEN`");
 }

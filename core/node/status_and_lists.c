@@ -167,6 +167,9 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
         snprintf(text, size, "fenced: %s", hm_generation_fence_text());
         return HM_STALE;
     }
+    if (hm_follow_recovery_text(node, text, size)) {
+        return HM_NOT_READY;
+    }
     if (node->trouble[0]) {
         snprintf(text, size, "cut off: %s", node->trouble);
         return HM_NOT_READY;
@@ -175,9 +178,6 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
         snprintf(text, size,
                  "stale: the control plane was recovered; what was known before stays served until "
                  "the new is here");
-        return HM_NOT_READY;
-    }
-    if (hm_follow_recovery_text(node, text, size)) {
         return HM_NOT_READY;
     }
     /* A role that waits gets no state, so its copy on the disk stays stale until it is allowed. */

@@ -517,6 +517,22 @@ bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struc
 
 /* ---- changes of claims ---- */
 
+/* Grants what is free of all claims, or of the wildcards. False: there is no such claim. */
+static bool grant_claims(struct hm_state *state, const struct hm_claims_change *change,
+                         bool wildcards, struct hm_outcome *out)
+{
+    bool any = false;
+    HM_EACH(change->claims, change->count, claim) {
+        if (!wildcards || hm_bytes_begin(claim->key, hm_bytes_of_text("*."))) {
+            /* A grant moves the records. */
+            struct hm_allowed allowed = hm_state_allowed(&state->view.records, state->feature);
+            grant(state, &allowed, change->host, claim, out);
+            any = true;
+        }
+    }
+    return any;
+}
+
 void hm_state_change_claims(struct hm_state *state, struct hm_claims_change change,
                             struct hm_outcome *out)
 {
@@ -532,11 +548,10 @@ void hm_state_change_claims(struct hm_state *state, struct hm_claims_change chan
     hm_claims_set(&state->claims, change.host, change.claims, change.count);
     keep_granted(state, &change);
     reserve_claims(state, &change, out);
-    for (uint32_t i = 0; i < change.count; i++) {
-        struct hm_allowed allowed =
-            hm_state_allowed(&state->view.records, state->feature); /* a grant moves the records */
-        grant(state, &allowed, change.host, &change.claims[i], out);
+    if (state->feature >= HM_FEATURE_INSIDE_SITES && grant_claims(state, &change, true, out)) {
+        hm_state_keep_rules(state, change.host, out); /* for new names below these wildcards */
     }
+    grant_claims(state, &change, false, out);
     if (!hm_state_keep_rules(state, change.host, out)) {
         snprintf(out->reason, sizeof out->reason,
                  "a rule of --inside will end with its site, as the cluster has no room for more "

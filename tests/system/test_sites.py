@@ -468,6 +468,13 @@ def test_names_below_a_closed_wildcard():
         announce(two, "new", app, "--vhost", names[0], "--public")
         for name in names[0], "old.lab.example":
             sites.answer("200 app", name, source=VISITOR)
+        # Both in one change, with the name first.
+        path = sites.control.file
+        path.write_text(path.read_text() + f"services:\n  - {{name: one, port: {app}, vhosts: [x.y.example]}}\n"
+                        f"  - {{name: rest, port: {app}, vhosts: ['*.example'], tags: [only=inside]}}\n")
+        sites.control.process.send_signal(signal.SIGHUP)
+        sites.answer("200 app", "x.y.example")
+        sites.answer("403", "x.y.example", source=VISITOR)
         announce(two, "new", app, "--vhost", names[0], "--tag", "only=anybody")
         assert "has the site with only=anybody" in announce(one, "new", app + 1, "--vhost", names[0], "--inside")
         assert f"--inside={OFFICE}" in announce(one, "new", app, "--vhost", names[0], "--inside", OFFICE, code=2)

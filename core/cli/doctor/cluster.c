@@ -346,6 +346,8 @@ static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbo
         : !doctor->has_control && doctor->status.status != HM_OK
             ? "; if the cluster was restored at another address, write that under `join` here, and "
               "restart the node"
+        : !doctor->has_control ? "; `hivemind doctor` on another control node says whether there "
+                                 "is a quorum, and how to replace this one"
         : quorum ? "; if it is gone for good, let another machine join, which takes its place"
                  : "; the control plane has no quorum: nothing is committed. If a majority is "
                    "gone for good, `hivemind control recover` goes on without it");

@@ -193,7 +193,7 @@ static bool was_asked_for(const struct hm_follow_recovery *following, uint64_t c
 void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_peer *from,
                                     const struct hm_joined *digest)
 {
-    if (hm_trust_is_secure(node) && was_asked_for(node->follow_recovery, digest->call) &&
+    if (hm_trust_is_secure(node) && hm_joining_is_own_call(node, digest->call) &&
         digest->cluster == node->cluster &&
         (digest->status == HM_OK || digest->status == HM_REMOVED)) {
         node->follow_recovery->answered_by = from->addr;
