@@ -176,8 +176,8 @@ static void drop_key(struct hm_state *state, const struct hm_record *record, str
 }
 
 /* When there are too many permits, the one goes that was away for longest, unless it is that of a
- * control node, or another id of its key is a member. Those go last that know what `revoke` has
- * replaced. False: none can go. */
+ * control node, or another id of its key is a member. Those go last that know most of what `revoke`
+ * has replaced. False: none can go. */
 static bool make_room(struct hm_state *state, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
@@ -199,7 +199,8 @@ static bool make_room(struct hm_state *state, struct hm_outcome *out)
         if (!hm_permits_read(state->view.records.items[i], &arena, &permit, &key)) {
             continue;
         }
-        uint64_t rank = permit.away_ms + ((uint64_t)(hm_permits_roles_had(&permit) != 0) << 62);
+        uint64_t rank =
+            permit.away_ms + ((uint64_t)__builtin_popcount(hm_permits_roles_had(&permit)) << 56);
         if (permit.away_ms && rank < lowest && !may_control(&permit) &&
             !bsearch(&key, used, members->count, sizeof *used, compare_ids)) {
             oldest = state->view.records.items[i];

@@ -265,6 +265,11 @@ bool hm_dns_own_remove(struct hm_dns_own *own, uint16_t type, struct hm_bytes rd
     return kept < before;
 }
 
+void hm_dns_own_keep_addresses(struct hm_dns_own *own)
+{
+    HM_KEEP(own->sets, own->count, set, set->type == HM_DNS_A || set->type == HM_DNS_AAAA);
+}
+
 /* ---- keys ---- */
 
 struct hm_bytes hm_dns_own_tail(struct hm_bytes tail, bool *file)

@@ -75,6 +75,8 @@ bool hm_dns_own_remove(struct hm_dns_own *own, uint16_t type, struct hm_bytes rd
 /* Addresses that role dc has chosen for a name (docs/FEDERATION.md). They take precedence over all
  * others, also over those of the cluster. */
 #define HM_DNS_OWN_GIP " gip"
+/* Drops all but A and AAAA records, the only ones that role dc may have at a name. */
+void hm_dns_own_keep_addresses(struct hm_dns_own *own);
 /* Removes HM_DNS_OWN_FILE or HM_DNS_OWN_GIP from the tail of a key, and sets `file` if one was
  * there: people do not change such records. */
 struct hm_bytes hm_dns_own_tail(struct hm_bytes tail, bool *file);

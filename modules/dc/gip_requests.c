@@ -63,7 +63,12 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
     const char *value = (const char *)rest.data + strspn((const char *)rest.data, " ");
     bool is_service = hm_gip_read(&rest, &gip) && hm_name_is_service(&gip.service);
     struct hm_bytes wrong = hm_text_word(&rest);
-    if (number == HM_DC_GIP_REMOVE && hm_gip_record(ctx, HM_GIP_SCOPE, name).size) {
+    /* An intruder may have left addresses in the zone without a GIP. */
+    char left[2 * HM_GIP_NAME_MAX + 8];
+    const char *zone = hm_gip_zone(ctx, name, word);
+    snprintf(left, sizeof left, "%s %s gip", zone ? zone : "", word);
+    if (number == HM_DC_GIP_REMOVE && (hm_gip_record(ctx, HM_GIP_SCOPE, name).size ||
+                                       hm_gip_record(ctx, "zone_records", left).size)) {
         hm_buf_printf(why, "%s has the answers of its zone again", name);
         return hm_gip_put_record(ctx, HM_GIP_SCOPE, name, hm_bytes_of_text(HM_GIP_ENDED));
     }

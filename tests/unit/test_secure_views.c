@@ -1,5 +1,7 @@
 /* Whoever has the cluster key can tell a plain host false members, and whoever has all records can
  * tell them to his like (docs/INTRUDERS.md). Nothing that counts may follow from such a view. */
+#include "core/base/hash.h"
+#include "core/base/words.h"
 #include "core/node/control/propose_removals.h"
 #include "core/wire/role_ask.h"
 #include "tests/unit/secure_world.h"
@@ -90,6 +92,7 @@ TEST(test_a_report_counts_for_the_address_in_the_log_alone)
     begin(&cluster);
     struct hm_member moved = *member_with(&cluster, id_of(&cluster, HOST));
     moved.addr = addr_of(OUTSIDE);
+    moved.joined ^= hm_hash(moved.addr.port, (struct hm_bytes){moved.addr.ip, 4});
     tell_event(&cluster, OTHER, stranger(1), &HM_MSG(member_changed, moved));
     struct hm_failure_decision *decision = &cluster.nodes[leader_of(&cluster)]->failures->decision;
     run_for(&cluster, 20000);
@@ -152,9 +155,32 @@ TEST(test_nobody_calls_a_node_away_that_waits_for_allow)
     run_for(&cluster, 3000);
     struct hm_node *node = cluster.nodes[number];
     assert_string_equal(hm_joining_obstacle(node), "allow");
+    say(&cluster, number, stranger(1),
+        &HM_MSG(refusal, .cluster = 7, .status = HM_REMOVED,
+                .reason = hm_bytes_of_text("allow him")));
+    assert_false(hm_text_is(hm_joining_why(node), "allow him"));
     struct hm_upward watched = *node->upward;
     watched.asks = fail_to_ask;
     node->upward = &watched;
     say(&cluster, number, stranger(1), &HM_MSG(rival, .cluster = 7, .addr = addr_of(OUTSIDE)));
+    finish(&cluster);
+}
+
+/* False events have taken the places of those that tell of the revocation. */
+TEST(test_a_misled_host_learns_of_a_revocation_with_its_next_request)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_id id = id_of(&cluster, DNS);
+    for (int i = 0; i < 20; i++) {
+        tell_event(&cluster, OTHER, stranger(1),
+                   &HM_MSG(member_changed, *member_with(&cluster, id_of(&cluster, HOST))));
+    }
+    revoke_node(&cluster, DNS);
+    run_for(&cluster, 11000);
+    assert_non_null(hm_trust_find_id(cluster.nodes[OTHER], &id));
+    tell(&cluster, OTHER, &HM_MSG(role_ask, .role = hm_name_of("dns")));
+    run_for(&cluster, 100);
+    assert_null(hm_trust_find_id(cluster.nodes[OTHER], &id));
     finish(&cluster);
 }

@@ -413,7 +413,7 @@ TEST(test_who_knows_secrets_makes_room_last)
     allow(state, node_id(2, 2), 2, "d2", &dns);
     join_as(state, node_id(2, 2), "d2", &dns, 1);
     decide(state, &HM_MSG(request_leave, node_id(2, 2)));
-    fill(state, 100, &host);
+    fill(state, 100, &(struct hm_label){hm_name_of("store")});
     admit(state, 6, 6, "h6");
     assert_true(is_permitted(state, key_id(2)));
     free_state(state);

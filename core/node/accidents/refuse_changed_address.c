@@ -4,6 +4,7 @@
 #include "core/node/accidents/accidents.h"
 
 #include "core/node/shared/act_queue.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #include <stdio.h>
 
@@ -39,7 +40,7 @@ bool hm_changed_address_is_proved(struct hm_node *node, struct hm_former_address
         return true;
     }
     place->is_claimed = true;
-    place->call = hm_random_u64(&node->random) | UINT64_C(1) << 63; /* no join has such a number */
+    place->call = hm_trust_secret_number(node) | UINT64_C(1) << 63; /* no join has such a number */
     place->next_at = node->now;
     place->until = node->now + SILENT_MS;
     return false;

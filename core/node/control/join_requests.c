@@ -211,7 +211,7 @@ static bool try_joiner(struct hm_node *node, struct hm_waiting_join *waiting)
 {
     struct hm_join_requests *joins = node->join_requests;
     uint64_t call =
-        waiting->secret ? waiting->secret << 32 | (uint32_t)waiting->call : waiting->call;
+        waiting->secret ? waiting->secret << 16 | (uint16_t)waiting->call : waiting->call;
     enum hm_reach_result result =
         waiting->is_probed ? hm_joiner_reach_try(node, &waiting->peer, call, &waiting->reach)
                            : HM_REACH_GOOD;
@@ -262,7 +262,7 @@ void hm_join_requests_on_reached(struct hm_node *node, const struct hm_peer *fro
     for (size_t i = 0; i < joins->count && hm_node_is_leader(node); i++) {
         struct hm_waiting_join *waiting = &joins->items[i];
         if (hm_id_equal(&waiting->peer.id, &from->id) && !waiting->reached &&
-            (!waiting->secret || message->reached.call >> 32 == waiting->secret)) {
+            (!waiting->secret || message->reached.call >> 16 == waiting->secret)) {
             hm_joiner_reach_note(node, &waiting->reach, message->reached.stream);
             (void)try_joiner(node, waiting);
             tick_joins(node);
@@ -370,8 +370,7 @@ static void let_wait(struct hm_node *node, const struct hm_join *join)
     hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_join, .join = *join});
     if (is_elsewhere) {
         /* Bit 62 of a call stays clear, by which the joiner knows such a number. */
-        waiting->secret =
-            hm_trust_is_secure(node) ? 1 + hm_random_below(&node->random, (1u << 30) - 1) : 0;
+        waiting->secret = hm_trust_is_secure(node) ? hm_trust_secret_number(node) >> 18 | 1 : 0;
         waiting->reach = (struct hm_joiner_probe){0};
         waiting->former = (struct hm_former_address){0};
         waiting->reached = false;

@@ -358,18 +358,6 @@ static void forget_shown(struct hm_key_commands *commands)
     commands->shown_by_id = (struct hm_index){0};
 }
 
-/* A number that no member can compute of those that it has heard. */
-static uint64_t secret_call(const struct hm_node *node, const struct hm_id *id)
-{
-    struct hm_key seed = {{0}};
-    uint8_t derived[HM_KEY_BYTES];
-    uint64_t call;
-    memcpy(seed.bytes, &node->config.secret, sizeof node->config.secret);
-    hm_key_derive(&seed, (struct hm_bytes){id->bytes, sizeof id->bytes}, derived);
-    memcpy(&call, derived, sizeof call);
-    return call;
-}
-
 /* Asks the members for their keys, at the addresses in the log. Returns how many may yet answer. */
 static size_t survey(struct hm_node *node, bool anew)
 {
@@ -387,7 +375,8 @@ static size_t survey(struct hm_node *node, bool anew)
             hm_index_add(&commands->shown_by_id, hm_hash_id(0, id),
                          (uint32_t)commands->shown_count);
             shown = &HM_APPEND(commands->shown, commands->shown_count);
-            *shown = (struct shown){*id, .call = secret_call(node, id), .asked_at = node->now};
+            *shown =
+                (struct shown){*id, .call = hm_trust_secret_number(node), .asked_at = node->now};
             if (hm_id_equal(id, &node->id)) {
                 shown->key = node->trust->key.id;
             } else {

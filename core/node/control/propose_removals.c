@@ -7,6 +7,7 @@
 #include "core/node/control/proposals.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/peers.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #define BATCH_MAX    1024u
 #define CONTROLS_MAX 8u /* control nodes that probe a member with few observers */
@@ -73,24 +74,31 @@ static struct hm_report report_in(const struct hm_message *message)
                                            : message->report;
 }
 
-uint64_t hm_failures_mark_of(const struct hm_addr *probed)
+uint64_t hm_failures_mark_of(uint64_t joined, const struct hm_addr *probed)
 {
-    return hm_hash(probed->port, (struct hm_bytes){probed->ip, hm_addr_ip_bytes(probed)});
+    const uint64_t key[2] = {joined, probed->port};
+    return hm_siphash(key, (struct hm_bytes){probed->ip, hm_addr_ip_bytes(probed)});
+}
+
+/* Takes the mark out of a report. False: the observer has not probed the address of the log. */
+static bool read_mark(const struct hm_node *node, struct hm_report *report)
+{
+    const struct hm_member *known = hm_members_find(&node->view->members, &report->target);
+    uint64_t mark = report->joined;
+    report->joined = 0;
+    return known && (mark == hm_failures_mark_of(known->joined, &known->addr) ||
+                     mark == hm_failures_mark_of(0, &known->addr));
 }
 
 /* Is the report about an earlier membership of the target, before it was removed and joined again?
  * A report names the join that it is about (0: the observer was only asked) and the incarnation of
- * the target, which begins with the number of its start (0: the observer has not heard it yet).
- * Nor does a report count that has the mark of another address than the log's. */
+ * the target, which begins with the number of its start (0: the observer has not heard it yet). */
 static bool is_of_former_life(const struct hm_node *node, const struct hm_report *report)
 {
     uint64_t boot = report->incarnation >> 32;
     const struct hm_member *known = hm_members_find(&node->view->members, &report->target);
-    uint64_t joined = report->joined;
-    if (known && joined && joined != known->joined) {
-        joined ^= hm_failures_mark_of(&known->addr);
-    }
-    return known && ((joined && joined != known->joined) || (boot && boot < known->boot));
+    return known &&
+           ((report->joined && report->joined != known->joined) || (boot && boot < known->boot));
 }
 
 /* Is the report only about a target that has announced its stop? Control nodes know of the
@@ -149,8 +157,10 @@ void hm_failures_on_report(struct hm_node *node, const struct hm_peer *from,
                            const struct hm_message *message)
 {
     struct hm_report report = report_in(message);
-    if (!hm_node_is_leader(node) || is_of_former_life(node, &report) ||
-        is_of_stopping(node, &report) || is_of_laggard(node, &report) ||
+    bool is_marked = message->kind == HM_MSG_report && report.gone && hm_trust_is_secure(node);
+    if (!hm_node_is_leader(node) || (is_marked && !read_mark(node, &report)) ||
+        is_of_former_life(node, &report) || is_of_stopping(node, &report) ||
+        is_of_laggard(node, &report) ||
         (message->kind == HM_MSG_report &&
          (is_of_former_start(node, from, &report) || may_have_stopped(node, &report)))) {
         return;

@@ -15,6 +15,6 @@ struct hm_failures {
 
 void hm_failures_on_report(struct hm_node *node, const struct hm_peer *from,
                            const struct hm_message *message);
-/* What observers in a secure cluster mix into `joined` of a report: anybody can tell a plain host a
+/* What observers in a secure cluster send as `joined` of a report: anybody can tell a plain host a
  * false address of a member, where it then finds that member gone. */
-uint64_t hm_failures_mark_of(const struct hm_addr *probed);
+uint64_t hm_failures_mark_of(uint64_t joined, const struct hm_addr *probed);

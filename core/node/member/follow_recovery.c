@@ -15,9 +15,10 @@
 
 #include <stdio.h>
 
-#define ASK_EVERY_MS 500u
-#define DOUBT_MS     5000u /* delay after an answer without a newer generation */
-#define SILENT_MS    2000u /* after that the control plane may be on a machine that was a host */
+#define ASK_EVERY_MS   500u
+#define ANSWER_KEPT_MS 60000u /* a node that is cut off asks again sooner */
+#define DOUBT_MS       5000u  /* delay after an answer without a newer generation */
+#define SILENT_MS      2000u  /* after that the control plane may be on a machine that was a host */
 
 /* All zero is a valid one. */
 struct hm_follow_recovery {
@@ -29,6 +30,7 @@ struct hm_follow_recovery {
     /* Who has last answered such a join, and in which generation. */
     struct hm_addr answered_by;
     uint64_t answered_in;
+    hm_ms answered_at;
 };
 
 static uint64_t number_of(uint64_t generation)
@@ -198,21 +200,22 @@ void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_peer *
         (digest->status == HM_OK || digest->status == HM_REMOVED)) {
         node->follow_recovery->answered_by = from->addr;
         node->follow_recovery->answered_in = digest->generation;
+        node->follow_recovery->answered_at = node->now;
     }
 }
 
 bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size)
 {
     const struct hm_follow_recovery *following = node->follow_recovery;
-    if (node->phase != HM_PHASE_MEMBER ||
+    if (node->phase != HM_PHASE_MEMBER || node->now > following->answered_at + ANSWER_KEPT_MS ||
         number_of(following->answered_in) <= number_of(node->generation)) {
         return false;
     }
-    snprintf(
-        text, size,
-        "stale: the control plane was restored at %s, and does not know the key of this node, "
-        "or has none that this node knows: `hivemind join TOKEN` here, with a token from there",
-        HM_ADDR_TEXT(&following->answered_by));
+    snprintf(text, size,
+             "stale: %s says that the control plane was restored there, and does not know the key "
+             "of this node, or has none that this node knows; if you have restored it there: "
+             "`hivemind join TOKEN` here, with a token from there",
+             HM_ADDR_TEXT(&following->answered_by));
     return true;
 }
 

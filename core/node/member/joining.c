@@ -89,7 +89,7 @@ static uint64_t next_call(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
     if (joining->calls_before == 0) {
-        joining->calls_before = hm_random_u64(&node->random) | UINT64_C(1) << 62;
+        joining->calls_before = hm_trust_secret_number(node) | UINT64_C(1) << 62;
         /* The highest bit stays free, so that counting up cannot overflow. */
         joining->calls_before &= INT64_MAX;
         joining->last_call = joining->calls_before;
@@ -338,10 +338,11 @@ void hm_joining_on_reach(struct hm_node *node, const struct hm_peer *from,
 {
     bool stream = message->kind == HM_MSG_reach_stream;
     uint64_t call = stream ? message->reach_stream.call : message->reach_datagram.call;
-    /* The leader of a secure cluster has a secret in the upper half, which only this address hears.
+    /* The leader of a secure cluster has a secret above the lowest 16 bits, which only this address
+     * hears.
      */
     uint64_t last = node->joining->last_call;
-    if (!hm_joining_is_own_call(node, call >> 62 ? call : last - (uint32_t)(last - call))) {
+    if (!hm_joining_is_own_call(node, call >> 62 ? call : last - (uint16_t)(last - call))) {
         return;
     }
     /* A cluster exists there, even if its answer to the join cannot get through. */
@@ -587,6 +588,18 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_peer *from,
     hm_joining_adopt(node, digest);
 }
 
+/* People run the command that a reason names, and a refusal answers no call. So once this node
+ * knows of a secure cluster, it shows the reasons of control nodes, and of those under join:. */
+static bool may_tell_why(const struct hm_node *node, const struct hm_peer *from)
+{
+    return !(hm_trust_is_secure(node) || node->trust->is_awaited) ||
+           hm_trust_is_control(node, &node->signer) ||
+           (node->first_hand &&
+            HM_FIND(node->config.join, node->config.join_count, addr,
+                    hm_addr_equal(addr, &from->addr)) &&
+            !node->trust->is_awaited);
+}
+
 void hm_joining_on_refusal(struct hm_node *node, const struct hm_peer *from,
                            const struct hm_message *message)
 {
@@ -608,7 +621,7 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_peer *from,
         hm_phase_enter(node, HM_PHASE_JOINING, "refused as removed");
     } else if (refusal->cluster != 0) {
         hm_founding_hear_of_cluster(node, &from->addr);
-        if (node->phase == HM_PHASE_JOINING) {
+        if (node->phase == HM_PHASE_JOINING && may_tell_why(node, from)) {
             keep_reason(node, refusal->reason, obstacle_of(refusal->status));
         }
     }

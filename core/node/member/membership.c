@@ -79,10 +79,13 @@ static struct hm_message report_on(const struct hm_node *node, const struct hm_i
                                    bool gone)
 {
     const struct hm_addr *probed = hm_swim_address(&node->swim, target);
-    uint64_t place = gone && probed && hm_trust_is_secure(node) ? hm_failures_mark_of(probed) : 0;
+    uint64_t joined = joined_of(node, target);
+    if (gone && probed && hm_trust_is_secure(node)) {
+        joined = hm_failures_mark_of(joined, probed);
+    }
     return HM_MSG(report, .target = *target,
-                  .incarnation = hm_swim_incarnation(&node->swim, target),
-                  .joined = joined_of(node, target) ^ place, .gone = gone);
+                  .incarnation = hm_swim_incarnation(&node->swim, target), .joined = joined,
+                  .gone = gone);
 }
 
 static void report_member(struct hm_node *node, const struct hm_id *target, bool gone)

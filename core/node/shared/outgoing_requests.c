@@ -114,6 +114,7 @@ static void send_call(struct hm_node *node, struct hm_call *call)
     } else if (own || pick(node, hm_call_whom(call), call->attempt, &to)) {
         hm_act_send_bytes(node, &to, hm_buf_view(&call->message));
     }
+    hm_trust_check_list(node);
     call->peer = to;
     call->attempt++;
     hm_ms wait = HM_RETRY_STEP_MS * call->attempt;

@@ -12,6 +12,7 @@
 
 #define TRUSTED_MAX  96u /* what message trusted_nodes holds */
 #define CONTROLS_MAX 64u /* of TRUSTED_MAX */
+#define CHECK_MS     10000u
 
 /* ---- files ---- */
 
@@ -261,6 +262,28 @@ void hm_trust_ask(struct hm_node *node, const struct hm_peer *stranger)
         hm_generation_may_tell(node, &stranger->id, HM_MSG_trusted_ask)) {
         hm_act_send(node, stranger, &HM_MSG(trusted_ask, .cluster = node->cluster));
     }
+}
+
+void hm_trust_check_list(struct hm_node *node)
+{
+    struct hm_peer control;
+    if (!node->carries_state && node->phase == HM_PHASE_MEMBER &&
+        node->now >= node->trust->check_at && hm_trust_is_secure(node) &&
+        hm_trust_pick_control(node, &control)) {
+        node->trust->check_at = node->now + CHECK_MS;
+        hm_trust_ask(node, &control);
+    }
+}
+
+uint64_t hm_trust_secret_number(struct hm_node *node)
+{
+    const uint64_t fresh[2] = {hm_random_u64(&node->random), node->config.secret};
+    uint8_t hash[crypto_generichash_BYTES_MIN];
+    uint64_t number;
+    crypto_generichash(hash, sizeof hash, (const uint8_t *)fresh, sizeof fresh,
+                       node->trust->key.secret, HM_KEY_BYTES);
+    memcpy(&number, hash, sizeof number);
+    return number;
 }
 
 const struct hm_node_key *hm_node_own_key(const struct hm_node *node)

@@ -264,6 +264,9 @@ static bool see_added(void *context, const char *zone, const char *name, struct 
         if (!read_own(context, key, arena, found ? &added : out)) {
             continue;
         }
+        if (i == 0) {
+            hm_dns_own_keep_addresses(out);
+        }
         const struct hm_dns_own_set *from = found ? hm_dns_own_find(&added, HM_DNS_NS) : NULL;
         const struct hm_dns_own_set *to = from ? hm_dns_own_find(out, HM_DNS_NS) : NULL;
         for (uint32_t k = 0; to && strcmp(name, "@") == 0 && k < from->count; k++) {

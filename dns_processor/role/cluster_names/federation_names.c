@@ -82,6 +82,7 @@ bool hm_dns_federation_own(void *context, const char *zone, const char *name,
             memchr(key.data, '.', site) || !hm_dns_own_read(at->value, arena, &offer)) {
             continue;
         }
+        hm_dns_own_keep_addresses(&offer);
         if (leads_there(out, &offer)) {
             return true;
         }
