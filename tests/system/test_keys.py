@@ -361,6 +361,39 @@ def test_nodes_that_do_not_follow_a_restore_say_so():
         until("it is in", lambda: "h2" in c1.members() and late.is_healthy())
 
 
+def move(node, last, join):
+    """Gives a node that is stopped the address 127.0.0.LAST, and this node under `join`."""
+    text = re.sub(r"advertise: [\d.]+", f"advertise: 127.0.0.{last}", node.file.read_text())
+    node.file.write_text(re.sub(r"join: .*\n", "", text) + f"join: ['127.0.0.1:{join.port}']\n")
+    return node
+
+
+def test_hosts_follow_control_nodes_that_have_moved():
+    for count in 1, 3:
+        with Secure() as cluster:
+            controls = [cluster.found(), *(cluster.admit(f"c{i}", "control") for i in range(2, count + 1))]
+            hosts = [cluster.admit(f"h{i}", "host") for i in range(3)]
+            until("all vote", lambda: len(voters(controls[0])) == count)
+            for node in controls:
+                node.kill()
+            for last, node in enumerate(controls, 2):
+                move(node, last, hosts[0]).start()
+            for host in hosts:
+                until(f"{host.name} commits", lambda: host.ask("emit", "on", "--timeout", "1s").returncode == 0, 60)
+
+
+def test_a_host_asks_the_first_node_of_a_role_without_a_control_node():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        for i in range(3):
+            cluster.admit(f"d{i}", "dns")
+        host, store = cluster.admit("h1", "host"), cluster.admit("s1", "store")
+        done(store, "store create", "blog")
+        until("it is listed", lambda: bytes.fromhex(store.facts()["id"]) in (host.data / "trusted").read_bytes())
+        c1.kill()
+        done(host, "store set", "blog", "one", "a=1")
+
+
 def test_letters():
     """A host is off while all control nodes are replaced; then a stranger has the address under `join`."""
     with Secure() as cluster:

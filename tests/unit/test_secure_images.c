@@ -152,3 +152,22 @@ TEST(test_the_only_voter_hands_all_logs_over_when_it_leaves)
     do_on(&cluster, 1, &HM_MSG(log_write, .name = orders, .data = hm_bytes_of_text("one")));
     finish(&cluster);
 }
+
+/* Its observers have heard only the start before the one that the log has. */
+TEST(test_a_member_is_removed_that_falls_silent_as_it_has_moved)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_id id = id_of(&cluster, HOST);
+    cluster.configs[HOST].addr = addr_of(OUTSIDE);
+    restart(&cluster, HOST);
+    for (int i = 0; !hm_addr_equal(&member_with(&cluster, id)->addr, &cluster.configs[HOST].addr);
+         i++) {
+        assert_true(i < 100000);
+        step(&cluster);
+    }
+    cluster.no_datagrams[HOST] = cluster.no_streams[HOST] = true;
+    run_for(&cluster, 60000);
+    assert_null(member_with(&cluster, id));
+    finish(&cluster);
+}

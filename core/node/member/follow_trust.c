@@ -12,9 +12,9 @@
 #include "core/node/shared/trusted_nodes.h"
 #include "core/state/permits.h"
 
-#define LOOK_MS          1000u
-#define CONSUMERS_WANTED 3u /* in the list of a plain host */
-#define ASKS             3u
+#define LOOK_MS       1000u
+#define LISTED_WANTED 3u /* nodes of each role, in the list of a plain host */
+#define ASKS          3u
 
 /* ---- letters ---- */
 
@@ -145,18 +145,30 @@ void hm_follow_trust_on_event(struct hm_node *node, const struct hm_event *event
     trust->asks_left = node->is_control ? 0 : ASKS;
 }
 
+/* Does the list lack nodes with one of the member's roles, which a plain host could ask? */
+static bool lacks_its_like(const struct hm_node *node, const struct hm_member *member)
+{
+    HM_EACH(member->roles, member->roles_count, role) {
+        size_t count = 0;
+        HM_EACH(node->trust->nodes, node->trust->count, one) {
+            const struct hm_member *listed = hm_members_find(&node->view->members, &one->id);
+            count += listed && !one->control && hm_member_has_role(listed, role->name.text);
+        }
+        if (count < LISTED_WANTED && !hm_name_is(&role->name, HM_ROLE_HOST)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 void hm_follow_trust_on_member(struct hm_node *node, const struct hm_event *event,
                                const struct hm_member *member)
 {
-    const struct hm_trust *trust = node->trust;
     const struct hm_members *members = &node->view->members;
     node->trust->is_outdated |= member->feeds != 0;
     if (hm_trust_is_secure(node) && !node->is_control && member->feeds &&
-        hm_members_find(members, &member->id) &&
-        !HM_FIND(trust->nodes, trust->count, one, hm_id_equal(&one->id, &member->id)) &&
-        (node->carries_state ||
-         HM_SUM(trust->nodes, trust->count, one,
-                !one->control && hm_members_find(members, &one->id)) < CONSUMERS_WANTED)) {
+        hm_members_find(members, &member->id) && !hm_trust_find_id(node, &member->id) &&
+        (node->carries_state || lacks_its_like(node, member))) {
         hm_follow_trust_on_event(node, event);
     }
 }

@@ -59,9 +59,12 @@ bool hm_known_members_add(struct hm_node *node, const struct hm_member *member, 
 {
     struct hm_peer peer = {member->id, member->addr};
     bool needed = is_needed(node, member);
-    if (joined) {
+    /* The leader would take no report about a start before the committed one. */
+    uint64_t heard = hm_swim_incarnation(&node->swim, &member->id) >> 32;
+    if (joined || (heard && heard < member->boot)) {
         hm_swim_forget(&node->swim, node->now, &member->id);
-    } else if (node->catalog && !hm_member_has_role(member, "host")) {
+    }
+    if (!joined && node->catalog && !hm_member_has_role(member, "host")) {
         hm_catalog_disown(node->catalog, &member->id); /* it may have given the role up */
     }
     bool changed =

@@ -15,6 +15,7 @@ struct hm_slices {
     hm_ms fresh_at; /* when to ask a control node for a whole new slice; HM_NEVER: none is needed */
     /* When a cut-off node starts to ask addresses under join: as well; HM_NEVER: not cut off. */
     hm_ms seek_at;
+    hm_ms follow_at; /* when a control node at another address may be asked again */
     uint64_t fresh_call;
     uint32_t fresh_tries;
     bool fresh_can_wait; /* the present slice is whole: this node asks on until it is answered */
@@ -58,5 +59,8 @@ const char *hm_required_roles_missing(const struct hm_node *node);
 
 /* Most of the members that this node watches do not answer. After 10 s it asks for a slice. */
 void hm_slice_refresh_note_cut_off(struct hm_node *node, bool cut_off);
+/* A member has sent a probe. A control node at a new address is asked there: the event of its move
+ * may have no other way to this node. */
+void hm_slice_refresh_hear_member(struct hm_node *node, const struct hm_peer *from);
 /* True: the digest answered the question for a whole slice, and was used. */
 bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *digest);

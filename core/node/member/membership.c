@@ -283,6 +283,7 @@ void hm_membership_on_swim(struct hm_node *node, const struct hm_peer *from,
     (void)hm_swim_input(&node->swim, node->now, from, message);
     if (message->kind == HM_MSG_ping) {
         hm_joining_hear_member(node, from);
+        hm_slice_refresh_hear_member(node, from);
         note_places(node, from, &message->ping.members, &message->ping.state);
     } else if (message->kind == HM_MSG_ack) {
         note_places(node, from, &message->ack.members, &message->ack.state);

@@ -58,6 +58,20 @@ void hm_slice_refresh_note_cut_off(struct hm_node *node, bool cut_off)
     }
 }
 
+void hm_slice_refresh_hear_member(struct hm_node *node, const struct hm_peer *from)
+{
+    struct hm_slices *slices = node->slices;
+    if (node->is_control || node->phase != HM_PHASE_MEMBER || !node->is_itself ||
+        node->now < slices->follow_at || !hm_peers_is_control(node, &from->id) ||
+        hm_addr_equal(&hm_members_find(&node->view->members, &from->id)->addr, &from->addr)) {
+        return;
+    }
+    hm_known_members_want_fresh(node, 0);
+    slices->follow_at = node->now + FRESH_SELDOM_MS;
+    slices->fresh_at = node->now + FRESH_AGAIN_MS;
+    slices->fresh_call = hm_joining_ask(node, from);
+}
+
 static void tick_fresh_slice(struct hm_node *node)
 {
     struct hm_peer control;
