@@ -79,7 +79,7 @@ static void check_protocol(struct hm_doctor *doctor, enum hm_packets packets, co
     bool all;
     const struct hm_neighbour *to = list_lost(doctor, packets, false, &there, &all);
     const struct hm_neighbour *from = list_lost(doctor, packets, true, &back, &all);
-    if (strstr(doctor->verdict, "the control plane was restored there")) {
+    if (doctor->verdict && strstr(doctor->verdict, "the control plane was restored there")) {
         return; /* others ignore a node that is not let in */
     }
     if (from) {
