@@ -1,5 +1,6 @@
 #include "ngx_hivemind/instances_to_routes.h"
 
+#include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/node/catalog/module_hosts.h"
 #include "core/wire/role_records.h"
@@ -127,11 +128,32 @@ struct hm_name hm_follow_refused(const struct hm_follow *follow, const struct hm
 
 struct service {
     struct hm_follow *follow;
+    const struct hm_table *table;
     struct hm_draft draft;
     struct hm_rules_draft rules;
     struct hm_name name; /* spelled as its first host does */
     struct hm_arena arena;
 };
+
+/* Adds the rules that the instance's sites have in the table, which need not be in any tag. */
+static void add_site_rules(struct service *service, const struct hm_service *instance)
+{
+    struct hm_table_reading reading;
+    if (!hm_table_facts(service->table).has_rules || !hm_table_begin(service->table, &reading)) {
+        return;
+    }
+    HM_EACH(instance->vhosts, instance->vhosts_count, site) {
+        struct hm_route_key key;
+        struct hm_route route;
+        if (hm_route_key_set(&key, HM_ROUTE_VHOST, site->name) &&
+            hm_table_find(&reading, &key, &route)) {
+            struct hm_name owner = hm_route_service(&route);
+            if (owner.size == 0 || hm_name_equal_nocase(&owner, &instance->name)) {
+                hm_rules_add_lists(&service->rules.text, hm_route_rules(&route));
+            }
+        }
+    }
+}
 
 static void add_instance(void *context, const struct hm_catalog_instance *instance)
 {
@@ -163,6 +185,7 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
     }
     hm_draft_add(&service->draft, &endpoint);
     hm_rules_draft_add(&service->rules, instance->service);
+    add_site_rules(service, instance->service);
 }
 
 static void add_rules(void *context, const struct hm_catalog_instance *instance)
@@ -177,14 +200,14 @@ static void make_site(const struct hm_follow *follow, struct hm_bytes site,
                       const struct hm_catalog *catalog, const struct hm_view *view,
                       const struct hm_route *before, struct hm_buf *out)
 {
-    struct hm_rules_draft draft = {.site = site, .recoveries = follow->recoveries};
+    struct hm_rules_draft draft = {.site = site, .history = follow->history};
     struct hm_name service = {0}, owner = before->data ? hm_route_service(before) : service;
     struct hm_bytes had = before->data ? hm_route_rules(before) : (struct hm_bytes){0};
     const struct hm_record *closed = hm_records_of(&view->records, HM_SCOPE_CLOSED, site);
     if (hm_catalog_vhost(catalog, site, &service)) {
         hm_catalog_instances(catalog, &service, add_rules, &draft);
     }
-    uint64_t then = follow->recoveries;
+    uint64_t then = follow->history;
     struct hm_bytes old = hm_rules_before_recovery(had, &then);
     bool keeps = !draft.is_claimed && owner.size && hm_name_equal(&owner, &service) && !old.data;
     if (closed && !draft.has_audience) {
@@ -192,7 +215,7 @@ static void make_site(const struct hm_follow *follow, struct hm_bytes site,
         keeps = keeps && hm_bytes_begin(had, hm_bytes_of_text("\n" HM_ONLY_TAG));
     } else if (old.data && !closed && !draft.is_opened) {
         hm_rules_add_networks(&draft.text, old);
-        draft.recoveries = then;
+        draft.history = then;
         follow->lost(site, old);
     }
     if (service.size || draft.text.size) {
@@ -202,15 +225,16 @@ static void make_site(const struct hm_follow *follow, struct hm_bytes site,
 }
 
 /* Makes the current route of a key; empty: there is none. */
-static void make_route(struct hm_follow *follow, const struct hm_route_key *key,
-                       const struct hm_catalog *catalog, const struct hm_view *view,
-                       const struct hm_route *before, struct hm_buf *out)
+static void make_route(struct hm_follow *follow, const struct hm_table *table,
+                       const struct hm_route_key *key, const struct hm_catalog *catalog,
+                       const struct hm_view *view, const struct hm_route *before,
+                       struct hm_buf *out)
 {
     struct hm_name name;
     if (key->kind == HM_ROUTE_VHOST) {
         make_site(follow, (struct hm_bytes){key->name, key->size}, catalog, view, before, out);
     } else if (hm_name_set(&name, (const char *)key->name, key->size)) {
-        struct service service = {.follow = follow};
+        struct service service = {.follow = follow, .table = table};
         hm_catalog_instances(catalog, &name, add_instance, &service);
         service.draft.rules = hm_rules_draft_end(&service.rules);
         if (service.draft.count) {
@@ -233,7 +257,7 @@ static bool show_route(struct hm_follow *follow, const struct hm_route_key *key,
     if (!hm_table_begin(writer->table, &reading) || !hm_table_find(&reading, key, &before)) {
         before = (struct hm_route){0};
     }
-    make_route(follow, key, catalog, view, &before, &route);
+    make_route(follow, writer->table, key, catalog, view, &before, &route);
     (void)!hm_route_open(&after, hm_buf_view(&route));
     if (known) {
         hm_balance_changed(known, key->hash, &before, &after, now);
@@ -242,9 +266,14 @@ static bool show_route(struct hm_follow *follow, const struct hm_route_key *key,
         hm_writer_remove(writer, key);
         return true;
     }
+    bool rules_differ = !hm_bytes_equal(
+        before.data ? hm_route_rules(&before) : (struct hm_bytes){0}, hm_route_rules(&after));
+    if ((rules_differ || hm_route_rules(&after).size) && key->kind == HM_ROUTE_VHOST) {
+        struct hm_name service = hm_route_service(&after);
+        add_name(follow, HM_ROUTE_SERVICE, hm_name_bytes(&service));
+    }
     bool is_shown = hm_writer_put(writer, hm_buf_view(&route)) == HM_OK;
-    if (!is_shown && before.data &&
-        !hm_bytes_equal(hm_route_rules(&before), hm_route_rules(&after))) {
+    if (!is_shown && before.data && rules_differ) {
         hm_writer_remove(writer, key); /* no route is better than one that lets the wrong ones in */
     }
     return is_shown;
@@ -254,22 +283,27 @@ void hm_follow_show(struct hm_follow *follow, struct hm_writer *writer,
                     const struct hm_catalog *catalog, const struct hm_view *view,
                     struct hm_balance_known *known, hm_ms now)
 {
-    uint64_t recoveries = view->state_epoch / HM_EPOCH_RECOVERY;
-    if (follow->all || follow->recoveries != recoveries) {
-        follow->recoveries = recoveries;
+    /* After a recovery the members come first, and the records are of the old history until then.
+     */
+    uint64_t history = view->state_epoch / HM_EPOCH_RECOVERY == view->epoch / HM_EPOCH_RECOVERY
+                           ? hm_hash_id(0, &view->history)
+                           : follow->history;
+    if (follow->all || follow->history != history) {
+        follow->history = history;
         add_all(follow, writer->table, catalog, view);
     }
     struct hm_follow full = {.own = follow->own,
                              .links = follow->links,
                              .link_count = follow->link_count,
-                             .recoveries = recoveries,
+                             .history = history,
                              .lost = follow->lost};
     /* Sites come first, so that their rules hold before an instance gets requests. */
     for (int kind = HM_ROUTE_VHOST; kind >= HM_ROUTE_SERVICE; kind--) {
-        HM_EACH(follow->keys, follow->count, key) {
-            if ((int)key->kind == kind &&
-                !show_route(follow, key, writer, catalog, view, known, now)) {
-                add_key(&full, key); /* no memory: tried again with the next change */
+        for (size_t i = 0; i < follow->count; i++) {
+            const struct hm_route_key key = follow->keys[i]; /* a site may add its service's */
+            if ((int)key.kind == kind &&
+                !show_route(follow, &key, writer, catalog, view, known, now)) {
+                add_key(&full, &key); /* no memory: tried again with the next change */
             }
         }
     }

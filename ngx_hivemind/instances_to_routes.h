@@ -17,7 +17,7 @@ struct hm_follow {
     struct hm_addr own;
     const struct hm_link_addr *links; /* of this machine */
     size_t link_count;
-    uint64_t recoveries; /* of the records that the table shows */
+    uint64_t history; /* of the records that the table shows */
     /* Gets the rule of a site that the table has, and that the records have lost by a recovery. */
     void (*lost)(struct hm_bytes site, struct hm_bytes networks);
 };

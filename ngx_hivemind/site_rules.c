@@ -7,9 +7,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define REDIRECT   "\n" HM_REDIRECT_TAG
-#define ONLY       "\n" HM_ONLY_TAG
-#define RECOVERIES "\nrecoveries="
+#define REDIRECT "\n" HM_REDIRECT_TAG
+#define ONLY     "\n" HM_ONLY_TAG
+#define HISTORY  "\nhistory="
 /* The rest is for an empty list and the other lines. */
 #define LISTS_BYTES_MAX (HM_SITE_RULES_BYTES - 512)
 
@@ -33,6 +33,16 @@ void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list)
         line.size = strlen(ONLY);
     }
     hm_buf_append(text, line.data, has_line(text, &line) ? 0 : line.size);
+}
+
+void hm_rules_add_lists(struct hm_buf *text, struct hm_bytes rules)
+{
+    char copy[HM_SITE_RULES_BYTES];
+    for (const char *at = hm_text_copy(rules, copy, sizeof copy) ? copy : ONLY;
+         (at = strstr(at, ONLY));) {
+        at += strlen(ONLY);
+        hm_rules_add_networks(text, (struct hm_bytes){(const uint8_t *)at, strcspn(at, "\n")});
+    }
 }
 
 void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance)
@@ -59,22 +69,22 @@ void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *i
     }
 }
 
-struct hm_bytes hm_rules_before_recovery(struct hm_bytes rules, uint64_t *recoveries)
+struct hm_bytes hm_rules_before_recovery(struct hm_bytes rules, uint64_t *history)
 {
     char text[HM_SITE_RULES_BYTES];
-    const char *line = hm_text_copy(rules, text, sizeof text) ? strstr(text, RECOVERIES) : NULL;
-    uint64_t then = line ? strtoull(line + strlen(RECOVERIES), NULL, 10) : *recoveries;
-    if (then == *recoveries || strstr(text, ONLY) != text) {
+    const char *line = hm_text_copy(rules, text, sizeof text) ? strstr(text, HISTORY) : NULL;
+    uint64_t then = line ? strtoull(line + strlen(HISTORY), NULL, 10) : *history;
+    if (then == *history || strstr(text, ONLY) != text) {
         return (struct hm_bytes){0};
     }
-    *recoveries = then;
+    *history = then;
     return (struct hm_bytes){rules.data + strlen(ONLY), strcspn(text + strlen(ONLY), "\n")};
 }
 
 struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft)
 {
     if (draft->site.size && draft->text.size) {
-        hm_buf_printf(&draft->text, RECOVERIES "%llu", (unsigned long long)draft->recoveries);
+        hm_buf_printf(&draft->text, HISTORY "%llu", (unsigned long long)draft->history);
     }
     if (draft->target.size && !draft->is_served) {
         hm_buf_printf(&draft->text, REDIRECT "%.*s", HM_TEXT(draft->target));

@@ -2,8 +2,8 @@
  * as text in its route, each behind a line break: "\nonly=inside\nredirect=shop.example". A
  * visitor has to be allowed by each line only=. The route of a service has these lines of all its
  * sites, for upstreams with service=, which do not know which site a request is for. A closed site
- * also has a line "recoveries=N", the number of recoveries and restores of the records when the
- * route was made. */
+ * also has a line "history=N", which tells the records that the route was made of from those
+ * after a recovery or a restore. */
 #pragma once
 
 #include "core/wire/tags.h"
@@ -19,16 +19,18 @@ struct hm_rules_draft {
     bool is_opened;         /* such a tag is only=anybody */
     bool is_served;         /* an instance has it as a site of its own, so it leads nowhere else */
     struct hm_bytes target; /* where the first instance that redirects it leads; borrowed */
-    uint64_t recoveries;
+    uint64_t history;
     struct hm_buf text;
 };
 
 void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance);
 /* Adds a line only= to the text of a draft, unless that has the same one. */
 void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list);
+/* The same for each such line of a route's rules. */
+void hm_rules_add_lists(struct hm_buf *text, struct hm_bytes rules);
 /* The first list of a site's rules if they are from before a recovery, so that the cluster may
- * have lost it; otherwise `data` is NULL. `recoveries` gets their number then. */
-struct hm_bytes hm_rules_before_recovery(struct hm_bytes rules, uint64_t *recoveries);
+ * have lost it; otherwise `data` is NULL. `history` is the present one, and then gets theirs. */
+struct hm_bytes hm_rules_before_recovery(struct hm_bytes rules, uint64_t *history);
 /* Completes the text after the last instance. The caller frees `text`. */
 struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft);
 

@@ -258,10 +258,8 @@ static void tell_of_keys(bool is_believed)
              : "  the node lacks the key of a control node, " HM_NODE_KEY_FILE
                " beside the backup: "
                "each other machine needs `hivemind join TOKEN`, with a token from here");
-    puts("  repeat each `hivemind revoke`, `allow`, `announce --inside` and `--public` that came "
-         "after the "
-         "backup; machines "
-         "that joined since need `hivemind join TOKEN`");
+    puts("  repeat each `hivemind revoke` and `allow` that came after the backup; machines that "
+         "joined since need `hivemind join TOKEN`");
 }
 
 static enum hm_status write_all(struct restore *restore, struct hm_backup_check *check,
@@ -295,7 +293,8 @@ static void tell_plan(const struct hm_restore_target *target, const struct hm_ba
     printf("\nNode %s begins anew with it in %s, as a control plane of one voter:\n"
            "  epoch %llu follows epoch %llu; what was committed after event %llu is lost\n"
            "  the other control nodes of the backup are no members any more; they join as new\n"
-           "  everybody else follows by itself, or is found gone\n",
+           "  everybody else follows by itself, or is found gone\n"
+           "  repeat each `hivemind announce --inside` and `--public` that came after the backup\n",
            target->name.text, target->directory,
            (unsigned long long)hm_restore_epoch(&check->file.head),
            (unsigned long long)check->file.head.epoch,

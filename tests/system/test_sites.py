@@ -412,6 +412,11 @@ def test_a_rule_outlasts_its_site():
         assert "stays closed" in two.ask("doctor").stdout
         sites.answer("200 own", own, source=OFFICE)
         sites.answer("403", own, source=VISITOR)
+        # An upstream with service= has the kept rule, too.
+        announce(two, "intra", intra, "--vhost", INTRA, code=1)
+        sites.answer("200 intra", SHOP, "/app", source=OFFICE)
+        sites.answer("502", SHOP, "/app", source=VISITOR)
+        announce(two, "intra", intra)
         announce(two, "other", intra, "--vhost", own, "--public")
         sites.answer("200 own", own, source=VISITOR)
         assert two.ask("withdraw", "other").returncode == 0
@@ -444,6 +449,17 @@ def test_rules_outlast_a_restore():
             return control.ask("events").stdout.count("vhosts_closed") == 2
         until("the rules are back", is_back, 40)
         assert "given back to the cluster" in (first.dir / "log").read_text()
+
+        # A second restore has the same epoch, and nginx meets it at its next start.
+        first.stop()
+        control.stop()
+        shutil.rmtree(control.data)
+        assert system.hivemind("control", "restore", backup, "-c", control.file, "--yes").returncode == 0
+        control.start()
+        first.start()
+        until("the rules are back again", is_back, 40)
+        two.stop()
+        two.start()
         shutil.rmtree(second.dir / "state")
         second.__enter__()
         for site, source, wanted in (own, VISITOR, "403"), (own, OFFICE, "200 own"), (INTRA, VISITOR, "403"):
