@@ -85,7 +85,10 @@ void hm_swim_watch(struct hm_swim *swim, hm_ms now, const struct hm_peer *subjec
             continue;
         }
         struct hm_swim_member *old = hm_swim_find(swim, &subjects[i].id);
-        members[kept] = old ? *old : newcomer(swim, now, &subjects[i]);
+        /* What was found at one address says nothing of another. */
+        bool stands = old && (old->state == HM_SWIM_STATE_STOPPING ||
+                              hm_addr_equal(&old->peer.addr, &subjects[i].addr));
+        members[kept] = stands ? *old : newcomer(swim, now, &subjects[i]);
         members[kept].inherited = old && !old->temporary ? old->inherited : lost;
         if (members[kept].temporary) { /* it had no regular probes */
             members[kept].regular_at = first_turn(swim, now);

@@ -360,6 +360,11 @@ def test_nodes_that_do_not_follow_a_restore_say_so():
         until("it is allowed", lambda: c1.ask("allow", "h2", "host").returncode == 0)
         until("it is in", lambda: "h2" in c1.members() and late.is_healthy())
 
+        # They stay with the first restore, which has the same epoch, until they are called over.
+        restore(with_key=True)
+        done(c1, "control recover", "--yes")
+        until("it has come", lambda: early.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
+
 
 def move(node, last, join):
     """Gives a node that is stopped the address 127.0.0.LAST, and this node under `join`."""

@@ -407,6 +407,23 @@ TEST(test_a_scope_is_for_its_role)
     finish(&cluster);
 }
 
+TEST(test_role_dc_writes_only_its_own_records_of_a_zone)
+{
+    static const char *const roles[] = {"dc", NULL};
+    static const struct hm_module module = {.abi = HM_MODULE_ABI,
+                                            .kind = HM_MODULE_ROLE,
+                                            .name = "dc",
+                                            .performs = roles,
+                                            .feeds = HM_FEEDS_STATE};
+    struct cluster cluster;
+    begin(&cluster);
+    size_t dc = start(&cluster, "f1", &module, false);
+    run_for(&cluster, 3000);
+    assert_true(writes(&cluster, dc, "zone_records", "example shop gip", "v"));
+    assert_false(writes(&cluster, dc, "zone_records", "example gip", "v"));
+    finish(&cluster);
+}
+
 /* Is a packet with this text on its way to the node? */
 static bool is_told(const struct cluster *cluster, size_t number, const char *text)
 {

@@ -179,8 +179,29 @@ TEST(test_a_misled_host_learns_of_a_revocation_with_its_next_request)
     revoke_node(&cluster, DNS);
     run_for(&cluster, 11000);
     assert_non_null(hm_trust_find_id(cluster.nodes[OTHER], &id));
+    struct voice in_its_name = stranger(1); /* he would use up its one answer of a second */
+    in_its_name.id = id_of(&cluster, OTHER);
+    for (size_t i = 0; i < 3; i++) {
+        say(&cluster, i, in_its_name,
+            &HM_MSG(trusted_ask, .cluster = view_of(&cluster, 0)->cluster));
+    }
     tell(&cluster, OTHER, &HM_MSG(role_ask, .role = hm_name_of("dns")));
     run_for(&cluster, 100);
     assert_null(hm_trust_find_id(cluster.nodes[OTHER], &id));
+    finish(&cluster);
+}
+
+/* The observer is told a false address until it finds the member gone, and then the true one. */
+TEST(test_what_was_found_at_one_address_does_not_count_for_another)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_member member = *member_with(&cluster, id_of(&cluster, HOST)), moved = member;
+    moved.addr = addr_of(OUTSIDE);
+    tell_event(&cluster, OTHER, stranger(1), &HM_MSG(member_changed, moved));
+    run_for(&cluster, 10000);
+    assert_int_equal(hm_swim_state(&cluster.nodes[OTHER]->swim, &member.id), HM_SWIM_STATE_GONE);
+    tell_event(&cluster, OTHER, stranger(1), &HM_MSG(member_changed, member));
+    assert_int_equal(hm_swim_state(&cluster.nodes[OTHER]->swim, &member.id), HM_SWIM_STATE_ALIVE);
     finish(&cluster);
 }

@@ -298,8 +298,10 @@ static enum hm_status may_recover(const struct hm_node *node, char *reason, size
         return HM_BUSY;
     }
     /* The only voter may recover although it has a quorum, if another generation is claimed: so
-     * people can decide that this control plane counts. */
-    bool decides = hm_peers_is_only_voter(node) && hm_recovery_claim(node);
+     * people can decide that this control plane counts. After a restore in a secure cluster it may
+     * in any case: members that have followed an earlier restore can make no claim there. */
+    bool decides = hm_peers_is_only_voter(node) &&
+                   (hm_recovery_claim(node) || (node->generation && hm_trust_is_secure(node)));
     if (node->phase != HM_PHASE_FENCED && hm_raft_has_quorum(raft, node->now) && !decides) {
         snprintf(reason, size,
                  "the control plane has its quorum: there is nothing to recover, and doing it "

@@ -22,8 +22,11 @@ void hm_follow_trust_on_ask(struct hm_node *node, const struct hm_peer *from,
                             const struct hm_message *)
 {
     HM_LOCAL(hm_arena, arena);
+    /* All strangers share one answer a second, and use up no member's. */
+    bool is_known = node->is_proved && hm_permits_find(node->view, "key", &node->signer, &arena,
+                                                       &(struct hm_permit){0});
     if (!node->control.state || !hm_trust_is_secure(node) ||
-        !hm_generation_may_tell(node, &from->id, HM_MSG_trusted_nodes)) {
+        !hm_generation_may_tell(node, is_known ? &node->signer : &node->id, HM_MSG_trusted_nodes)) {
         return;
     }
     struct hm_message answer = hm_trust_list(node, 0);

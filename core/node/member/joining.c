@@ -570,6 +570,11 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_peer *from,
         hm_recovery_meet_generation(node, from, digest->generation);
         return;
     }
+    /* Its text names a command for people to run, and a stranger may have been asked. */
+    if (digest->status == HM_REMOVED && hm_trust_is_secure(node) &&
+        !hm_trust_is_control(node, &node->signer) && node->trust->is_awaited) {
+        return;
+    }
     if (digest->status != HM_OK) {
         HM_LOCAL(hm_buf, why);
         node->trust->is_awaited |= digest->status == HM_REMOVED;

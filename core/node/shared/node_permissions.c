@@ -87,6 +87,7 @@ static bool may_change(const struct hm_node *node, const struct hm_member *membe
     /* Addresses of a federation's names, which role dc has DNS answer. */
     if (hm_name_is(&change->scope, "zone_records") && change->key.size > 4 &&
         memcmp(change->key.data + change->key.size - 4, " gip", 4) == 0 &&
+        memchr(change->key.data, ' ', change->key.size - 4) && /* not the name gip.ZONE */
         hm_member_has_role(member, "dc")) {
         return true;
     }
