@@ -91,8 +91,7 @@ void hm_state_tell_outside(const struct hm_allowed *allowed, struct hm_bytes key
     if (!is_vhost(allowed, key) || means_more(allowed, key)) {
         static const char *const why[] = {
             "is no domain name in lower case",
-            "means more than a site: it is granted where vhosts_allow names just that, beside the "
-            "zone",
+            "means more than a site: it is granted where vhosts_allow names just that, too",
             "is a zone's own name: it is granted when all members have release 0.7"};
         bool is_zone = false;
         for (size_t i = allowed->first; i < allowed->end; i++) {
