@@ -299,7 +299,9 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     if (node->stale && node->catalog) {
         hm_catalog_spare(node->catalog, node->now + SPARED_MS);
     }
-    if (node->catalog && node->now < node->strict_until) {
+    if (node->catalog && node->now < node->strict_until &&
+        node->bootstrap->dropped_for != node->strict_until) {
+        node->bootstrap->dropped_for = node->strict_until;
         hm_catalog_drop(node->catalog, true); /* their versions may be those of false events */
     }
     take_last_page(node);

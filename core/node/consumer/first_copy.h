@@ -9,7 +9,8 @@
  * config. */
 struct hm_bootstrap {
     bool done;
-    bool behind; /* accept only records from a later position than this node's */
+    hm_ms dropped_for; /* the `strict_until` for which pushed configs were dropped, which is once */
+    bool behind;       /* accept only records from a later position than this node's */
     /* Some pages are loaded, but not all: the old records are served until then. */
     bool loads;
     /* The loaded records and their position; the other fields are not used. */
