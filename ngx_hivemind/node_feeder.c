@@ -86,7 +86,7 @@ static void look_at_networks(struct hm_feeder *feeder, const struct hm_addr *own
 
 /* Gives the rule of a site back to the cluster. The write is refused if the rule is there by then.
  */
-static void on_lost(struct hm_bytes site, struct hm_bytes networks)
+static void write_lost_rule(struct hm_bytes site, struct hm_bytes networks)
 {
     struct hm_module_change change = {hm_name_of(HM_SCOPE_CLOSED), site, true, networks};
     hm_module_log(only->https.ctx, HM_LOG_ERROR, "rule of --inside is given back to the cluster",
@@ -338,7 +338,7 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     feeder->sink = *sink;
     feeder->modules[0] = &role;
     feeder->counts = config->counts;
-    feeder->follow.lost = on_lost;
+    feeder->follow.lost = write_lost_rule;
     feeder->https.writer = sink->certificates;
     feeder->https.are_shown = config->certificates;
     feeder->show = hm_timer_open(loop, on_show, feeder);

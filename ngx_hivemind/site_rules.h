@@ -19,7 +19,7 @@ struct hm_rules_draft {
     bool is_opened;         /* such a tag is only=anybody */
     bool is_served;         /* an instance has it as a site of its own, so it leads nowhere else */
     struct hm_bytes target; /* where the first instance that redirects it leads; borrowed */
-    uint64_t history;
+    uint64_t history;       /* hash of the history of the records, which changes at a recovery */
     struct hm_buf text;
 };
 
@@ -29,7 +29,8 @@ void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list);
 /* The same for each such line of a route's rules. */
 void hm_rules_add_lists(struct hm_buf *text, struct hm_bytes rules);
 /* The first list of a site's rules if they are from before a recovery, so that the cluster may
- * have lost it; otherwise `data` is NULL. `history` is the present one, and then gets theirs. */
+ * have lost it; otherwise `data` is NULL. `history` is that of the present records; with a list it
+ * is replaced by that of the rules. */
 struct hm_bytes hm_rules_before_recovery(struct hm_bytes rules, uint64_t *history);
 /* Completes the text after the last instance. The caller frees `text`. */
 struct hm_bytes hm_rules_draft_end(struct hm_rules_draft *draft);

@@ -86,9 +86,9 @@ void hm_swim_watch(struct hm_swim *swim, hm_ms now, const struct hm_peer *subjec
         }
         struct hm_swim_member *old = hm_swim_find(swim, &subjects[i].id);
         /* What was found at one address says nothing of another. */
-        bool stands = old && (old->state == HM_SWIM_STATE_STOPPING ||
-                              hm_addr_equal(&old->peer.addr, &subjects[i].addr));
-        members[kept] = stands ? *old : newcomer(swim, now, &subjects[i]);
+        bool keeps_state = old && (old->state == HM_SWIM_STATE_STOPPING ||
+                                   hm_addr_equal(&old->peer.addr, &subjects[i].addr));
+        members[kept] = keeps_state ? *old : newcomer(swim, now, &subjects[i]);
         members[kept].inherited = old && !old->temporary ? old->inherited : lost;
         if (members[kept].temporary) { /* it had no regular probes */
             members[kept].regular_at = first_turn(swim, now);

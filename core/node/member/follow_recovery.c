@@ -67,7 +67,7 @@ static void ask_for_digest(struct hm_node *node, const struct hm_peer *from)
     struct hm_peer peers[HM_PEERS_MAX + 1] = {*from};
     size_t count = 1;
     if (node->phase == HM_PHASE_JOINING) { /* after `control rejoin` it may know only the dead */
-        if (!node->trust->is_awaited || is_known(node, from)) {
+        if (!node->trust->was_refused || is_known(node, from)) {
             node->upward->asks(node, &from->addr);
         }
         return;

@@ -149,7 +149,7 @@ void hm_follow_trust_on_event(struct hm_node *node, const struct hm_event *event
 }
 
 /* Does the list lack nodes with one of the member's roles, which a plain host could ask? */
-static bool lacks_its_like(const struct hm_node *node, const struct hm_member *member)
+static bool list_lacks_role_of(const struct hm_node *node, const struct hm_member *member)
 {
     HM_EACH(member->roles, member->roles_count, role) {
         size_t count = 0;
@@ -171,7 +171,7 @@ void hm_follow_trust_on_member(struct hm_node *node, const struct hm_event *even
     node->trust->is_outdated |= member->feeds != 0;
     if (hm_trust_is_secure(node) && !node->is_control && member->feeds &&
         hm_members_find(members, &member->id) && !hm_trust_find_id(node, &member->id) &&
-        (node->carries_state || lacks_its_like(node, member))) {
+        (node->carries_state || list_lacks_role_of(node, member))) {
         hm_follow_trust_on_event(node, event);
     }
 }

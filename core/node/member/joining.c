@@ -572,12 +572,12 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_peer *from,
     }
     /* Its text names a command for people to run, and a stranger may have been asked. */
     if (digest->status == HM_REMOVED && hm_trust_is_secure(node) &&
-        !hm_trust_is_control(node, &node->signer) && node->trust->is_awaited) {
+        !hm_trust_is_control(node, &node->signer) && node->trust->was_refused) {
         return;
     }
     if (digest->status != HM_OK) {
         HM_LOCAL(hm_buf, why);
-        node->trust->is_awaited |= digest->status == HM_REMOVED;
+        node->trust->was_refused |= digest->status == HM_REMOVED;
         hm_buf_append(&why, digest->reason.data, digest->reason.size);
         if (digest->status == HM_NAME_TAKEN) {
             /* By default a node has the host name of its machine, up to the first dot, which may be
@@ -595,14 +595,14 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_peer *from,
 
 /* People run the command that a reason names, and a refusal answers no call. So once this node
  * knows of a secure cluster, it shows the reasons of control nodes, and of those under join:. */
-static bool may_tell_why(const struct hm_node *node, const struct hm_peer *from)
+static bool may_show_reason(const struct hm_node *node, const struct hm_peer *from)
 {
-    return !(hm_trust_is_secure(node) || node->trust->is_awaited) ||
+    return !(hm_trust_is_secure(node) || node->trust->was_refused) ||
            hm_trust_is_control(node, &node->signer) ||
            (node->first_hand &&
             HM_FIND(node->config.join, node->config.join_count, addr,
                     hm_addr_equal(addr, &from->addr)) &&
-            !node->trust->is_awaited);
+            !node->trust->was_refused);
 }
 
 void hm_joining_on_refusal(struct hm_node *node, const struct hm_peer *from,
@@ -626,7 +626,7 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_peer *from,
         hm_phase_enter(node, HM_PHASE_JOINING, "refused as removed");
     } else if (refusal->cluster != 0) {
         hm_founding_hear_of_cluster(node, &from->addr);
-        if (node->phase == HM_PHASE_JOINING && may_tell_why(node, from)) {
+        if (node->phase == HM_PHASE_JOINING && may_show_reason(node, from)) {
             keep_reason(node, refusal->reason, obstacle_of(refusal->status));
         }
     }

@@ -52,7 +52,7 @@ bool hm_outgoing_pick_control(struct hm_node *node, const char *role, uint32_t a
 
 /* Anybody can tell a plain host of false members. In a secure cluster it asks those that a control
  * node has listed, and all others by way of a control node. */
-static bool is_true_member(const struct hm_node *node, const struct hm_id *id)
+static bool may_ask_directly(const struct hm_node *node, const struct hm_id *id)
 {
     return node->carries_state || !hm_trust_is_secure(node) || hm_trust_find_id(node, id);
 }
@@ -78,11 +78,11 @@ static bool pick(struct hm_node *node, const struct hm_whom *whom, uint32_t atte
             *out = (struct hm_peer){node->id, node->config.addr};
             return true;
         }
-        if (hm_peers_find(node, &whom->node, out) && is_true_member(node, &out->id)) {
+        if (hm_peers_find(node, &whom->node, out) && may_ask_directly(node, &out->id)) {
             return true;
         }
     } else if (whom->role.size && hm_peers_pick_with_role(node, whom->role.text, attempt, out) &&
-               is_true_member(node, &out->id)) {
+               may_ask_directly(node, &out->id)) {
         return true;
     }
     return !whom->is_direct && hm_outgoing_pick_control(node, NULL, attempt, out);
