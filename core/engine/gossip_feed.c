@@ -3,6 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/engine/gossip_feed_links.h"
+#include "core/wire/signed_event.h"
 
 #define EARLY_MAX        64u          /* events kept that arrived before their predecessor */
 #define EARLY_BYTES_MAX  (64u << 10)  /* size limit of one early event */
@@ -133,7 +134,8 @@ static bool is_too_far_behind(struct hm_feed *feed, struct hm_place place)
 static const struct hm_epoch_raised *
 epoch_raised_by(struct hm_feed *feed, const struct hm_event *event, struct hm_message *body)
 {
-    if (hm_message_decode_only(event->body, HM_MSG_epoch_raised, &feed->arena, body) != HM_OK ||
+    struct hm_bytes bytes = hm_event_unsigned(event).body;
+    if (hm_message_decode_only(bytes, HM_MSG_epoch_raised, &feed->arena, body) != HM_OK ||
         body->epoch_raised.epoch != event->epoch) {
         return NULL;
     }
@@ -151,6 +153,13 @@ static bool follows(struct hm_feed *feed, const struct hm_event *event)
     const struct hm_epoch_raised *raised = epoch_raised_by(feed, event, &body);
     return event->epoch > feed->place.epoch && raised &&
            (hm_id_is_none(&feed->history) || hm_id_equal(&feed->history, &raised->last_history));
+}
+
+static bool is_accepted(const struct hm_feed *feed, const struct hm_event *event)
+{
+    const struct hm_feed_config *config = &feed->config;
+    return !config->accepts ||
+           config->accepts(config->context, config->feed, event, place_of(feed, event).position);
 }
 
 /* ---- events held ---- */
@@ -556,6 +565,9 @@ static bool keep_early(struct hm_feed *feed, const struct hm_event *event, struc
     if (early->bytes.data && early->position == place.position && early->epoch == place.epoch) {
         return false;
     }
+    if (!is_accepted(feed, event)) {
+        return true;
+    }
     feed->early_count += early->bytes.data == NULL;
     free_held(early);
     *early = (struct hm_feed_held){place.epoch, place.position, hm_bytes_copy(encode(feed, event))};
@@ -600,6 +612,9 @@ static enum hm_status take_push(struct hm_feed *feed, hm_ms now, const struct hm
         give_up(feed);
         return HM_STALE;
     }
+    if (!is_accepted(feed, event)) {
+        return HM_DENIED;
+    }
     hm_feed_link_delivered(feed, now, link);
     take_next(feed, now, event, &from->id, true);
     take_early(feed, now);
@@ -613,6 +628,7 @@ static enum hm_status take_range(struct hm_feed *feed, hm_ms now, const struct h
     uint64_t before = feed->place.position;
     bool answer = pull_is_answered(feed, from);
     bool forward = range->events_count <= FORWARD_RANGE_MAX;
+    bool is_refused = false;
     link->place = range->latest; /* also if that is less than was noted */
     if (feed->config.source) {
         return HM_STALE;
@@ -626,13 +642,17 @@ static enum hm_status take_range(struct hm_feed *feed, hm_ms now, const struct h
             give_up(feed);
             return HM_STALE;
         }
+        if (!is_accepted(feed, event)) {
+            is_refused = true;
+            break;
+        }
         take_next(feed, now, event, &from->id, forward);
     }
     take_early(feed, now);
     if (feed->place.position > before) {
         hm_feed_link_delivered(feed, now, link);
         forget_tries(feed);
-    } else if (answer && range->events_count) {
+    } else if (answer && range->events_count && !is_refused) {
         hm_feed_link_repeated(feed, now, link); /* the events came by a push meanwhile */
     } else if (answer) {
         link->tried = true;
@@ -732,9 +752,17 @@ enum hm_status hm_feed_input(struct hm_feed *feed, hm_ms now, const struct hm_pe
 bool hm_feed_agrees(struct hm_feed *feed, const struct hm_feed_range *range)
 {
     for (uint32_t i = 0; i < range->events_count; i++) {
-        uint64_t position = place_of(feed, &range->events[i]).position;
-        if (position >= feed->first_held && position <= feed->place.position &&
-            !hm_bytes_equal(held_at(feed, position)->bytes, encode(feed, &range->events[i]))) {
+        HM_LOCAL(hm_buf, ours);
+        struct hm_message held;
+        struct hm_event theirs = hm_event_unsigned(&range->events[i]);
+        uint64_t position = place_of(feed, &theirs).position;
+        if (position < feed->first_held || position > feed->place.position) {
+            continue;
+        }
+        const struct hm_event *event = decode(feed, held_at(feed, position)->bytes, &held);
+        held.feed_event.event = hm_event_unsigned(event);
+        hm_message_encode(&ours, &held);
+        if (!hm_bytes_equal(hm_buf_view(&ours), encode(feed, &theirs))) {
             return false;
         }
     }

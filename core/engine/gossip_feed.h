@@ -25,6 +25,10 @@ struct hm_feed_config {
     uint32_t ring_bytes;  /* size of all kept events, except the newest; 0: 4 MiB */
     bool source;          /* a control node: its events come from Raft, and it never pulls */
     uint32_t leap;        /* more than so many events behind: HM_FEED_BEHIND at once; 0: never */
+    /* May this event be delivered and passed on? Asked within hm_feed_input, of each event that is
+     * new. NULL: all may. */
+    bool (*accepts)(void *context, uint8_t feed, const struct hm_event *event, uint64_t position);
+    void *context;
 };
 
 enum hm_feed_notice {
@@ -106,10 +110,12 @@ void hm_feed_publish(struct hm_feed *feed, hm_ms now, const struct hm_event *eve
 void hm_feed_set_neighbours(struct hm_feed *feed, const struct hm_peer *peers, size_t count);
 
 /* Takes a feed_event, feed_pull, feed_range, feed_quiet, feed_news or feed_behind. HM_NOT_STARTED;
- * HM_BAD_ARGUMENT: not for this feed; HM_STALE: nothing new. Callers may ignore the status. */
+ * HM_BAD_ARGUMENT: not for this feed; HM_STALE: nothing new; HM_DENIED: `accepts` has refused a
+ * pushed event. Callers may ignore the status. */
 enum hm_status hm_feed_input(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
                              const struct hm_message *message);
-/* Are these events, as far as this node holds them, the same as those that it was told? */
+/* Are these events, as far as this node holds them, the same as those that it was told, whoever has
+ * signed them? */
 HM_MUST_USE bool hm_feed_agrees(struct hm_feed *feed, const struct hm_feed_range *range);
 /* A ping or ack says how far `from` knows this feed. */
 void hm_feed_peer_place(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,

@@ -62,7 +62,7 @@ struct row {
     bool command;        /* of the cluster's own, which changes what others have: see
                             hm_permissions_command */
     /* The request is never forwarded in this node's own name. Outside the control plane of a secure
-     * cluster all others are taken from control nodes alone: a node can be told of false members.
+     * cluster all others are taken from control nodes alone: a slice may have false members.
      */
     bool not_forwarded;
     bool passing; /* also accepted from unknown nodes when this node does not know all members */
@@ -151,7 +151,6 @@ static const struct row rows[] = {
     [HM_MSG_records_page] = {.message = hm_bootstrap_on_page, .from = HM_FROM_READER},
     [HM_MSG_version_reply] = {.message = hm_serving_report_on_version},
     [HM_MSG_answer] = {.message = hm_outgoing_on_reply},
-    [HM_MSG_ask_by_control] = {.message = hm_outgoing_on_ask_by_control},
     [HM_MSG_status_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_members_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_services_reply] = {.message = hm_outgoing_on_reply},
@@ -448,6 +447,14 @@ static void request_command(struct hm_node *node, const struct hm_peer *from,
 
 /* ---- messages ---- */
 
+/* Does this node take a request of the present sender that it may have to forward in its own name?
+ */
+static bool takes_forwarded(const struct hm_node *node)
+{
+    return !hm_trust_is_secure(node) || node->is_control ||
+           hm_trust_is_control(node, &node->signer);
+}
+
 void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
                          const struct hm_message *message)
 {
@@ -487,18 +494,15 @@ void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
         row->message(node, from, message);
     } else if (own && message->kind == HM_MSG_role_ask && message->role_ask.role.size == 0) {
         request_command(node, from, &message->role_ask);
-    } else if (!row->peers) {
-        /* A command that only the control socket may send. */
+    } else if (!row->peers || (!row->not_forwarded && !own && !takes_forwarded(node))) {
+        /* Only the control socket may send it, or a control node. */
         node->dropped++;
     } else {
         struct hm_origin origin = {.peer = *from,
                                    .asker = node->asker,
-                                   .is_doubted = hm_trust_is_secure(node) && !node->is_control &&
-                                                 !own && !node->is_vouched};
-        if (origin.is_doubted && !row->not_forwarded) {
-            node->dropped++;
-            return;
-        }
+                                   .is_doubted =
+                                       !own && hm_trust_is_secure(node) &&
+                                       !(node->is_proved && hm_bootstrap_is_proved(node))};
         open_and_request(node, &origin, message);
     }
 }
@@ -684,14 +688,6 @@ static bool lacks_signature(const struct hm_node *node, const struct hm_id *from
                           hm_permissions_has_rights(node, from)));
 }
 
-/* Has the asker no role here that the control node does not name? */
-static bool roles_agree(const struct hm_node *node, const struct hm_vouched_for *word)
-{
-    const struct hm_member *asker = hm_members_find(&node->view->members, &word->asker);
-    return asker && !HM_FIND(asker->roles, asker->roles_count, role,
-                             !hm_roles_have(word->roles, word->roles_count, role->name.text));
-}
-
 /* Reads what belongs to the message that `in` stands behind, into `extra`: who asks a role's
  * question, if a control node says so, or the letter of a joiner or of a lite host. False: the
  * sender passes a question on, and this node cannot tell whether it is a control node. */
@@ -703,21 +699,17 @@ static bool read_extra(struct hm_node *node, const struct hm_peer *from,
     struct hm_role_ask ask;
     bool signs = message->kind == HM_MSG_join || message->kind == HM_MSG_keepalive;
     node->asker = (struct hm_id){{0}};
-    node->is_vouched = hm_trust_is_control(node, &node->signer);
     node->letter = NULL;
     if (hm_reader_left(in) == 0 || !(signs || hm_role_ask_unwrap(message, &ask)) ||
         hm_message_decode(&next, &node->arena, extra) != HM_OK ||
-        (signs ? extra->kind != HM_MSG_signed_letter
-               : extra->kind != HM_MSG_asked_by && extra->kind != HM_MSG_vouched_for)) {
+        extra->kind != (signs ? HM_MSG_signed_letter : HM_MSG_asked_by)) {
         return true;
     }
     *in = next;
     if (signs) {
         node->letter = &extra->signed_letter.letter;
     } else if (hm_permissions_is_control(node, &from->id)) {
-        bool has_roles = extra->kind == HM_MSG_vouched_for;
-        node->asker = has_roles ? extra->vouched_for.asker : extra->asked_by.asker;
-        node->is_vouched = node->is_vouched && has_roles && roles_agree(node, &extra->vouched_for);
+        node->asker = extra->asked_by.asker;
     } else if (hm_peers_is_control(node, &from->id)) {
         return false;
     }
@@ -784,7 +776,7 @@ static void receive(struct hm_node *node, const struct hm_addr *from, bool strea
             break;
         }
     }
-    node->first_hand = node->is_proved = node->is_revoked = node->is_vouched = false;
+    node->first_hand = node->is_proved = node->is_revoked = false;
     node->letter = NULL;
     node->source = (struct hm_addr){0};
     node->asker = (struct hm_id){{0}};

@@ -113,6 +113,7 @@ unit_tests = [
   ['role_asks', ['test_role_asks.c'], [modules, node_cluster]],
   ['secure_admission', ['test_secure_admission.c'], [node_cluster]],
   ['secure_images', ['test_secure_images.c'], [node_cluster]],
+  ['secure_events', ['test_secure_events.c'], [node_cluster]],
   ['secure_views', ['test_secure_views.c'], [node_cluster]],
   ['secure_members', ['test_secure_members.c'], [node_cluster]],
   ['seal', ['test_seal.c'], [wire]],

@@ -8,6 +8,7 @@
 #include "core/state/join_token_rules.h"
 #include "core/state/permits.h"
 #include "core/wire/limits.h"
+#include "core/wire/signed_event.h"
 #include "tests/node_inside.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
@@ -107,6 +108,32 @@ static inline void submit(struct cluster *cluster, size_t to, struct voice from,
 static inline const struct hm_view *view_of(const struct cluster *cluster, size_t number)
 {
     return hm_node_view(cluster->nodes[number]);
+}
+
+/* The event that node `to` expects next in a feed, with its body in `body`. */
+static inline struct hm_event next_event(const struct cluster *cluster, size_t to, uint8_t feed,
+                                         const struct hm_message *message, struct hm_buf *body)
+{
+    const struct hm_view *view = view_of(cluster, to);
+    hm_message_encode(body, message);
+    return (struct hm_event){.index = hm_max(view->index + 1, FORGED_INDEX),
+                             .epoch = view->epoch,
+                             .members_position = feed ? 0 : view->members_position + 1,
+                             .state_position = feed ? view->state_position + 1 : 0,
+                             .body = hm_buf_view(body)};
+}
+
+/* Gives a node a false view, as another consumer can while no control node answers. The event has
+ * the signature of a control node, which is the short way there. */
+static inline void mislead(struct cluster *cluster, size_t to, struct voice from, uint8_t feed,
+                           const struct hm_message *message)
+{
+    HM_LOCAL(hm_buf, body);
+    HM_LOCAL(hm_buf, signed_body);
+    struct hm_event event = next_event(cluster, to, feed, message, &body);
+    event = hm_event_sign(key_of(cluster, 0), cluster->nodes[to]->cluster, &event, &signed_body);
+    say(cluster, to, from, &HM_MSG(feed_event, .feed = feed, .event = event));
+    cluster->nodes[to]->borrows_members |= feed == HM_FEED_MEMBERS;
 }
 
 /* As the leader has it; NULL: it is no member. */

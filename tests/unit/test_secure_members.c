@@ -24,18 +24,12 @@ static bool push_counts(struct cluster *cluster, struct voice from, size_t host)
 /* Tells the next event of feed `state`. True: the DNS server has taken it. */
 static bool event_counts(struct cluster *cluster, struct voice from)
 {
-    HM_LOCAL(hm_buf, body);
     const struct hm_view *view = view_of(cluster, DNS);
     size_t count = view->records.count;
-    hm_message_encode(&body, &HM_MSG(record_changed, .change = {hm_name_of("zone_records"),
-                                                                hm_bytes_of_text("login"), true,
-                                                                hm_bytes_of_text("x")}));
-    say(cluster, DNS, from,
-        &HM_MSG(feed_event, .feed = HM_FEED_STATE,
-                .event = {.index = view->index + 1,
-                          .epoch = view->epoch,
-                          .state_position = view->state_position + 1,
-                          .body = hm_buf_view(&body)}));
+    mislead(
+        cluster, DNS, from, HM_FEED_STATE,
+        &HM_MSG(record_changed, .change = {hm_name_of("zone_records"), hm_bytes_of_text("login"),
+                                           true, hm_bytes_of_text("x")}));
     return view->records.count != count;
 }
 
@@ -429,16 +423,7 @@ TEST(test_a_revoked_dns_server_tells_nothing)
 /* Tells the DNS server the next event of a feed, as the other one. */
 static void tell_event(struct cluster *cluster, uint8_t feed, const struct hm_message *message)
 {
-    HM_LOCAL(hm_buf, body);
-    const struct hm_view *view = view_of(cluster, DNS);
-    hm_message_encode(&body, message);
-    say(cluster, DNS, voice_of(cluster, OTHER_DNS),
-        &HM_MSG(feed_event, .feed = feed,
-                .event = {.index = hm_max(view->index + 1, FORGED_INDEX),
-                          .epoch = view->epoch,
-                          .members_position = view->members_position + 1,
-                          .state_position = view->state_position + 1,
-                          .body = hm_buf_view(&body)}));
+    mislead(cluster, DNS, voice_of(cluster, OTHER_DNS), feed, message);
 }
 
 /* The other DNS server says that all control nodes have left, and so many things more that the
@@ -514,36 +499,6 @@ TEST(test_false_services_end_with_the_revocation)
     run_for(&cluster, 130000);
     assert_false(serves_lie(&cluster, 0));
     assert_false(serves_lie(&cluster, DNS));
-    finish(&cluster);
-}
-
-/* An event of an unknown epoch has its receiver copy all records, and no event shows what it got.
- */
-TEST(test_a_false_copy_ends_with_the_revocation)
-{
-    struct cluster cluster;
-    begin(&cluster);
-    struct hm_node *node = cluster.nodes[DNS];
-    const struct hm_records *real = &view_of(&cluster, 0)->records;
-    struct hm_record records[100] = {
-        {.scope = hm_name_of("zone_records"), .key = hm_bytes_of_text("login"), .index = 1}};
-    cluster.dead[OTHER_DNS] = true;
-    say(&cluster, DNS, voice_of(&cluster, OTHER_DNS),
-        &HM_MSG(feed_event, .feed = HM_FEED_STATE,
-                .event = {.epoch = node->view->epoch + 1,
-                          .state_position = node->view->state_position + 1}));
-    assert_true(node->bootstrap->retry_at != HM_NEVER);
-    for (size_t i = 0; i < real->count; i++) {
-        records[i + 1] = *real->items[i];
-    }
-    say(&cluster, DNS, voice_of(&cluster, OTHER_DNS),
-        &HM_MSG(records_page, .call = node->bootstrap->call, .records = records,
-                .records_count = (uint32_t)real->count + 1, .last = true,
-                .state_place = {node->view->epoch, node->view->state_position + 1}));
-    assert_true(has_false_record(&cluster));
-    revoke_node(&cluster, OTHER_DNS);
-    run_for(&cluster, 130000);
-    assert_false(has_false_record(&cluster));
     finish(&cluster);
 }
 
@@ -653,13 +608,11 @@ TEST(test_a_false_role_runs_no_command)
     tell_event(&cluster, HM_FEED_MEMBERS, &HM_MSG(member_changed, member));
     say(&cluster, DNS, intruder, &ask);
     say_both(&cluster, DNS, intruder, &ask, &HM_MSG(asked_by, id_of(&cluster, 0)));
-    say_both(&cluster, DNS, intruder, &ask,
-             &HM_MSG(vouched_for, intruder.id, roles, HM_COUNT(roles)));
     say(&cluster, 0, intruder, &ask);
     run_for(&cluster, 100);
     assert_int_equal(commands, 0);
     tell(&cluster, HOST, &ask);
-    expect_answer(&cluster, HM_BUSY, "change of roles");
+    expect_answer(&cluster, HM_NOT_READY, "waits for members and records");
     assert_int_equal(commands, 0);
 
     /* Nor does the DNS server pass a command on as its own. */
@@ -675,7 +628,7 @@ TEST(test_a_false_role_runs_no_command)
     finish(&cluster);
 }
 
-TEST(test_a_command_of_a_true_role_goes_by_a_control_node)
+TEST(test_a_command_of_a_true_role_needs_no_control_node)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -689,32 +642,7 @@ TEST(test_a_command_of_a_true_role_goes_by_a_control_node)
     assert_int_equal(commands, 2);
     cluster.dead[0] = cluster.dead[1] = cluster.dead[2] = true;
     tell(&cluster, OTHER_DNS, &ask);
-    expect_answer(&cluster, HM_UNREACHABLE, "by way of the control node at");
-    finish(&cluster);
-}
-
-/* The command is not sent again by itself, as it may have been done. */
-TEST(test_a_repeated_command_goes_by_another_control_node)
-{
-    struct cluster cluster;
-    begin(&cluster);
-    struct hm_message ask = command_for_dns(&cluster);
-    struct hm_calls *calls = &cluster.nodes[OTHER_DNS]->calls;
-    struct hm_id silent = {{0}};
-    for (size_t i = 0; i < 20; i++) {
-        tell(&cluster, OTHER_DNS, &ask);
-        uint64_t call = calls->last_id;
-        while (!hm_call_whom(hm_calls_find(calls, call))->by_control) {
-            step(&cluster);
-        }
-        assert_false(hm_id_equal(&hm_calls_find(calls, call)->peer.id, &silent));
-        silent = hm_calls_find(calls, call)->peer.id;
-        cluster.no_streams[OTHER_DNS] = true; /* the answer is lost */
-        expect_answer(&cluster, HM_UNREACHABLE, "by way of the control node at");
-        cluster.no_streams[OTHER_DNS] = false;
-        assert_int_equal(commands, i + 1);
-        run_for(&cluster, 3000);
-    }
+    expect_answer(&cluster, HM_OK, "");
     finish(&cluster);
 }
 
@@ -735,22 +663,14 @@ TEST(test_a_request_from_before_a_return_says_why_it_ends)
     finish(&cluster);
 }
 
-/* A plain host believes the members that anybody tells it. */
 TEST(test_a_host_lends_nobody_its_membership)
 {
     struct cluster cluster;
     begin(&cluster);
-    HM_LOCAL(hm_buf, body);
     struct voice ghost = stranger(1);
     const struct hm_view *view = view_of(&cluster, OTHER);
     struct hm_member member = join_of(&cluster, ghost, "ghost", &control).join.member;
-    hm_message_encode(&body, &HM_MSG(member_joined, member));
-    say(&cluster, OTHER, ghost,
-        &HM_MSG(feed_event, .feed = HM_FEED_MEMBERS,
-                .event = {.index = FORGED_INDEX,
-                          .epoch = view->epoch,
-                          .members_position = view->members_position + 1,
-                          .body = hm_buf_view(&body)}));
+    mislead(&cluster, OTHER, ghost, HM_FEED_MEMBERS, &HM_MSG(member_joined, member));
     assert_non_null(hm_members_find(&view->members, &ghost.id));
     uint64_t index = view_of(&cluster, 0)->index;
     say(&cluster, OTHER, ghost, &HM_MSG(log_create, .call = 1, .name = hm_name_of("orders")));

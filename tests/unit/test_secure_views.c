@@ -1,5 +1,5 @@
-/* Whoever has the cluster key can tell a plain host false members, and whoever has all records can
- * tell them to his like (docs/INTRUDERS.md). Nothing that counts may follow from such a view. */
+/* A node that starts while no control node answers may get false members from a consumer
+ * (docs/INTRUDERS.md). Nothing that counts may follow from such a view. */
 #include "core/base/hash.h"
 #include "core/base/words.h"
 #include "core/node/control/propose_removals.h"
@@ -10,15 +10,7 @@
 static void tell_event(struct cluster *cluster, size_t to, struct voice from,
                        const struct hm_message *event)
 {
-    HM_LOCAL(hm_buf, body);
-    const struct hm_view *view = view_of(cluster, to);
-    hm_message_encode(&body, event);
-    say(cluster, to, from,
-        &HM_MSG(feed_event, .feed = HM_FEED_MEMBERS,
-                .event = {.index = FORGED_INDEX,
-                          .epoch = view->epoch,
-                          .members_position = view->members_position + 1,
-                          .body = hm_buf_view(&body)}));
+    mislead(cluster, to, from, HM_FEED_MEMBERS, event);
 }
 
 static const struct hm_call *last_call(struct cluster *cluster, size_t number)
@@ -33,9 +25,12 @@ TEST(test_a_slice_makes_nobody_a_member)
     begin(&cluster);
     struct voice ghost = stranger(1);
     struct hm_member member = {.id = ghost.id, .name = hm_name_of("ghost"), .addr = ghost.addr};
-    say(&cluster, DNS, ghost,
-        &HM_MSG(slice_tell, .position = UINT64_C(1) << 40, .members = &member, .members_count = 1));
-    assert_null(hm_members_find(&view_of(&cluster, DNS)->members, &ghost.id));
+    for (size_t to = DNS; to <= OTHER; to++) {
+        say(&cluster, to, ghost,
+            &HM_MSG(slice_tell, .position = UINT64_C(1) << 40, .members = &member,
+                    .members_count = 1));
+        assert_null(hm_members_find(&view_of(&cluster, to)->members, &ghost.id));
+    }
     finish(&cluster);
 }
 
@@ -163,31 +158,6 @@ TEST(test_nobody_calls_a_node_away_that_waits_for_allow)
     watched.asks = fail_to_ask;
     node->upward = &watched;
     say(&cluster, number, stranger(1), &HM_MSG(rival, .cluster = 7, .addr = addr_of(OUTSIDE)));
-    finish(&cluster);
-}
-
-/* False events have taken the places of those that tell of the revocation. */
-TEST(test_a_misled_host_learns_of_a_revocation_with_its_next_request)
-{
-    struct cluster cluster;
-    begin(&cluster);
-    struct hm_id id = id_of(&cluster, DNS);
-    for (int i = 0; i < 20; i++) {
-        tell_event(&cluster, OTHER, stranger(1),
-                   &HM_MSG(member_changed, *member_with(&cluster, id_of(&cluster, HOST))));
-    }
-    revoke_node(&cluster, DNS);
-    run_for(&cluster, 11000);
-    assert_non_null(hm_trust_find_id(cluster.nodes[OTHER], &id));
-    struct voice in_its_name = stranger(1); /* he would use up its one answer of a second */
-    in_its_name.id = id_of(&cluster, OTHER);
-    for (size_t i = 0; i < 3; i++) {
-        say(&cluster, i, in_its_name,
-            &HM_MSG(trusted_ask, .cluster = view_of(&cluster, 0)->cluster));
-    }
-    tell(&cluster, OTHER, &HM_MSG(role_ask, .role = hm_name_of("dns")));
-    run_for(&cluster, 100);
-    assert_null(hm_trust_find_id(cluster.nodes[OTHER], &id));
     finish(&cluster);
 }
 

@@ -14,6 +14,10 @@
 #define PULL_RETRY_MS 1000u
 #define PAGE_MS       60000u /* the longest time for a page that comes slowly */
 #define PULL_AGAIN_MS 20u    /* doubles after each second source that could not help */
+#define CONTROL_TRIES 2u     /* before a secure cluster asks another consumer */
+#define RENEWAL_MS                                                                \
+    10000u /* for so long only control nodes are asked to replace a borrowed copy \
+            */
 #define ASKED_AT_ONCE 256u
 #define ASK_MORE_MS   20u
 #define ASK_AGAIN_MS  1000u
@@ -34,15 +38,24 @@ void hm_bootstrap_reload_catalog(struct hm_node *node)
 
 /* ---- bootstrap ---- */
 
+/* Nothing proves the pages of a consumer, so a secure cluster takes them only when no control node
+ * answers, and not after false events. */
+static bool needs_control(const struct hm_node *node)
+{
+    return node->now < node->strict_until ||
+           (hm_trust_is_secure(node) && node->trust->is_confirmed &&
+            node->bootstrap->tries <= CONTROL_TRIES);
+}
+
 /* Asks another consumer first, then a control node, then the next consumer, and so on. Consumers
  * have the records even when the control plane has no quorum; the control plane has them when all
- * consumers are new. After false events only control nodes are believed. */
+ * consumers are new. */
 static void choose_source(struct hm_node *node)
 {
     struct hm_bootstrap *bootstrap = node->bootstrap;
     struct hm_peer peers[HM_PEERS_MAX];
     uint32_t tries = bootstrap->tries++;
-    bool is_strict = node->now < node->strict_until;
+    bool is_strict = needs_control(node);
     size_t count =
         tries % 2 == 0 && !is_strict ? hm_peers_consumers(node, &node->id, peers, HM_PEERS_MAX) : 0;
     if (count) {
@@ -141,8 +154,23 @@ void hm_bootstrap_start(struct hm_node *node, bool behind)
     pull_next(node);
 }
 
+/* Asks for the empty page behind all records, which shows whether a control node gives any. */
+static void look_for_control(struct hm_node *node)
+{
+    struct hm_peer control;
+    node->bootstrap->look_at = node->now + PULL_RETRY_MS;
+    if (hm_trust_pick_control(node, &control)) {
+        hm_act_send(
+            node, &control,
+            &HM_MSG(records_pull, .call = ++node->calls.last_id, .after_scope = hm_name_of("~")));
+    }
+}
+
 static void tick_bootstrap(struct hm_node *node)
 {
+    if (node->now >= node->bootstrap->look_at) {
+        look_for_control(node);
+    }
     if (node->now >= node->bootstrap->retry_at) {
         choose_source(node);
         pull(node);
@@ -155,7 +183,7 @@ static void tick_bootstrap(struct hm_node *node)
 static hm_ms bootstrap_deadline(const struct hm_node *node)
 {
     const struct hm_bootstrap *bootstrap = node->bootstrap;
-    return bootstrap->retry_at < bootstrap->ask_at ? bootstrap->retry_at : bootstrap->ask_at;
+    return hm_min(bootstrap->look_at, hm_min(bootstrap->retry_at, bootstrap->ask_at));
 }
 
 bool hm_bootstrap_knows_state(const struct hm_node *node)
@@ -163,6 +191,13 @@ bool hm_bootstrap_knows_state(const struct hm_node *node)
     return node->is_control
                ? node->caught_up || hm_generation_knows_log(node)
                : node->consumes && (node->bootstrap->done || node->kept_state->as_of_ms != 0);
+}
+
+bool hm_bootstrap_is_proved(const struct hm_node *node)
+{
+    const struct hm_bootstrap *bootstrap = node->bootstrap;
+    return node->is_control || (!node->borrows_members && bootstrap->done && !bootstrap->loads &&
+                                bootstrap->look_at == HM_NEVER);
 }
 
 void hm_bootstrap_on_pull(struct hm_node *node, const struct hm_request *request)
@@ -230,6 +265,7 @@ static void take_first_page(struct hm_node *node, const struct hm_records_page *
 {
     struct hm_view *view = &node->bootstrap->loaded;
     node->bootstrap->loads = true;
+    node->bootstrap->look_at = HM_NEVER;
     hm_records_fini(&view->records);
     view->state_position = page->state_place.position;
     view->state_epoch = page->state_place.epoch;
@@ -271,9 +307,19 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
 {
     const struct hm_records_page *page = &message->records_page;
     struct hm_bootstrap *bootstrap = node->bootstrap;
+    bool is_borrowed = hm_trust_is_secure(node) && !hm_trust_is_control(node, &node->signer);
     bool is_late = page->call >= bootstrap->first_call && page->call < bootstrap->call;
+    if (bootstrap->look_at != HM_NEVER && !is_borrowed && page->status == HM_OK &&
+        node->now >= node->strict_until) {
+        hm_act_log(node, HM_LOG_INFO, "a control node answers again",
+                   "next=\"takes the records from there\"");
+        node->strict_until = node->now + RENEWAL_MS;
+        hm_bootstrap_start(node, false);
+        return;
+    }
     if ((page->call != bootstrap->call && (!is_late || page->status != HM_OK)) ||
-        bootstrap->retry_at == HM_NEVER || node->is_control) {
+        bootstrap->retry_at == HM_NEVER || node->is_control ||
+        (is_borrowed && needs_control(node))) {
         return;
     }
     if (page->status != HM_OK || is_of_no_use(node, page->state_place)) {
@@ -284,6 +330,9 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     }
     if (bootstrap->after_scope.size == 0) {
         take_first_page(node, page);
+    }
+    if (is_borrowed && bootstrap->look_at == HM_NEVER) {
+        bootstrap->look_at = node->now + PULL_RETRY_MS;
     }
     for (uint32_t i = 0; i < page->records_count; i++) {
         hm_records_load(&bootstrap->loaded.records, &page->records[i]);
@@ -317,7 +366,7 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
 
 static void init_bootstrap(struct hm_node *node)
 {
-    node->bootstrap->retry_at = node->bootstrap->ask_at = HM_NEVER;
+    node->bootstrap->retry_at = node->bootstrap->ask_at = node->bootstrap->look_at = HM_NEVER;
 }
 
 static void free_bootstrap(struct hm_node *node)

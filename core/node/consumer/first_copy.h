@@ -9,6 +9,9 @@
  * config. */
 struct hm_bootstrap {
     bool done;
+    /* In a secure cluster a copy is borrowed if another consumer gave a page of it. Then a control
+     * node is looked for at this time, to replace it; otherwise HM_NEVER. */
+    hm_ms look_at;
     hm_ms dropped_for; /* the `strict_until` for which pushed configs were dropped, which is once */
     bool behind;       /* accept only records from a later position than this node's */
     /* Some pages are loaded, but not all: the old records are served until then. */
@@ -31,6 +34,8 @@ struct hm_bootstrap {
 /* Has this node the cluster's state, or a copy of it that is served meanwhile? Otherwise it must
  * not say that something does not exist: whoever asks for services would lose them all. */
 bool hm_bootstrap_knows_state(const struct hm_node *node);
+/* In a secure cluster: has a control node given this node its members and records? */
+bool hm_bootstrap_is_proved(const struct hm_node *node);
 /* Starts a bootstrap. `behind`: this node is too far behind to follow the feed from its
  * position. */
 void hm_bootstrap_start(struct hm_node *node, bool behind);

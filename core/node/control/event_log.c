@@ -19,6 +19,8 @@
 #include "core/node/shared/peers.h"
 #include "core/node/shared/phase.h"
 #include "core/node/shared/trusted_nodes.h"
+#include "core/state/permits.h"
+#include "core/wire/signed_event.h"
 
 #define SILENCE_MS       3000u
 #define VOTER_SILENCE_MS 1000u
@@ -86,8 +88,16 @@ static void answer_pending(struct hm_node *node, uint64_t token, const struct hm
 
 /* ---- what the log says ---- */
 
+/* Old events, which a start applies again, are not signed: that would take seconds. A node that
+ * lacks one gets it over this node's signed stream (member/feeds.c). */
 static void publish(struct hm_node *node, const struct hm_event *event)
 {
+    HM_LOCAL(hm_buf, body);
+    struct hm_event with_signature;
+    if (node->caught_up && hm_state_is_secure(node->control.state)) {
+        with_signature = hm_event_sign(&node->trust->key, node->cluster, event, &body);
+        event = &with_signature;
+    }
     if (event->members_position) {
         hm_feed_publish(&node->feeds[HM_FEED_MEMBERS], node->now, event);
     }

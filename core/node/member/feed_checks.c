@@ -1,8 +1,9 @@
-/* Reads the latest events once more, from a control node and over a stream. By datagram whoever has
- * the cluster key can tell events in the name of a DNS server, and nobody would read them again. If
- * one differs, this node begins anew, and believes only control nodes for an hour.
+/* Reads the latest events once more, from a control node and over a stream. In an open cluster
+ * whoever has the cluster key can tell events in the name of a DNS server, and in any cluster the
+ * control nodes may come back from older images. If one differs, this node begins anew, and
+ * believes only control nodes for an hour.
  *
- * No event shows false pages of a bootstrap, or false services of other hosts. So all consumers
+ * No event shows false services of other hosts. So all consumers
  * also begin anew when a machine is revoked that could tell them such things. */
 #include "core/base/hash.h"
 #include "core/node/catalog/catalog.h"

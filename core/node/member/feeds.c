@@ -6,8 +6,24 @@
 #include "core/node/member/known_members.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/phase.h"
+#include "core/node/shared/trusted_nodes.h"
+#include "core/wire/signed_event.h"
 
-#define LEAP_EVENTS 1000u /* who is further behind in member events fetches a fresh slice */
+#define LEAP_EVENTS   1000u /* who is further behind in member events fetches a fresh slice */
+#define ASK_MS        1000u /* between two questions to control nodes for refused events */
+#define FORGERIES_MAX 100u  /* wrong signatures within that time; then no more are checked */
+#define ASKS          2u    /* unanswered ones, until the feed is begun anew */
+
+/* Events that a secure cluster has refused. They may be true ones: of a control node that this node
+ * has not heard of yet, or from before a restart of the control node that gave them to the feed. */
+struct hm_refused_events {
+    struct refused {
+        uint64_t position; /* of the last one; 0: a control node was asked for it */
+        uint32_t asks;     /* since a control node has answered */
+    } items[HM_FEED_COUNT];
+    uint32_t forgeries;
+    hm_ms ask_at; /* 0: no event was refused lately */
+};
 
 void hm_feeds_on_message(struct hm_node *node, const struct hm_peer *from,
                          const struct hm_message *message)
@@ -19,6 +35,9 @@ void hm_feeds_on_message(struct hm_node *node, const struct hm_peer *from,
     }
     if (message->kind == HM_MSG_feed_range) {
         hm_feed_checks_on_range(node, from, &message->feed_range);
+        if (hm_trust_is_control(node, &node->signer)) {
+            node->refused_events->items[number].asks = 0;
+        }
     }
     (void)hm_feed_input(&node->feeds[number], node->now, from, message);
 }
@@ -32,6 +51,7 @@ static void apply_event(struct hm_node *node, struct hm_bytes bytes)
         return;
     }
     struct hm_event *event = &message.feed_event.event;
+    *event = hm_event_unsigned(event);
     struct hm_reader body = hm_reader_of(event->body);
     /* An event that is in both feeds arrives twice. Each time only the position of the feed by
      * which it came counts. */
@@ -66,6 +86,76 @@ static void feed_is_behind(struct hm_node *node, unsigned feed)
     }
 }
 
+/* ---- events that no control node has signed ---- */
+
+/* In a secure cluster an event counts if a control node has signed it, or the stream that brings
+ * it. */
+static bool accept_event(void *context, uint8_t feed, const struct hm_event *event,
+                         uint64_t position)
+{
+    struct hm_node *node = context;
+    struct hm_refused_events *refused = node->refused_events;
+    if (!hm_trust_is_secure(node) || hm_trust_is_control(node, &node->signer)) {
+        return true;
+    }
+    struct hm_id signer = hm_event_signer(event);
+    if (hm_trust_is_control(node, &signer) && refused->forgeries < FORGERIES_MAX) {
+        if (hm_event_is_signed(event, node->cluster)) {
+            return true;
+        }
+        refused->forgeries++;
+    }
+    node->dropped++;
+    refused->items[feed].position = position;
+    if (!refused->ask_at) { /* a control node answers a thousand hosts in a second */
+        refused->ask_at = node->now + 1 + hm_random_below(&node->random, node->view->total + 1);
+    }
+    return false;
+}
+
+/* Pulls the events from a control node, unless they have come meanwhile. If none answers, this
+ * node's list of them may be outdated: a new start of the feed finds the present ones. */
+static void ask_for_refused(struct hm_node *node)
+{
+    struct hm_refused_events *refused = node->refused_events;
+    struct hm_peer control;
+    if (!refused->ask_at || node->now < refused->ask_at) {
+        return;
+    }
+    refused->ask_at = refused->forgeries = 0;
+    for (uint8_t feed = 0; feed < HM_FEED_COUNT; feed++) {
+        struct refused *one = &refused->items[feed];
+        struct hm_place place = hm_feed_place(&node->feeds[feed]);
+        if (one->position) {
+            refused->ask_at =
+                node->now + ASK_MS + hm_random_below(&node->random, node->view->total + 1);
+        }
+        if (one->position <= place.position) {
+            one->asks = 0;
+        } else if (one->asks++ == ASKS) {
+            one->asks = 0;
+            feed_is_behind(node, feed);
+        } else if (hm_trust_pick_control(node, &control)) {
+            hm_act_send(node, &control, &HM_MSG(feed_pull, .feed = feed, .after = place));
+        }
+        one->position = 0;
+    }
+}
+
+static hm_ms refused_deadline(const struct hm_node *node)
+{
+    return node->refused_events->ask_at ? node->refused_events->ask_at : HM_NEVER;
+}
+
+const struct hm_part hm_part_refused_events = {
+    .size = sizeof(struct hm_refused_events),
+    .phases = HM_IN_CLUSTER,
+    .tick = ask_for_refused,
+    .deadline = refused_deadline,
+};
+
+/* ---- driven ---- */
+
 static void post(void *context, const struct hm_peer *to, struct hm_bytes messages)
 {
     hm_act_send_bytes(context, to, messages);
@@ -92,7 +182,10 @@ static void pump_feeds(struct hm_node *node)
 static void start_feeds(struct hm_node *node)
 {
     for (unsigned feed = 0; feed < HM_FEED_COUNT; feed++) {
-        struct hm_feed_config config = {.feed = (uint8_t)feed, .source = node->is_control};
+        struct hm_feed_config config = {.feed = (uint8_t)feed,
+                                        .source = node->is_control,
+                                        .accepts = accept_event,
+                                        .context = node};
         if (feed == HM_FEED_MEMBERS && !node->is_control) {
             config.leap = LEAP_EVENTS;
             config.ring_events = LEAP_EVENTS;

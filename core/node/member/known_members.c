@@ -176,6 +176,7 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
     hm_free(before);
     node->slices->fresh_by_joining = node->slices->fresh_by_joining && !digest->whole;
     node->slices->outrun_since = 0;
+    node->borrows_members = !digest->whole;
     start_slice(node, &view->members, digest->whole);
     forget_useless(node);
     hm_feed_start(&node->feeds[HM_FEED_MEMBERS], digest->members_place);
@@ -296,9 +297,11 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_peer *from,
                                const struct hm_message *message)
 {
     /* A control node has the rings of all members. Others with all records ask a control node in a
-     * secure cluster: whom they know as a member has rights there. */
+     * secure cluster: whom they know as a member has rights there. Nothing proves an answer, so it
+     * counts only from a member of the slice, and while something is missing. */
     if (message->kind == HM_MSG_slice_tell &&
-        (node->is_control || (node->carries_state && hm_trust_is_secure(node)))) {
+        (node->is_control || (node->carries_state && hm_trust_is_secure(node)) ||
+         hm_slice_is_whole(&node->slice) || !hm_slice_holds(&node->slice, &from->id))) {
         return;
     }
     if (message->kind == HM_MSG_slice_tell) {
@@ -370,7 +373,8 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
     if (node->is_control || !hm_feed_is_ahead(ours, digest->members_place)) {
         return false;
     }
-    if (node->consumes && node->phase == HM_PHASE_MEMBER && slices->fresh_can_wait) {
+    if (node->consumes && node->phase == HM_PHASE_MEMBER && slices->fresh_can_wait &&
+        !node->borrows_members) {
         return true; /* its checks ask several control nodes before it goes back (feed_checks.c) */
     }
     slices->outrun_since = slices->outrun_since ? slices->outrun_since : node->now;

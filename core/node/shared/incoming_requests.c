@@ -242,7 +242,10 @@ bool hm_incoming_may_command(struct hm_node *node, uint64_t token, const struct 
         return false;
     }
     if (origin && origin->is_doubted) {
-        hm_incoming_answer(node, token, &HM_MSG(ask_by_control));
+        hm_incoming_answer_status(node, token, HM_NOT_READY,
+                                  "node %s waits for members and records from a control node, and "
+                                  "runs no command of another node until then",
+                                  node->config.name.text);
         return false;
     }
     return origin != NULL;

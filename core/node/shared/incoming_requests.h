@@ -16,7 +16,7 @@ struct hm_origin {
     uint64_t connection;
     struct hm_peer peer;
     struct hm_id asker; /* `peer` passes on what this node asks; none: it asks itself */
-    bool is_doubted;    /* the roles that the asker has here may come from a false event */
+    bool is_doubted;    /* the roles that the asker has here may be false */
     uint64_t call;      /* the asker's number of the request */
     enum hm_message_kind asked;
     /* A module of this node sent a command: the answer is one message `answer` with the command's
@@ -38,8 +38,8 @@ void hm_incoming_answer(struct hm_node *node, uint64_t token, struct hm_message 
 /* A message `answer` with a status and a sentence. */
 void hm_incoming_answer_status(struct hm_node *node, uint64_t token, enum hm_status status,
                                const char *format, ...) __attribute__((format(printf, 4, 5)));
-/* Does hm_permissions_command let `from` make this request? If not, the request has been answered:
- * with the reason, or with ask_by_control if no control node has confirmed the roles of `from`. */
+/* Does hm_permissions_command let `from` make this request? If not, the request has been answered
+ * with the reason. */
 HM_MUST_USE bool hm_incoming_may_command(struct hm_node *node, uint64_t token,
                                          const struct hm_id *from, const char *role);
 /* Forgets a token that will not be answered. */

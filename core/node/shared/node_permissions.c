@@ -267,8 +267,8 @@ enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *fro
     return allowed && !is_lite(node, &join->member.id) ? HM_OK : deny(node, from, HM_MSG_join);
 }
 
-/* Any node that passes events on can tell a DNS server or an nginx that it has their role. So the
- * question goes by way of a control node, which judges both ends by its log. */
+/* A consumer that gives a DNS server or an nginx its members can tell it that it has their role. So
+ * the question goes by way of a control node, which judges both ends by its log. */
 enum hm_status hm_permissions_secret(struct hm_node *node, const struct hm_id *from,
                                      const struct hm_message *message)
 {

@@ -99,6 +99,7 @@ struct hm_node {
     struct hm_control control;
     struct hm_slice slice;
     struct hm_swim swim;
+    bool borrows_members; /* its last digest was not that of a control node */
     /* It was told false events of members: see hm_permissions_tells_members. */
     hm_ms doubts_until;
     /* Its copy of the state had false events, or may have: until then only control nodes tell it
@@ -129,7 +130,6 @@ struct hm_node {
     bool is_revoked;       /* that key was revoked */
     const struct hm_letter *letter; /* of a join or a keepalive; NULL: none */
     struct hm_id asker; /* who asks, if a control node passes the message on; none: its sender */
-    bool is_vouched;    /* a control node asks, or confirms the roles that the asker has here */
     bool fed;           /* something came in since the last pump */
     struct hm_act_queue acts;
     struct hm_buf mail; /* messages to this node itself: length (u32), message */

@@ -15,7 +15,6 @@
  * once. */
 #define REFUSED_MS      5u
 #define HASTY_TRIES     20u
-#define PICKS_MAX       32u /* random picks of a control node, until one is not the silent one */
 #define FORWARD_MS      5000u
 #define LEAVE_MS        5000u
 #define COMMAND_MS      5000u
@@ -24,9 +23,6 @@
 
 struct hm_outgoing_requests {
     uint64_t seq; /* number of the last request in the log session */
-    /* The last control node by way of which no answer came. It may be cut off from the role. That
-     * question is not sent again, since it may have been done, but later ones go another way. */
-    struct hm_id silent;
 };
 
 static const struct hm_call_hooks *hooks_of(const struct hm_node *node, const struct hm_call *call)
@@ -50,8 +46,8 @@ bool hm_outgoing_pick_control(struct hm_node *node, const char *role, uint32_t a
                : found;
 }
 
-/* Anybody can tell a plain host of false members. In a secure cluster it asks those that a control
- * node has listed, and all others by way of a control node. */
+/* A plain host knows the keys of the nodes that a control node has listed. In a secure cluster it
+ * asks those, and all others by way of a control node. */
 static bool may_ask_directly(const struct hm_node *node, const struct hm_id *id)
 {
     return node->carries_state || !hm_trust_is_secure(node) || hm_trust_find_id(node, id);
@@ -65,13 +61,7 @@ static bool pick(struct hm_node *node, const struct hm_whom *whom, uint32_t atte
         return true;
     }
     if (whom->by_control) {
-        bool found;
-        unsigned picks = 0;
-        do {
-            found = hm_trust_pick_control(node, out);
-        } while (found && hm_id_equal(&out->id, &node->outgoing_requests->silent) &&
-                 ++picks < PICKS_MAX);
-        return found;
+        return hm_trust_pick_control(node, out);
     }
     if (!hm_id_is_none(&whom->node)) {
         if (hm_id_equal(&whom->node, &node->id)) {
@@ -114,7 +104,6 @@ static void send_call(struct hm_node *node, struct hm_call *call)
     } else if (own || pick(node, hm_call_whom(call), call->attempt, &to)) {
         hm_act_send_bytes(node, &to, hm_buf_view(&call->message));
     }
-    hm_trust_check_list(node);
     call->peer = to;
     call->attempt++;
     hm_ms wait = HM_RETRY_STEP_MS * call->attempt;
@@ -277,11 +266,7 @@ static uint64_t open_call(struct hm_node *node, enum hm_call_kind kind, uint64_t
     struct hm_call *call = add_question(node, kind, user, deadline, whom);
     *hm_incoming_call_of(question) = call->id;
     hm_message_encode(&call->message, question);
-    const struct hm_member *asker = hm_members_find(&node->view->members, &whom->asker);
-    if (asker && hm_trust_is_secure(node)) {
-        hm_message_encode(&call->message,
-                          &HM_MSG(vouched_for, asker->id, asker->roles, asker->roles_count));
-    } else if (!hm_id_is_none(&whom->asker)) {
+    if (!hm_id_is_none(&whom->asker)) {
         hm_message_encode(&call->message, &HM_MSG(asked_by, .asker = whom->asker));
     }
     uint64_t id = call->id;
@@ -357,24 +342,6 @@ void hm_outgoing_on_reply(struct hm_node *node, const struct hm_peer *from,
     }
 }
 
-void hm_outgoing_on_ask_by_control(struct hm_node *node, const struct hm_peer *from,
-                                   const struct hm_message *message)
-{
-    struct hm_call *call = hm_calls_find(&node->calls, message->ask_by_control.call);
-    struct hm_whom *whom = call ? &((struct hm_node_call *)call)->whom : NULL;
-    if (whom && !whom->by_control && !node->is_control && whom->role.size &&
-        hm_outgoing_is_answer(node, from, call)) {
-        whom->by_control = true;
-        send_call(node, call);
-        return;
-    }
-    hm_outgoing_on_reply(
-        node, from,
-        &HM_MSG(answer, .call = message->ask_by_control.call, .status = HM_BUSY,
-                .reason = hm_bytes_of_text("the node that was asked has not heard of a change of "
-                                           "roles yet: ask again")));
-}
-
 void hm_outgoing_forward_answered(struct hm_node *node, struct hm_call *call,
                                   const struct hm_message *message)
 {
@@ -387,11 +354,9 @@ void hm_outgoing_forward_answered(struct hm_node *node, struct hm_call *call,
 void hm_outgoing_forward_expired(struct hm_node *node, const struct hm_call *call)
 {
     const struct hm_whom *whom = hm_call_whom(call);
-    hm_incoming_answer_status(
-        node, call->user, HM_UNREACHABLE, "%s%s did not answer within %g s%s%s",
-        whom->role.size ? "nodes with role " : "the control plane", whom->role.text,
-        wait_of(whom) / 1e3, whom->by_control ? ", by way of the control node at " : "",
-        whom->by_control ? HM_ADDR_TEXT(&call->peer.addr) : "");
+    hm_incoming_answer_status(node, call->user, HM_UNREACHABLE, "%s%s did not answer within %g s",
+                              whom->role.size ? "nodes with role " : "the control plane",
+                              whom->role.text, wait_of(whom) / 1e3);
 }
 
 static void tick_calls(struct hm_node *node)
@@ -403,9 +368,6 @@ static void tick_calls(struct hm_node *node)
             continue;
         }
         uint64_t id = call->id;
-        if (hm_call_whom(call)->by_control) {
-            node->outgoing_requests->silent = call->peer.id;
-        }
         if (hooks_of(node, call)->expired) {
             hooks_of(node, call)->expired(node, call);
         }

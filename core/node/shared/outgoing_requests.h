@@ -55,9 +55,6 @@ bool hm_outgoing_pick_control(struct hm_node *node, const char *role, uint32_t a
 enum hm_status hm_outgoing_why_nobody(const struct hm_node *node, struct hm_buf *reason);
 void hm_outgoing_on_reply(struct hm_node *node, const struct hm_peer *from,
                           const struct hm_message *message);
-/* Sends the question once more, to a control node. A second such answer ends it with HM_BUSY. */
-void hm_outgoing_on_ask_by_control(struct hm_node *node, const struct hm_peer *from,
-                                   const struct hm_message *message);
 
 /* Hooks of HM_CALL_FORWARD. */
 void hm_outgoing_forward_answered(struct hm_node *node, struct hm_call *call,

@@ -12,7 +12,6 @@
 
 #define TRUSTED_MAX  96u /* what message trusted_nodes holds */
 #define CONTROLS_MAX 64u /* of TRUSTED_MAX */
-#define CHECK_MS     10000u
 
 /* ---- files ---- */
 
@@ -261,17 +260,6 @@ void hm_trust_ask(struct hm_node *node, const struct hm_peer *stranger)
     if (hm_trust_is_secure(node) &&
         hm_generation_may_tell(node, &stranger->id, HM_MSG_trusted_ask)) {
         hm_act_send(node, stranger, &HM_MSG(trusted_ask, .cluster = node->cluster));
-    }
-}
-
-void hm_trust_check_list(struct hm_node *node)
-{
-    struct hm_peer control;
-    if (!node->carries_state && node->phase == HM_PHASE_MEMBER &&
-        node->now >= node->trust->check_at && hm_trust_is_secure(node) &&
-        hm_trust_pick_control(node, &control)) {
-        node->trust->check_at = node->now + CHECK_MS;
-        hm_trust_ask(node, &control);
     }
 }
 

@@ -24,7 +24,6 @@ struct hm_trust {
     /* The configuration has role control, and the list does not allow it: the node works without it
      * meanwhile. */
     bool withholds_control;
-    hm_ms check_at;         /* see hm_trust_check_list */
     hm_ms look_at;          /* see member/follow_trust.c */
     hm_ms asks_at;          /* when roles that are not allowed yet are asked for again */
     hm_ms letters_at;       /* see control/key_commands.c */
@@ -67,8 +66,5 @@ bool hm_trust_is_key_of(const struct hm_node *node, const struct hm_id *id,
                         const struct hm_id *key);
 /* Asks a node that acts as a control node, and is not in the list, for its letters. */
 void hm_trust_ask(struct hm_node *node, const struct hm_peer *stranger);
-/* A plain host that sends a request asks for the list, too, every 10 s at most. It may have missed
- * the event of a revocation, as anybody can tell it false events in their place. */
-void hm_trust_check_list(struct hm_node *node);
 /* A random number that nobody can compute of others that he has heard. */
 uint64_t hm_trust_secret_number(struct hm_node *node);

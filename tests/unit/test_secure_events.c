@@ -1,0 +1,198 @@
+/* In a secure cluster events count by the signature of a control node, and records by its stream.
+ * Whoever passes them on cannot change them (docs/KEYS.md). */
+#include "core/node/consumer/first_copy.h"
+#include "tests/unit/secure_world.h"
+
+static const struct way {
+    size_t to;
+    size_t from;
+    uint8_t feed;
+} ways[] = {{OTHER, HOST, HM_FEED_MEMBERS},
+            {DNS, OTHER_DNS, HM_FEED_MEMBERS},
+            {DNS, OTHER_DNS, HM_FEED_STATE}};
+
+static struct hm_message lie_for(const struct cluster *cluster, uint8_t feed)
+{
+    return feed == HM_FEED_STATE
+               ? HM_MSG(record_changed,
+                        .change = {hm_name_of("zone_records"), hm_bytes_of_text("login"), true})
+               : HM_MSG(member_left, *member_with(cluster, id_of(cluster, 0)));
+}
+
+static uint64_t position_at(const struct cluster *cluster, size_t number, uint8_t feed)
+{
+    return cluster->nodes[number]->feeds[feed].place.position;
+}
+
+/* Pushes the event, and gives it as the answer to a pull. True: one of them was taken. */
+static bool is_taken(struct cluster *cluster, const struct way *way, struct hm_event event)
+{
+    const struct hm_feed *feed = &cluster->nodes[way->to]->feeds[way->feed];
+    struct hm_place before = feed->place;
+    struct voice from = voice_of(cluster, way->from);
+    say(cluster, way->to, from, &HM_MSG(feed_event, .feed = way->feed, .event = event));
+    say(cluster, way->to, from,
+        &HM_MSG(feed_range, .feed = way->feed, .after = before, .events = &event, .events_count = 1,
+                .latest = before));
+    return feed->place.position != before.position || feed->early_count;
+}
+
+static struct hm_event signed_by(const struct hm_node_key *key, uint64_t cluster,
+                                 const struct hm_event *event, struct hm_buf *body)
+{
+    hm_buf_clear(body);
+    return hm_event_sign(key, cluster, event, body);
+}
+
+TEST(test_an_event_counts_by_the_signature_of_a_control_node)
+{
+    HM_EACH(ways, HM_COUNT(ways), way) {
+        HM_LOCAL(hm_buf, plain);
+        HM_LOCAL(hm_buf, body);
+        struct cluster cluster;
+        begin(&cluster);
+        uint64_t number = cluster.nodes[0]->cluster;
+        const struct hm_node_key *control = key_of(&cluster, 0);
+        struct hm_message lie = lie_for(&cluster, way->feed);
+        struct hm_event event = next_event(&cluster, way->to, way->feed, &lie, &plain);
+        struct hm_event early = event;
+        *(way->feed ? &early.state_position : &early.members_position) += 1;
+        assert_false(is_taken(&cluster, way, event));
+        assert_false(is_taken(&cluster, way, early));
+        assert_false(
+            is_taken(&cluster, way, signed_by(key_of(&cluster, OTHER_DNS), number, &event, &body)));
+        assert_false(is_taken(&cluster, way, signed_by(control, number + 1, &event, &body)));
+
+        struct hm_event moved = event;
+        moved.body = signed_by(control, number, &early, &body).body;
+        assert_false(is_taken(&cluster, way, moved));
+        struct hm_event changed = signed_by(control, number, &event, &body);
+        body.data[4] ^= 1;
+        assert_false(is_taken(&cluster, way, changed));
+        assert_true(is_taken(&cluster, way, signed_by(control, number, &event, &body)));
+        finish(&cluster);
+    }
+}
+
+static void emit(struct cluster *cluster)
+{
+    tell(cluster, leader_of(cluster), &HM_MSG(emit, .name = hm_bytes_of_text("deploy")));
+    expect_answer(cluster, HM_OK, "");
+}
+
+static void assert_has_all_events(const struct cluster *cluster, size_t number)
+{
+    assert_int_equal(position_at(cluster, number, HM_FEED_MEMBERS),
+                     position_at(cluster, leader_of(cluster), HM_FEED_MEMBERS));
+}
+
+TEST(test_true_events_are_passed_on_without_a_question_to_a_control_node)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    uint64_t dropped = cluster.nodes[OTHER]->dropped;
+    for (int i = 0; i < 5; i++) {
+        emit(&cluster);
+        run_for(&cluster, 10);
+        assert_has_all_events(&cluster, OTHER);
+    }
+    assert_int_equal(cluster.nodes[OTHER]->dropped, dropped);
+    finish(&cluster);
+}
+
+/* As one that has just started again. The DNS servers pass its events on to the hosts. */
+TEST(test_a_host_pulls_unsigned_events_from_a_control_node)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    for (size_t i = 0; i < 3; i++) {
+        memset(cluster.nodes[i]->trust->key.secret, 1, HM_KEY_BYTES);
+    }
+    uint64_t dropped = cluster.nodes[OTHER]->dropped;
+    emit(&cluster);
+    run_for(&cluster, 100);
+    assert_true(cluster.nodes[OTHER]->dropped > dropped);
+    assert_has_all_events(&cluster, OTHER);
+    finish(&cluster);
+}
+
+/* So many that the host checks no more signatures. */
+TEST(test_forgeries_do_not_hide_a_revocation)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_id id = id_of(&cluster, DNS);
+    for (int round = 0; round < 150; round++) {
+        HM_LOCAL(hm_buf, plain);
+        HM_LOCAL(hm_buf, body);
+        struct hm_message lie = lie_for(&cluster, HM_FEED_MEMBERS);
+        struct hm_event event = next_event(&cluster, OTHER, HM_FEED_MEMBERS, &lie, &plain);
+        event = signed_by(key_of(&cluster, 0), 1, &event, &body);
+        for (int i = 0; i < 20; i++) {
+            say(&cluster, OTHER, stranger(1), &HM_MSG(feed_event, .event = event));
+        }
+        if (round == 20) {
+            revoke_node(&cluster, DNS);
+        }
+        run_for(&cluster, 10);
+    }
+    assert_null(hm_trust_find_id(cluster.nodes[OTHER], &id));
+    assert_has_all_events(&cluster, OTHER);
+    finish(&cluster);
+}
+
+static bool has_false_record(const struct cluster *cluster)
+{
+    return hm_records_of(&view_of(cluster, DNS)->records, "zone_records",
+                         hm_bytes_of_text("login")) != NULL;
+}
+
+/* An event of an unknown epoch has its receiver copy all records. */
+static void make_it_copy(struct cluster *cluster)
+{
+    const struct hm_node *node = cluster->nodes[DNS];
+    say(cluster, DNS, voice_of(cluster, OTHER_DNS),
+        &HM_MSG(feed_event, .feed = HM_FEED_STATE,
+                .event = {.epoch = node->view->epoch + 1,
+                          .state_position = node->view->state_position + 1}));
+    assert_true(node->bootstrap->retry_at != HM_NEVER);
+}
+
+static void give_false_copy(struct cluster *cluster)
+{
+    const struct hm_node *node = cluster->nodes[DNS];
+    struct hm_record record = {
+        .scope = hm_name_of("zone_records"), .key = hm_bytes_of_text("login"), .index = 1};
+    say(cluster, DNS, voice_of(cluster, OTHER_DNS),
+        &HM_MSG(records_page, .call = node->bootstrap->call, .records = &record, .records_count = 1,
+                .last = true,
+                .state_place = {node->view->epoch, node->view->state_position + 100}));
+}
+
+TEST(test_a_consumer_gives_no_copy_while_a_control_node_answers)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    cluster.dead[OTHER_DNS] = true;
+    make_it_copy(&cluster);
+    give_false_copy(&cluster);
+    assert_false(has_false_record(&cluster));
+    finish(&cluster);
+}
+
+TEST(test_a_borrowed_copy_is_replaced_when_a_control_node_answers)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    cluster.dead[0] = cluster.dead[1] = cluster.dead[2] = cluster.dead[OTHER_DNS] = true;
+    make_it_copy(&cluster);
+    run_for(&cluster, 2500);
+    give_false_copy(&cluster);
+    run_for(&cluster, 1000);
+    assert_true(has_false_record(&cluster));
+    cluster.dead[0] = cluster.dead[1] = cluster.dead[2] = false;
+    run_for(&cluster, 2000);
+    assert_false(has_false_record(&cluster));
+    assert_int_equal(view_of(&cluster, DNS)->records.count, view_of(&cluster, 0)->records.count);
+    finish(&cluster);
+}
