@@ -120,6 +120,26 @@ static struct hm_failure_decision_voice *voice_of(const struct hm_failure_decisi
     return HM_FIND(inquiry->voices, inquiry->voice_count, voice, hm_id_equal(&voice->peer.id, id));
 }
 
+/* Are the observers that report the target gone of one family? `or_may`: with those that have not
+ * answered yet. */
+static bool is_one_family(const struct hm_failure_decision_inquiry *inquiry, bool or_may)
+{
+    const struct hm_id *first = NULL;
+    bool is_any = false;
+    HM_EACH(inquiry->voices, inquiry->voice_count, voice) {
+        if (voice->says != GONE && !(or_may && voice->says <= LOOKING)) {
+            continue;
+        }
+        bool is_known = !hm_id_is_none(&voice->family);
+        if (!voice->has_family || (is_known && first && !hm_id_equal(first, &voice->family))) {
+            return false;
+        }
+        first = is_known ? &voice->family : first;
+        is_any = true;
+    }
+    return is_any;
+}
+
 static void send_suspect(struct hm_failure_decision *decision, const struct hm_peer *to,
                          const struct hm_failure_decision_inquiry *inquiry, const struct hm_id *by,
                          bool suspected)
@@ -154,6 +174,9 @@ static void ask_observer(struct hm_failure_decision *decision, hm_ms now,
     if (voice) {
         *voice = (struct hm_failure_decision_voice){
             .peer = *peer, .says = spoke ? LOOKING : ASKED, .at = now};
+        const struct hm_failure_decision_config *config = &decision->config;
+        voice->has_family =
+            config->family && config->family(config->context, &peer->id, &voice->family);
     }
     if (voice && !spoke) {
         send_suspect(decision, peer, inquiry, by, false);
@@ -207,15 +230,15 @@ static void ask_observers(struct hm_failure_decision *decision, hm_ms now,
     const struct hm_failure_decision_config *config = &decision->config;
     inquiry->next_at = now + WORD_MS;
     decision->tick_at = hm_min(decision->tick_at, inquiry->next_at);
-    if (count_witnesses(inquiry, &search) >= OBSERVERS_FULL) {
-        return;
-    }
-    size_t count = config->observers(config->context, &inquiry->target.id, may_answer, &search,
-                                     peers, VOICES_MAX);
+    bool is_full = count_witnesses(inquiry, &search) >= OBSERVERS_FULL;
+    size_t count = is_full ? 0
+                           : config->observers(config->context, &inquiry->target.id, may_answer,
+                                               &search, peers, VOICES_MAX);
     for (size_t i = 0; i < count; i++) {
         ask_observer(decision, now, inquiry, &peers[i], by);
     }
-    if (count < LOW_WATERMARK || inquiry->rounds > 0) {
+    if ((!is_full && (count < LOW_WATERMARK || inquiry->rounds > 0)) ||
+        is_one_family(inquiry, true)) {
         inquiry->controls = true;
         count = config->controls(config->context, peers, VOICES_MAX);
         for (size_t i = 0; i < count; i++) {
@@ -280,7 +303,8 @@ static bool is_gone(struct hm_failure_decision *decision,
     /* Where many were asked and few answer, those few must still be more than two. */
     size_t least = inquiry->voice_count < OBSERVERS_FULL ? 1 : LOW_WATERMARK;
     bool enough = d >= LOW_WATERMARK || inquiry->controls;
-    return enough && gone >= least && gone >= (d < OBSERVERS_FULL ? d / 2 + 1 : OBSERVERS_NEEDED);
+    return enough && !is_one_family(inquiry, false) && gone >= least &&
+           gone >= (d < OBSERVERS_FULL ? d / 2 + 1 : OBSERVERS_NEEDED);
 }
 
 static hm_ms *batch_time_of(struct hm_failure_decision *decision,

@@ -7,6 +7,9 @@
  * predecessor on its ring takes its place, and where too few observers are alive the control nodes
  * probe. So a cluster that has lost most of its nodes finds that out in a few rounds.
  *
+ * One machine can let in many members, so observers belong to families. The reports of one family
+ * alone remove nobody: the control nodes are asked, too.
+ *
  * SEND: suspect. hm_failure_decision_gone says whom to remove. */
 #pragma once
 
@@ -27,11 +30,16 @@ struct hm_failure_decision_config {
     size_t (*controls)(void *context, struct hm_peer *out, size_t most);
     /* Gives the address of a member; false: the node is no member. */
     bool (*member)(void *context, const struct hm_id *id, struct hm_peer *out);
+    /* Gives the family of an observer; none: it may be of any. False, or no function: its report
+     * needs no other family. */
+    bool (*family)(void *context, const struct hm_id *id, struct hm_id *out);
 };
 
 /* An observer that was asked, and its last answer. */
 struct hm_failure_decision_voice {
     struct hm_peer peer;
+    struct hm_id family;
+    bool has_family;
     uint8_t says; /* asked, looking, alive, gone, silent: see failure_decision.c */
     hm_ms at;     /* time of the last answer, or of the question */
 };

@@ -1,6 +1,7 @@
 /* How an intruder tries to get a key into a secure cluster: by letters, by tokens, after `revoke`,
  * and in the place of a machine that waits for `allow`. */
 #include "core/node/control/proposals.h"
+#include "core/node/control/propose_removals.h"
 #include "core/wire/enroll_frames.h"
 #include "tests/unit/secure_world.h"
 
@@ -114,6 +115,63 @@ TEST(test_a_forged_use_of_a_token_lets_nobody_in)
     assert_false(letter_counts(
         &cluster, outside, "new",
         (struct hm_letter){.kind = HM_LETTER_JOINS, outside.key, .signer = public_of(&token)}));
+    finish(&cluster);
+}
+
+/* The intruder's host lets in as many as the test has room for, and some of these let others in. */
+static void let_family_in(struct cluster *cluster)
+{
+    static struct hm_node_key tokens[NODES_MAX];
+    for (size_t maker = HOST; cluster->count < OUTSIDE;) {
+        char name[8];
+        snprintf(name, sizeof name, "s%zu", cluster->count);
+        tokens[cluster->count] = make_token(cluster, maker, (uint16_t)cluster->count, 1);
+        cluster->token = &tokens[cluster->count];
+        size_t number = start(cluster, name, &host_module, false);
+        run_for(cluster, 1000);
+        assert_non_null(member_with(cluster, id_of(cluster, number)));
+        maker = number % 2 ? HOST : number;
+    }
+}
+
+static const struct hm_peer *chosen;
+
+static size_t chosen_observers(void *, const struct hm_id *, bool (*)(void *, const struct hm_id *),
+                               void *, struct hm_peer *out, size_t)
+{
+    memcpy(out, chosen, 8 * sizeof *out);
+    return 8;
+}
+
+TEST(test_the_nodes_that_a_host_lets_in_remove_only_the_dead)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    let_family_in(&cluster);
+    struct hm_failure_decision *decision = &cluster.nodes[leader_of(&cluster)]->failures->decision;
+    static struct hm_peer family[8];
+    for (size_t i = 0; i < HM_COUNT(family); i++) {
+        size_t number = i ? OUTSIDE - i : HOST;
+        family[i] = (struct hm_peer){id_of(&cluster, number), addr_of(number)};
+    }
+    /* He can choose ids that observe his victim. */
+    chosen = family;
+    decision->config.observers = chosen_observers;
+    const struct hm_member victim = *member_with(&cluster, id_of(&cluster, OTHER));
+    for (int round = 0; round < 2000; round++) {
+        HM_EACH(family, HM_COUNT(family), one) {
+            say(&cluster, leader_of(&cluster),
+                (struct voice){one->id, hm_key_id_in(&one->id), one->addr},
+                &HM_MSG(report, .target = victim.id, .gone = true,
+                        .incarnation = cluster.nodes[OTHER]->incarnation,
+                        .joined = hm_failures_mark_of(victim.joined, &victim.addr)));
+        }
+        run_for(&cluster, 5);
+    }
+    assert_int_equal(member_with(&cluster, victim.id)->joined, victim.joined);
+    cluster.dead[OTHER] = true;
+    run_for(&cluster, 4000);
+    assert_null(member_with(&cluster, victim.id));
     finish(&cluster);
 }
 

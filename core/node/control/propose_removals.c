@@ -8,9 +8,11 @@
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/trusted_nodes.h"
+#include "core/state/permits.h"
 
-#define BATCH_MAX    1024u
-#define CONTROLS_MAX 8u /* control nodes that probe a member with few observers */
+#define BATCH_MAX       1024u
+#define CONTROLS_MAX    8u /* control nodes that probe a member with few observers */
+#define GENERATIONS_MAX 8u /* of a family that are followed; a key further down may be of any */
 
 #define RELEASE_EVERY_MS  500u
 #define RESERVED_EVERY_MS 10000u
@@ -51,6 +53,28 @@ static bool member(void *context, const struct hm_id *id, struct hm_peer *out)
     return found != NULL;
 }
 
+/* A family is a key that a control node has let in, and all that came by it. */
+static bool family(void *context, const struct hm_id *id, struct hm_id *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_node *node = context;
+    struct hm_permit permit;
+    struct hm_id key = hm_permits_key_of(node->view, id);
+    if (!hm_trust_is_secure(node) || hm_trust_is_control(node, &key)) {
+        return false;
+    }
+    *out = (struct hm_id){{0}};
+    for (uint32_t i = 0;
+         i < GENERATIONS_MAX && hm_permits_find(node->view, "key", &key, &arena, &permit); i++) {
+        if (hm_id_is_none(&permit.by) || hm_trust_is_control(node, &permit.by)) {
+            *out = key;
+            break;
+        }
+        key = permit.by;
+    }
+    return true;
+}
+
 static void start_failures(struct hm_node *node)
 {
     node->failures->started_at = node->now;
@@ -60,7 +84,8 @@ static void start_failures(struct hm_node *node)
                                                                   .context = node,
                                                                   .observers = observers,
                                                                   .controls = controls,
-                                                                  .member = member});
+                                                                  .member = member,
+                                                                  .family = family});
 }
 
 /* What an observer says of its target: a suspicion is a report, too. */
