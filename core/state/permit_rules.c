@@ -177,8 +177,9 @@ static void drop_key(struct hm_state *state, const struct hm_record *record, str
 
 /* When there are too many permits, the one goes that was away for longest, unless it is that of a
  * control node, or another id of its key is a member. Those go last that know most of what `revoke`
- * has replaced. False: none can go. */
-static bool make_room(struct hm_state *state, struct hm_outcome *out)
+ * has replaced. A key stays while one that it has let in has a permit, as does `by`, which lets the
+ * new one in: else an intruder could push his own out. False: none can go. */
+static bool make_room(struct hm_state *state, struct hm_id by, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_members *members = &state->view.members;
@@ -188,13 +189,21 @@ static bool make_room(struct hm_state *state, struct hm_outcome *out)
     if (keys.end - keys.first < HM_PERMITS_MAX) {
         return true;
     }
-    HM_AUTO_FREE struct hm_id *used = hm_alloc(members->count, sizeof *used);
-    for (size_t i = 0; i < members->count; i++) {
-        used[i] = hm_permits_key_of(&state->view, &members->items[i]->id);
+    HM_AUTO_FREE struct hm_id *used =
+        hm_alloc(1 + members->count + keys.end - keys.first, sizeof *used);
+    size_t count = 0;
+    struct hm_permit permit;
+    for (; count < members->count; count++) {
+        used[count] = hm_permits_key_of(&state->view, &members->items[count]->id);
     }
-    qsort(used, members->count, sizeof *used, compare_ids);
+    used[count++] = by;
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
-        struct hm_permit permit;
+        if (hm_permits_read(state->view.records.items[i], &arena, &permit, NULL)) {
+            used[count++] = permit.by;
+        }
+    }
+    qsort(used, count, sizeof *used, compare_ids);
+    for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
         struct hm_id key;
         if (!hm_permits_read(state->view.records.items[i], &arena, &permit, &key)) {
             continue;
@@ -202,7 +211,7 @@ static bool make_room(struct hm_state *state, struct hm_outcome *out)
         uint64_t rank =
             permit.away_ms + ((uint64_t)__builtin_popcount(hm_permits_roles_had(&permit)) << 56);
         if (permit.away_ms && rank < lowest && !may_control(&permit) &&
-            !bsearch(&key, used, members->count, sizeof *used, compare_ids)) {
+            !bsearch(&key, used, count, sizeof *used, compare_ids)) {
             oldest = state->view.records.items[i];
             lowest = rank;
         }
@@ -464,7 +473,7 @@ static void permit_key(struct hm_state *state, const struct hm_node_with_key *no
     permit.addr = node->addr;
     permit.away_ms = state->time_ms;
     if (!hm_permits_find(&state->view, "key", &node->key, &arena, &permit) &&
-        !make_room(state, out)) {
+        !make_room(state, permit.by, out)) {
         return;
     }
     if (!hm_id_fits(&node->id, &node->key)) {

@@ -419,6 +419,43 @@ TEST(test_who_knows_secrets_makes_room_last)
     free_state(state);
 }
 
+static void put_away(struct hm_state *state, uint32_t key, uint32_t by)
+{
+    struct hm_id id = key_id(key);
+    struct hm_permit permit = {.name = hm_name_of("away"),
+                               .by = key_id(by),
+                               .away_ms = key,
+                               .roles = &host,
+                               .roles_count = 1};
+    hm_permits_put(state, "key", &id, &permit, &(struct hm_outcome){0});
+}
+
+/* Else an intruder would push his own permit out, and `revoke` would not find it. */
+TEST(test_a_key_outlasts_those_that_it_has_let_in)
+{
+    struct hm_state *state = secured();
+    const uint8_t public_key[32] = {7};
+    const struct hm_bytes signer = {public_key, sizeof public_key};
+    put_away(state, 2, 1);
+    put_away(state, 3, 2);
+    for (uint32_t key = 100; count_of(state, "key") < HM_PERMITS_MAX; key++) {
+        put_away(state, key, 1);
+    }
+    decide(state, &HM_MSG(request_token, .token = 7, .uses = 1, .lasts_ms = 3600000,
+                          .public_key = signer));
+    hm_permits_put(state, "token/00000007", NULL, &(struct hm_permit){.by = key_id(3)},
+                   &(struct hm_outcome){0});
+    struct hm_member member = member_of(4, "h4");
+    member.id = node_id(4, 4);
+    decide(state, &HM_MSG(request_admit,
+                          {.kind = HM_LETTER_JOINS, .key = key_id(4), .signer = signer}, member));
+    for (uint32_t key = 2; key <= 4; key++) {
+        assert_true(is_permitted(state, key_id(key)));
+    }
+    assert_false(is_permitted(state, key_id(100)));
+    free_state(state);
+}
+
 /* Without a permit the member that has stayed could not be revoked. */
 TEST(test_a_key_stays_while_one_of_its_ids_is_a_member)
 {
