@@ -113,7 +113,7 @@ def test_without_quorum():
         # Who comes now is told why it has to wait, and waits.
         late = cluster.add("late", free_ports(1)[0], "host",
                            f"join: [127.0.0.1:{nodes['c1'].port}]\n").start()
-        why = "the control plane has no quorum, so nobody can be let in"
+        why = "it is told, without proof: the control plane has no quorum, so nobody can be let in"
         until("it is told why", lambda: late.logged(f'reason="{why}"'))
         told = late.ask("status")
         assert told.returncode == 1 and f"late: joining; not let in yet: {why}\n" in told.stdout, told
@@ -206,7 +206,7 @@ def test_refused():
         twin.start()
         until("it is told who has it", lambda: twin.logged(f"held by the member at 127.0.0.1:{port}"))
         assert one.members() == ["c1"]
-        assert "not let in yet: name C1 is held by the member" in twin.ask("status").stdout
+        assert "without proof: name C1 is held by the member" in twin.ask("status").stdout
         twin.kill()
 
         # Another cluster with the same key.
@@ -220,7 +220,7 @@ def test_refused():
         founder.start()
         until("it is told of the cluster", lambda: founder.logged("WRONG_CLUSTER"))
         assert one.facts()["cluster"] in founder.log.read_text()
-        assert "not let in yet: this is another cluster than " in founder.ask("status").stdout
+        assert "without proof: this is another cluster than " in founder.ask("status").stdout
         assert one.members() == ["c1"]
         founder.kill()
 
@@ -386,7 +386,7 @@ def test_nobody_there():
                             f'join: ["127.0.0.1:{port}"]\nserve_joins: false\n').start()
         until("quiet is a member", quiet.is_healthy)
         guest = cluster.add("guest", last, "host", f'join: ["127.0.0.1:{closed}"]\n').start()
-        until("it is told who does not", lambda: f"not let in yet: quiet at 127.0.0.1:{closed} "
+        until("it is told who does not", lambda: f"without proof: quiet at 127.0.0.1:{closed} "
               "does not serve joins" in guest.ask("status").stdout)
 
 

@@ -594,6 +594,7 @@ static void judge_key(struct hm_node *node, const struct hm_id *from, const stru
                       bool is_answered)
 {
     HM_LOCAL(hm_buf, why);
+    enum hm_status status;
     if (join->member.feature < HM_FEATURE_PERMITS) {
         refuse_join(node, join, HM_WRONG_FEATURE,
                     "leads a secure cluster, where each node has a key: upgrade this one");
@@ -601,8 +602,8 @@ static void judge_key(struct hm_node *node, const struct hm_id *from, const stru
         if (join->hops) {
             ask_joiner(node, join);
         }
-    } else if (!hm_key_commands_admit(node, &join->member, &why)) {
-        refuse_join(node, join, HM_REMOVED, hm_buf_text(&why));
+    } else if ((status = hm_key_commands_admit(node, &join->member, &why)) != HM_OK) {
+        hm_join_reply_send(node, join, status, hm_buf_text(&why));
     } else if (!is_answered) {
         let_wait(node, join);
     }

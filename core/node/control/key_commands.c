@@ -132,7 +132,8 @@ static bool takes_letter(struct hm_node *node, const struct hm_member *joiner,
            hm_letter_is_signed(node->letter) && propose(node, &request);
 }
 
-bool hm_key_commands_admit(struct hm_node *node, const struct hm_member *joiner, struct hm_buf *why)
+enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_member *joiner,
+                                     struct hm_buf *why)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, roles);
@@ -141,18 +142,14 @@ bool hm_key_commands_admit(struct hm_node *node, const struct hm_member *joiner,
     struct hm_member allowed = {0};
     struct hm_outcome refusal = {.status = HM_OK};
     if (hm_permits_find(node->view, "key", &node->signer, &arena, &permit) && permit.revoked) {
-        hm_buf_printf(
-            why,
-            "has revoked the key of this node; if that was a mistake, on a control "
-            "node: `hivemind revoke --undo %s`; otherwise here: `hivemind join --move TOKEN`",
-            permit.name.text);
-        return false;
+        hm_buf_append_text(why, permit.name.text);
+        return HM_CONFLICT;
     }
     struct hm_id owner = hm_permits_key_of(node->view, &joiner->id);
     bool is_in = hm_id_equal(&owner, &node->signer) &&
                  hm_permits_restrict(node->view, joiner, &kept, &allowed);
     if (!is_in && takes_letter(node, joiner, &refusal)) {
-        return true;
+        return HM_OK;
     }
     bool lacks = hm_permits_put_lacking(joiner, &allowed, &roles);
     /* Under the id of another key nobody waits: the answer makes the joiner take another id. */
@@ -165,12 +162,8 @@ bool hm_key_commands_admit(struct hm_node *node, const struct hm_member *joiner,
                          hm_buf_view(&roles));
         }
     }
-    hm_buf_printf(
-        why, "lets this node in when this is run on a control node: `hivemind allow %s%s`%s%s%s",
-        joiner->name.text, hm_buf_text(&roles),
-        hm_member_has_role(joiner, "nginx") ? "" : ", or here: `hivemind join TOKEN`",
-        refusal.reason[0] ? "; " : "", refusal.reason);
-    return is_in;
+    hm_buf_append_text(why, refusal.reason);
+    return is_in ? HM_OK : HM_REMOVED;
 }
 
 /* ---- allow ---- */

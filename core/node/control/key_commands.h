@@ -11,7 +11,8 @@ void hm_key_commands_on_probe(struct hm_node *node, const struct hm_peer *from,
 /* Notes that a lite host waits for `hivemind allow`. */
 void hm_key_commands_note_lite(struct hm_node *node, const struct hm_lite *lite);
 /* Judges a join that the leader of a secure cluster has from the joiner itself, and notes what the
- * joiner waits for. True: its key has a permit, or one was proposed for its letter. Otherwise `why`
- * gets a sentence for the joiner. */
-bool hm_key_commands_admit(struct hm_node *node, const struct hm_member *joiner,
-                           struct hm_buf *why);
+ * joiner waits for. HM_OK: its key has a permit, or one was proposed for its letter. HM_REMOVED: it
+ * has none, and `why` gets what is wrong with a letter. HM_CONFLICT: the key is revoked, and `why`
+ * gets the name in its permit. */
+enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_member *joiner,
+                                     struct hm_buf *why);

@@ -199,7 +199,8 @@ void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_peer *
 {
     if (hm_trust_is_secure(node) && hm_joining_is_own_call(node, digest->call) &&
         digest->cluster == node->cluster &&
-        (digest->status == HM_OK || digest->status == HM_REMOVED)) {
+        (digest->status == HM_OK || digest->status == HM_REMOVED ||
+         digest->status == HM_CONFLICT)) {
         node->follow_recovery->answered_by = from->addr;
         node->follow_recovery->answered_in = digest->generation;
         node->follow_recovery->answered_at = node->now;

@@ -2,6 +2,7 @@
 #include "core/node/member/joining.h"
 #include "core/node/control/event_log.h"
 
+#include "core/base/words.h"
 #include "core/node/accidents/accidents.h"
 #include "core/node/consumer/first_copy.h"
 #include "core/node/control/founding.h"
@@ -18,7 +19,9 @@
 #include "core/node/shared/phase.h"
 #include "core/node/shared/roles.h"
 #include "core/node/shared/trusted_nodes.h"
+#include "core/state/permits.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -27,6 +30,7 @@
 #define SILENT_MS        3000u /* after so long without an answer the likely reason is logged */
 #define ANSWER_MS        1000u /* an address that has not answered by then is skipped */
 #define APPLY_MS         10u   /* gap between two looks whether the log is applied */
+#define PROVED_MS        5000u /* how long no reason of others replaces that of a trusted control node */
 #define WANTED_MAX       32u
 
 struct hm_joining {
@@ -52,6 +56,7 @@ struct hm_joining {
     bool connects;        /* this node has reached one that has the same key */
     struct hm_buf why;    /* why the join was refused, by the last answer; empty: no answer yet */
     const char *obstacle; /* the same as a word; NULL: it has none */
+    hm_ms proved_until;   /* see PROVED_MS */
 };
 
 struct hm_bytes hm_joining_why(const struct hm_node *node)
@@ -475,6 +480,7 @@ void hm_joining_become_member(struct hm_node *node)
     hm_outgoing_stream_lost(node, NULL); /* others have refused what came from no member */
     hm_founding_end_mark(node);
     hm_buf_fini(&node->joining->why);
+    node->trust->was_refused = false;
     hm_act_log(node, HM_LOG_INFO, "member", "name=%s cluster=%016llx members=%llu",
                node->config.name.text, (unsigned long long)node->cluster,
                (unsigned long long)node->view->total);
@@ -507,9 +513,74 @@ static const char *obstacle_of(uint16_t status)
     return status == HM_UNREACHABLE     ? "udp"
            : status == HM_NAME_TAKEN    ? "name"
            : status == HM_REMOVED       ? "allow"
+           : status == HM_CONFLICT      ? "allow"
            : status == HM_DENIED        ? "copy"
            : status == HM_WRONG_CLUSTER ? "cluster"
                                         : NULL;
+}
+
+/* Appends the reason that another node gives. People run the commands that they read, and anybody
+ * with the cluster key can answer. So unless a trusted control node has signed it, a reason is
+ * marked, and ends before the first clause that names this program or has a character of shells. */
+static void quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *out)
+{
+    size_t end = reason.size;
+    for (size_t i = 0, clause = 0; i < end && !is_proved; i++) {
+        struct hm_bytes rest = {reason.data + i, reason.size - i};
+        bool is_plain = isalnum(*rest.data) || memchr(" .,:;-_()[]", *rest.data, 11) ||
+                        hm_bytes_begin(rest, hm_bytes_of_text("'s "));
+        clause = i && *rest.data == ' ' && strchr(":;", reason.data[i - 1]) ? i - 1 : clause;
+        end = is_plain && !hm_bytes_begin(rest, hm_bytes_of_text("hivemind ")) ? end : clause;
+    }
+    hm_buf_printf(out, "%s%s", end && out->size ? "; " : "",
+                  end && !is_proved ? "it is told, without proof: " : "");
+    HM_EACH(reason.data, end, letter) {
+        hm_put_u8(out, *letter == ';' && !is_proved ? ',' : *letter);
+    }
+}
+
+/* Keeps why another node does not let this one in. This node writes all commands in that text
+ * itself, by the status. See hm_key_commands_admit() for those of a secure cluster. */
+static void hear_reason(struct hm_node *node, enum hm_status status, struct hm_bytes reason,
+                        bool logs)
+{
+    HM_LOCAL(hm_buf, why);
+    struct hm_label roles[HM_NODE_ROLES_MAX];
+    struct hm_member own = hm_peers_own_member(node, roles);
+    bool is_proved = hm_trust_is_control(node, &node->signer) && !node->is_revoked;
+    if (!is_proved && node->now < node->joining->proved_until) {
+        return;
+    }
+    node->joining->proved_until = is_proved ? node->now + PROVED_MS : 0;
+    if (status == HM_REMOVED) {
+        hm_buf_printf(
+            &why,
+            "the cluster lets this node in when this is run on a control node: `hivemind allow %s",
+            own.name.text);
+        (void)hm_permits_put_lacking(&own, &(struct hm_member){0}, &why);
+        hm_buf_append_text(
+            &why, hm_member_has_role(&own, "nginx") ? "`" : "`, or here: `hivemind join TOKEN`");
+    } else if (status == HM_CONFLICT) {
+        hm_buf_printf(
+            &why,
+            "the cluster has revoked the key of this node; if that was a mistake, on a control "
+            "node: `hivemind revoke --undo %s`; otherwise here: `hivemind join --move TOKEN`",
+            hm_text_is(reason, own.name.text) ? own.name.text : HM_ID_TEXT(&node->trust->key.id));
+        reason.size = 0;
+    }
+    quote_reason(reason, is_proved, &why);
+    hm_buf_append_text(&why, why.size || status == HM_OK ? "" : hm_status_text(status));
+    if (status == HM_NAME_TAKEN) {
+        /* By default a node has the host name of its machine, up to the first dot, which may be
+         * that of another machine, too. */
+        hm_buf_append_text(&why, "; if that is another machine, give this one a name of its "
+                                 "own: `name: NAME` in its configuration (nginx: `name NAME;`)");
+    }
+    if (logs) {
+        note_reason(node, status, hm_buf_view(&why), obstacle_of(status));
+    } else {
+        keep_reason(node, hm_buf_view(&why), obstacle_of(status));
+    }
 }
 
 /* The answer to a join that a control node without a leader sent as a member (see notice_removal in
@@ -560,7 +631,7 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_peer *from,
     if (digest->status == HM_NOT_READY || is_of_before(node, digest) ||
         (digest->status == HM_OK && digest->cluster == node->cluster &&
          hm_known_members_outrun(node, digest))) {
-        keep_reason(node, digest->reason, NULL);
+        hear_reason(node, digest->status ? HM_NOT_READY : HM_OK, digest->reason, false);
         ask_next_soon(node);
         return;
     }
@@ -570,39 +641,13 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_peer *from,
         hm_recovery_meet_generation(node, from, digest->generation);
         return;
     }
-    /* Its text names a command for people to run, and a stranger may have been asked. */
-    if (digest->status == HM_REMOVED && hm_trust_is_secure(node) &&
-        !hm_trust_is_control(node, &node->signer) && node->trust->was_refused) {
-        return;
-    }
     if (digest->status != HM_OK) {
-        HM_LOCAL(hm_buf, why);
-        node->trust->was_refused |= digest->status == HM_REMOVED;
-        hm_buf_append(&why, digest->reason.data, digest->reason.size);
-        if (digest->status == HM_NAME_TAKEN) {
-            /* By default a node has the host name of its machine, up to the first dot, which may be
-             * that of another machine, too. */
-            hm_buf_append_text(&why,
-                               "; if that is another machine, give this one a name of its "
-                               "own: `name: NAME` in its configuration (nginx: `name NAME;`)");
-        }
-        note_reason(node, (enum hm_status)digest->status, hm_buf_view(&why),
-                    obstacle_of(digest->status));
+        node->trust->was_refused |= !hm_trust_is_secure(node) &&
+                                    (digest->status == HM_REMOVED || digest->status == HM_CONFLICT);
+        hear_reason(node, (enum hm_status)digest->status, digest->reason, true);
         return;
     }
     hm_joining_adopt(node, digest);
-}
-
-/* People run the command that a reason names, and a refusal answers no call. So once this node
- * knows of a secure cluster, it shows the reasons of control nodes, and of those under join:. */
-static bool may_show_reason(const struct hm_node *node, const struct hm_peer *from)
-{
-    return !(hm_trust_is_secure(node) || node->trust->was_refused) ||
-           hm_trust_is_control(node, &node->signer) ||
-           (node->first_hand &&
-            HM_FIND(node->config.join, node->config.join_count, addr,
-                    hm_addr_equal(addr, &from->addr)) &&
-            !node->trust->was_refused);
 }
 
 void hm_joining_on_refusal(struct hm_node *node, const struct hm_peer *from,
@@ -626,8 +671,9 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_peer *from,
         hm_phase_enter(node, HM_PHASE_JOINING, "refused as removed");
     } else if (refusal->cluster != 0) {
         hm_founding_hear_of_cluster(node, &from->addr);
-        if (node->phase == HM_PHASE_JOINING && may_show_reason(node, from)) {
-            keep_reason(node, refusal->reason, obstacle_of(refusal->status));
+        /* HM_REMOVED only asks for a join, whose answer tells more. */
+        if (node->phase == HM_PHASE_JOINING && refusal->status != HM_REMOVED) {
+            hear_reason(node, (enum hm_status)refusal->status, refusal->reason, false);
         }
     }
 }

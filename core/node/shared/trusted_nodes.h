@@ -18,9 +18,11 @@ struct hm_trust {
     uint64_t cluster;
     struct hm_place date; /* epoch and index of the last event that the list covers */
     struct hm_id owner;   /* key id of the node that wrote the file of the list */
-    bool was_refused;     /* a secure cluster has refused its key since this start */
-    bool is_outdated;     /* this control node has applied events that may change the list */
-    bool is_confirmed;    /* a control node has let this node in since it made the list itself */
+    /* A secure cluster has refused this node, which has no list yet. It asks no stranger then: it
+     * would believe the first who lets it in. */
+    bool was_refused;
+    bool is_outdated;  /* this control node has applied events that may change the list */
+    bool is_confirmed; /* a control node has let this node in since it made the list itself */
     /* The configuration has role control, and the list does not allow it: the node works without it
      * meanwhile. */
     bool withholds_control;
