@@ -73,6 +73,10 @@ def test_doctor_names_who_waits():
         cluster.node("c4", "control").start()
         until("it is named", lambda: "nothing is committed: allow the waiting c4, which" in told(c1))
         assert "token create" not in told(c1), told(c1)
+        host = cluster.admit("h1", "host")
+        set_roles(host, "host, control")
+        until("it waits", lambda: "hivemind allow h1 control" in said(host))
+        assert "hivemind allow h1 control" in told(host) and "another machine" not in told(host), told(host)
 
 
 def test_misspelt_roles():

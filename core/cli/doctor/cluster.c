@@ -384,7 +384,9 @@ void hm_check_voters(struct hm_doctor *doctor)
     if (hm_doctor_has_found(doctor, "fenced")) {
         return; /* what it knows of the control plane is of the time before the recovery */
     }
-    check_voter_count(doctor);
+    if (!doctor->verdict || !strstr(doctor->verdict, "hivemind allow ")) { /* it may be the third */
+        check_voter_count(doctor);
+    }
     tell_left_behind(doctor);
     size_t silent = HM_SUM(doctor->neighbours, doctor->neighbour_count, neighbour,
                            neighbour->dial >= HM_CONNECTION_SILENT && !is_heard(neighbour));
