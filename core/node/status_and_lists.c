@@ -232,7 +232,7 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
     }
     size_t kept = hm_commands_braked_hosts(node);
     char lost[400];
-    if (hm_other_cluster_text(node, text, size) ||
+    if (hm_other_cluster_text(node, text, size) || hm_recovery_stray_text(node, text, size) ||
         tell_of_claim(node, "healthy, but", text, size)) {
         return HM_OK;
     }

@@ -25,6 +25,7 @@
 #define ALONE_MS      10000u  /* after so long without a quorum every claim is believed */
 #define CLAIM_MS      600000u /* how long the last claim is shown to people */
 #define LEADER_MS     3000u   /* the same for that of a leader, which repeats it */
+#define STRAY_MS      60000u  /* the same for that of a member of a secure cluster */
 #define CLAIM_LOG_MS  60000u
 
 /* All zero is a valid one. */
@@ -37,7 +38,8 @@ struct hm_recovery {
     hm_ms quorum_since;
     hm_ms quorum_seen; /* when it had a quorum last, or this node started */
     struct hm_generation_claim claim;
-    hm_ms claim_log_at; /* the next claim is logged no earlier */
+    struct hm_generation_claim stray; /* of a member that has not followed the restore */
+    hm_ms claim_log_at;               /* the next claim is logged no earlier */
 };
 
 static uint64_t epoch_of(uint64_t generation)
@@ -163,6 +165,31 @@ const struct hm_generation_claim *hm_recovery_claim(const struct hm_node *node)
         node->now < claim->until && epoch_of(claim->generation) >= epoch_of(node->generation) &&
         (claim->generation != node->generation || hm_raft_is_sole_voter(node->control.raft));
     return stands ? claim : NULL;
+}
+
+void hm_recovery_note_stray(struct hm_node *node, const struct hm_peer *from, uint64_t generation)
+{
+    if (epoch_of(generation) >= epoch_of(node->generation) &&
+        hm_members_find_addr(&node->view->members, &from->addr)) {
+        node->recovery->stray =
+            (struct hm_generation_claim){generation, from->addr, node->now + STRAY_MS};
+    }
+}
+
+bool hm_recovery_stray_text(const struct hm_node *node, char *text, size_t size)
+{
+    const struct hm_generation_claim *stray = &node->recovery->stray;
+    const struct hm_member *member = hm_members_find_addr(&node->view->members, &stray->by);
+    if (node->now >= stray->until || !member || !node->generation ||
+        !hm_peers_is_only_voter(node) || epoch_of(stray->generation) < epoch_of(node->generation)) {
+        return false;
+    }
+    snprintf(text, size,
+             "healthy, but %s follows another restore or recovery, and is cut off from this one, "
+             "as others may be; if this control plane counts, `hivemind control recover` here "
+             "calls them over",
+             member->name.text);
+    return true;
 }
 
 bool hm_recovery_meets_other_leader(struct hm_node *node, const struct hm_peer *from,

@@ -26,6 +26,12 @@ void hm_recovery_meet_generation(struct hm_node *node, const struct hm_peer *fro
                                  uint64_t generation);
 /* The claim of another generation that was heard in the last 10 minutes; NULL: none. */
 const struct hm_generation_claim *hm_recovery_claim(const struct hm_node *node);
+/* A member of a secure cluster says that it is in another generation, as one that has followed an
+ * earlier restore. That is no claim: it fences nobody, and allows no `rejoin`. */
+void hm_recovery_note_stray(struct hm_node *node, const struct hm_peer *from, uint64_t generation);
+/* Names such a member of the last minute, if `control recover` here calls it over. False: there is
+ * none. */
+bool hm_recovery_stray_text(const struct hm_node *node, char *text, size_t size);
 /* At the start: what file `fenced` says. */
 void hm_recovery_recall_fence(struct hm_node *node, struct hm_bytes content);
 void hm_recovery_on_recover(struct hm_node *node, const struct hm_request *request);

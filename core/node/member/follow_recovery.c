@@ -104,6 +104,7 @@ static void hear_generation(struct hm_node *node, const struct hm_peer *from, ui
 {
     if (hm_recovery_has_log(node) && !hm_recovery_may_claim(node)) {
         hm_trust_ask(node, from);
+        hm_recovery_note_stray(node, from, generation);
     } else if (hm_recovery_has_log(node)) {
         hm_recovery_meet_generation(node, from, generation);
     } else if (node->cluster && number_of(generation) > number_of(node->generation)) {
