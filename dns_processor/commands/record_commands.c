@@ -165,6 +165,11 @@ const struct hm_cli_command hm_dns_command_remove = {
 
 /* ---- list ---- */
 
+static bool is_of_federation(const struct hm_dns_list_name *name)
+{
+    return name->name.size - hm_dns_own_tail(name->name, &(bool){0}).size == strlen(HM_DNS_OWN_GIP);
+}
+
 static void put_record(struct hm_cli *cli, const struct hm_dns_list_name *name,
                        const struct hm_dns_own_set *set, struct hm_bytes rdata)
 {
@@ -177,9 +182,9 @@ static void put_record(struct hm_cli *cli, const struct hm_dns_list_name *name,
     hm_cli_cell(cli, "%u", set->ttl);
     hm_cli_cell(cli, "%s", type);
     hm_cli_cell(cli, "%s",
-                !file                                                     ? "added"
-                : name->name.size - within.size == strlen(HM_DNS_OWN_GIP) ? "federation"
-                                                                          : "configuration");
+                !file                    ? "added"
+                : is_of_federation(name) ? "federation"
+                                         : "configuration");
     hm_cli_cell(cli, "%.*s", HM_TEXT(data));
 
     hm_dns_command_json(cli, NULL,
@@ -194,6 +199,9 @@ static void put_name(void *cli, const struct hm_dns_list_name *name)
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_own own;
     bool read = hm_dns_own_read(name->records, &arena, &own);
+    if (read && is_of_federation(name)) {
+        hm_dns_own_keep_addresses(&own);
+    }
     for (uint32_t i = 0; read && i < own.count; i++) {
         for (uint32_t j = 0; j < own.sets[i].count; j++) {
             put_record(cli, name, &own.sets[i], own.sets[i].rdata[j]);

@@ -70,7 +70,14 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
     if (number == HM_DC_GIP_REMOVE && (hm_gip_record(ctx, HM_GIP_SCOPE, name).size ||
                                        hm_gip_record(ctx, "zone_records", left).size)) {
         hm_buf_printf(why, "%s has the answers of its zone again", name);
-        return hm_gip_put_record(ctx, HM_GIP_SCOPE, name, hm_bytes_of_text(HM_GIP_ENDED));
+        if (hm_gip_is_plain(hm_bytes_of_text(name), "*")) {
+            return hm_gip_put_record(ctx, HM_GIP_SCOPE, name, hm_bytes_of_text(HM_GIP_ENDED));
+        }
+        /* hm_gip_next() passes over such a name, so nothing else would delete its records. */
+        struct hm_module_change both[] = {{hm_name_of(HM_GIP_SCOPE), hm_bytes_of_text(name)},
+                                          {hm_name_of("zone_records"), hm_bytes_of_text(left)}};
+        return hm_module_write(ctx, &(struct hm_module_write){NULL, 0, both, 2},
+                               hm_module_now(ctx) + HM_GIP_WRITE_MS);
     }
     if (number == HM_DC_GIP_REMOVE) {
         hm_buf_printf(why, "%s is no GIP here", name);

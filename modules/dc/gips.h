@@ -56,3 +56,6 @@ bool hm_gip_check_zone(const struct hm_module_ctx *ctx, const char *name, struct
 /* Adds the name servers of a GIP's zone to the offers, which other DCs compare: none if all of them
  * are nodes of this one. */
 void hm_gip_offer_servers(const struct hm_module_ctx *ctx, const char *name, struct hm_buf *offers);
+/* Has the text only what names and addresses consist of, and these marks? `hivemind doctor` prints
+ * commands with what other DCs offer, and with records, which any node with this role writes. */
+bool hm_gip_is_plain(struct hm_bytes text, const char *marks);

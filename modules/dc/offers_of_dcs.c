@@ -20,9 +20,7 @@ char *hm_dc_lower(char *text)
     return text;
 }
 
-/* Has the text only what names and addresses consist of, and these marks? `hivemind doctor` prints
- * commands with what other DCs offer, and with records, which any node with this role writes. */
-static bool is_plain(struct hm_bytes text, const char *marks)
+bool hm_gip_is_plain(struct hm_bytes text, const char *marks)
 {
     return !HM_FIND(text.data, text.size, letter,
                     !isalnum(*letter) && !memchr("-_.:", *letter, 4) &&
@@ -68,7 +66,7 @@ bool hm_gip_next(const struct hm_module_ctx *ctx, size_t *place, char name[HM_GI
     const struct hm_module_record *record;
     do {
         record = hm_role_next_record(ctx, HM_GIP_SCOPE, place);
-    } while (record && !is_plain(record->key, "*"));
+    } while (record && !hm_gip_is_plain(record->key, "*"));
     struct hm_bytes value = record ? record->value : (struct hm_bytes){0};
     (void)hm_gip_read(&value, gip);
     return record && hm_text_copy(record->key, name, HM_GIP_NAME_MAX + 1);
@@ -206,7 +204,7 @@ static struct hm_bytes offers_of(const struct hm_module_ctx *ctx, const struct h
     char key[HM_NAME_MAX + 8];
     snprintf(key, sizeof key, HM_GIP_OFFERS "%s", site->text);
     struct hm_bytes offers = hm_gip_record(ctx, HM_DC_SCOPE, key);
-    return is_plain(offers, OFFER_MARKS) ? offers : (struct hm_bytes){0};
+    return hm_gip_is_plain(offers, OFFER_MARKS) ? offers : (struct hm_bytes){0};
 }
 
 /* Finds what follows "=GIP" or "@ZONE" in the offers. False: they do not have it. */
@@ -264,7 +262,7 @@ bool hm_gip_check_zone(const struct hm_module_ctx *ctx, const char *name, struct
     char key[HM_GIP_NAME_MAX + 8];
     const char *zone = hm_gip_zone(ctx, name, within);
     snprintf(key, sizeof key, "%s dnssec", zone ? zone : "");
-    if (!zone || !is_plain(hm_bytes_of_text(name), "*")) {
+    if (!zone || !hm_gip_is_plain(hm_bytes_of_text(name), "*")) {
         hm_buf_printf(why, "%s is in no zone of this cluster, or no name of a host", name);
     } else if (hm_gip_record(ctx, "zone_options", key).size) {
         hm_buf_printf(why, "%s is signed: resolvers would take the answers of other DCs for forged",
@@ -301,7 +299,7 @@ void hm_gip_offer_proofs(const struct hm_module_ctx *ctx, struct hm_buf *offers)
     const struct hm_module_record *record;
     for (size_t place = 0; (record = hm_role_next_record(ctx, HM_HTTPS_SCOPE, &place));) {
         struct hm_bytes proof = hm_order_proof(record->value);
-        if (proof.size && is_plain(proof, "") && offers->size < HM_GIP_OFFER_MAX) {
+        if (proof.size && hm_gip_is_plain(proof, "") && offers->size < HM_GIP_OFFER_MAX) {
             hm_buf_printf(offers, "%.*s ", HM_TEXT(proof));
         }
     }
@@ -344,7 +342,7 @@ void hm_gips_take(struct hm_module_ctx *ctx, const struct hm_dc_list *list, stru
         struct hm_bytes old = hm_gip_record(ctx, HM_DC_SCOPE, key);
         if (text.size > name->size && text.data[name->size] == ' ' &&
             text.size <= HM_GIP_OFFERS_MAX && hm_bytes_begin(text, hm_name_bytes(name)) &&
-            is_plain(text, OFFER_MARKS) && !hm_bytes_equal(old, text)) {
+            hm_gip_is_plain(text, OFFER_MARKS) && !hm_bytes_equal(old, text)) {
             prove(ctx, "add", text, old);
             prove(ctx, "remove", old, text);
             (void)hm_gip_put_record(ctx, HM_DC_SCOPE, key, text);

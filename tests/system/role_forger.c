@@ -1,6 +1,6 @@
 /* For test_modules.py: a machine that was broken into writes records with names that no command
  * takes. It begins when there is a dataset `first`, and goes on when there is one called `second`.
- * On node vip-1 it leads all sites to an address that is no VIP.
+ * On node vip-1 it leads all sites to an address that is no VIP, and leaves records of role dc.
  */
 #include "core/roles/records.h"
 
@@ -28,6 +28,12 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
             ? hm_role_record(ctx, "datasets", hm_bytes_of_text(*step ? "second" : "first"))
             : NULL;
     if (hm_name_is(hm_module_name(ctx), "vip-1") && hm_module_has_state(ctx)) {
+        /* Two sets, each with type, TTL, and one record: A 6.6.6.6 and TXT "evil". */
+        struct hm_bytes sets = hm_bytes_of_text("\2\1\5\1\4\6\6\6\6\20\5\1\5\4evil");
+        put_record(ctx, "zone_records", "example plain gip", sets);
+        put_record(ctx, "zone_records", "example a+b gip", sets);
+        put_record(ctx, "zone_records", "example p\\.q gip", sets);
+        put_record(ctx, "gips", "a+b.example", hm_bytes_of_text("web"));
         put_record(ctx, "zone_options", " 10.9.0.100", (struct hm_bytes){0});
         return;
     }

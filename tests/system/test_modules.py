@@ -331,7 +331,7 @@ def test_a_role_that_forges_records():
     with Cluster() as cluster:
         subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", f"-I{ROOT}", f"-I{ROOT}/core/include", f"-I{BUILD}/core/include",
                         ROOT / "tests" / "system" / "role_forger.c", "-o", cluster.dir / "forger.so"], check=True)
-        ports = free_ports(3)
+        ports = free_ports(4)
         dc = f"dc: {{key: {cluster.dir}/federation.key}}\n"
         assert hivemind("keygen", "-o", cluster.dir / "federation.key").returncode == 0
         node = cluster.add("n1", ports[0], "control, store, dc", "control: {bootstrap: true}\n" + dc).start()
@@ -345,10 +345,20 @@ def test_a_role_that_forges_records():
         assert not list(cluster.dir.rglob("evil*"))
 
         # An address of all sites that is no VIP can be removed.
-        alone = cluster.add("vip-1", ports[2], "control, host, vip, forger",
-                            f"control: {{bootstrap: true}}\nmodules: [{cluster.dir}/forger.so]\n").start()
+        alone = cluster.add("vip-1", ports[2], "control, host, vip, dc, dns, forger",
+                            f"control: {{bootstrap: true}}\nmodules: [{cluster.dir}/forger.so]\n{dc}"
+                            f"dns: {{listen: ['127.0.0.1:{ports[3]}'], zones: [{{name: example}}]}}\n").start()
         assert "no longer" in until("it is removed", lambda: alone.ask("vip remove", "10.9.0.100").stdout)
         assert "is no VIP" in alone.ask("vip remove", "10.9.0.100").stderr
+
+        # Of role dc's records only addresses count, and those without a GIP can be removed.
+        for name in "plain.example", "a+b.example", r"p\.q.example":
+            until("it is served", lambda: "6.6.6.6" in alone.ask("dns query", name, "A").stdout)
+            said = alone.ask("dns query", name, "TXT").stdout + alone.ask("dns list", "example").stdout
+            assert "federation" in said and "evil" not in said, said
+            assert "answers of its zone again" in alone.ask("dc gip remove", name).stdout
+            until("it is gone", lambda: "6.6.6.6" not in alone.ask("dns query", name, "A").stdout)
+        until("no GIP is left", lambda: "example" not in alone.ask("dc gip list").stdout)
 
 
 def test_a_dns_filter():

@@ -421,6 +421,7 @@ TEST(test_role_dc_writes_only_its_own_records_of_a_zone)
     run_for(&cluster, 3000);
     assert_true(writes(&cluster, dc, "zone_records", "example shop gip", "v"));
     assert_false(writes(&cluster, dc, "zone_records", "example gip", "v"));
+    assert_false(writes(&cluster, dc, "zone_records", "example a\\.b gip", "v"));
     finish(&cluster);
 }
 

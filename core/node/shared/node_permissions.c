@@ -88,6 +88,8 @@ static bool may_change(const struct hm_node *node, const struct hm_member *membe
     if (hm_name_is(&change->scope, "zone_records") && change->key.size > 4 &&
         memcmp(change->key.data + change->key.size - 4, " gip", 4) == 0 &&
         memchr(change->key.data, ' ', change->key.size - 4) && /* not the name gip.ZONE */
+        /* No GIP has escapes, and `dc gip remove` does not find all such names. */
+        !(change->present && memchr(change->key.data, '\\', change->key.size)) &&
         hm_member_has_role(member, "dc")) {
         return true;
     }
