@@ -646,7 +646,7 @@ TEST(test_a_command_of_a_true_role_needs_no_control_node)
     finish(&cluster);
 }
 
-/* The host has not heard of either when it sends the request. */
+/* The host has not heard of either when it sends the request, and the first answer is lost. */
 TEST(test_a_request_from_before_a_return_says_why_it_ends)
 {
     struct cluster cluster;
@@ -658,6 +658,7 @@ TEST(test_a_request_from_before_a_return_says_why_it_ends)
                  .name = cluster.configs[OTHER].name, .timeout_ms = 5000));
     expect_answer(&cluster, HM_OK, "");
     tell(&cluster, OTHER, &HM_MSG(emit, .name = hm_bytes_of_text("on"), .timeout_ms = 20000));
+    run_for(&cluster, 50);
     cluster.no_streams[OTHER] = cluster.no_datagrams[OTHER] = false;
     expect_answer(&cluster, HM_SESSION_EXPIRED, "this node was removed from the cluster");
     finish(&cluster);

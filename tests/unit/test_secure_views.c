@@ -254,6 +254,22 @@ TEST(test_a_claimed_restore_is_forgotten_after_a_minute)
     finish(&cluster);
 }
 
+/* The host has not heard yet that it was out. It joins again, which begins a new session. */
+TEST(test_a_command_outlasts_a_revocation_that_was_taken_back)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    command(&cluster, HM_KEYS_REVOKE, "h2", NULL);
+    expect_answer(&cluster, HM_OK, "");
+    tell(&cluster, leader_of(&cluster),
+         &HM_MSG(key_command, .what = HM_KEYS_REVOKE, .name = hm_name_of("h2"), .undo = true,
+                 .timeout_ms = 5000));
+    expect_answer(&cluster, HM_OK, "");
+    tell(&cluster, OTHER, &HM_MSG(emit, .name = hm_bytes_of_text("deploy")));
+    expect_answer(&cluster, HM_OK, "");
+    finish(&cluster);
+}
+
 /* The observer is told a false address until it finds the member gone, and then the true one. */
 TEST(test_what_was_found_at_one_address_does_not_count_for_another)
 {

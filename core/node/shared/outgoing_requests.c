@@ -147,7 +147,7 @@ static uint64_t seq_of(const struct hm_node *node)
     return (node->boot << 32) + node->outgoing_requests->seq;
 }
 
-/* Gives a request that was not sent yet a number of the present session. */
+/* Gives a request that the log cannot have a number of the present session. */
 static void renumber(struct hm_node *node, struct hm_call *call)
 {
     HM_LOCAL(hm_arena, arena);
@@ -231,6 +231,15 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_peer *from,
         return;
     }
     const struct hm_call_hooks *hooks = hooks_of(node, call);
+    /* All earlier tries were refused, as those of a node that was no member for a moment. So the
+     * request was not applied, and may have a number of the new session. */
+    uint32_t *refused = &((struct hm_node_call *)call)->refused;
+    if (answer->status == HM_SESSION_EXPIRED && *refused && *refused + 1 == call->attempt) {
+        renumber(node, call);
+        hm_calls_try_sooner(&node->calls, call, node->now);
+        return;
+    }
+    *refused += answer->status == HM_BUSY;
     if (hm_call_is_untaken(answer->status)) {
         hasten(node, call, HM_RETRY_STEP_MS);
         if (hooks->untaken) {
