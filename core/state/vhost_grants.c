@@ -517,20 +517,38 @@ bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struc
 
 /* ---- changes of claims ---- */
 
-/* Grants what is free of all claims, or of the wildcards. False: there is no such claim. */
-static bool grant_claims(struct hm_state *state, const struct hm_claims_change *change,
-                         bool wildcards, struct hm_outcome *out)
+#define ROUNDS 10u /* of grants */
+
+/* Wildcards are granted first, from the top down, and get their rules at once: new names below
+ * them begin with these. */
+static size_t round_of(const struct hm_state *state, struct hm_bytes name)
 {
-    bool any = false;
-    HM_EACH(change->claims, change->count, claim) {
-        if (!wildcards || hm_bytes_begin(claim->key, hm_bytes_of_text("*."))) {
-            /* A grant moves the records. */
-            struct hm_allowed allowed = hm_state_allowed(&state->view.records, state->feature);
-            grant(state, &allowed, change->host, claim, out);
-            any = true;
+    bool is_early =
+        state->feature >= HM_FEATURE_INSIDE_SITES && hm_bytes_begin(name, hm_bytes_of_text("*."));
+    return is_early ? hm_min(HM_SUM(name.data, name.size, letter, *letter == '.'), ROUNDS - 1)
+                    : ROUNDS;
+}
+
+/* Grants what is free of these hosts' claims, until the request has so many events. */
+static void grant_claims(struct hm_state *state, const struct hm_host_claims *hosts, uint32_t count,
+                         size_t events_max, struct hm_outcome *out)
+{
+    for (size_t round = 1; round <= ROUNDS; round++) {
+        HM_EACH(hosts, count, one) {
+            size_t before = out->events;
+            HM_EACH(one->claims, one->claims_count, claim) {
+                if (round_of(state, claim->key) == round && out->events < events_max) {
+                    /* A grant moves the records. */
+                    struct hm_allowed allowed =
+                        hm_state_allowed(&state->view.records, state->feature);
+                    grant(state, &allowed, &one->host, claim, out);
+                }
+            }
+            if (round < ROUNDS && out->events > before) {
+                hm_state_keep_rules(state, &one->host, out);
+            }
         }
     }
-    return any;
 }
 
 void hm_state_change_claims(struct hm_state *state, struct hm_claims_change change,
@@ -548,10 +566,8 @@ void hm_state_change_claims(struct hm_state *state, struct hm_claims_change chan
     hm_claims_set(&state->claims, change.host, change.claims, change.count);
     keep_granted(state, &change);
     reserve_claims(state, &change, out);
-    if (state->feature >= HM_FEATURE_INSIDE_SITES && grant_claims(state, &change, true, out)) {
-        hm_state_keep_rules(state, change.host, out); /* for new names below these wildcards */
-    }
-    grant_claims(state, &change, false, out);
+    struct hm_host_claims own = {*change.host, (struct hm_claim *)change.claims, change.count};
+    grant_claims(state, &own, 1, SIZE_MAX, out);
     if (!hm_state_keep_rules(state, change.host, out)) {
         snprintf(out->reason, sizeof out->reason,
                  "a rule of --inside will end with its site, as the cluster has no room for more "
@@ -570,10 +586,5 @@ void hm_state_grant_waiting(struct hm_state *state, struct hm_outcome *out)
     struct hm_host_claims *hosts;
     uint32_t count;
     hm_claims_list(&state->claims, &arena, &hosts, &count);
-    for (uint32_t i = 0; i < count; i++) {
-        for (uint32_t j = 0; j < hosts[i].claims_count && out->events < WAITING_EVENTS_MAX; j++) {
-            struct hm_allowed allowed = hm_state_allowed(&state->view.records, state->feature);
-            grant(state, &allowed, &hosts[i].host, &hosts[i].claims[j], out);
-        }
-    }
+    grant_claims(state, hosts, count, WAITING_EVENTS_MAX, out);
 }

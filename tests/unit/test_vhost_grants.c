@@ -695,3 +695,61 @@ TEST(test_rules_are_kept_from_their_feature_level_on)
     assert_string_equal(rule_of(state, "s0.test"), "open");
     free_state(state);
 }
+
+/* The host announces a service for each site; the last one is closed. */
+static void announce_sites(struct hm_state *state, uint8_t number, const char *const *names,
+                           uint32_t count)
+{
+    struct hm_domain sites[3];
+    struct hm_claim claims[3];
+    struct hm_service services[3];
+    HM_LOCAL(hm_buf, config);
+    struct hm_label inside = {hm_name_of("only=inside")};
+    for (uint32_t i = 0; i < count; i++) {
+        sites[i].name = hm_bytes_of_text(names[i]);
+        claims[i] = (struct hm_claim){sites[i].name, hm_name_of(i + 1 < count ? "new" : "lab")};
+        services[i] = (struct hm_service){.name = claims[i].owner,
+                                          .port = (uint16_t)(80 + i),
+                                          .tags = &inside,
+                                          .tags_count = i + 1 == count,
+                                          .vhosts = &sites[i],
+                                          .vhosts_count = 1};
+    }
+    hm_message_encode(&config, &HM_MSG(host_config, .services = services, .services_count = count));
+    struct hm_host_state host = {
+        .host = id_of(number), .version = {1, 1}, .config = hm_buf_view(&config)};
+    apply(state, number, 0,
+          &HM_MSG(request_host, .state = host, .claims = claims, .claims_count = count));
+}
+
+TEST(test_names_below_a_closed_wildcard_begin_closed)
+{
+    static const char *const names[] = {"x.a.lab.test", "*.a.lab.test", "*.lab.test"};
+    for (int waits = 0; waits < 2; waits++) {
+        struct hm_state *state = founded();
+        join(state, 2, "a");
+        join(state, 3, "b");
+        allow(state, 1, "z z.example", "z.example");
+        struct hm_change changes[3];
+        HM_EACH(names, 3, name) {
+            struct hm_bytes allowed = hm_bytes_of_text(name == names ? "test" : *name);
+            changes[name - names] =
+                (struct hm_change){hm_name_of(HM_SCOPE_VHOSTS_ALLOW), allowed, true, allowed};
+        }
+        struct hm_message write = HM_MSG(request_write, .changes = changes, .changes_count = 3);
+        if (!waits) {
+            apply(state, 1, 2, &write);
+        }
+        announce_sites(state, 2, names, 3);
+        if (waits) {
+            assert_string_equal(owner_of(state, "*.lab.test"), "nobody");
+            apply(state, 1, 2, &write);
+        }
+        change_host(state, 3, 1, "later.lab.test", "later");
+        HM_EACH(names, 3, name) {
+            assert_string_equal(rule_of(state, *name), "inside");
+        }
+        assert_string_equal(rule_of(state, "later.lab.test"), "inside");
+        free_state(state);
+    }
+}
