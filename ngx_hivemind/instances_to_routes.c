@@ -129,6 +129,7 @@ struct hm_name hm_follow_refused(const struct hm_follow *follow, const struct hm
 struct service {
     struct hm_follow *follow;
     const struct hm_table *table;
+    const struct hm_view *view;
     struct hm_draft draft;
     struct hm_rules_draft rules;
     struct hm_name name; /* spelled as its first host does */
@@ -148,6 +149,10 @@ static void add_site_rules(struct service *service, const struct hm_service *ins
         if (hm_route_key_set(&key, HM_ROUTE_VHOST, site->name) &&
             hm_table_find(&reading, &key, &route)) {
             struct hm_name owner = hm_route_service(&route);
+            struct hm_vacant_vhost reserved;
+            if (owner.size == 0 && hm_view_reserved(service->view, site->name, &reserved)) {
+                owner = reserved.service;
+            }
             if (owner.size == 0 || hm_name_equal_nocase(&owner, &instance->name)) {
                 hm_rules_add_lists(&service->rules.text, hm_route_rules(&route));
             }
@@ -234,7 +239,7 @@ static void make_route(struct hm_follow *follow, const struct hm_table *table,
     if (key->kind == HM_ROUTE_VHOST) {
         make_site(follow, (struct hm_bytes){key->name, key->size}, catalog, view, before, out);
     } else if (hm_name_set(&name, (const char *)key->name, key->size)) {
-        struct service service = {.follow = follow, .table = table};
+        struct service service = {.follow = follow, .table = table, .view = view};
         hm_catalog_instances(catalog, &name, add_instance, &service);
         service.draft.rules = hm_rules_draft_end(&service.rules);
         if (service.draft.count) {

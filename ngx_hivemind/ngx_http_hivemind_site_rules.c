@@ -114,14 +114,12 @@ bool ngx_hivemind_may_connect(const ngx_connection_t *c, const struct hm_balance
 }
 
 /* The site whose name the request's `server` has first. Visitors get to that server by other names,
- * too: by its further ones, by that in the TLS handshake, or as it is the default. A wildcard there
- * does not count for a request that has a site of its own. */
+ * too: by its further ones, by that in the TLS handshake, or as it is the default. */
 static const struct hm_site *site_of_server(ngx_http_request_t *r, const struct hm_site *site)
 {
     const ngx_http_core_srv_conf_t *server = ngx_http_get_module_srv_conf(r, ngx_http_core_module);
     struct hm_bytes name = {server->server_name.data, server->server_name.len};
-    bool counts = name.size && (name.data[0] != '*' || site->status != HM_OK);
-    return counts ? hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &of_server) : site;
+    return name.size ? hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &of_server) : site;
 }
 
 /* Leads a visitor to another site, with the scheme, port and path that he has asked for. Browsers

@@ -544,6 +544,9 @@ static int run_announce(struct hm_given *given)
         request.announce.timeout_ms /= 2; /* so that the report comes in time, whatever it says */
         if (!ask_quietly(given, &request, HM_MSG_change_report, &reply)) {
             hm_complain("the tag only=anybody may stay: announce it once more, without --public");
+        } else if (report.status == HM_NAME_TAKEN) {
+            hm_complain("--public does not count for a name that is refused: repeat it when the "
+                        "service has that");
         } else if (report.status == HM_NOT_COMMITTED) {
             hm_complain("--public needs a quorum, and is not kept: repeat it when there is one");
         }

@@ -46,6 +46,7 @@ http {
     ssl_certificate %(dir)s/tls.pem; ssl_certificate_key %(dir)s/tls.pem;
     server { listen 127.0.0.1:%(tls)d ssl http2; listen unix:%(dir)s/local; listen 127.0.0.2:%(tls)d proxy_protocol; location / { proxy_pass http://sites; } }
     server { listen 127.0.0.1:%(tls)d ssl; listen %(listen)s; server_name own.example alias; root %(dir)s; }
+    server { listen %(listen)s; server_name *.own.example also.example; root %(dir)s; }
 }
 """
 
@@ -142,7 +143,7 @@ class Sites(contextlib.ExitStack):
             cluster = stack.enter_context(Cluster())
             control, dns, *ports = free_ports(4)
             self.control = cluster.add("c1", control, "control, dns, host", f"control: {{bootstrap: true}}\ndns: {{listen: ['127.0.0.1:{dns}'], "
-                                       "zones: [{name: example}], vhosts_allow: [example, '*.example', '*.lab.example']}\n").start()
+                                       "zones: [{name: example}], vhosts_allow: [example, '*.example', '*.lab.example', '*.own.example']}\n").start()
             until("the control node is ready", self.control.is_healthy)
             self.hosts = [cluster.add(f"h{i}", port, "host", f"join: ['127.0.0.1:{control}']\n").start() for i, port in enumerate(ports)]
             self.proxies = [stack.enter_context(Proxy(cluster, name, control)) for name in ("p1", "p2")]
@@ -494,6 +495,23 @@ def test_names_below_a_closed_wildcard():
         announce(two, "new", app, "--vhost", names[0], "--tag", "only=anybody")
         assert "has the site with only=anybody" in announce(one, "new", app + 1, "--vhost", names[0], "--inside")
         assert f"--inside={OFFICE}" in announce(one, "new", app, "--vhost", names[0], "--inside", OFFICE, code=2)
+
+
+def test_nothing_opens_a_site_that_it_does_not_name():
+    with Sites() as sites:
+        (one, two), app = sites.hosts, start_application("app")
+        announce(one, "intra", app, "--vhost", INTRA, "--inside")
+        announce(two, "old", app, "--vhost", SHOP)
+        told = announce(one, "intra", app, "--vhost", SHOP, "--public", code=1)
+        assert "does not count for a name that is refused" in told, told
+        sites.answer("200 app", INTRA)
+        sites.answer("403", INTRA, source=VISITOR)
+        # A server whose first name is a closed wildcard, by a public name.
+        announce(one, "own", app, "--vhost", "*.own.example", "--inside")
+        announce(two, "also", app, "--vhost", "also.example")
+        for proxy in sites.proxies:
+            assert proxy.get("also.example", "/conf").startswith("200")
+            assert proxy.get("also.example", "/conf", source=VISITOR).startswith("403")
 
 
 def test_sessions():

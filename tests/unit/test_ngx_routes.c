@@ -405,6 +405,27 @@ TEST(rules_come_before_instances_and_are_counted, set_up, tear_down)
     assert_false(hm_table_facts(&fixture->table).has_rules);
 }
 
+TEST(a_service_has_no_rule_of_a_name_that_is_kept_for_another, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    struct hm_bytes site = hm_bytes_of_text("intra.example");
+    struct hm_route route;
+    HM_LOCAL(hm_buf, reserved);
+    hm_message_encode(&reserved, &HM_MSG(vacant_vhost, .service = hm_name_of("old")));
+    evolve(fixture, &HM_MSG(record_changed, .change = {hm_name_of("vhosts_closed"), site, true,
+                                                       hm_bytes_of_text("inside")}));
+    add_intra(fixture, 1, "other");
+    for (int is_kept = 0; is_kept < 2; is_kept++) {
+        fixture->follow.all = true;
+        hm_follow_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view, NULL,
+                       0);
+        assert_true(find_route(&fixture->table, HM_ROUTE_SERVICE, "intra", &route));
+        assert_int_equal(hm_route_rules(&route).size == 0, is_kept);
+        evolve(fixture, &HM_MSG(record_changed, .change = {hm_name_of(HM_SCOPE_RESERVED), site,
+                                                           true, hm_buf_view(&reserved)}));
+    }
+}
+
 TEST(an_invalid_list_closes_a_site, set_up, tear_down)
 {
     struct fixture *fixture = *given;
