@@ -281,6 +281,10 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
     } else if (hm_state_is_secure(check->state) && !config->other_key) {
         tell_of_keys(is_believed);
     }
+    if (status == HM_OK) {
+        puts(
+            "  repeat each `hivemind announce --inside` and `--public` that came after the backup");
+    }
     hm_wipe(key, sizeof key);
     return status;
 }
@@ -293,8 +297,7 @@ static void tell_plan(const struct hm_restore_target *target, const struct hm_ba
     printf("\nNode %s begins anew with it in %s, as a control plane of one voter:\n"
            "  epoch %llu follows epoch %llu; what was committed after event %llu is lost\n"
            "  the other control nodes of the backup are no members any more; they join as new\n"
-           "  everybody else follows by itself, or is found gone\n"
-           "  repeat each `hivemind announce --inside` and `--public` that came after the backup\n",
+           "  everybody else follows by itself, or is found gone\n",
            target->name.text, target->directory,
            (unsigned long long)hm_restore_epoch(&check->file.head),
            (unsigned long long)check->file.head.epoch,

@@ -557,6 +557,7 @@ def test_life_of_keys():
         first.cut_power()
         said = second.run("hivemind init --restore /root/backup", timeout=120).stdout
         assert "members follow by themselves" in said and "repeat each `hivemind revoke`" in said, said
+        assert "repeat each `hivemind announce --inside`" in said, said
         await_verdict(third, "healthy")
         until("it follows", lambda: read(third, "status")["facts"]["epoch"] == read(second, "status")["facts"]["epoch"], 60)
 

@@ -366,11 +366,12 @@ def test_nodes_that_do_not_follow_a_restore_say_so():
         until("it is in", lambda: "h2" in c1.members() and late.is_healthy())
 
         # They stay with the first restore, which has the same epoch, until they are called over.
-        restore(with_key=True)
-        until("it names the way out", lambda: re.search("h1 follows another.*`hivemind control recover`", said(c1)))
-        done(c1, "control recover", "--yes")
-        assert "follows another" not in said(c1)
-        until("it has come", lambda: early.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
+        for _ in "second", "third":
+            restore(with_key=True)
+            until("it names the way out", lambda: re.search("h1 follows another.*`hivemind control recover`", said(c1)))
+            done(c1, "control recover", "--yes")
+            assert "follows another" not in said(c1)
+            until("it has come", lambda: early.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
 
 
 def move(node, last, join):

@@ -26,7 +26,10 @@
 #define CLAIM_MS      600000u /* how long the last claim is shown to people */
 #define LEADER_MS     3000u   /* the same for that of a leader, which repeats it */
 #define STRAY_MS      60000u  /* the same for that of a member of a secure cluster */
-#define CLAIM_LOG_MS  60000u
+#define STRAYS_MAX                                                                \
+    16u /* recoveries that such a member may be ahead by, for one to call it over \
+         */
+#define CLAIM_LOG_MS 60000u
 
 /* All zero is a valid one. */
 struct hm_recovery {
@@ -262,8 +265,11 @@ static uint64_t next_epoch(const struct hm_node *node)
     uint64_t epoch = HM_EPOCH_FIRST;
     const struct hm_generation_claim *claim = hm_recovery_claim(node);
     uint64_t claimed = claim ? epoch_of(claim->generation) : 0;
+    /* Any member can say that it has strayed, and must not use the epochs up by that. */
+    uint64_t stray = hm_min(epoch_of(node->recovery->stray.generation),
+                            epoch_of(node->generation) + STRAYS_MAX * HM_EPOCH_RECOVERY);
     uint64_t known[] = {node->view->epoch, epoch_of(node->generation),
-                        epoch_of(node->generation_seen), claimed};
+                        epoch_of(node->generation_seen), claimed, stray};
     for (size_t i = 0; i < HM_COUNT(known); i++) {
         /* A false claim may have any number. */
         bool possible = known[i] < UINT32_MAX - HM_EPOCH_RECOVERY;
