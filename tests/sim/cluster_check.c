@@ -47,6 +47,13 @@ static bool was_joined(const struct cluster *cluster, const struct hm_id *id)
     return false;
 }
 
+static void note_joined(struct cluster *cluster, const struct hm_id *id)
+{
+    if (!was_joined(cluster, id) && cluster->joined_count < HM_COUNT(cluster->joined)) {
+        cluster->joined[cluster->joined_count++] = *id;
+    }
+}
+
 /* ---- slices ---- */
 
 /* The members at a position of feed `members`, as a control node first said. */
@@ -175,9 +182,16 @@ static void check_control(struct cluster_node *node, const struct hm_view *view)
     for (size_t i = 0; i < view->members.count; i++) {
         const struct hm_member *member = view->members.items[i];
         hash = hm_hash_id(hash ^ member->joined, &member->id);
-        size_t known = sizeof cluster->joined / sizeof *cluster->joined;
-        if (!was_joined(cluster, &member->id) && cluster->joined_count < known) {
-            cluster->joined[cluster->joined_count++] = member->id;
+        note_joined(cluster, &member->id);
+    }
+    /* One turn may let a node in and remove it. */
+    for (uint64_t index = node->seen_index + 1; index <= view->index; index++) {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_message body;
+        const struct hm_event *event = hm_state_event(node->node->control.state, index);
+        if (event &&
+            hm_message_decode_only(event->body, HM_MSG_member_joined, &arena, &body) == HM_OK) {
+            note_joined(cluster, &body.member_joined.member.id);
         }
     }
     hash = hash ? hash : 1;
