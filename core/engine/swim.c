@@ -568,6 +568,11 @@ static enum hm_status take_ack(struct hm_swim *swim, hm_ms now, const struct hm_
             member->regular_at = now + slow_down(again, swim->health, SLOWED_MOST * interval);
         }
         member->knows = true;
+        if (member->state != HM_SWIM_STATE_ALIVE &&
+            boot_of(ack->incarnation) < boot_of(member->incarnation)) {
+            member->incarnation =
+                0; /* another node has told a false one, which the member cannot refute */
+        }
         note_incarnation(swim, member, ack->incarnation);
         probe_answered(swim, now, member, true);
         forget_failures_of_stall(swim, member, ack->stalled);

@@ -311,6 +311,9 @@ void hm_membership_on_stopping(struct hm_node *node, const struct hm_peer *from,
                                const struct hm_message *message)
 {
     struct hm_message told = *message;
+    if (message->kind == HM_MSG_member_stops && !node->is_control) {
+        return; /* only control nodes are told of the stops of others */
+    }
     if (message->kind == HM_MSG_stopping) {
         told =
             HM_MSG(member_stops, .target = from->id, .incarnation = message->stopping.incarnation,
