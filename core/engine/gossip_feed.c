@@ -162,6 +162,19 @@ static bool is_accepted(const struct hm_feed *feed, const struct hm_event *event
            config->accepts(config->context, config->feed, event, place_of(feed, event).position);
 }
 
+/* May this event, which has the next position, be delivered? A true one of another history makes
+ * the feed give up. */
+static bool may_take(struct hm_feed *feed, const struct hm_event *event)
+{
+    if (follows(feed, event)) {
+        return is_accepted(feed, event);
+    }
+    if (!feed->gave_up && is_accepted(feed, event)) {
+        give_up(feed);
+    }
+    return false;
+}
+
 /* ---- events held ---- */
 
 static struct hm_feed_held *held_at(const struct hm_feed *feed, uint64_t position)
@@ -608,12 +621,8 @@ static enum hm_status take_push(struct hm_feed *feed, hm_ms now, const struct hm
         }
         return HM_OK;
     }
-    if (!follows(feed, event)) {
-        give_up(feed);
+    if (!may_take(feed, event)) {
         return HM_STALE;
-    }
-    if (!is_accepted(feed, event)) {
-        return HM_DENIED;
     }
     hm_feed_link_delivered(feed, now, link);
     take_next(feed, now, event, &from->id, true);
@@ -638,11 +647,7 @@ static enum hm_status take_range(struct hm_feed *feed, hm_ms now, const struct h
         if (place_of(feed, event).position != feed->place.position + 1) {
             continue;
         }
-        if (!follows(feed, event)) {
-            give_up(feed);
-            return HM_STALE;
-        }
-        if (!is_accepted(feed, event)) {
+        if (!may_take(feed, event)) {
             is_refused = true;
             break;
         }

@@ -110,8 +110,7 @@ void hm_feed_publish(struct hm_feed *feed, hm_ms now, const struct hm_event *eve
 void hm_feed_set_neighbours(struct hm_feed *feed, const struct hm_peer *peers, size_t count);
 
 /* Takes a feed_event, feed_pull, feed_range, feed_quiet, feed_news or feed_behind. HM_NOT_STARTED;
- * HM_BAD_ARGUMENT: not for this feed; HM_STALE: nothing new; HM_DENIED: `accepts` has refused a
- * pushed event. Callers may ignore the status. */
+ * HM_BAD_ARGUMENT: not for this feed; HM_STALE: nothing new. Callers may ignore the status. */
 enum hm_status hm_feed_input(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
                              const struct hm_message *message);
 /* Are these events, as far as this node holds them, the same as those that it was told, whoever has

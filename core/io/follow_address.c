@@ -146,7 +146,8 @@ static void on_waiting(void *context, struct hm_bytes text)
 static void on_stopped(void *context, enum hm_status status)
 {
     struct hm_roaming *roaming = context;
-    /* HM_CONFLICT: the node has given up its id, and draws another one at its start. */
+    /* HM_CONFLICT: the node has given up its id, or what it has borrowed, and has to start again.
+     */
     if (!roaming->stopping && (status == HM_CONFLICT || (roaming->moving && status == HM_OK))) {
         hm_timer_set(roaming->restart, 0); /* from the loop, not from within the daemon's
                                               callback */

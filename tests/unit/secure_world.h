@@ -133,7 +133,6 @@ static inline void mislead(struct cluster *cluster, size_t to, struct voice from
     struct hm_event event = next_event(cluster, to, feed, message, &body);
     event = hm_event_sign(key_of(cluster, 0), cluster->nodes[to]->cluster, &event, &signed_body);
     say(cluster, to, from, &HM_MSG(feed_event, .feed = feed, .event = event));
-    cluster->nodes[to]->borrows_members |= feed == HM_FEED_MEMBERS;
 }
 
 /* As the leader has it; NULL: it is no member. */

@@ -1,6 +1,7 @@
 /* In a secure cluster events count by the signature of a control node, and records by its stream.
  * Whoever passes them on cannot change them (docs/KEYS.md). */
 #include "core/node/consumer/first_copy.h"
+#include "core/node/shared/phase.h"
 #include "tests/unit/secure_world.h"
 
 static const struct way {
@@ -147,17 +148,6 @@ static bool has_false_record(const struct cluster *cluster)
                          hm_bytes_of_text("login")) != NULL;
 }
 
-/* An event of an unknown epoch has its receiver copy all records. */
-static void make_it_copy(struct cluster *cluster)
-{
-    const struct hm_node *node = cluster->nodes[DNS];
-    say(cluster, DNS, voice_of(cluster, OTHER_DNS),
-        &HM_MSG(feed_event, .feed = HM_FEED_STATE,
-                .event = {.epoch = node->view->epoch + 1,
-                          .state_position = node->view->state_position + 1}));
-    assert_true(node->bootstrap->retry_at != HM_NEVER);
-}
-
 static void give_false_copy(struct cluster *cluster)
 {
     const struct hm_node *node = cluster->nodes[DNS];
@@ -169,30 +159,147 @@ static void give_false_copy(struct cluster *cluster)
                 .state_place = {node->view->epoch, node->view->state_position + 100}));
 }
 
-TEST(test_a_consumer_gives_no_copy_while_a_control_node_answers)
+/* The other DNS server says that there are events which it does not hold any more. */
+TEST(test_a_node_with_a_copy_borrows_none)
+{
+    for (int is_down = 0; is_down < 2; is_down++) {
+        struct cluster cluster;
+        begin(&cluster);
+        const struct hm_node *node = cluster.nodes[DNS];
+        struct voice other = voice_of(&cluster, OTHER_DNS);
+        cluster.dead[0] = cluster.dead[1] = cluster.dead[2] = is_down;
+        cluster.dead[OTHER_DNS] = true;
+        say(&cluster, DNS, other, &HM_MSG(feed_news, HM_FEED_STATE, {node->view->epoch, 5000}));
+        run_for(&cluster, 20);
+        say(&cluster, DNS, other, &HM_MSG(feed_behind, HM_FEED_STATE));
+        run_for(&cluster, 1);
+        assert_true(node->bootstrap->behind);
+        for (int i = 0; i < 100; i++) {
+            give_false_copy(&cluster);
+            assert_false(has_false_record(&cluster));
+            run_for(&cluster, 50);
+        }
+        assert_int_equal(node->bootstrap->retry_at != HM_NEVER, is_down);
+        finish(&cluster);
+    }
+}
+
+static void set_control_down(struct cluster *cluster, bool is_down)
+{
+    cluster->dead[0] = cluster->dead[1] = cluster->dead[2] = is_down;
+}
+
+/* Starts the DNS server again. The other one tells it members without a control node, from far
+ * ahead. */
+static void lend_members(struct cluster *cluster)
+{
+    struct hm_member members[2];
+    for (size_t i = 0; i < 2; i++) {
+        members[i] = *hm_members_find(&view_of(cluster, 0)->members, &cluster->nodes[DNS + i]->id);
+    }
+    cluster->dead[OTHER_DNS] = true;
+    restart(cluster, DNS);
+    run_for(cluster, 1500);
+    uint64_t call =
+        hm_joining_ask(cluster->nodes[DNS], &(struct hm_peer){.addr = addr_of(OTHER_DNS)});
+    say(cluster, DNS, voice_of(cluster, OTHER_DNS),
+        &HM_MSG(joined, .call = call, .cluster = view_of(cluster, 0)->cluster, .members = members,
+                .members_count = 2, .total = 7,
+                .members_place = {view_of(cluster, 0)->epoch, 500}));
+    run_for(cluster, 10);
+    give_false_copy(cluster);
+}
+
+TEST(test_what_is_borrowed_is_replaced_when_a_control_node_answers)
 {
     struct cluster cluster;
     begin(&cluster);
-    cluster.dead[OTHER_DNS] = true;
-    make_it_copy(&cluster);
-    give_false_copy(&cluster);
+    set_control_down(&cluster, true);
+    lend_members(&cluster);
+    run_for(&cluster, 10000);
+    assert_true(has_false_record(&cluster));
+    set_control_down(&cluster, false);
+    run_for(&cluster, 4000);
     assert_false(has_false_record(&cluster));
+    assert_true(hm_bootstrap_is_proved(cluster.nodes[DNS]));
+    assert_true(hm_peers_is_control(cluster.nodes[DNS], &cluster.nodes[0]->id));
     finish(&cluster);
 }
 
-TEST(test_a_borrowed_copy_is_replaced_when_a_control_node_answers)
+/* Once it is refused while it waits, once after it has borrowed. */
+TEST(test_a_node_that_is_kept_out_keeps_nothing_borrowed)
+{
+    for (int is_down = 0; is_down < 2; is_down++) {
+        struct cluster cluster;
+        begin(&cluster);
+        struct hm_member own = *member_with(&cluster, id_of(&cluster, DNS));
+        struct voice control = voice_of(&cluster, 0);
+        set_control_down(&cluster, true);
+        if (is_down) {
+            lend_members(&cluster);
+            assert_true(has_false_record(&cluster));
+        } else {
+            cluster.dead[OTHER_DNS] = true;
+            restart(&cluster, DNS);
+            run_for(&cluster, 1500);
+        }
+        struct hm_node *node = cluster.nodes[DNS];
+        uint64_t call = hm_joining_ask(node, &(struct hm_peer){.addr = control.addr});
+        say(&cluster, DNS, control, &HM_MSG(joined, .call = call, .status = HM_NAME_TAKEN));
+        say(&cluster, DNS, voice_of(&cluster, OTHER_DNS),
+            &HM_MSG(joined, .call = call, .cluster = node->cluster, .members = &own,
+                    .members_count = 1));
+        run_for(&cluster, 2000);
+        assert_int_equal(node->phase, is_down ? HM_PHASE_STOPPED : HM_PHASE_JOINING);
+        finish(&cluster);
+    }
+}
+
+/* The feed gives up while the host is no member for a moment. */
+TEST(test_a_host_that_has_given_its_feed_up_begins_it_anew)
 {
     struct cluster cluster;
     begin(&cluster);
-    cluster.dead[0] = cluster.dead[1] = cluster.dead[2] = cluster.dead[OTHER_DNS] = true;
-    make_it_copy(&cluster);
-    run_for(&cluster, 2500);
-    give_false_copy(&cluster);
-    run_for(&cluster, 1000);
-    assert_true(has_false_record(&cluster));
-    cluster.dead[0] = cluster.dead[1] = cluster.dead[2] = false;
+    struct hm_node *node = cluster.nodes[OTHER];
+    set_control_down(&cluster, true);
+    hm_phase_enter(node, HM_PHASE_JOINING, "test");
+    say(&cluster, OTHER, stranger(1),
+        &HM_MSG(feed_news, HM_FEED_MEMBERS, {node->view->epoch, 5000}));
+    assert_true(node->feeds[HM_FEED_MEMBERS].gave_up);
+    hm_phase_enter(node, HM_PHASE_ADOPTING, "test");
+    hm_joining_become_member(node);
+    set_control_down(&cluster, false);
     run_for(&cluster, 2000);
-    assert_false(has_false_record(&cluster));
-    assert_int_equal(view_of(&cluster, DNS)->records.count, view_of(&cluster, 0)->records.count);
+    assert_false(node->feeds[HM_FEED_MEMBERS].gave_up);
+    finish(&cluster);
+}
+
+TEST(test_nobody_has_an_answer_sent_to_another)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice nobody = {.key = stranger(1).key, .addr = addr_of(OTHER)};
+    uint64_t warnings = cluster.warnings;
+    say(&cluster, 0, nobody, &HM_MSG(ping));
+    run_for(&cluster, 100);
+    assert_int_equal(cluster.warnings, warnings);
+    finish(&cluster);
+}
+
+/* No node can refute a suspicion of a start that it has not had. */
+TEST(test_a_false_incarnation_removes_nobody)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    const struct hm_member victim = *member_with(&cluster, id_of(&cluster, OTHER));
+    for (size_t to = 0; to < HOST; to++) {
+        say(&cluster, to, voice_of(&cluster, HOST),
+            &HM_MSG(member_stops, .target = victim.id, .incarnation = UINT64_C(0xf0000000) << 32));
+    }
+    run_for(&cluster, 10000);
+    for (size_t to = 0; to < HOST; to++) {
+        assert_true(hm_swim_state(&cluster.nodes[to]->swim, &victim.id) != HM_SWIM_STATE_GONE);
+    }
+    assert_int_equal(member_with(&cluster, victim.id)->joined, victim.joined);
     finish(&cluster);
 }

@@ -38,13 +38,14 @@ void hm_bootstrap_reload_catalog(struct hm_node *node)
 
 /* ---- bootstrap ---- */
 
-/* Nothing proves the pages of a consumer, so a secure cluster takes them only when no control node
- * answers, and not after false events. */
+/* Nothing proves the pages of a consumer. So in a secure cluster they count only for the first copy
+ * after a start, when no control node gives one, and in no cluster after false events. */
 static bool needs_control(const struct hm_node *node)
 {
+    const struct hm_bootstrap *bootstrap = node->bootstrap;
     return node->now < node->strict_until ||
-           (hm_trust_is_secure(node) && node->trust->is_confirmed &&
-            node->bootstrap->tries <= CONTROL_TRIES);
+           (hm_trust_is_secure(node) &&
+            (bootstrap->done || (!node->borrows_members && bootstrap->tries <= CONTROL_TRIES)));
 }
 
 /* Asks another consumer first, then a control node, then the next consumer, and so on. Consumers
@@ -195,9 +196,8 @@ bool hm_bootstrap_knows_state(const struct hm_node *node)
 
 bool hm_bootstrap_is_proved(const struct hm_node *node)
 {
-    const struct hm_bootstrap *bootstrap = node->bootstrap;
-    return node->is_control || (!node->borrows_members && bootstrap->done && !bootstrap->loads &&
-                                bootstrap->look_at == HM_NEVER);
+    return node->is_control ||
+           (!hm_bootstrap_borrows(node) && node->bootstrap->done && !node->bootstrap->loads);
 }
 
 void hm_bootstrap_on_pull(struct hm_node *node, const struct hm_request *request)
@@ -299,7 +299,8 @@ static bool is_of_no_use(const struct hm_node *node, struct hm_place place)
         return false;
     }
     return hm_feed_is_ahead(ours, place) ||
-           (first && (is_left || (bootstrap->behind && !hm_feed_is_ahead(place, ours))));
+           (first && (is_left || (bootstrap->behind && !hm_trust_is_secure(node) &&
+                                  !hm_feed_is_ahead(place, ours))));
 }
 
 void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,

@@ -3,7 +3,7 @@
  * (suspicion_hints.c). */
 #pragma once
 
-#include "core/node/shared/node_struct.h"
+#include "core/node/shared/trusted_nodes.h"
 
 /* A consumer's bootstrap: it loads the records, page by page, and asks every host for its latest
  * config. */
@@ -34,6 +34,13 @@ struct hm_bootstrap {
 /* Has this node the cluster's state, or a copy of it that is served meanwhile? Otherwise it must
  * not say that something does not exist: whoever asks for services would lose them all. */
 bool hm_bootstrap_knows_state(const struct hm_node *node);
+/* Is the cluster secure, and are members or records of this node those of another consumer? */
+static inline bool hm_bootstrap_borrows(const struct hm_node *node)
+{
+    return hm_trust_is_secure(node) &&
+           (node->borrows_members || node->bootstrap->look_at != HM_NEVER);
+}
+
 /* In a secure cluster: has a control node given this node its members and records? */
 bool hm_bootstrap_is_proved(const struct hm_node *node);
 /* Starts a bootstrap. `behind`: this node is too far behind to follow the feed from its

@@ -32,7 +32,7 @@ static bool is_current(const struct hm_node *node)
 {
     const struct hm_bootstrap *bootstrap = node->bootstrap;
     return node->kept_state->is_wanted && node->phase == HM_PHASE_MEMBER && bootstrap->done &&
-           bootstrap->retry_at == HM_NEVER && !node->stale;
+           bootstrap->retry_at == HM_NEVER && !node->stale && !hm_bootstrap_borrows(node);
 }
 
 /* Or the last copy is not on disk. */

@@ -1,5 +1,6 @@
 #include "core/node/member/follow_trust.h"
 
+#include "core/node/consumer/first_copy.h"
 #include "core/node/control/event_log.h"
 #include "core/node/control/recovery.h"
 #include "core/node/member/joining.h"
@@ -107,12 +108,28 @@ void hm_follow_trust_on_list(struct hm_node *node, const struct hm_peer *from,
     }
 }
 
+/* A node that is kept out gets nothing that could replace what it has borrowed. So it starts
+ * again. */
+static void hear_control(struct hm_node *node, const struct hm_joined *digest)
+{
+    node->trust->was_let_in |= digest->status == HM_OK && digest->whole;
+    node->trust->is_kept_out = hm_joining_obstacle_of(digest->status) != NULL;
+    if (node->trust->is_kept_out && hm_bootstrap_borrows(node) && node->phase < HM_PHASE_STOPPING) {
+        hm_act_log(node, HM_LOG_WARN, "refused by a control node",
+                   "next=\"starts again, without what it has borrowed\"");
+        hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now, "drops what it has borrowed");
+    }
+}
+
 bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_peer *from,
                                   const struct hm_joined *digest)
 {
     const struct hm_node_with_key *sender = hm_trust_find_key(node, &node->signer);
-    if (!hm_trust_is_secure(node) || digest->status != HM_OK ||
-        (sender && sender->control && !node->is_revoked)) {
+    bool is_control = sender && sender->control && !node->is_revoked;
+    if (is_control && hm_joining_is_own_call(node, digest->call)) {
+        hear_control(node, digest);
+    }
+    if (!hm_trust_is_secure(node) || digest->status != HM_OK || is_control) {
         return true;
     }
     if (!hm_joining_is_own_call(node, digest->call)) {
@@ -130,7 +147,7 @@ bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_peer *fr
         digest->generation == node->generation ||
         (!node->generation && epoch > HM_EPOCH_FIRST && epoch <= node->trust->date.epoch);
     bool takes = sender && !node->is_revoked && hm_joining_is_unanswered(node) &&
-                 digest->cluster == node->cluster && is_same;
+                 !node->trust->is_kept_out && digest->cluster == node->cluster && is_same;
     node->trust->is_confirmed = node->trust->is_confirmed && !takes;
     return takes;
 }

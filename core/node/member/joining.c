@@ -242,6 +242,12 @@ static bool ask_next(struct hm_node *node)
         joining->asked = is_named ? joining->asked : known;
         (void)hm_joining_ask(node, &(struct hm_peer){.addr = known});
     }
+    /* Before it would borrow the members, and whatever addresses a lender has told it earlier. */
+    struct hm_peer control;
+    if (hm_trust_is_secure(node) && !node->is_control && joining->backoff_ms > BACKOFF_FIRST_MS &&
+        hm_trust_pick_control(node, &control)) {
+        (void)hm_joining_ask(node, &(struct hm_peer){.addr = control.addr});
+    }
     return is_named || is_known;
 }
 
@@ -467,7 +473,9 @@ void hm_joining_adopt(struct hm_node *node, const struct hm_joined *digest)
 {
     node->cluster = digest->cluster;
     hm_generation_take(node, digest->generation);
-    if (!node->is_control) { /* control nodes learn it from the log */
+    /* Control nodes learn the members from the log. Those that a control node of a secure cluster
+     * has told do not give way to those of another node. */
+    if (!node->is_control && (digest->whole || !node->trust->was_let_in)) {
         hm_known_members_take_digest(node, digest);
     }
     hm_data_keep_identity(node);
@@ -487,6 +495,9 @@ void hm_joining_become_member(struct hm_node *node)
     node->report_at = node->now;
     node->slices->fresh_at = HM_NEVER;
     node->slices->seek_at = HM_NEVER;
+    if (node->feeds[HM_FEED_MEMBERS].gave_up) { /* it says so only once */
+        hm_known_members_want_fresh(node, 0);
+    }
     if (node->consumes) {
         hm_bootstrap_start(node, false);
     } else {
@@ -508,7 +519,7 @@ static bool is_of_before(const struct hm_node *node, const struct hm_joined *dig
            digest->generation >> 32 < node->generation >> 32;
 }
 
-static const char *obstacle_of(uint16_t status)
+const char *hm_joining_obstacle_of(uint16_t status)
 {
     return status == HM_UNREACHABLE     ? "udp"
            : status == HM_NAME_TAKEN    ? "name"
@@ -577,9 +588,9 @@ static void hear_reason(struct hm_node *node, enum hm_status status, struct hm_b
                                  "own: `name: NAME` in its configuration (nginx: `name NAME;`)");
     }
     if (logs) {
-        note_reason(node, status, hm_buf_view(&why), obstacle_of(status));
+        note_reason(node, status, hm_buf_view(&why), hm_joining_obstacle_of(status));
     } else {
-        keep_reason(node, hm_buf_view(&why), obstacle_of(status));
+        keep_reason(node, hm_buf_view(&why), hm_joining_obstacle_of(status));
     }
 }
 
@@ -595,7 +606,7 @@ static void check_membership(struct hm_node *node, const struct hm_peer *from,
     if (digest->status == HM_OK && digest->cluster == node->cluster && hm_recovery_has_log(node) &&
         digest->generation != node->generation) {
         hm_recovery_meet_generation(node, from, digest->generation);
-    } else if (obstacle_of(digest->status)) {
+    } else if (hm_joining_obstacle_of(digest->status)) {
         hm_phase_enter(node, HM_PHASE_JOINING, "the leader does not let it in");
     }
 }

@@ -43,3 +43,6 @@ bool hm_joining_is_own_call(const struct hm_node *node, uint64_t call);
 bool hm_joining_is_unanswered(const struct hm_node *node);
 /* A control node that this node does not trust has answered from there: `status` says so. */
 void hm_joining_distrust(struct hm_node *node, const struct hm_addr *addr);
+/* What keeps a node out whose join is refused with this status, as a word; NULL: it passes by
+ * itself. */
+const char *hm_joining_obstacle_of(uint16_t status);

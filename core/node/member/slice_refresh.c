@@ -78,6 +78,16 @@ static void tick_fresh_slice(struct hm_node *node)
     if (node->now < node->slices->fresh_at || node->phase != HM_PHASE_MEMBER) {
         return;
     }
+    if (hm_trust_is_secure(node) && node->borrows_members) { /* which may hide the control nodes */
+        node->slices->fresh_at =
+            node->now + FRESH_AGAIN_MS + hm_random_below(&node->random, FRESH_AGAIN_MS);
+        if (node->slices->fresh_tries++ % FRESH_TRIES && hm_trust_pick_control(node, &control)) {
+            node->slices->fresh_call = hm_joining_ask(node, &control);
+        } else {
+            seek(node);
+        }
+        return;
+    }
     /* The node stays a member, and asks seldom, if it is cut off or needs no new slice now. */
     if (node->now >= node->slices->seek_at || node->slices->fresh_can_wait) {
         node->slices->fresh_at =
@@ -94,8 +104,7 @@ static void tick_fresh_slice(struct hm_node *node)
     }
     hm_ms wait = seldom ? FRESH_SELDOM_MS : FRESH_AGAIN_MS;
     node->slices->fresh_at = node->now + wait + hm_random_below(&node->random, wait);
-    if (node->now < node->strict_until ? hm_trust_pick_control(node, &control)
-                                       : hm_peers_pick_control(node, 0, &control)) {
+    if (hm_trust_pick_control(node, &control)) {
         control = hm_moved_voters_whereabouts(node, &control);
         node->slices->fresh_call = hm_joining_ask(node, &control);
     }
@@ -128,7 +137,9 @@ bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *di
 /* A node whose list is not confirmed asks sooner (follow_trust.c). */
 static void plan_renewal(struct hm_node *node)
 {
-    if (node->trust->is_confirmed || !hm_trust_is_secure(node)) {
+    if (node->borrows_members && hm_trust_is_secure(node)) {
+        hm_known_members_want_fresh(node, 0);
+    } else if (node->trust->is_confirmed || !hm_trust_is_secure(node)) {
         hm_known_members_want_fresh(node, RENEW_MS);
     }
 }

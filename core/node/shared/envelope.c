@@ -28,6 +28,9 @@ bool hm_envelope_get(struct hm_reader *in, struct hm_peer *from)
         return false;
     }
     memcpy(from->id.bytes, id.data, id.size);
+    if (hm_id_is_none(&from->id)) {
+        return false; /* an answer would go to whoever is at the address */
+    }
     if (addr.family) {
         struct hm_bytes ip = hm_get_bytes(in, hm_addr_ip_bytes(&addr));
         uint64_t port = hm_get_varint(in);

@@ -21,6 +21,10 @@ struct hm_trust {
     /* A secure cluster has refused this node, which has no list yet. It asks no stranger then: it
      * would believe the first who lets it in. */
     bool was_refused;
+    /* Since this start a trusted control node has let this node in; the last one that answered has
+     * kept it out. */
+    bool was_let_in;
+    bool is_kept_out;
     bool is_outdated;  /* this control node has applied events that may change the list */
     bool is_confirmed; /* a control node has let this node in since it made the list itself */
     /* The configuration has role control, and the list does not allow it: the node works without it
