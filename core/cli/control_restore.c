@@ -282,8 +282,8 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
         tell_of_keys(is_believed);
     }
     if (status == HM_OK) {
-        puts(
-            "  repeat each `hivemind announce --inside` and `--public` that came after the backup");
+        puts("  repeat each `hivemind announce --inside`, `--public` and `--take` that came after "
+             "the backup");
     }
     hm_wipe(key, sizeof key);
     return status;

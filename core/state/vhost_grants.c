@@ -170,13 +170,30 @@ static void name_others(const struct hm_state *state, const struct hm_allowed *a
     }
 }
 
-/* Lists the virtual hosts in `kept` that belong to the refused service. */
-static void list_kept(const struct hm_claim *kept, uint32_t count, struct hm_claim_refusal *refusal,
+/* Has the service the tag only=anybody on this host? */
+static bool opens(const struct hm_state *state, const struct hm_id *host,
+                  const struct hm_name *service)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, list);
+    struct hm_host_config config;
+    return read_config(state, host, &arena, &config) &&
+           HM_FIND(config.services, config.services_count, one,
+                   hm_name_equal_nocase(&one->name, service) &&
+                       hm_tags_only(one->tags, one->tags_count, &list) == HM_FOR_ANYBODY);
+}
+
+/* Lists the virtual hosts in `kept` that belong to the refused service. Its host announces them
+ * again, with the service's tags: so closed ones are left out if those would open them. */
+static void list_kept(const struct hm_state *state, const struct hm_id *host,
+                      const struct hm_claim *kept, uint32_t count, struct hm_claim_refusal *refusal,
                       struct hm_arena *arena)
 {
     refusal->kept = hm_arena_alloc(arena, count, sizeof *refusal->kept);
+    bool would_open = count && opens(state, host, &refusal->service);
     for (uint32_t i = 0; i < count; i++) {
-        if (hm_name_equal(&kept[i].owner, &refusal->service)) {
+        if (hm_name_equal(&kept[i].owner, &refusal->service) &&
+            !(would_open && hm_records_of(&state->view.records, HM_SCOPE_CLOSED, kept[i].key))) {
             refusal->kept[refusal->kept_count++].name = kept[i].key;
         }
     }
@@ -226,7 +243,7 @@ void hm_state_tell_refused(struct hm_state *state, const struct hm_id *host,
         }
         name_others(state, &allowed, host, claims + i, count - i, reason);
         struct hm_claim_refusal refusal = {.service = claims[i].owner};
-        list_kept(kept_count ? held + count : NULL, kept_count, &refusal, &arena);
+        list_kept(state, host, kept_count ? held + count : NULL, kept_count, &refusal, &arena);
         if (refusal.kept_count) {
             size_t used = strlen(reason);
             snprintf(reason + used, sizeof reason - used, "; what was granted before stays");
@@ -422,8 +439,15 @@ static bool is_disappointed(const struct hm_claim *claims, const bool *refused, 
                    refused[claim - claims] && hm_name_equal(&claim->owner, owner)) != NULL;
 }
 
+static bool has_several(const struct hm_host_config *config, const struct hm_name *service)
+{
+    return HM_SUM(config->services, config->services_count, one,
+                  hm_name_equal_nocase(&one->name, service)) > 1;
+}
+
 /* Adds claims to the host's new ones in the table: a service that is refused a virtual host keeps
- * those that it had, unless another service of the host takes them over. */
+ * those that it had, unless another service of the host takes them over. One with several instances
+ * on the host keeps none, since they could go to the wrong one. */
 static void keep_granted(struct hm_state *state, const struct hm_claims_change *change)
 {
     const struct hm_claim *claims = change->claims;
@@ -433,14 +457,21 @@ static void keep_granted(struct hm_state *state, const struct hm_claims_change *
     bool *refused = hm_arena_alloc(&arena, count, sizeof *refused);
     struct hm_claim *all = hm_arena_alloc(&arena, count + change->old_count, sizeof *all);
     struct hm_allowed allowed = hm_state_allowed(&state->view.records, state->feature);
+    struct hm_host_config before = {0}, after = {0};
     uint32_t total = 0;
+    if (state->feature >= HM_FEATURE_INSIDE_SITES && count && change->old_count &&
+        !(hm_shares_read_config(change->before, &arena, &before) &&
+          hm_shares_read_config(change->after, &arena, &after))) {
+        before = after = (struct hm_host_config){0};
+    }
     for (; total < count; total++) {
         refused[total] = is_refused(state, &allowed, change->host, &claims[total]);
         all[total] = claims[total];
     }
     for (uint32_t i = 0; i < change->old_count && total < HM_STATE_CLAIMS_MAX; i++) {
         if (is_granted(state, &old[i]) && is_disappointed(claims, refused, count, &old[i].owner) &&
-            !find_claim(claims, count, old[i].key)) {
+            !find_claim(claims, count, old[i].key) && !has_several(&before, &old[i].owner) &&
+            !has_several(&after, &old[i].owner)) {
             all[total++] = old[i];
         }
     }
@@ -535,16 +566,17 @@ static void grant_claims(struct hm_state *state, const struct hm_host_claims *ho
 {
     for (size_t round = 1; round <= ROUNDS; round++) {
         HM_EACH(hosts, count, one) {
-            size_t before = out->events;
+            bool has_any = false;
             HM_EACH(one->claims, one->claims_count, claim) {
                 if (round_of(state, claim->key) == round && out->events < events_max) {
                     /* A grant moves the records. */
                     struct hm_allowed allowed =
                         hm_state_allowed(&state->view.records, state->feature);
                     grant(state, &allowed, &one->host, claim, out);
+                    has_any = true;
                 }
             }
-            if (round < ROUNDS && out->events > before) {
+            if (round < ROUNDS && has_any) {
                 hm_state_keep_rules(state, &one->host, out);
             }
         }

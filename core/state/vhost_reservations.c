@@ -202,4 +202,7 @@ void hm_decide_take(struct hm_state *state, const struct hm_request_take *reques
     for (uint32_t i = 0; i < request->claims_count && out->status == HM_OK; i++) {
         take_over(state, &request->claims[i], out);
     }
+    if (out->events && state->feature >= HM_FEATURE_INSIDE_SITES) {
+        hm_state_grant_waiting(state, out); /* a wildcard that has waited gets its rule */
+    }
 }

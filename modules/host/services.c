@@ -130,10 +130,6 @@ bool hm_host_services_add_vhosts(struct hm_host_services *services, const struct
     }
     struct hm_service *service = &services->items[at - 1]->service;
     uint32_t before = service->vhosts_count;
-    HM_LOCAL(hm_buf, list);
-    if (hm_tags_only(service->tags, service->tags_count, &list) == HM_FOR_ANYBODY) {
-        return false; /* the tag would open sites that nobody has named with it */
-    }
     for (uint32_t i = 0; i < count && service->vhosts_count < HM_VHOSTS_MAX; i++) {
         if (!hm_host_service_has_vhost(service, vhosts[i].name)) {
             service->vhosts =

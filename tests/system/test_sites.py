@@ -506,6 +506,17 @@ def test_nothing_opens_a_site_that_it_does_not_name():
         assert "does not count for a name that is refused" in told, told
         sites.answer("200 app", INTRA)
         sites.answer("403", INTRA, source=VISITOR)
+        # A public name stays, also with the tag for good. It does not go to another instance.
+        announce(one, "blog", app, "--vhost", "blog.example")
+        announce(one, "blog", app, "--vhost", SHOP, "--tag", "only=anybody", code=1)
+        sites.answer("200 app", "blog.example", source=VISITOR)
+        announce(one, "blog", start_application("next"), "--vhost", SHOP, "--inside", code=1)
+        assert one.ask("withdraw", "blog", str(app)).returncode == 0
+        sites.answer("404", "blog.example")
+        # Nothing says that a name is refused when the service has got it.
+        assert one.ask("withdraw", "blog").returncode == 0 and "belongs to" in str(one.facts())
+        announce(two, "old", app, "--vhost", "old.example")
+        until("it has the name", lambda: "belongs to" not in str(one.facts()))
         # A server whose first name is a closed wildcard, by a public name.
         announce(one, "own", app, "--vhost", "*.own.example", "--inside")
         announce(two, "also", app, "--vhost", "also.example")

@@ -753,3 +753,26 @@ TEST(test_names_below_a_closed_wildcard_begin_closed)
         free_state(state);
     }
 }
+
+TEST(test_a_wildcard_that_is_closed_later_or_taken_passes_its_rule_on)
+{
+    static const char *const names[] = {"x.lab.test", "*.lab.test"};
+    for (int takes = 0; takes < 2; takes++) {
+        struct hm_state *state = founded();
+        join_host(state, 2, "a");
+        join(state, 3, "b");
+        allow(state, 1, "a", "test");
+        allow(state, 2, "b", names[1]);
+        change_host(state, 3, 0, names[1], takes ? "old" : "lab");
+        if (takes) {
+            change_host(state, 3, 1, "", "");
+            announce_sites(state, 2, names + 1, 1);
+            assert_int_equal(take(state, 2, "lab", names[1]).status, HM_OK);
+            change_host(state, 3, 2, names[0], "new");
+        } else {
+            announce_sites(state, 2, names, 2);
+        }
+        assert_string_equal(rule_of(state, names[0]), "inside");
+        free_state(state);
+    }
+}

@@ -8,6 +8,8 @@
 
 #include <stdio.h>
 
+#define ASK_AGAIN_MS    5000u
+#define EACH_MEMBER_MS  50u /* longer, so that all hosts together ask 20 times a second at most */
 #define CLAIMS_MAX      4096u
 #define REFUSED_WAIT_MS 1000u
 
@@ -50,12 +52,26 @@ void hm_own_config_republish(struct hm_node *node)
     }
 }
 
+/* A refused virtual host is granted when it becomes free, and nothing tells its host. So the host
+ * submits the same version again, which changes nothing, and is answered with what is refused now.
+ */
+static hm_ms asks_again_at(const struct hm_node *node)
+{
+    const struct hm_own_config *own = node->own_config;
+    return own->refused[0] && !own->submit_call && node->phase == HM_PHASE_MEMBER
+               ? hm_max(own->submit_at,
+                        own->answered_at + ASK_AGAIN_MS + node->view->total * EACH_MEMBER_MS)
+               : HM_NEVER;
+}
+
 /* Submits the config to the log, one version at a time: changes meanwhile go with the next. */
 static void pump_host(struct hm_node *node)
 {
     struct hm_own_config *own = node->own_config;
     if (node->phase != HM_PHASE_MEMBER || own->submit_call || own->version.boot == 0 ||
-        node->now < own->submit_at || !hm_version_is_newer(&own->version, &own->committed)) {
+        node->now < own->submit_at ||
+        !(hm_version_is_newer(&own->version, &own->committed) ||
+          node->now >= asks_again_at(node))) {
         return;
     }
     HM_LOCAL(hm_arena, arena);
@@ -82,11 +98,13 @@ void hm_own_config_submitted(struct hm_node *node, const struct hm_submitted *an
     bool at_once = answer->status == HM_SESSION_EXPIRED && !own->expired;
     own->expired = answer->status == HM_SESSION_EXPIRED;
     if (answer->status == HM_OK) {
+        bool is_new = !hm_version_is_same(&own->committed, &own->submitted);
         own->committed = own->submitted;
         own->committed_index = answer->index;
         snprintf(own->refused, sizeof own->refused, "%.*s", HM_TEXT(answer->reason));
         hm_buf_set(&own->refusals, answer->data);
-        if (own->refused[0]) {
+        own->answered_at = node->now;
+        if (own->refused[0] && is_new) {
             hm_act_log(node, HM_LOG_WARN, "virtual host refused", "reason=\"%s\"", own->refused);
         }
         return;
@@ -153,7 +171,8 @@ static void tick_host(struct hm_node *node)
 static hm_ms host_deadline(const struct hm_node *node)
 {
     hm_ms submit_at = node->own_config->submit_at;
-    return hm_min(hm_push_deadline(&node->pusher), submit_at > node->now ? submit_at : HM_NEVER);
+    return hm_min(hm_push_deadline(&node->pusher),
+                  submit_at > node->now ? submit_at : asks_again_at(node));
 }
 
 static void pump_both(struct hm_node *node)

@@ -9,6 +9,7 @@ struct hm_own_config {
     struct hm_buf config; /* message host_config; empty: nothing was published */
     struct hm_version version;
     uint64_t submit_call; /* the submit that is not answered yet; 0: none */
+    hm_ms answered_at;    /* of the last commit */
     hm_ms submit_at;      /* the next submit is sent no earlier, after one was refused */
     bool expired;         /* the last submit was older than this node's log session */
     /* The submit was not taken, because the control plane has no quorum. */
