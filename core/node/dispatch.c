@@ -459,7 +459,9 @@ void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
                          const struct hm_message *message)
 {
     const struct row *row = find_row(message->kind);
-    bool member = hm_members_find(&node->view->members, &from->id) != NULL;
+    /* Borrowed members may lack the control nodes. */
+    bool member = hm_members_find(&node->view->members, &from->id) ||
+                  (node->borrows_members && hm_trust_is_control(node, &node->signer));
     /* Only control nodes know all members, and so can refuse others. A control node that has not
      * applied its log yet accepts everybody, as does one whose log may have ended without it. */
     bool judges = node->is_control && node->view->cluster != 0 && !node->gives_up_control;
@@ -498,11 +500,14 @@ void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
         /* Only the control socket may send it, or a control node. */
         node->dropped++;
     } else {
-        struct hm_origin origin = {.peer = *from,
-                                   .asker = node->asker,
-                                   .is_doubted =
-                                       !own && hm_trust_is_secure(node) &&
-                                       !(node->is_proved && hm_bootstrap_is_proved(node))};
+        bool is_control_itself =
+            hm_trust_is_control(node, &node->signer) && hm_id_is_none(&node->asker);
+        struct hm_origin origin = {
+            .peer = *from,
+            .asker = node->asker,
+            .is_doubted =
+                !own && hm_trust_is_secure(node) &&
+                !(node->is_proved && (hm_bootstrap_is_proved(node) || is_control_itself))};
         open_and_request(node, &origin, message);
     }
 }

@@ -226,6 +226,38 @@ TEST(test_what_is_borrowed_is_replaced_when_a_control_node_answers)
     finish(&cluster);
 }
 
+/* Its records may be older ones. */
+TEST(test_a_control_node_without_a_quorum_replaces_no_borrowed_copy)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    set_control_down(&cluster, true);
+    lend_members(&cluster);
+    cluster.dead[2] = false;
+    run_for(&cluster, 100);
+    for (int i = 0; i < 100; i++) {
+        run_for(&cluster, 100);
+        assert_true(i < 20 || cluster.nodes[DNS]->bootstrap->borrows);
+    }
+    finish(&cluster);
+}
+
+/* It is empty, and says that it is the last one. */
+TEST(test_the_answer_of_a_control_node_to_a_look_is_no_page)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    set_control_down(&cluster, true);
+    lend_members(&cluster);
+    cluster.dead[0] = cluster.dead[1] = false;
+    for (int i = 0; i < 2000; i++) {
+        run_for(&cluster, 10);
+        assert_true(view_of(&cluster, DNS)->records.count > 0);
+    }
+    assert_int_equal(view_of(&cluster, DNS)->records.count, view_of(&cluster, 0)->records.count);
+    finish(&cluster);
+}
+
 /* Once it is refused while it waits, once after it has borrowed. */
 TEST(test_a_node_that_is_kept_out_keeps_nothing_borrowed)
 {

@@ -8,16 +8,15 @@
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/generation.h"
 #include "core/node/shared/incoming_requests.h"
+#include "core/node/shared/node_permissions.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/trusted_nodes.h"
 
 #define PULL_RETRY_MS 1000u
-#define PAGE_MS       60000u /* the longest time for a page that comes slowly */
-#define PULL_AGAIN_MS 20u    /* doubles after each second source that could not help */
-#define CONTROL_TRIES 2u     /* before a secure cluster asks another consumer */
-#define RENEWAL_MS                                                                \
-    10000u /* for so long only control nodes are asked to replace a borrowed copy \
-            */
+#define PAGE_MS       60000u     /* the longest time for a page that comes slowly */
+#define PULL_AGAIN_MS 20u        /* doubles after each second source that could not help */
+#define CONTROL_TRIES 2u         /* before a secure cluster asks another consumer */
+#define LOOK_CALL     UINT64_MAX /* see look_for_control */
 #define ASKED_AT_ONCE 256u
 #define ASK_MORE_MS   20u
 #define ASK_AGAIN_MS  1000u
@@ -38,14 +37,31 @@ void hm_bootstrap_reload_catalog(struct hm_node *node)
 
 /* ---- bootstrap ---- */
 
-/* Nothing proves the pages of a consumer. So in a secure cluster they count only for the first copy
- * after a start, when no control node gives one, and in no cluster after false events. */
+/* Nothing proves the pages of a consumer. So in a secure cluster they count only until a control
+ * node with a quorum has answered, and in no cluster after false events. */
 static bool needs_control(const struct hm_node *node)
 {
     const struct hm_bootstrap *bootstrap = node->bootstrap;
     return node->now < node->strict_until ||
            (hm_trust_is_secure(node) &&
-            (bootstrap->done || (!node->borrows_members && bootstrap->tries <= CONTROL_TRIES)));
+            (bootstrap->has_control ||
+             (!node->borrows_members && bootstrap->tries <= CONTROL_TRIES)));
+}
+
+static hm_ms look_deadline(const struct hm_node *node)
+{
+    bool looks = node->consumes && !node->is_control && hm_trust_is_secure(node) &&
+                 !node->bootstrap->has_control;
+    return looks ? node->bootstrap->look_at : HM_NEVER;
+}
+
+/* Asks for a page behind all records, which a control node gives only if it has a quorum. */
+static void look_for_control(struct hm_node *node, const struct hm_peer *control)
+{
+    if (look_deadline(node) != HM_NEVER) {
+        hm_act_send(node, control,
+                    &HM_MSG(records_pull, .call = LOOK_CALL, .after_scope = hm_name_of("~")));
+    }
 }
 
 /* Asks another consumer first, then a control node, then the next consumer, and so on. Consumers
@@ -74,6 +90,9 @@ static void pull(struct hm_node *node)
     bootstrap->retry_at = node->now + PULL_RETRY_MS;
     if (hm_id_is_none(&bootstrap->source.id)) {
         return;
+    }
+    if (hm_permissions_is_control(node, &bootstrap->source.id)) {
+        look_for_control(node, &bootstrap->source);
     }
     bootstrap->call = ++node->calls.last_id;
     hm_act_send(node, &bootstrap->source,
@@ -155,22 +174,14 @@ void hm_bootstrap_start(struct hm_node *node, bool behind)
     pull_next(node);
 }
 
-/* Asks for the empty page behind all records, which shows whether a control node gives any. */
-static void look_for_control(struct hm_node *node)
-{
-    struct hm_peer control;
-    node->bootstrap->look_at = node->now + PULL_RETRY_MS;
-    if (hm_trust_pick_control(node, &control)) {
-        hm_act_send(
-            node, &control,
-            &HM_MSG(records_pull, .call = ++node->calls.last_id, .after_scope = hm_name_of("~")));
-    }
-}
-
 static void tick_bootstrap(struct hm_node *node)
 {
-    if (node->now >= node->bootstrap->look_at) {
-        look_for_control(node);
+    if (node->now >= look_deadline(node)) {
+        struct hm_peer control;
+        node->bootstrap->look_at = node->now + PULL_RETRY_MS;
+        if (hm_trust_pick_control(node, &control)) {
+            look_for_control(node, &control);
+        }
     }
     if (node->now >= node->bootstrap->retry_at) {
         choose_source(node);
@@ -184,7 +195,7 @@ static void tick_bootstrap(struct hm_node *node)
 static hm_ms bootstrap_deadline(const struct hm_node *node)
 {
     const struct hm_bootstrap *bootstrap = node->bootstrap;
-    return hm_min(bootstrap->look_at, hm_min(bootstrap->retry_at, bootstrap->ask_at));
+    return hm_min(look_deadline(node), hm_min(bootstrap->retry_at, bootstrap->ask_at));
 }
 
 bool hm_bootstrap_knows_state(const struct hm_node *node)
@@ -207,10 +218,13 @@ void hm_bootstrap_on_pull(struct hm_node *node, const struct hm_request *request
     struct hm_message reply = HM_MSG(records_page);
     struct hm_records_page *page = &reply.records_page;
     const struct hm_bootstrap *bootstrap = node->bootstrap;
+    const struct hm_raft *raft = node->control.raft;
     /* A control node without a quorum may still give its records: the cluster goes on from them. */
     bool ready =
         node->is_control ? node->caught_up : node->consumes && bootstrap->done && !bootstrap->loads;
-    if (node->phase != HM_PHASE_MEMBER || !ready) {
+    if (node->phase != HM_PHASE_MEMBER || !ready ||
+        (query->call == LOOK_CALL &&
+         !(raft && hm_raft_has_quorum(raft, node->now) && hm_raft_is_current(raft)))) {
         page->status = HM_NOT_READY;
         hm_incoming_answer(node, request->token, &reply);
         return;
@@ -265,7 +279,8 @@ static void take_first_page(struct hm_node *node, const struct hm_records_page *
 {
     struct hm_view *view = &node->bootstrap->loaded;
     node->bootstrap->loads = true;
-    node->bootstrap->look_at = HM_NEVER;
+    node->bootstrap->borrows = false;
+    node->bootstrap->floor = (struct hm_place){0};
     hm_records_fini(&view->records);
     view->state_position = page->state_place.position;
     view->state_epoch = page->state_place.epoch;
@@ -288,7 +303,7 @@ static void take_last_page(struct hm_node *node)
  *   applied again, so records that they removed would stay;
  * - not after this node's own, when that can be followed no more, or in an epoch before the
  *   members': consumers that fell behind together would otherwise copy from each other for ever.
- * After false events this node's own place means nothing. */
+ * After false events, or with a borrowed copy, this node's own place means nothing. */
 static bool is_of_no_use(const struct hm_node *node, struct hm_place place)
 {
     const struct hm_bootstrap *bootstrap = node->bootstrap;
@@ -298,9 +313,24 @@ static bool is_of_no_use(const struct hm_node *node, struct hm_place place)
     if (first && node->now < node->strict_until) {
         return false;
     }
-    return hm_feed_is_ahead(ours, place) ||
-           (first && (is_left || (bootstrap->behind && !hm_trust_is_secure(node) &&
+    if (first && bootstrap->borrows && bootstrap->has_control) {
+        return hm_feed_is_ahead(bootstrap->floor, place);
+    }
+    return hm_feed_is_ahead(ours, place) || hm_feed_is_ahead(bootstrap->floor, place) ||
+           (first && (is_left || (bootstrap->behind && !bootstrap->has_control &&
                                   !hm_feed_is_ahead(place, ours))));
+}
+
+static void find_control(struct hm_node *node, const struct hm_records_page *page)
+{
+    struct hm_bootstrap *bootstrap = node->bootstrap;
+    bootstrap->has_control = true;
+    bootstrap->floor = page->state_place;
+    if (bootstrap->borrows) {
+        hm_act_log(node, HM_LOG_INFO, "a control node answers again",
+                   "next=\"takes the records from there\"");
+        hm_bootstrap_start(node, false);
+    }
 }
 
 void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
@@ -310,12 +340,10 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     struct hm_bootstrap *bootstrap = node->bootstrap;
     bool is_borrowed = hm_trust_is_secure(node) && !hm_trust_is_control(node, &node->signer);
     bool is_late = page->call >= bootstrap->first_call && page->call < bootstrap->call;
-    if (bootstrap->look_at != HM_NEVER && !is_borrowed && page->status == HM_OK &&
-        node->now >= node->strict_until) {
-        hm_act_log(node, HM_LOG_INFO, "a control node answers again",
-                   "next=\"takes the records from there\"");
-        node->strict_until = node->now + RENEWAL_MS;
-        hm_bootstrap_start(node, false);
+    if (page->call == LOOK_CALL) {
+        if (!is_borrowed && page->status == HM_OK && !bootstrap->has_control && !node->is_control) {
+            find_control(node, page);
+        }
         return;
     }
     if ((page->call != bootstrap->call && (!is_late || page->status != HM_OK)) ||
@@ -323,7 +351,10 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
         (is_borrowed && needs_control(node))) {
         return;
     }
-    if (page->status != HM_OK || is_of_no_use(node, page->state_place)) {
+    /* A control node without a quorum may be far behind, so the consumers are asked before it. */
+    bool is_early =
+        needs_control(node) && !bootstrap->has_control && node->now >= node->strict_until;
+    if (page->status != HM_OK || is_early || is_of_no_use(node, page->state_place)) {
         /* The source has no records yet, or too old ones: ask another soon. */
         uint32_t doubled = bootstrap->tries / 2;
         bootstrap->retry_at = node->now + (PULL_AGAIN_MS << (doubled < 5 ? doubled : 5));
@@ -332,9 +363,7 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     if (bootstrap->after_scope.size == 0) {
         take_first_page(node, page);
     }
-    if (is_borrowed && bootstrap->look_at == HM_NEVER) {
-        bootstrap->look_at = node->now + PULL_RETRY_MS;
-    }
+    bootstrap->borrows |= is_borrowed;
     for (uint32_t i = 0; i < page->records_count; i++) {
         hm_records_load(&bootstrap->loaded.records, &page->records[i]);
     }
@@ -367,7 +396,7 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
 
 static void init_bootstrap(struct hm_node *node)
 {
-    node->bootstrap->retry_at = node->bootstrap->ask_at = node->bootstrap->look_at = HM_NEVER;
+    node->bootstrap->retry_at = node->bootstrap->ask_at = HM_NEVER;
 }
 
 static void free_bootstrap(struct hm_node *node)

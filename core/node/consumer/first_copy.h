@@ -9,9 +9,11 @@
  * config. */
 struct hm_bootstrap {
     bool done;
-    /* In a secure cluster a copy is borrowed if another consumer gave a page of it. Then a control
-     * node is looked for at this time, to replace it; otherwise HM_NEVER. */
-    hm_ms look_at;
+    /* The next four are for a secure cluster. */
+    bool borrows;     /* another consumer gave a page of the records that are served or loaded */
+    bool has_control; /* a control node with a quorum has answered since this start, */
+    struct hm_place floor; /* at this place; zero after the next first page */
+    hm_ms look_at;         /* when such a one is asked for next */
     hm_ms dropped_for; /* the `strict_until` for which pushed configs were dropped, which is once */
     bool behind;       /* accept only records from a later position than this node's */
     /* Some pages are loaded, but not all: the old records are served until then. */
@@ -37,8 +39,7 @@ bool hm_bootstrap_knows_state(const struct hm_node *node);
 /* Is the cluster secure, and are members or records of this node those of another consumer? */
 static inline bool hm_bootstrap_borrows(const struct hm_node *node)
 {
-    return hm_trust_is_secure(node) &&
-           (node->borrows_members || node->bootstrap->look_at != HM_NEVER);
+    return hm_trust_is_secure(node) && (node->borrows_members || node->bootstrap->borrows);
 }
 
 /* In a secure cluster: has a control node given this node its members and records? */

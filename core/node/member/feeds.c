@@ -80,7 +80,10 @@ static void feed_is_behind(struct hm_node *node, unsigned feed)
         return;
     }
     if (members) {
+        /* A control node without a quorum may give a slice that is behind at once. */
         hm_known_members_want_fresh(node, 0);
+        node->slices->fresh_at = hm_max(node->slices->fresh_at, node->slices->behind_until);
+        node->slices->behind_until = node->now + ASK_MS;
     } else {
         hm_bootstrap_start(node, true);
     }

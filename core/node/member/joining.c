@@ -56,6 +56,7 @@ struct hm_joining {
     bool connects;        /* this node has reached one that has the same key */
     struct hm_buf why;    /* why the join was refused, by the last answer; empty: no answer yet */
     const char *obstacle; /* the same as a word; NULL: it has none */
+    uint32_t next_lender; /* counts from the end of the trusted nodes */
     hm_ms proved_until;   /* see PROVED_MS */
 };
 
@@ -247,6 +248,14 @@ static bool ask_next(struct hm_node *node)
     if (hm_trust_is_secure(node) && !node->is_control && joining->backoff_ms > BACKOFF_FIRST_MS &&
         hm_trust_pick_control(node, &control)) {
         (void)hm_joining_ask(node, &(struct hm_peer){.addr = control.addr});
+        const struct hm_node_with_key *lender =
+            &node->trust
+                 ->nodes[node->trust->count - 1 - joining->next_lender++ % node->trust->count];
+        if (!lender->control && hm_joining_is_unanswered(node)) { /* control nodes stand first */
+            (void)hm_joining_ask(node, &(struct hm_peer){.addr = lender->addr});
+        } else {
+            joining->next_lender = 0;
+        }
     }
     return is_named || is_known;
 }

@@ -5,6 +5,7 @@
 
 #include "core/node/accidents/accidents.h"
 #include "core/node/catalog/catalog.h"
+#include "core/node/consumer/first_copy.h"
 #include "core/node/consumer/lite_hosts.h"
 #include "core/node/member/user_events.h"
 #include "core/node/shared/act_queue.h"
@@ -371,10 +372,12 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
     struct hm_slices *slices = node->slices;
     struct hm_place ours = hm_feed_place(&node->feeds[HM_FEED_MEMBERS]);
     if (node->is_control || !hm_feed_is_ahead(ours, digest->members_place) ||
-        (digest->whole && node->borrows_members && hm_trust_is_secure(node))) {
+        (digest->whole && node->borrows_members && hm_trust_is_secure(node) &&
+         (!node->consumes || node->bootstrap->has_control))) {
         return false;
     }
-    if (node->consumes && node->phase == HM_PHASE_MEMBER && slices->fresh_can_wait) {
+    if (node->consumes && node->phase == HM_PHASE_MEMBER &&
+        (slices->fresh_can_wait || (node->borrows_members && hm_trust_is_secure(node)))) {
         return true; /* its checks ask several control nodes before it goes back (feed_checks.c) */
     }
     slices->outrun_since = slices->outrun_since ? slices->outrun_since : node->now;

@@ -15,7 +15,8 @@ struct hm_slices {
     hm_ms fresh_at; /* when to ask a control node for a whole new slice; HM_NEVER: none is needed */
     /* When a cut-off node starts to ask addresses under join: as well; HM_NEVER: not cut off. */
     hm_ms seek_at;
-    hm_ms follow_at; /* when a control node at another address may be asked again */
+    hm_ms follow_at;    /* when a control node at another address may be asked again */
+    hm_ms behind_until; /* a feed that is behind again gets no fresh slice earlier */
     uint64_t fresh_call;
     uint32_t fresh_tries;
     bool fresh_can_wait; /* the present slice is whole: this node asks on until it is answered */
