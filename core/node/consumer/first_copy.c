@@ -302,7 +302,8 @@ static void take_last_page(struct hm_node *node)
  * - before this node's own, or before that of an earlier page: events between the two are not
  *   applied again, so records that they removed would stay;
  * - not after this node's own, when that can be followed no more, or in an epoch before the
- *   members': consumers that fell behind together would otherwise copy from each other for ever.
+ *   members': consumers that fell behind together would otherwise copy from each other for ever;
+ * - before that of the copy from the disk, in a secure cluster without a quorum.
  * After false events, or with a borrowed copy, this node's own place means nothing. */
 static bool is_of_no_use(const struct hm_node *node, struct hm_place place)
 {
@@ -312,6 +313,10 @@ static bool is_of_no_use(const struct hm_node *node, struct hm_place place)
     bool is_left = bootstrap->done && place.epoch < node->view->epoch;
     if (first && node->now < node->strict_until) {
         return false;
+    }
+    struct hm_place kept = {node->view->state_epoch, node->view->state_position};
+    if (hm_trust_is_secure(node) && !bootstrap->has_control && hm_feed_is_ahead(kept, place)) {
+        return true;
     }
     if (first && bootstrap->borrows && bootstrap->has_control) {
         return hm_feed_is_ahead(bootstrap->floor, place);

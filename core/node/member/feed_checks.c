@@ -37,12 +37,13 @@ struct hm_feed_checks {
 };
 
 /* Only copies of the state are checked: hosts have their own way to notice false members. In a
- * secure cluster the members are checked during a bootstrap, too, which false ones can hold up. */
+ * secure cluster they are checked during a bootstrap, too, which false members can hold up, and so
+ * can events that the control nodes have lost. */
 static bool is_checked(const struct hm_node *node, uint8_t number)
 {
     return node->consumes && !node->is_control &&
            (node->bootstrap->retry_at == HM_NEVER ||
-            (number == HM_FEED_MEMBERS && hm_trust_is_secure(node)));
+            ((number == HM_FEED_MEMBERS || node->bootstrap->loads) && hm_trust_is_secure(node)));
 }
 
 static void ask_control(struct hm_node *node, uint8_t number, const struct hm_peer *control)

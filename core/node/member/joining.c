@@ -597,9 +597,9 @@ static void hear_reason(struct hm_node *node, enum hm_status status, struct hm_b
                                  "own: `name: NAME` in its configuration (nginx: `name NAME;`)");
     }
     if (logs) {
-        note_reason(node, status, hm_buf_view(&why), hm_joining_obstacle_of(status));
+        note_reason(node, status, hm_buf_view(&why), hm_joining_obstacle_of((uint16_t)status));
     } else {
-        keep_reason(node, hm_buf_view(&why), hm_joining_obstacle_of(status));
+        keep_reason(node, hm_buf_view(&why), hm_joining_obstacle_of((uint16_t)status));
     }
 }
 

@@ -149,6 +149,13 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
 {
     struct hm_view *view = &node->own_view;
     struct hm_records records = view->records;
+    struct hm_feed *feed = &node->feeds[HM_FEED_MEMBERS];
+    /* A feed that is at this place keeps its events, for neighbours that are behind. */
+    bool goes_on = hm_trust_is_secure(node) && feed->started && !feed->gave_up &&
+                   !node->borrows_members && node->now >= node->strict_until &&
+                   feed->place.epoch == digest->members_place.epoch &&
+                   feed->place.position == digest->members_place.position &&
+                   view->members_position == feed->place.position;
     size_t before_count = view->members.count;
     struct hm_id *before = hm_alloc(before_count, sizeof *before);
     for (size_t i = 0; i < before_count; i++) {
@@ -180,8 +187,10 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
     node->borrows_members = !digest->whole;
     start_slice(node, &view->members, digest->whole);
     forget_useless(node);
-    hm_feed_start(&node->feeds[HM_FEED_MEMBERS], digest->members_place);
-    hm_feed_set_history(&node->feeds[HM_FEED_MEMBERS], &digest->history);
+    if (!goes_on) {
+        hm_feed_start(feed, digest->members_place);
+    }
+    hm_feed_set_history(feed, &digest->history);
     hm_known_members_reload(node);
     if (digest->whole) { /* only control nodes keep past events */
         hm_missed_events_tell(node, &digest->missed);
