@@ -22,9 +22,10 @@
 #define SLOWED_MOST       10u    /* intervals between probes of a slow node */
 #define TURN_MOST         32u    /* intervals; an ack that asks for a later probe is not followed */
 #define NEWCOMERS_FEW     2u
-#define NEWCOMER_PATIENCE 4u /* the first answer of a new member may take so many times longer */
-#define ROUND             8u /* intervals in which each observer of a subject probes it once */
-#define ANSWERS           4u /* usual answer times that refusals have to last */
+#define NEWCOMER_PATIENCE 4u    /* the first answer of a new member may take so many times longer */
+#define ROUND             8u    /* intervals in which each observer of a subject probes it once */
+#define REFUTED_AHEAD     1024u /* the most by which a refutation raises the incarnation */
+#define ANSWERS           4u    /* usual answer times that refusals have to last */
 
 /* ---- setting up ---- */
 
@@ -568,10 +569,9 @@ static enum hm_status take_ack(struct hm_swim *swim, hm_ms now, const struct hm_
             member->regular_at = now + slow_down(again, swim->health, SLOWED_MOST * interval);
         }
         member->knows = true;
-        if (member->state != HM_SWIM_STATE_ALIVE &&
-            boot_of(ack->incarnation) < boot_of(member->incarnation)) {
+        if (member->incarnation > ack->incarnation + REFUTED_AHEAD) {
             member->incarnation =
-                0; /* another node has told a false one, which the member cannot refute */
+                0; /* another node has told a false one, which cannot be refuted */
         }
         note_incarnation(swim, member, ack->incarnation);
         probe_answered(swim, now, member, true);
@@ -607,8 +607,8 @@ static enum hm_status take_result(struct hm_swim *swim, hm_ms now,
 static enum hm_status refute(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
                              uint64_t doubted)
 {
-    if (boot_of(doubted) > boot_of(swim->incarnation)) {
-        return HM_STALE; /* the suspicion is about a boot that this node has not had */
+    if (doubted > swim->incarnation + REFUTED_AHEAD) {
+        return HM_STALE; /* this node has not had that one, and must not count into the next boot */
     }
     if (doubted >= swim->incarnation) {
         swim->incarnation = doubted + 1;
