@@ -1,6 +1,7 @@
 /* In a secure cluster events count by the signature of a control node, and records by its stream.
  * Whoever passes them on cannot change them (docs/KEYS.md). */
 #include "core/node/consumer/first_copy.h"
+#include "core/node/shared/generation.h"
 #include "core/node/shared/phase.h"
 #include "tests/unit/secure_world.h"
 
@@ -287,6 +288,71 @@ TEST(test_a_node_that_is_kept_out_keeps_nothing_borrowed)
     }
 }
 
+TEST(test_a_borrower_that_was_lent_a_false_generation_starts_again)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    set_control_down(&cluster, true);
+    lend_members(&cluster);
+    hm_generation_take(cluster.nodes[DNS], 1);
+    set_control_down(&cluster, false);
+    run_for(&cluster, 5000);
+    assert_int_equal(cluster.nodes[DNS]->phase, HM_PHASE_STOPPED);
+    finish(&cluster);
+}
+
+TEST(test_the_services_of_a_lender_that_was_revoked_before_end)
+{
+    HM_LOCAL(hm_buf, config);
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_id host = id_of(&cluster, OTHER);
+    cluster.dead[DNS] = true;
+    struct hm_member members[] = {*member_with(&cluster, id_of(&cluster, DNS)),
+                                  *member_with(&cluster, id_of(&cluster, OTHER_DNS)),
+                                  *member_with(&cluster, host)};
+    struct hm_label dns = {hm_name_of("dns")};
+    members[1].roles = members[0].roles = &dns;
+    cluster.dead[OTHER_DNS] = true;
+    revoke_node(&cluster, OTHER_DNS);
+    set_control_down(&cluster, true);
+    cluster.dead[DNS] = false;
+    restart(&cluster, DNS);
+    run_for(&cluster, 1500);
+    struct hm_node *node = cluster.nodes[DNS];
+    struct voice lender = voice_of(&cluster, OTHER_DNS);
+    say(&cluster, DNS, lender,
+        &HM_MSG(joined, .call = hm_joining_ask(node, &(struct hm_peer){.addr = lender.addr}),
+                .cluster = node->cluster, .members = members, .members_count = 3, .total = 7));
+    run_for(&cluster, 10);
+    hm_message_encode(&config, &HM_MSG(host_config));
+    say(&cluster, DNS, lender,
+        &HM_MSG(push, {.host = host, .version = {INT64_MAX, 1}, .config = hm_buf_view(&config)}));
+    assert_true(node->borrows_members);
+    set_control_down(&cluster, false);
+    run_for(&cluster, 10000);
+    const struct hm_catalog_host *known = hm_catalog_host(node->catalog, &host);
+    assert_true(!known || known->version.boot != INT64_MAX);
+    finish(&cluster);
+}
+
+TEST(test_a_join_that_is_passed_on_gets_no_digest)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[DNS];
+    uint64_t call = hm_joining_ask(node, &(struct hm_peer){.addr = addr_of(OUTSIDE)});
+    size_t sent = cluster.packet_count;
+    say(&cluster, 0, voice_of(&cluster, OTHER_DNS),
+        &HM_MSG(join, .call = call, .cluster = node->cluster, .hops = 1,
+                .member = *member_with(&cluster, node->id)));
+    assert_true(cluster.packet_count > sent);
+    for (; sent < cluster.packet_count; sent++) {
+        assert_true(cluster.packets[sent].bytes.size < 100);
+    }
+    finish(&cluster);
+}
+
 /* The feed gives up while the host is no member for a moment. */
 TEST(test_a_host_that_has_given_its_feed_up_begins_it_anew)
 {
@@ -333,5 +399,24 @@ TEST(test_a_false_incarnation_removes_nobody)
         assert_true(hm_swim_state(&cluster.nodes[to]->swim, &victim.id) != HM_SWIM_STATE_GONE);
     }
     assert_int_equal(member_with(&cluster, victim.id)->joined, victim.joined);
+    finish(&cluster);
+}
+
+TEST(test_one_false_incarnation_takes_no_grace_away)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    const struct hm_node *victim = cluster.nodes[OTHER];
+    say(&cluster, OTHER, voice_of(&cluster, HOST),
+        &HM_MSG(suspect, .target = victim->id, .incarnation = victim->incarnation | UINT32_MAX));
+    for (size_t to = 0; to < HOST; to++) {
+        say(&cluster, to, voice_of(&cluster, HOST),
+            &HM_MSG(alive, .target = victim->id, .incarnation = UINT64_C(0xf0000000) << 32));
+    }
+    run_for(&cluster, 10000);
+    for (size_t to = 0; to < HOST; to++) {
+        assert_true(hm_swim_incarnation(&cluster.nodes[to]->swim, &victim->id) >> 32 <=
+                    victim->incarnation >> 32);
+    }
     finish(&cluster);
 }

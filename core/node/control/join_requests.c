@@ -620,6 +620,11 @@ static void answer_unchanged(struct hm_node *node, const struct hm_id *from,
         is_secure &&
         hm_permits_put_lacking(&join->member,
                                hm_members_find(&node->view->members, &join->member.id), &lacking);
+    if (is_secure && node->is_control && join->hops && !hm_trust_is_control(node, &node->signer)) {
+        ask_joiner(node,
+                   join); /* who passes a join on can change the roles that it wants to know */
+        return;
+    }
     if (!is_secure || node->carries_state) {
         hm_join_reply_send(node, join, HM_OK, "");
     }

@@ -32,6 +32,7 @@ struct hm_feed_checks {
     } items[HM_FEED_COUNT];
     hm_ms check_at;
     bool knows_exposure;
+    bool has_borrowed; /* and has not compared the true record with that of its disk yet */
     uint64_t exposure; /* hash of the record HM_EXPOSED_STATE; 0: there is none */
     hm_ms renew_at;    /* when this node begins anew, as that has changed; 0: it does not */
 };
@@ -79,6 +80,14 @@ static void notice_revocation(struct hm_node *node)
     if (!node->consumes || !hm_trust_is_secure(node)) {
         return;
     }
+    /* The lender may have been revoked while this node was off. */
+    bool is_proved = hm_bootstrap_is_proved(node);
+    checks->has_borrowed |= hm_bootstrap_borrows(node);
+    if (checks->has_borrowed && !is_proved && node->bootstrap->done) {
+        return;
+    }
+    checks->knows_exposure |= checks->has_borrowed && is_proved;
+    checks->has_borrowed &= !is_proved;
     const struct hm_record *record =
         hm_records_of(&node->view->records, HM_SCOPE_PERMITS, hm_bytes_of_text(HM_EXPOSED_STATE));
     uint64_t exposure = record ? hm_hash(0, record->value) : 0;

@@ -108,13 +108,17 @@ void hm_follow_trust_on_list(struct hm_node *node, const struct hm_peer *from,
     }
 }
 
-/* A node that is kept out gets nothing that could replace what it has borrowed. So it starts
- * again. */
+/* A node that is kept out, or was lent a false generation, gets nothing that could replace what it
+ * has borrowed. So it starts again. */
 static void hear_control(struct hm_node *node, const struct hm_joined *digest)
 {
     node->trust->was_let_in |= digest->status == HM_OK && digest->whole;
     node->trust->is_kept_out = hm_joining_obstacle_of(digest->status) != NULL;
-    if (node->trust->is_kept_out && hm_bootstrap_borrows(node) && node->phase < HM_PHASE_STOPPING) {
+    bool is_astray = digest->status == HM_OK && digest->generation != node->generation &&
+                     digest->generation >> 32 <= node->generation >> 32 &&
+                     digest->members_place.epoch >= node->trust->date.epoch;
+    if ((node->trust->is_kept_out || is_astray) && hm_bootstrap_borrows(node) &&
+        node->phase < HM_PHASE_STOPPING) {
         hm_act_log(node, HM_LOG_WARN, "refused by a control node",
                    "next=\"starts again, without what it has borrowed\"");
         hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now, "drops what it has borrowed");

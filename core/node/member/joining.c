@@ -581,6 +581,7 @@ static void hear_reason(struct hm_node *node, enum hm_status status, struct hm_b
         hm_buf_append_text(
             &why, hm_member_has_role(&own, "nginx") ? "`" : "`, or here: `hivemind join TOKEN`");
     } else if (status == HM_CONFLICT) {
+        hm_buf_append_text(&why, is_proved ? "" : "it is told, without proof: ");
         hm_buf_printf(
             &why,
             "the cluster has revoked the key of this node; if that was a mistake, on a control "

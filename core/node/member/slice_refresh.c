@@ -114,10 +114,14 @@ static void tick_fresh_slice(struct hm_node *node)
  * removed without knowing it, the join has let it in again: then it publishes its config anew. */
 bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *digest)
 {
+    /* A control node of a secure cluster answers a join that was passed on by asking for another.
+     */
+    bool is_later = hm_trust_is_secure(node) && digest->call > node->slices->fresh_call &&
+                    hm_joining_is_own_call(node, digest->call);
     if (node->phase != HM_PHASE_MEMBER || node->slices->fresh_at == HM_NEVER ||
-        digest->call != node->slices->fresh_call || digest->status != HM_OK || !digest->whole ||
-        digest->cluster != node->cluster || digest->generation != node->generation ||
-        hm_known_members_outrun(node, digest)) {
+        (digest->call != node->slices->fresh_call && !is_later) || digest->status != HM_OK ||
+        !digest->whole || digest->cluster != node->cluster ||
+        digest->generation != node->generation || hm_known_members_outrun(node, digest)) {
         return false;
     }
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
