@@ -336,6 +336,25 @@ TEST(test_the_services_of_a_lender_that_was_revoked_before_end)
     finish(&cluster);
 }
 
+TEST(test_a_node_that_joins_takes_services_from_their_hosts_alone)
+{
+    HM_LOCAL(hm_buf, config);
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[DNS];
+    struct hm_id host = id_of(&cluster, OTHER);
+    hm_message_encode(&config, &HM_MSG(host_config));
+    struct hm_message push =
+        HM_MSG(push, {.host = host, .version = {INT64_MAX, 1}, .config = hm_buf_view(&config)});
+    hm_phase_enter(node, HM_PHASE_JOINING, "test");
+    say(&cluster, DNS, voice_of(&cluster, OTHER_DNS), &push);
+    const struct hm_catalog_host *known = hm_catalog_host(node->catalog, &host);
+    assert_true(!known || known->version.boot != INT64_MAX);
+    say(&cluster, DNS, voice_of(&cluster, OTHER), &push);
+    assert_int_equal(hm_catalog_host(node->catalog, &host)->version.boot, INT64_MAX);
+    finish(&cluster);
+}
+
 TEST(test_a_join_that_is_passed_on_gets_no_digest)
 {
     struct cluster cluster;

@@ -152,9 +152,10 @@ static bool tell_waiting(struct hm_doctor *doctor)
     hm_doctor_find(doctor, "%s", doctor->verdict);
     hm_doctor_fix(
         doctor,
-        strstr(doctor->verdict, "--undo") ? "hivemind join --move -  # asks for a token, and joins "
-                                            "with new keys; if somebody has "
-                                            "broken in, install the machine anew first"
+        strstr(doctor->verdict, "--undo") && !strstr(doctor->verdict, "without proof")
+            ? "hivemind join --move -  # asks for a token, and joins "
+              "with new keys; if somebody has "
+              "broken in, install the machine anew first"
         : distrusts
             ? "hivemind join -  # asks for the token that `hivemind token create` prints on a "
               "control node"

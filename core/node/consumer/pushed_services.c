@@ -4,11 +4,14 @@
 #include "core/node/catalog/catalog.h"
 #include "core/node/consumer/first_copy.h"
 #include "core/node/shared/act_queue.h"
+#include "core/node/shared/trusted_nodes.h"
 
 void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_peer *from,
                                   const struct hm_message *message)
 {
-    if (node->consumes) {
+    /* A node that joins has the members of its disk, of which some may be revoked by now. */
+    bool is_own = message->kind == HM_MSG_push && hm_id_equal(&from->id, &message->push.state.host);
+    if (node->consumes && (is_own || node->phase == HM_PHASE_MEMBER || !hm_trust_is_secure(node))) {
         (void)hm_reconcile_input(&node->reconcile, node->now, from, message);
     }
 }

@@ -679,7 +679,9 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
         refuse_join(node, join, HM_NOT_READY,
                     "does not serve joins (serve_joins: false); name another member under `join`");
     } else if (hm_permissions_join(node, &request->from, join) != HM_OK) {
-        hm_join_reply_send(node, join, HM_DENIED, "not asked for by the joiner");
+        if (!hm_trust_is_secure(node)) { /* there the joiner would take it for its own refusal */
+            hm_join_reply_send(node, join, HM_DENIED, "not asked for by the joiner");
+        }
     } else if (is_unchanged_member(node, join)) {
         answer_unchanged(node, &request->from, join);
     } else if (!hm_node_is_leader(node)) {
