@@ -81,10 +81,11 @@ static void tick_fresh_slice(struct hm_node *node)
     if (hm_trust_is_secure(node) && node->borrows_members) { /* which may hide the control nodes */
         node->slices->fresh_at =
             node->now + FRESH_AGAIN_MS + hm_random_below(&node->random, FRESH_AGAIN_MS);
-        if (node->slices->fresh_tries++ % FRESH_TRIES && hm_trust_pick_control(node, &control)) {
+        if (hm_trust_pick_control(node, &control)) {
             node->slices->fresh_call = hm_joining_ask(node, &control);
-        } else {
-            seek(node);
+        }
+        if (node->slices->fresh_tries++ % 2) { /* the control nodes may be others by now */
+            hm_joining_ask_soon(node, NULL);
         }
         return;
     }
