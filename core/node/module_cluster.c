@@ -3,7 +3,6 @@
 #include "core/node/catalog/catalog.h"
 #include "core/node/catalog/instances.h"
 #include "core/node/catalog/module_hosts.h"
-#include "core/node/consumer/kept_state.h"
 #include "core/node/modules.h"
 #include "core/node/shared/node_struct.h"
 #include "core/state/allowed_vhosts.h"
@@ -104,7 +103,7 @@ bool hm_module_has_state(const struct hm_module_ctx *ctx)
 
 uint64_t hm_module_state_as_of(const struct hm_module_ctx *ctx)
 {
-    return ctx->node->kept_state->as_of_ms;
+    return ctx->node->state_as_of_ms;
 }
 
 const struct hm_name *hm_module_next_service(const struct hm_module_ctx *ctx, size_t *cursor)

@@ -16,6 +16,7 @@
 #define PAGE_MS       60000u     /* the longest time for a page that comes slowly */
 #define PULL_AGAIN_MS 20u        /* doubles after each second source that could not help */
 #define CONTROL_TRIES 2u         /* before a secure cluster asks another consumer */
+#define KEPT_TRIES    6u         /* before it goes on from the copy on its disk */
 #define LOOK_CALL     UINT64_MAX /* see look_for_control */
 #define ASKED_AT_ONCE 256u
 #define ASK_MORE_MS   20u
@@ -202,7 +203,7 @@ bool hm_bootstrap_knows_state(const struct hm_node *node)
 {
     return node->is_control
                ? node->caught_up || hm_generation_knows_log(node)
-               : node->consumes && (node->bootstrap->done || node->kept_state->as_of_ms != 0);
+               : node->consumes && (node->bootstrap->done || node->state_as_of_ms != 0);
 }
 
 bool hm_bootstrap_is_proved(const struct hm_node *node)
@@ -326,6 +327,19 @@ static bool is_of_no_use(const struct hm_node *node, struct hm_place place)
                                   !hm_feed_is_ahead(place, ours))));
 }
 
+static void end_bootstrap(struct hm_node *node)
+{
+    struct hm_bootstrap *bootstrap = node->bootstrap;
+    bootstrap->retry_at = HM_NEVER;
+    bootstrap->done = true;
+    node->stale = false;
+    hm_act_log(node, HM_LOG_INFO, "bootstrapped", "records=%zu", node->own_view.records.count);
+    hm_kept_state_end(node);
+    hm_lite_hosts_reload(node);
+    hm_bootstrap_reload_catalog(node);
+    begin_to_ask(node);
+}
+
 static void find_control(struct hm_node *node, const struct hm_records_page *page)
 {
     struct hm_bootstrap *bootstrap = node->bootstrap;
@@ -359,6 +373,16 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     /* A control node without a quorum may be far behind, so the consumers are asked before it. */
     bool is_early =
         needs_control(node) && !bootstrap->has_control && node->now >= node->strict_until;
+    struct hm_place kept = {node->view->state_epoch, node->view->state_position};
+    if (page->status == HM_OK && hm_trust_is_secure(node) && !needs_control(node) &&
+        node->state_as_of_ms && !bootstrap->loads && bootstrap->tries > KEPT_TRIES &&
+        hm_feed_is_ahead(kept, page->state_place)) {
+        hm_feed_start(&node->feeds[HM_FEED_STATE],
+                      kept); /* nobody has a newer copy than the disk */
+        hm_feed_set_history(&node->feeds[HM_FEED_STATE], &node->own_view.history);
+        end_bootstrap(node);
+        return;
+    }
     if (page->status != HM_OK || is_early || is_of_no_use(node, page->state_place)) {
         /* The source has no records yet, or too old ones: ask another soon. */
         uint32_t doubled = bootstrap->tries / 2;
@@ -389,14 +413,7 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
         hm_catalog_drop(node->catalog, true); /* their versions may be those of false events */
     }
     take_last_page(node);
-    bootstrap->retry_at = HM_NEVER;
-    bootstrap->done = true;
-    node->stale = false;
-    hm_act_log(node, HM_LOG_INFO, "bootstrapped", "records=%zu", node->own_view.records.count);
-    hm_kept_state_end(node);
-    hm_lite_hosts_reload(node);
-    hm_bootstrap_reload_catalog(node);
-    begin_to_ask(node);
+    end_bootstrap(node);
 }
 
 static void init_bootstrap(struct hm_node *node)

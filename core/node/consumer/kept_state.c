@@ -109,7 +109,7 @@ static const char *take_copy(struct hm_node *node, struct hm_bytes content)
         why = "it is older than three days";
     } else {
         hm_view_restore(&node->own_view, snapshot);
-        node->kept_state->as_of_ms = snapshot->time_ms;
+        node->state_as_of_ms = snapshot->time_ms;
     }
     return why;
 }
@@ -139,11 +139,11 @@ void hm_kept_state_recall(struct hm_node *node, const struct hm_disk_file *files
 
 void hm_kept_state_tell(struct hm_node *node)
 {
-    if (node->kept_state->as_of_ms == 0) {
+    if (node->state_as_of_ms == 0) {
         return;
     }
     hm_act_log(node, HM_LOG_INFO, "serves a copy of the state", "as_of=%s records=%zu",
-               HM_TIME_TEXT(node->kept_state->as_of_ms), node->view->records.count);
+               HM_TIME_TEXT(node->state_as_of_ms), node->view->records.count);
     HM_EACH(node->modules, node->config.module_count, ctx) {
         if (ctx->module->feeds & HM_FEEDS_KEPT && ctx->module->change) {
             ctx->module->change(ctx, &(struct hm_change_note){.kind = HM_CHANGE_ALL});
@@ -153,7 +153,7 @@ void hm_kept_state_tell(struct hm_node *node)
 
 bool hm_kept_state_text(const struct hm_node *node, struct hm_bytes why, char *text, size_t size)
 {
-    uint64_t as_of_ms = node->kept_state->as_of_ms;
+    uint64_t as_of_ms = node->state_as_of_ms;
     if (as_of_ms) {
         snprintf(
             text, size,
@@ -165,8 +165,8 @@ bool hm_kept_state_text(const struct hm_node *node, struct hm_bytes why, char *t
 
 void hm_kept_state_end(struct hm_node *node)
 {
-    if (node->kept_state->as_of_ms) {
-        node->kept_state->as_of_ms = 0;
+    if (node->state_as_of_ms) {
+        node->state_as_of_ms = 0;
         hm_catalog_drop(node->catalog, false);
     }
 }

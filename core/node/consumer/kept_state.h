@@ -11,7 +11,6 @@ struct hm_kept_state {
     /* A role of this node starts from the copy, and the node is no control node, which has a
      * log. */
     bool is_wanted;
-    uint64_t as_of_ms;    /* Unix time of the served copy; 0: no copy is served */
     struct hm_place last; /* position of the last copy in feed `state` */
     uint64_t members;     /* and in feed `members` */
     hm_ms write_at;       /* the next copy of a change is written no earlier */

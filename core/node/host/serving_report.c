@@ -68,7 +68,8 @@ static bool answer_version(struct hm_node *node, const struct hm_request *reques
     const struct hm_catalog_host *host =
         node->catalog ? hm_catalog_host(node->catalog, &query->host) : NULL;
     struct hm_version version = host ? host->version : (struct hm_version){0, 0};
-    if (!hm_version_is_newer(&query->version, &version) && !hm_roles_all_serve(node)) {
+    if (!hm_version_is_newer(&query->version, &version) &&
+        (!hm_roles_all_serve(node) || node->state_as_of_ms)) {
         version = (struct hm_version){0, 0}; /* the version is known here, but not served yet */
     }
     if (!now && hm_version_is_newer(&query->version, &version)) {

@@ -99,7 +99,8 @@ struct hm_node {
     struct hm_control control;
     struct hm_slice slice;
     struct hm_swim swim;
-    bool borrows_members; /* its last digest was not that of a control node */
+    uint64_t state_as_of_ms; /* Unix time of the copy from the disk that is served; 0: none is */
+    bool borrows_members;    /* its last digest was not that of a control node */
     /* It was told false events of members: see hm_permissions_tells_members. */
     hm_ms doubts_until;
     /* Its copy of the state had false events, or may have: until then only control nodes tell it
