@@ -570,8 +570,8 @@ static enum hm_status take_ack(struct hm_swim *swim, hm_ms now, const struct hm_
         }
         member->knows = true;
         if (member->incarnation > ack->incarnation + REFUTED_AHEAD) {
-            member->incarnation =
-                0; /* another node has told a false one, which cannot be refuted */
+            /* Another node has told a false one, which the member cannot refute. */
+            member->incarnation = 0;
         }
         note_incarnation(swim, member, ack->incarnation);
         probe_answered(swim, now, member, true);

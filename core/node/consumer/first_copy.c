@@ -377,8 +377,8 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     if (page->status == HM_OK && hm_trust_is_secure(node) && !needs_control(node) &&
         node->state_as_of_ms && !bootstrap->loads && bootstrap->tries > KEPT_TRIES &&
         hm_feed_is_ahead(kept, page->state_place)) {
-        hm_feed_start(&node->feeds[HM_FEED_STATE],
-                      kept); /* nobody has a newer copy than the disk */
+        /* No source has a copy as new as that from the disk, so this node goes on from it. */
+        hm_feed_start(&node->feeds[HM_FEED_STATE], kept);
         hm_feed_set_history(&node->feeds[HM_FEED_STATE], &node->own_view.history);
         end_bootstrap(node);
         return;

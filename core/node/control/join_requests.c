@@ -621,8 +621,8 @@ static void answer_unchanged(struct hm_node *node, const struct hm_id *from,
         hm_permits_put_lacking(&join->member,
                                hm_members_find(&node->view->members, &join->member.id), &lacking);
     if (is_secure && node->is_control && join->hops && !hm_trust_is_control(node, &node->signer)) {
-        ask_joiner(node,
-                   join); /* who passes a join on can change the roles that it wants to know */
+        /* The node that passes a join on can change the roles whose members it asks for. */
+        ask_joiner(node, join);
         return;
     }
     if (!is_secure || node->carries_state) {

@@ -26,9 +26,8 @@
 #define CLAIM_MS      600000u /* how long the last claim is shown to people */
 #define LEADER_MS     3000u   /* the same for that of a leader, which repeats it */
 #define STRAY_MS      60000u  /* the same for that of a member of a secure cluster */
-#define STRAYS_MAX                                                                \
-    16u /* recoveries that such a member may be ahead by, for one to call it over \
-         */
+/* One recovery calls such a member over if it is at most so many recoveries ahead. */
+#define STRAYS_MAX   16u
 #define CLAIM_LOG_MS 60000u
 
 /* All zero is a valid one. */

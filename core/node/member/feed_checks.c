@@ -3,8 +3,8 @@
  * control nodes may come back from older images. If one differs, this node begins anew, and
  * believes only control nodes for an hour.
  *
- * No event shows false services of other hosts. So all consumers
- * also begin anew when a machine is revoked that could tell them such things. */
+ * No event shows false services of other hosts. So all consumers also begin anew when a machine is
+ * revoked that could tell them such things. */
 #include "core/base/hash.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/consumer/first_copy.h"
