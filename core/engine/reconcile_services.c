@@ -135,6 +135,18 @@ void hm_reconcile_admit(struct hm_reconcile *reconcile, hm_ms now, const struct 
     }
 }
 
+void hm_reconcile_drop_other_boots(struct hm_reconcile *reconcile,
+                                   const struct hm_host_state *state)
+{
+    for (size_t i = reconcile->held_count; i-- > 0;) {
+        struct hm_reconcile_held *held = &reconcile->held[i];
+        if (hm_id_equal(&held->state.host, &state->host) &&
+            held->state.version.boot != state->version.boot) {
+            drop_held(reconcile, held);
+        }
+    }
+}
+
 void hm_reconcile_set_peers(struct hm_reconcile *reconcile, const struct hm_peer *peers,
                             size_t count)
 {

@@ -72,6 +72,10 @@ enum hm_status hm_reconcile_offer(struct hm_reconcile *reconcile, hm_ms now,
 /* Tells that the table has this host now; NULL: it may have any host whose config is held. The held
  * configs of such hosts are taken at once. */
 void hm_reconcile_admit(struct hm_reconcile *reconcile, hm_ms now, const struct hm_id *id);
+/* Drops what is held of this host from other starts. The versions of a lite host may begin anew
+ * with a lease, and a higher one of the last lease would hide them. */
+void hm_reconcile_drop_other_boots(struct hm_reconcile *reconcile,
+                                   const struct hm_host_state *state);
 
 /* Replaces the peers, the other consumers. Copied. */
 void hm_reconcile_set_peers(struct hm_reconcile *reconcile, const struct hm_peer *peers,

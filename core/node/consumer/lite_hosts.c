@@ -90,6 +90,7 @@ void hm_lite_hosts_on_event(struct hm_node *node, const struct hm_message *body)
             hm_catalog_refresh_lite(node->catalog, &lite->name);
         }
         recorded(node, lite);
+        hm_reconcile_drop_other_boots(&node->reconcile, &body->lite_kept.state);
         hm_reconcile_admit(&node->reconcile, node->now, &lite->id);
     } else {
         id = &body->lite_gone.id;
