@@ -171,8 +171,8 @@ static void name_others(const struct hm_state *state, const struct hm_allowed *a
 }
 
 /* Has the service the tag only=anybody on this host? */
-static bool opens(const struct hm_state *state, const struct hm_id *host,
-                  const struct hm_name *service)
+static bool has_public_tag(const struct hm_state *state, const struct hm_id *host,
+                           const struct hm_name *service)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, list);
@@ -190,7 +190,7 @@ static void list_kept(const struct hm_state *state, const struct hm_id *host,
                       struct hm_arena *arena)
 {
     refusal->kept = hm_arena_alloc(arena, count, sizeof *refusal->kept);
-    bool would_open = count && opens(state, host, &refusal->service);
+    bool would_open = count && has_public_tag(state, host, &refusal->service);
     for (uint32_t i = 0; i < count; i++) {
         if (hm_name_equal(&kept[i].owner, &refusal->service) &&
             !(would_open && hm_records_of(&state->view.records, HM_SCOPE_CLOSED, kept[i].key))) {
@@ -439,7 +439,8 @@ static bool is_disappointed(const struct hm_claim *claims, const bool *refused, 
                    refused[claim - claims] && hm_name_equal(&claim->owner, owner)) != NULL;
 }
 
-static bool has_several(const struct hm_host_config *config, const struct hm_name *service)
+static bool has_several_instances(const struct hm_host_config *config,
+                                  const struct hm_name *service)
 {
     return HM_SUM(config->services, config->services_count, one,
                   hm_name_equal_nocase(&one->name, service)) > 1;
@@ -470,8 +471,9 @@ static void keep_granted(struct hm_state *state, const struct hm_claims_change *
     }
     for (uint32_t i = 0; i < change->old_count && total < HM_STATE_CLAIMS_MAX; i++) {
         if (is_granted(state, &old[i]) && is_disappointed(claims, refused, count, &old[i].owner) &&
-            !find_claim(claims, count, old[i].key) && !has_several(&before, &old[i].owner) &&
-            !has_several(&after, &old[i].owner)) {
+            !find_claim(claims, count, old[i].key) &&
+            !has_several_instances(&before, &old[i].owner) &&
+            !has_several_instances(&after, &old[i].owner)) {
             all[total++] = old[i];
         }
     }
@@ -548,7 +550,7 @@ bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struc
 
 /* ---- changes of claims ---- */
 
-#define ROUNDS 10u /* of grants */
+#define GRANT_ROUNDS 10u
 
 /* Wildcards are granted first, from the top down, and get their rules at once: new names below
  * them begin with these. */
@@ -556,15 +558,15 @@ static size_t round_of(const struct hm_state *state, struct hm_bytes name)
 {
     bool is_early =
         state->feature >= HM_FEATURE_INSIDE_SITES && hm_bytes_begin(name, hm_bytes_of_text("*."));
-    return is_early ? hm_min(HM_SUM(name.data, name.size, letter, *letter == '.'), ROUNDS - 1)
-                    : ROUNDS;
+    return is_early ? hm_min(HM_SUM(name.data, name.size, letter, *letter == '.'), GRANT_ROUNDS - 1)
+                    : GRANT_ROUNDS;
 }
 
 /* Grants what is free of these hosts' claims, until the request has so many events. */
 static void grant_claims(struct hm_state *state, const struct hm_host_claims *hosts, uint32_t count,
                          size_t events_max, struct hm_outcome *out)
 {
-    for (size_t round = 1; round <= ROUNDS; round++) {
+    for (size_t round = 1; round <= GRANT_ROUNDS; round++) {
         HM_EACH(hosts, count, one) {
             bool has_any = false;
             HM_EACH(one->claims, one->claims_count, claim) {
@@ -576,7 +578,7 @@ static void grant_claims(struct hm_state *state, const struct hm_host_claims *ho
                     has_any = true;
                 }
             }
-            if (round < ROUNDS && has_any) {
+            if (round < GRANT_ROUNDS && has_any) {
                 hm_state_keep_rules(state, &one->host, out);
             }
         }

@@ -102,8 +102,8 @@ TEST(test_true_events_are_passed_on_without_a_question_to_a_control_node)
     finish(&cluster);
 }
 
-/* As one that has just started again. The DNS servers pass its events on to the hosts. */
-TEST(test_a_host_pulls_unsigned_events_from_a_control_node)
+/* All control nodes make wrong signatures, so the host refuses what its neighbours pass on. */
+TEST(test_a_host_pulls_refused_events_from_a_control_node)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -227,7 +227,7 @@ TEST(test_what_is_borrowed_is_replaced_when_a_control_node_answers)
     finish(&cluster);
 }
 
-/* Its records may be older ones. */
+/* The records of such a control node may be older than the borrowed ones. */
 TEST(test_a_control_node_without_a_quorum_replaces_no_borrowed_copy)
 {
     struct cluster cluster;
@@ -243,8 +243,8 @@ TEST(test_a_control_node_without_a_quorum_replaces_no_borrowed_copy)
     finish(&cluster);
 }
 
-/* It is empty, and says that it is the last one. */
-TEST(test_the_answer_of_a_control_node_to_a_look_is_no_page)
+/* The third control node stays off, so some of the questions get no answer. */
+TEST(test_a_borrower_is_never_without_records_while_it_replaces_them)
 {
     struct cluster cluster;
     begin(&cluster);

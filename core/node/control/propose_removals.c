@@ -10,9 +10,9 @@
 #include "core/node/shared/trusted_nodes.h"
 #include "core/state/permits.h"
 
-#define BATCH_MAX       1024u
-#define CONTROLS_MAX    8u /* control nodes that probe a member with few observers */
-#define GENERATIONS_MAX 8u /* of a family that are followed; a key further down may be of any */
+#define BATCH_MAX        1024u
+#define CONTROLS_MAX     8u /* control nodes that probe a member with few observers */
+#define FAMILY_DEPTH_MAX 8u /* a key that is further down may be of any family */
 
 #define RELEASE_EVERY_MS  500u
 #define RESERVED_EVERY_MS 10000u
@@ -54,7 +54,7 @@ static bool member(void *context, const struct hm_id *id, struct hm_peer *out)
 }
 
 /* A family is a key that a control node has let in, and all that came by it. */
-static bool family(void *context, const struct hm_id *id, struct hm_id *out)
+static bool find_family(void *context, const struct hm_id *id, struct hm_id *out)
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_node *node = context;
@@ -65,7 +65,7 @@ static bool family(void *context, const struct hm_id *id, struct hm_id *out)
     }
     *out = (struct hm_id){{0}};
     for (uint32_t i = 0;
-         i < GENERATIONS_MAX && hm_permits_find(node->view, "key", &key, &arena, &permit); i++) {
+         i < FAMILY_DEPTH_MAX && hm_permits_find(node->view, "key", &key, &arena, &permit); i++) {
         if (hm_id_is_none(&permit.by) || hm_trust_is_control(node, &permit.by)) {
             *out = key;
             break;
@@ -85,7 +85,7 @@ static void start_failures(struct hm_node *node)
                                                                   .observers = observers,
                                                                   .controls = controls,
                                                                   .member = member,
-                                                                  .family = family});
+                                                                  .family = find_family});
 }
 
 /* What an observer says of its target: a suspicion is a report, too. */

@@ -227,6 +227,26 @@ static bool next_known(struct hm_node *node, struct hm_addr *out)
     return false;
 }
 
+/* Asks a trusted control node, since a lender may have given this node false addresses earlier.
+ * While none answers it also asks the next trusted consumer, to borrow the members. The consumers
+ * stand at the end of the list. */
+static void ask_trusted(struct hm_node *node)
+{
+    const struct hm_trust *trust = node->trust;
+    struct hm_peer control;
+    if (!hm_trust_pick_control(node, &control)) {
+        return;
+    }
+    (void)hm_joining_ask(node, &(struct hm_peer){.addr = control.addr});
+    uint32_t from_end = node->joining->next_lender++ % trust->count;
+    const struct hm_node_with_key *lender = &trust->nodes[trust->count - 1 - from_end];
+    if (!lender->control && hm_joining_is_unanswered(node)) {
+        (void)hm_joining_ask(node, &(struct hm_peer){.addr = lender->addr});
+    } else {
+        node->joining->next_lender = 0;
+    }
+}
+
 /* Asks the next address under join: and the next one that is known from before. Not one after the
  * other: a control node knows all members, and when they are all at other addresses now, those
  * under join: must not wait until each of them was asked. False: there is nobody to ask. */
@@ -243,19 +263,8 @@ static bool ask_next(struct hm_node *node)
         joining->asked = is_named ? joining->asked : known;
         (void)hm_joining_ask(node, &(struct hm_peer){.addr = known});
     }
-    /* Before it would borrow the members, and whatever addresses a lender has told it earlier. */
-    struct hm_peer control;
-    if (hm_trust_is_secure(node) && !node->is_control && joining->backoff_ms > BACKOFF_FIRST_MS &&
-        hm_trust_pick_control(node, &control)) {
-        (void)hm_joining_ask(node, &(struct hm_peer){.addr = control.addr});
-        const struct hm_node_with_key *lender =
-            &node->trust
-                 ->nodes[node->trust->count - 1 - joining->next_lender++ % node->trust->count];
-        if (!lender->control && hm_joining_is_unanswered(node)) { /* control nodes stand first */
-            (void)hm_joining_ask(node, &(struct hm_peer){.addr = lender->addr});
-        } else {
-            joining->next_lender = 0;
-        }
+    if (hm_trust_is_secure(node) && !node->is_control && joining->backoff_ms > BACKOFF_FIRST_MS) {
+        ask_trusted(node);
     }
     return is_named || is_known;
 }

@@ -381,12 +381,12 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
     struct hm_slices *slices = node->slices;
     struct hm_place ours = hm_feed_place(&node->feeds[HM_FEED_MEMBERS]);
     if (node->is_control || !hm_feed_is_ahead(ours, digest->members_place) ||
-        (digest->whole && node->borrows_members && hm_trust_is_secure(node) &&
+        (digest->whole && hm_trust_borrows_members(node) &&
          (!node->consumes || node->bootstrap->has_control))) {
         return false;
     }
     if (node->consumes && node->phase == HM_PHASE_MEMBER &&
-        (slices->fresh_can_wait || (node->borrows_members && hm_trust_is_secure(node)))) {
+        (slices->fresh_can_wait || hm_trust_borrows_members(node))) {
         return true; /* its checks ask several control nodes before it goes back (feed_checks.c) */
     }
     slices->outrun_since = slices->outrun_since ? slices->outrun_since : node->now;

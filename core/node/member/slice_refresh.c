@@ -78,7 +78,7 @@ static void tick_fresh_slice(struct hm_node *node)
     if (node->now < node->slices->fresh_at || node->phase != HM_PHASE_MEMBER) {
         return;
     }
-    if (hm_trust_is_secure(node) && node->borrows_members) { /* which may hide the control nodes */
+    if (hm_trust_borrows_members(node)) { /* they may hide the control nodes */
         node->slices->fresh_at =
             node->now + FRESH_AGAIN_MS + hm_random_below(&node->random, FRESH_AGAIN_MS);
         if (hm_trust_pick_control(node, &control)) {
@@ -142,7 +142,7 @@ bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *di
 /* A node whose list is not confirmed asks sooner (follow_trust.c). */
 static void plan_renewal(struct hm_node *node)
 {
-    if (node->borrows_members && hm_trust_is_secure(node)) {
+    if (hm_trust_borrows_members(node)) {
         hm_known_members_want_fresh(node, 0);
     } else if (node->trust->is_confirmed || !hm_trust_is_secure(node)) {
         hm_known_members_want_fresh(node, RENEW_MS);

@@ -21,10 +21,8 @@ struct hm_trust {
     /* A secure cluster has refused this node, which has no list yet. It asks no stranger then: it
      * would believe the first who lets it in. */
     bool was_refused;
-    /* Since this start a trusted control node has let this node in; the last one that answered has
-     * kept it out. */
-    bool was_let_in;
-    bool is_kept_out;
+    bool was_let_in;   /* a trusted control node has let this node in since its start */
+    bool is_kept_out;  /* the last trusted control node that answered has refused it */
     bool is_outdated;  /* this control node has applied events that may change the list */
     bool is_confirmed; /* a control node has let this node in since it made the list itself */
     /* The configuration has role control, and the list does not allow it: the node works without it
@@ -34,7 +32,7 @@ struct hm_trust {
     hm_ms asks_at;          /* when roles that are not allowed yet are asked for again */
     hm_ms letters_at;       /* see control/key_commands.c */
     struct hm_place wanted; /* the list is asked for until it has this date, */
-    uint32_t asks_left;     /* but only so often: any host can tell of an event */
+    uint32_t asks_left;     /* but only so often: any host can emit that event */
 };
 
 /* At the start: takes key, letter and list from the files, or makes a key. HM_DAMAGED, with a
@@ -57,14 +55,20 @@ static inline bool hm_trust_is_secure(const struct hm_node *node)
 {
     return node->trust->count > 0;
 }
+/* Is the cluster secure, and has another consumer told this node the members? Nothing proves them.
+ */
+static inline bool hm_trust_borrows_members(const struct hm_node *node)
+{
+    return hm_trust_is_secure(node) && node->borrows_members;
+}
 /* The entry of the list with this node id, or with this key; NULL: there is none. */
 const struct hm_node_with_key *hm_trust_find_id(const struct hm_node *node, const struct hm_id *id);
 const struct hm_node_with_key *hm_trust_find_key(const struct hm_node *node,
                                                  const struct hm_id *key);
 /* May this key have role control? */
 bool hm_trust_is_control(const struct hm_node *node, const struct hm_id *key);
-/* As hm_peers_pick_control(), but in a secure cluster one of the list: any node that passes events
- * on can falsify the members. */
+/* As hm_peers_pick_control(), but in a secure cluster one of the list: borrowed members may be
+ * false. */
 bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out);
 /* The id of the key that may speak for a node id, as far as this node knows. */
 struct hm_id hm_trust_key_of(const struct hm_node *node, const struct hm_id *id);
