@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/engine/gossip_feed_links.h"
-#include "core/wire/signed_event.h"
+#include "core/wire/signatures.h"
 
 #define EARLY_MAX        64u          /* events kept that arrived before their predecessor */
 #define EARLY_BYTES_MAX  (64u << 10)  /* size limit of one early event */

@@ -197,7 +197,9 @@ enum hm_status hm_push_input(struct hm_pusher *push, hm_ms now, const struct hm_
         !hm_version_is_newer(&pushed->version, &target->acked)) {
         return HM_STALE;
     }
-    target->acked = pushed->version;
+    /* A higher version is false, and would keep later ones from being pushed. */
+    bool is_false = hm_version_is_newer(&pushed->version, &push->version);
+    target->acked = is_false ? push->version : pushed->version;
     push_config(push, now);
     return HM_OK;
 }

@@ -330,8 +330,11 @@ static enum hm_status take_deltas(struct hm_reconcile *reconcile, hm_ms now,
                                   const struct hm_reconcile_deltas *deltas)
 {
     bool progress = false;
-    for (uint32_t i = 0; i < deltas->deltas_count; i++) {
-        progress |= hm_reconcile_offer(reconcile, now, &deltas->deltas[i]) == HM_OK;
+    enum hm_status status = HM_OK;
+    /* No true peer has a bad one, and it may have cost the check of a signature. */
+    for (uint32_t i = 0; i < deltas->deltas_count && status != HM_BAD_BYTES; i++) {
+        status = hm_reconcile_offer(reconcile, now, &deltas->deltas[i]);
+        progress |= status == HM_OK;
     }
     if (progress) {
         send_summary(reconcile, from); /* the peer may have more */

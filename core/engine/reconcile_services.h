@@ -22,7 +22,8 @@ struct hm_reconcile_host {
 struct hm_reconcile_hosts {
     void *context;
     /* A pushed config, to be copied. HM_OK: it is newer, or peers are told of the host from now on;
-     * HM_STALE: it changes nothing; HM_NOT_FOUND: the host is no member; HM_BAD_BYTES. */
+     * HM_STALE: it changes nothing; HM_NOT_FOUND: the host is no member; HM_DENIED: its host has
+     * not signed it; HM_BAD_BYTES. */
     enum hm_status (*take)(void *context, const struct hm_host_state *state);
     /* Finds a host; false: it is no member. */
     bool (*find)(void *context, const struct hm_id *id, struct hm_reconcile_host *out);

@@ -9,7 +9,7 @@
  *   token/TOKEN        `by` is the key that has made this join token
  *   letter/KEY/SIGNER  one control node has introduced another one
  *   exposed/ROLE       `name` was revoked, and could read the secrets of role dns or nginx
- *   exposed/state      the same, and it could tell consumers false records and services */
+ *   exposed/state      the same for role control: it could tell consumers false records */
 #pragma once
 
 #include "core/state/state.h"

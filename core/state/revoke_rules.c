@@ -203,8 +203,10 @@ static void expose_secrets(struct hm_state *state, const struct hm_name *name, u
 {
     const struct hm_records *records = &state->view.records;
     const struct hm_permit exposure = {.name = *name, .away_ms = state->time_ms};
-    if (had & HM_HAD_STATE) { /* for core/node/member/feed_checks.c */
+    if (had & HM_HAD_CONTROL) { /* for core/node/member/feed_checks.c */
         hm_permits_put(state, HM_EXPOSED_STATE, NULL, &exposure, out);
+    }
+    if (had & HM_HAD_STATE) {
         hm_buf_append_text(text, "It may have written DNS records, keys and more, which stay: "
                                  "`hivemind help cluster-key` says where to look\n");
     }

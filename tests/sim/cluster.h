@@ -70,7 +70,6 @@ struct cluster_node {
     struct hm_version published; /* its newest */
     struct cluster_served served[CLUSTER_NODES_MAX + CLUSTER_LITES_MAX];
     size_t served_count;
-    hm_ms strict_until; /* the node's, when it last had a whole copy */
     uint64_t seen_index;
 };
 

@@ -315,13 +315,6 @@ static void check_served(struct cluster_node *node, const struct hm_view *view,
 {
     size_t cursor = 0;
     const struct hm_catalog_host *host;
-    /* After a revocation a consumer forgets what others have told it, as at a start. */
-    if (hm_trust_is_secure(node->node) && node->strict_until != node->node->strict_until) {
-        node->served_count = 0;
-    }
-    if (node->node->bootstrap->retry_at == HM_NEVER) { /* its new copy is whole */
-        node->strict_until = node->node->strict_until;
-    }
     while ((host = hm_catalog_next_host(catalog, &cursor))) {
         bool member = hm_members_find(&view->members, &host->id) != NULL;
         uint64_t joined = joined_at(view, host);

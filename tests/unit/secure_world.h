@@ -8,7 +8,7 @@
 #include "core/state/join_token_rules.h"
 #include "core/state/permits.h"
 #include "core/wire/limits.h"
-#include "core/wire/signed_event.h"
+#include "core/wire/signatures.h"
 #include "tests/node_inside.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
@@ -135,6 +135,23 @@ static inline void mislead(struct cluster *cluster, size_t to, struct voice from
     say(cluster, to, from, &HM_MSG(feed_event, .feed = feed, .event = event));
 }
 
+/* An empty config in the last version that there is, in `bytes`. Unsigned if `signer` is NULL. */
+static inline struct hm_host_state last_config(struct hm_id host, const struct hm_node_key *signer,
+                                               struct hm_buf *bytes)
+{
+    HM_LOCAL(hm_buf, config);
+    hm_message_encode(signer ? &config : bytes, &HM_MSG(host_config));
+    struct hm_host_state state = {host, {INT64_MAX, 1}, hm_buf_view(signer ? &config : bytes)};
+    return signer ? hm_host_state_sign(signer, &state, bytes) : state;
+}
+
+static inline bool serves_last_config(const struct cluster *cluster, size_t number,
+                                      struct hm_id host)
+{
+    const struct hm_catalog_host *known = hm_catalog_host(cluster->nodes[number]->catalog, &host);
+    return known && known->version.boot == INT64_MAX;
+}
+
 /* As the leader has it; NULL: it is no member. */
 static inline const struct hm_member *member_with(const struct cluster *cluster, struct hm_id id)
 {
@@ -194,6 +211,11 @@ static inline void begin(struct cluster *cluster)
         assert_true(hm_trust_is_secure(cluster->nodes[i]));
     }
     assert_int_equal(members(cluster, leader_of(cluster)), 7);
+}
+
+static inline void set_control_down(struct cluster *cluster, bool is_down)
+{
+    cluster->dead[0] = cluster->dead[1] = cluster->dead[2] = is_down;
 }
 
 /* Kills two control nodes. Returns the third, which has been alone for long. */

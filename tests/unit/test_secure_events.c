@@ -185,11 +185,6 @@ TEST(test_a_node_with_a_copy_borrows_none)
     }
 }
 
-static void set_control_down(struct cluster *cluster, bool is_down)
-{
-    cluster->dead[0] = cluster->dead[1] = cluster->dead[2] = is_down;
-}
-
 /* Starts the DNS server again. The other one tells it members without a control node, from far
  * ahead. */
 static void lend_members(struct cluster *cluster)
@@ -301,57 +296,18 @@ TEST(test_a_borrower_that_was_lent_a_false_generation_starts_again)
     finish(&cluster);
 }
 
-TEST(test_the_services_of_a_lender_that_was_revoked_before_end)
-{
-    HM_LOCAL(hm_buf, config);
-    struct cluster cluster;
-    begin(&cluster);
-    struct hm_id host = id_of(&cluster, OTHER);
-    cluster.dead[DNS] = true;
-    struct hm_member members[] = {*member_with(&cluster, id_of(&cluster, DNS)),
-                                  *member_with(&cluster, id_of(&cluster, OTHER_DNS)),
-                                  *member_with(&cluster, host)};
-    struct hm_label dns = {hm_name_of("dns")};
-    members[1].roles = members[0].roles = &dns;
-    cluster.dead[OTHER_DNS] = true;
-    revoke_node(&cluster, OTHER_DNS);
-    set_control_down(&cluster, true);
-    cluster.dead[DNS] = false;
-    restart(&cluster, DNS);
-    run_for(&cluster, 1500);
-    struct hm_node *node = cluster.nodes[DNS];
-    struct voice lender = voice_of(&cluster, OTHER_DNS);
-    say(&cluster, DNS, lender,
-        &HM_MSG(joined, .call = hm_joining_ask(node, &(struct hm_peer){.addr = lender.addr}),
-                .cluster = node->cluster, .members = members, .members_count = 3, .total = 7));
-    run_for(&cluster, 10);
-    hm_message_encode(&config, &HM_MSG(host_config));
-    say(&cluster, DNS, lender,
-        &HM_MSG(push, {.host = host, .version = {INT64_MAX, 1}, .config = hm_buf_view(&config)}));
-    assert_true(node->borrows_members);
-    set_control_down(&cluster, false);
-    run_for(&cluster, 10000);
-    const struct hm_catalog_host *known = hm_catalog_host(node->catalog, &host);
-    assert_true(!known || known->version.boot != INT64_MAX);
-    finish(&cluster);
-}
-
 TEST(test_a_node_that_joins_takes_services_from_their_hosts_alone)
 {
     HM_LOCAL(hm_buf, config);
     struct cluster cluster;
     begin(&cluster);
-    struct hm_node *node = cluster.nodes[DNS];
     struct hm_id host = id_of(&cluster, OTHER);
-    hm_message_encode(&config, &HM_MSG(host_config));
-    struct hm_message push =
-        HM_MSG(push, {.host = host, .version = {INT64_MAX, 1}, .config = hm_buf_view(&config)});
-    hm_phase_enter(node, HM_PHASE_JOINING, "test");
+    struct hm_message push = HM_MSG(push, last_config(host, key_of(&cluster, OTHER), &config));
+    hm_phase_enter(cluster.nodes[DNS], HM_PHASE_JOINING, "test");
     say(&cluster, DNS, voice_of(&cluster, OTHER_DNS), &push);
-    const struct hm_catalog_host *known = hm_catalog_host(node->catalog, &host);
-    assert_true(!known || known->version.boot != INT64_MAX);
+    assert_false(serves_last_config(&cluster, DNS, host));
     say(&cluster, DNS, voice_of(&cluster, OTHER), &push);
-    assert_int_equal(hm_catalog_host(node->catalog, &host)->version.boot, INT64_MAX);
+    assert_true(serves_last_config(&cluster, DNS, host));
     finish(&cluster);
 }
 

@@ -9,16 +9,14 @@
 
 static struct hm_label control = {{7, "control"}};
 
-/* Pushes the last version that there is of a host's config. True: the DNS server has taken it. */
+/* Pushes the last version of a host's config, with its true signature. True: the DNS server has
+ * taken it. */
 static bool push_counts(struct cluster *cluster, struct voice from, size_t host)
 {
     HM_LOCAL(hm_buf, config);
-    hm_message_encode(&config, &HM_MSG(host_config));
-    struct hm_host_state lie = {
-        .host = id_of(cluster, host), .version = {INT64_MAX, 1}, .config = hm_buf_view(&config)};
-    say(cluster, DNS, from, &HM_MSG(push, .state = lie));
-    const struct hm_catalog_host *known = hm_catalog_host(cluster->nodes[DNS]->catalog, &lie.host);
-    return known && known->version.boot == INT64_MAX;
+    say(cluster, DNS, from,
+        &HM_MSG(push, last_config(id_of(cluster, host), key_of(cluster, host), &config)));
+    return serves_last_config(cluster, DNS, id_of(cluster, host));
 }
 
 /* Tells the next event of feed `state`. True: the DNS server has taken it. */
@@ -466,40 +464,6 @@ static bool has_false_record(const struct cluster *cluster)
 {
     return hm_records_of(&view_of(cluster, DNS)->records, "zone_records",
                          hm_bytes_of_text("login")) != NULL;
-}
-
-static bool serves_lie(const struct cluster *cluster, size_t number)
-{
-    struct hm_id host = id_of(cluster, OTHER);
-    const struct hm_catalog_host *known = hm_catalog_host(cluster->nodes[number]->catalog, &host);
-    return known && known->version.boot == INT64_MAX;
-}
-
-/* The services of another host, in the last version that there is. Honest nodes pass them on. */
-TEST(test_false_services_end_with_the_revocation)
-{
-    HM_LOCAL(hm_buf, config);
-    struct cluster cluster;
-    begin(&cluster);
-    hm_message_encode(&config, &HM_MSG(host_config));
-    struct hm_host_state lie = {
-        .host = id_of(&cluster, OTHER), .version = {INT64_MAX, 1}, .config = hm_buf_view(&config)};
-    const size_t victims[] = {0, DNS};
-    cluster.nodes[0]->consumes = true; /* as a control node that is a DNS server, too */
-    HM_EACH(victims, HM_COUNT(victims), victim) {
-        say(&cluster, *victim, voice_of(&cluster, OTHER_DNS),
-            &HM_MSG(reconcile_deltas, .deltas = &lie, .deltas_count = 1));
-        assert_true(serves_lie(&cluster, *victim));
-    }
-    revoke_node(&cluster, OTHER_DNS);
-    run_for(&cluster, 3000);
-    /* From a consumer that learns of the revocation later. */
-    say(&cluster, DNS, voice_of(&cluster, 0),
-        &HM_MSG(reconcile_deltas, .deltas = &lie, .deltas_count = 1));
-    run_for(&cluster, 130000);
-    assert_false(serves_lie(&cluster, 0));
-    assert_false(serves_lie(&cluster, DNS));
-    finish(&cluster);
 }
 
 /* The events say that the control nodes have left, and that their keys are revoked. */

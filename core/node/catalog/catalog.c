@@ -8,7 +8,9 @@
 #include "core/node/catalog/packed_services.h"
 #include "core/node/catalog/service_changes.h"
 #include "core/node/catalog/service_index.h"
+#include "core/state/permits.h"
 #include "core/wire/host_config.h"
+#include "core/wire/signatures.h"
 
 #include <string.h>
 
@@ -293,9 +295,13 @@ enum hm_status hm_catalog_push(struct hm_catalog *catalog, const struct hm_host_
         hm_host_table_count(&catalog->entries, entry, &entry->host.version, true);
         return HM_OK;
     }
-    enum hm_status status = take_config(catalog, entry, state, true);
+    struct hm_host_state bare = {state->host, state->version, hm_signature_cut(state->config)};
+    enum hm_status status = take_config(catalog, entry, &bare, true);
     if (status == HM_OK) {
         entry->pushed = state->version;
+        entry->signer = hm_signature_signer(state->config);
+        entry->held.signature = hm_bytes_copy((struct hm_bytes){
+            bare.config.data + bare.config.size, state->config.size - bare.config.size});
     }
     return status;
 }
@@ -485,12 +491,26 @@ static void load_view(struct hm_catalog *catalog)
     catalog->quiet = false;
 }
 
-void hm_catalog_drop(struct hm_catalog *catalog, bool pushed)
+/* Was the config pushed, and would it be taken by the present view? The records that named its
+ * signer, or called the host a lite host, may have been false. */
+static bool is_still_valid(const struct hm_catalog *catalog, const struct hm_catalog_entry *entry)
+{
+    struct hm_lite lite;
+    if (!hm_id_is_none(&entry->host.keeper)) {
+        return hm_version_is_same(&entry->pushed, &entry->host.version) &&
+               hm_view_lite(catalog->view, &entry->host.name, &lite) &&
+               hm_id_equal(&lite.id, &entry->host.id);
+    }
+    struct hm_id key = hm_permits_key_of(catalog->view, &entry->host.id);
+    return entry->held.signature.size && hm_id_equal(&entry->signer, &key);
+}
+
+void hm_catalog_drop(struct hm_catalog *catalog, bool doubts)
 {
     catalog->quiet = true;
     struct hm_catalog_entry *entry;
     for (size_t cursor = 0; (entry = hm_host_table_next(&catalog->entries, &cursor));) {
-        if (pushed || entry->pushed.boot == 0) {
+        if (doubts ? !is_still_valid(catalog, entry) : entry->pushed.boot == 0) {
             drop_host(catalog, entry);
         }
     }

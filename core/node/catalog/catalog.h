@@ -42,7 +42,8 @@ void hm_catalog_free(struct hm_catalog *catalog);
 void hm_catalog_refresh(struct hm_catalog *catalog, const struct hm_id *host);
 /* The same for a lite host in the view. For one that was removed call hm_catalog_refresh. */
 void hm_catalog_refresh_lite(struct hm_catalog *catalog, const struct hm_name *name);
-/* Takes a pushed config. HM_OK: it is newer than the present one and served from now on, or it was
+/* Takes a pushed config, with the signature behind it, which the caller has checked if the config
+ * is newer. HM_OK: it is newer than the present one and served from now on, or it was
  * committed before and is now known to be pushed, too; HM_STALE: it changes nothing; HM_NOT_FOUND:
  * the host is no member; HM_BAD_BYTES: it does not decode. */
 HM_MUST_USE enum hm_status hm_catalog_push(struct hm_catalog *catalog,
@@ -75,9 +76,10 @@ void hm_catalog_record(struct hm_catalog *catalog, const struct hm_name *scope, 
                        hm_ms now);
 /* The whole view was replaced. */
 void hm_catalog_reload(struct hm_catalog *catalog);
-/* Forgets the hosts that have pushed no config, or with `pushed` all, and their versions. Called
- * before a reload when the new view does not continue the old one. */
-void hm_catalog_drop(struct hm_catalog *catalog, bool pushed);
+/* Forgets the hosts that have pushed no config, and their versions. Called before a reload when the
+ * new view does not continue the old one. `doubts`: that one may have been false, so a member stays
+ * only with a config that its key has signed. */
+void hm_catalog_drop(struct hm_catalog *catalog, bool doubts);
 /* Called before the view is replaced by one that may be older, from a backup: hosts that the new
  * view does not have are served until then, unless an event removes them, so that they have time to
  * join again. */

@@ -14,7 +14,8 @@ struct hm_catalog_entry {
     struct hm_held held;
     /* The newest version that was pushed since the host joined, not only committed. */
     struct hm_version pushed;
-    uint64_t joined; /* index of the event by which it joined */
+    struct hm_id signer; /* key id that held.signature names */
+    uint64_t joined;     /* index of the event by which it joined */
     struct hm_label *roles;
     size_t role_count;
     uint32_t slot;

@@ -77,11 +77,13 @@ void hm_packed_config_write(const struct hm_held *held, struct hm_buf *out)
         hm_message_encode(
             out, &(struct hm_message){.kind = HM_MSG_host_config, .host_config = held->config});
     }
+    hm_buf_append(out, held->signature.data, held->signature.size);
 }
 
 void hm_packed_config_fini(struct hm_held *held)
 {
     hm_bytes_free(held->whole);
+    hm_bytes_free(held->signature);
     hm_free(held->memory);
     *held = (struct hm_held){0};
 }

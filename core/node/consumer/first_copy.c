@@ -393,6 +393,7 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
         take_first_page(node, page);
     }
     bootstrap->borrows |= is_borrowed;
+    bootstrap->doubts_catalog |= is_borrowed;
     for (uint32_t i = 0; i < page->records_count; i++) {
         hm_records_load(&bootstrap->loaded.records, &page->records[i]);
     }
@@ -407,12 +408,11 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     if (node->stale && node->catalog) {
         hm_catalog_spare(node->catalog, node->now + SPARED_MS);
     }
-    if (node->catalog && node->now < node->strict_until &&
-        node->bootstrap->dropped_for != node->strict_until) {
-        node->bootstrap->dropped_for = node->strict_until;
-        hm_catalog_drop(node->catalog, true); /* their versions may be those of false events */
-    }
     take_last_page(node);
+    if (node->catalog && bootstrap->doubts_catalog && !bootstrap->borrows) {
+        bootstrap->doubts_catalog = false;
+        hm_catalog_drop(node->catalog, true);
+    }
     end_bootstrap(node);
 }
 

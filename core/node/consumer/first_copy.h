@@ -14,8 +14,10 @@ struct hm_bootstrap {
     bool has_control; /* a control node with a quorum has answered since this start, */
     struct hm_place floor; /* at this place; zero after the next first page */
     hm_ms look_at;         /* when such a one is asked for next */
-    hm_ms dropped_for; /* the `strict_until` for which pushed configs were dropped, which is once */
-    bool behind;       /* accept only records from a later position than this node's */
+    /* The catalog may have configs of borrowed records or false events, with versions that hide the
+     * true ones. They are dropped when a control node has given the records. */
+    bool doubts_catalog;
+    bool behind; /* accept only records from a later position than this node's */
     /* Some pages are loaded, but not all: the old records are served until then. */
     bool loads;
     /* The loaded records and their position; the other fields are not used. */

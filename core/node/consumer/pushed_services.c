@@ -5,6 +5,8 @@
 #include "core/node/consumer/first_copy.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/trusted_nodes.h"
+#include "core/wire/host_config.h"
+#include "core/wire/signatures.h"
 
 void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_peer *from,
                                   const struct hm_message *message)
@@ -23,13 +25,38 @@ static void pump_reconcile(struct hm_node *node)
     }
 }
 
-static enum hm_status take_push(void *context, const struct hm_host_state *state)
+/* A version that is not newer changes no services. HM_DENIED: the host's key has not signed it, as
+ * with a config that the sender has of the log. HM_BAD_BYTES: the signature is wrong. */
+static enum hm_status check_signature(const struct hm_node *node, const struct hm_host_state *state)
+{
+    struct hm_reconcile_host known;
+    if (!hm_catalog_find_version(node->catalog, &state->host, &known) ||
+        !hm_version_is_newer(&state->version, &known.version)) {
+        return HM_OK;
+    }
+    struct hm_id signer = hm_signature_signer(state->config);
+    if (!hm_trust_is_key_of(node, &state->host, &signer)) {
+        return HM_DENIED;
+    }
+    return hm_host_state_is_signed(state) ? HM_OK : HM_BAD_BYTES;
+}
+
+/* In a secure cluster a member signs its configs. Those of a lite host are made by its keeper,
+ * which any consumer may be; its next keepalive replaces a false one. */
+static enum hm_status take_push(void *context, const struct hm_host_state *pushed)
 {
     struct hm_node *node = context;
-    enum hm_status status = hm_catalog_push(node->catalog, state);
+    struct hm_host_state state = *pushed;
+    enum hm_status status = HM_OK;
+    if (hm_trust_is_secure(node) && hm_members_find(&node->view->members, &state.host)) {
+        status = check_signature(node, &state);
+    } else {
+        state.config = hm_signature_cut(state.config);
+    }
+    status = status == HM_OK ? hm_catalog_push(node->catalog, &state) : status;
     node->dropped += status == HM_BAD_BYTES;
     if (status == HM_OK) {
-        hm_lite_keeper_pushed(&node->keeper, node->now, state);
+        hm_lite_keeper_pushed(&node->keeper, node->now, &state);
     }
     return status;
 }

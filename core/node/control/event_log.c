@@ -20,7 +20,7 @@
 #include "core/node/shared/phase.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "core/state/permits.h"
-#include "core/wire/signed_event.h"
+#include "core/wire/signatures.h"
 
 #define SILENCE_MS       3000u
 #define VOTER_SILENCE_MS 1000u

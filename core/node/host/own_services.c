@@ -4,7 +4,9 @@
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/phase.h"
+#include "core/node/shared/trusted_nodes.h"
 #include "core/wire/host_config.h"
+#include "core/wire/signatures.h"
 
 #include <stdio.h>
 
@@ -139,12 +141,27 @@ void hm_own_config_on_take(struct hm_node *node, const struct hm_request *reques
 
 /* ---- pushed ---- */
 
+/* Signs only now, as the cluster may have become secure since the config was published. */
+static void send_push(struct hm_node *node, const struct hm_effect *effect)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, config);
+    struct hm_message message;
+    if (hm_message_decode_only(effect->message, HM_MSG_push, &arena, &message) != HM_OK) {
+        return; /* it is too large for a message */
+    }
+    if (hm_trust_is_secure(node)) {
+        message.push.state = hm_host_state_sign(&node->trust->key, &message.push.state, &config);
+    }
+    hm_act_send(node, &effect->peer, &message);
+}
+
 static void pump_push(struct hm_node *node)
 {
     struct hm_effect effect;
     while (hm_outbox_pop(&node->pusher.outbox, &effect)) {
-        if (effect.kind == HM_EFFECT_SEND && node->phase == HM_PHASE_MEMBER) {
-            hm_act_send_bytes(node, &effect.peer, effect.message);
+        if (node->phase == HM_PHASE_MEMBER) {
+            send_push(node, &effect);
         }
     }
 }

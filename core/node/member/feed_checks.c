@@ -3,10 +3,9 @@
  * control nodes may come back from older images. If one differs, this node begins anew, and
  * believes only control nodes for an hour.
  *
- * No event shows false services of other hosts. So all consumers also begin anew when a machine is
- * revoked that could tell them such things. */
+ * No event shows false pages of records. So all consumers also begin anew when a control node is
+ * revoked. */
 #include "core/base/hash.h"
-#include "core/node/catalog/catalog.h"
 #include "core/node/consumer/first_copy.h"
 #include "core/node/member/feeds.h"
 #include "core/node/member/known_members.h"
@@ -32,7 +31,6 @@ struct hm_feed_checks {
     } items[HM_FEED_COUNT];
     hm_ms check_at;
     bool knows_exposure;
-    bool has_borrowed; /* and has not compared the true record with that of its disk yet */
     uint64_t exposure; /* hash of the record HM_EXPOSED_STATE; 0: there is none */
     hm_ms renew_at;    /* when this node begins anew, as that has changed; 0: it does not */
 };
@@ -73,21 +71,13 @@ static void ask_back(struct hm_node *node, uint8_t number, const struct hm_peer 
 }
 
 /* Goes by the record, since a bootstrap can take the place of its event. What a start or a restored
- * backup brings is no revocation. */
+ * backup brings is no revocation, and what is borrowed is replaced anyway. */
 static void notice_revocation(struct hm_node *node)
 {
     struct hm_feed_checks *checks = node->feed_checks;
-    if (!node->consumes || !hm_trust_is_secure(node)) {
+    if (!node->consumes || node->is_control || !hm_trust_is_secure(node)) {
         return;
     }
-    /* The lender may have been revoked while this node was off. */
-    bool is_proved = hm_bootstrap_is_proved(node);
-    checks->has_borrowed |= hm_bootstrap_borrows(node);
-    if (checks->has_borrowed && !is_proved && node->bootstrap->done) {
-        return;
-    }
-    checks->knows_exposure |= checks->has_borrowed && is_proved;
-    checks->has_borrowed &= !is_proved;
     const struct hm_record *record =
         hm_records_of(&node->view->records, HM_SCOPE_PERMITS, hm_bytes_of_text(HM_EXPOSED_STATE));
     uint64_t exposure = record ? hm_hash(0, record->value) : 0;
@@ -95,23 +85,19 @@ static void notice_revocation(struct hm_node *node)
         checks->renew_at = node->now + SETTLE_MS;
     }
     checks->exposure = exposure;
-    checks->knows_exposure =
-        node->is_control ? node->caught_up : node->bootstrap->done && !node->stale;
+    checks->knows_exposure = node->bootstrap->done && !node->stale && !node->bootstrap->borrows;
 }
 
-static void renew_state(struct hm_node *node)
+/* Renews members and records alike: a feed that has begun anew lately holds no event that could
+ * differ. */
+static void begin_anew(struct hm_node *node, hm_ms strict_ms)
 {
-    hm_act_log(node, HM_LOG_INFO, "a machine with all records was revoked",
-               "next=\"begins anew, and believes only control nodes for two minutes\"");
-    node->feed_checks->renew_at = 0;
-    node->feed_checks->check_at = node->now + AGAIN_MS;
-    node->strict_until = hm_max(node->strict_until, node->now + REVOKED_MS);
-    if (node->is_control) { /* its records are those of its log */
-        hm_catalog_drop(node->catalog, true);
-        hm_bootstrap_reload_catalog(node);
-    } else {
-        hm_known_members_want_fresh(node, 0);
+    HM_EACH(node->feed_checks->items, HM_FEED_COUNT, check) {
+        *check = (struct feed_check){0};
     }
+    node->strict_until = hm_max(node->strict_until, node->now + strict_ms);
+    node->bootstrap->doubts_catalog = true;
+    hm_known_members_want_fresh(node, 0);
     hm_bootstrap_start(node, false);
 }
 
@@ -120,7 +106,11 @@ static void tick_checks(struct hm_node *node)
     struct hm_feed_checks *checks = node->feed_checks;
     struct hm_peer control;
     if (checks->renew_at && node->now >= checks->renew_at) {
-        renew_state(node);
+        hm_act_log(node, HM_LOG_INFO, "a control node was revoked",
+                   "next=\"begins anew, and believes only control nodes for two minutes\"");
+        checks->renew_at = 0;
+        checks->check_at = node->now + AGAIN_MS;
+        begin_anew(node, REVOKED_MS);
     }
     if (node->now < checks->check_at || !is_checked(node, HM_FEED_MEMBERS)) {
         return;
@@ -148,22 +138,6 @@ static hm_ms checks_deadline(const struct hm_node *node)
                   checks->renew_at ? checks->renew_at : HM_NEVER);
 }
 
-/* Renews members and records alike: a feed that has begun anew lately holds no event that could
- * differ. */
-static void begin_anew(struct hm_node *node, uint8_t number)
-{
-    hm_act_log(node, HM_LOG_WARN, "false events",
-               "feed=%s reason=\"the control plane has others: a machine was broken into\" "
-               "next=\"begins anew, and believes only control nodes for an hour\"",
-               number == HM_FEED_STATE ? "state" : "members");
-    HM_EACH(node->feed_checks->items, HM_FEED_COUNT, check) {
-        *check = (struct feed_check){0};
-    }
-    node->strict_until = node->now + STRICT_MS;
-    hm_known_members_want_fresh(node, 0);
-    hm_bootstrap_start(node, false);
-}
-
 void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
                              const struct hm_feed_range *range)
 {
@@ -174,7 +148,11 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
     }
     check->ahead = hm_feed_is_ahead(check->known, range->latest) ? check->ahead + 1 : 0;
     if (check->ahead == AHEAD || !hm_feed_agrees(feed, range)) {
-        begin_anew(node, range->feed);
+        hm_act_log(node, HM_LOG_WARN, "false events",
+                   "feed=%s reason=\"the control plane has others: a machine was broken into\" "
+                   "next=\"begins anew, and believes only control nodes for an hour\"",
+                   range->feed == HM_FEED_STATE ? "state" : "members");
+        begin_anew(node, STRICT_MS);
         return;
     }
     if (check->ahead) {

@@ -7,7 +7,7 @@
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/phase.h"
 #include "core/node/shared/trusted_nodes.h"
-#include "core/wire/signed_event.h"
+#include "core/wire/signatures.h"
 
 #define LEAP_EVENTS   1000u /* who is further behind in member events fetches a fresh slice */
 #define ASK_MS        1000u /* between two questions to control nodes for refused events */
@@ -101,7 +101,7 @@ static bool accept_event(void *context, uint8_t feed, const struct hm_event *eve
     if (!hm_trust_is_secure(node) || hm_trust_is_control(node, &node->signer)) {
         return true;
     }
-    struct hm_id signer = hm_event_signer(event);
+    struct hm_id signer = hm_signature_signer(event->body);
     if (hm_trust_is_control(node, &signer) && refused->forgeries < FORGERIES_MAX) {
         if (hm_event_is_signed(event, node->cluster)) {
             return true;

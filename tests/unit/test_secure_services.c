@@ -1,0 +1,171 @@
+/* In a secure cluster the pushed services of a member count by its signature. Whoever passes them
+ * on cannot change them (docs/KEYS.md). */
+#include "core/node/consumer/first_copy.h"
+#include "tests/publish_config.h"
+#include "tests/unit/secure_world.h"
+
+static void pass_on(struct cluster *cluster, struct hm_host_state state)
+{
+    say(cluster, DNS, voice_of(cluster, OTHER_DNS), &HM_MSG(push, state));
+    say(cluster, DNS, voice_of(cluster, OTHER_DNS),
+        &HM_MSG(reconcile_deltas, .deltas = &state, .deltas_count = 1));
+}
+
+static void publish(struct cluster *cluster, size_t host, const char *name)
+{
+    struct hm_service service = {.name = hm_name_of(name), .port = 80, .weight = 100};
+    hm_module_publish_config(cluster->nodes[host]->modules,
+                             &(struct hm_host_config){.services = &service, .services_count = 1});
+    hm_node_tick(cluster->nodes[host], cluster->now);
+    drain(cluster, host);
+    run_for(cluster, 10);
+}
+
+TEST(test_nobody_but_its_host_signs_a_config)
+{
+    HM_LOCAL(hm_buf, bare);
+    HM_LOCAL(hm_buf, own);
+    HM_LOCAL(hm_buf, of_host);
+    HM_LOCAL(hm_buf, changed);
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_id host = id_of(&cluster, OTHER);
+    pass_on(&cluster, last_config(host, NULL, &bare));
+    pass_on(&cluster, last_config(host, key_of(&cluster, OTHER_DNS), &own));
+    struct hm_host_state true_one = last_config(host, key_of(&cluster, OTHER), &of_host);
+    pass_on(&cluster, (struct hm_host_state){host, {INT64_MAX, 2}, true_one.config});
+    hm_message_encode(&changed,
+                      &HM_MSG(host_config, .tags = &(struct hm_label){{1, "x"}}, .tags_count = 1));
+    hm_buf_append(&changed, of_host.data + bare.size, of_host.size - bare.size);
+    pass_on(&cluster, (struct hm_host_state){host, true_one.version, hm_buf_view(&changed)});
+    assert_false(serves_last_config(&cluster, DNS, host));
+    pass_on(&cluster, true_one);
+    assert_true(serves_last_config(&cluster, DNS, host));
+    finish(&cluster);
+}
+
+TEST(test_a_signed_config_spreads_without_a_quorum)
+{
+    HM_LOCAL(hm_buf, config);
+    struct cluster cluster;
+    begin(&cluster);
+    set_control_down(&cluster, true);
+    publish(&cluster, HOST, "new");
+    assert_int_equal(instances(&cluster, DNS, "new"), 1);
+    struct hm_id host = id_of(&cluster, OTHER);
+    pass_on(&cluster, last_config(host, key_of(&cluster, OTHER), &config));
+    run_for(&cluster, 2500);
+    assert_true(serves_last_config(&cluster, OTHER_DNS, host));
+    finish(&cluster);
+}
+
+/* Restarts the DNS server. The other one lends it the true members, and this one record. */
+static void lend_record(struct cluster *cluster, struct hm_record record)
+{
+    struct hm_member members[7];
+    for (size_t i = 0; i < HM_COUNT(members); i++) {
+        members[i] = *view_of(cluster, 0)->members.items[i];
+    }
+    set_control_down(cluster, true);
+    cluster->dead[OTHER_DNS] = true;
+    restart(cluster, DNS);
+    run_for(cluster, 1500);
+    struct hm_node *node = cluster->nodes[DNS];
+    struct voice lender = voice_of(cluster, OTHER_DNS);
+    say(cluster, DNS, lender,
+        &HM_MSG(
+            joined, .call = hm_joining_ask(node, &(struct hm_peer){.addr = lender.addr}),
+            .cluster = node->cluster, .members = members, .members_count = 7, .total = 7,
+            .members_place = {view_of(cluster, 0)->epoch, view_of(cluster, 0)->members_position}));
+    run_for(cluster, 10);
+    say(cluster, DNS, lender,
+        &HM_MSG(records_page, .call = node->bootstrap->call, .records = &record, .records_count = 1,
+                .last = true, .state_place = {node->view->epoch, 1000}));
+    assert_true(node->bootstrap->borrows);
+}
+
+static void end_outage(struct cluster *cluster)
+{
+    set_control_down(cluster, false);
+    run_for(cluster, 10000);
+    assert_true(hm_bootstrap_is_proved(cluster->nodes[DNS]));
+}
+
+TEST(test_the_services_of_a_borrowed_record_end_with_it_and_never_spread)
+{
+    HM_LOCAL(hm_buf, config);
+    HM_LOCAL(hm_buf, value);
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_id host = id_of(&cluster, OTHER);
+    struct hm_host_state lie = last_config(host, NULL, &config);
+    struct hm_record record =
+        *hm_records_of_host(&view_of(&cluster, 0)->records, HM_SCOPE_HOSTS, &host);
+    hm_message_encode(&value, &HM_MSG(push, lie));
+    record.value = hm_buf_view(&value);
+    lend_record(&cluster, record);
+    pass_on(&cluster, lie); /* which has it tell others of that host */
+    assert_true(serves_last_config(&cluster, DNS, host));
+    cluster.dead[OTHER_DNS] = false;
+    run_for(&cluster, 3000);
+    assert_false(serves_last_config(&cluster, OTHER_DNS, host));
+    end_outage(&cluster);
+    assert_false(serves_last_config(&cluster, DNS, host));
+    assert_int_equal(instances(&cluster, DNS, "web"), 2);
+    finish(&cluster);
+}
+
+/* The record says that the id of the host is one of release 0.6, whose key is the lender's. */
+TEST(test_a_signature_by_a_borrowed_key_ends_with_it_and_a_true_one_stays)
+{
+    HM_LOCAL(hm_buf, key);
+    HM_LOCAL(hm_buf, value);
+    HM_LOCAL(hm_buf, false_one);
+    HM_LOCAL(hm_buf, true_one);
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_id host = id_of(&cluster, OTHER);
+    hm_buf_printf(&key, "id/%s", HM_ID_TEXT(&host));
+    hm_message_encode(&value, &HM_MSG(permit, .by = key_of(&cluster, OTHER_DNS)->id));
+    lend_record(&cluster, (struct hm_record){.scope = hm_name_of(HM_SCOPE_PERMITS),
+                                             .key = hm_buf_view(&key),
+                                             .value = hm_buf_view(&value),
+                                             .index = 1});
+    pass_on(&cluster, last_config(host, key_of(&cluster, OTHER_DNS), &false_one));
+    pass_on(&cluster, last_config(id_of(&cluster, HOST), key_of(&cluster, HOST), &true_one));
+    assert_true(serves_last_config(&cluster, DNS, host));
+    end_outage(&cluster);
+    assert_false(serves_last_config(&cluster, DNS, host));
+    assert_true(serves_last_config(&cluster, DNS, id_of(&cluster, HOST)));
+    finish(&cluster);
+}
+
+TEST(test_a_host_pushes_on_after_a_false_version_was_acknowledged)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    set_control_down(&cluster, true);
+    cluster.dead[OTHER_DNS] = true;
+    say(&cluster, HOST, voice_of(&cluster, DNS),
+        &HM_MSG(pushed, id_of(&cluster, HOST), {INT64_MAX, 1}));
+    publish(&cluster, HOST, "new");
+    assert_int_equal(instances(&cluster, DNS, "new"), 1);
+    finish(&cluster);
+}
+
+/* A control node can give them by a page of records, which no event contradicts. */
+TEST(test_false_services_of_a_control_node_end_with_its_revocation)
+{
+    HM_LOCAL(hm_buf, config);
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_id host = id_of(&cluster, OTHER);
+    struct hm_host_state lie = last_config(host, NULL, &config);
+    assert_int_equal(hm_catalog_push(cluster.nodes[DNS]->catalog, &lie), HM_OK);
+    size_t lost = (leader_of(&cluster) + 1) % 3;
+    cluster.dead[lost] = true;
+    revoke_node(&cluster, lost);
+    run_for(&cluster, 5000);
+    assert_false(serves_last_config(&cluster, DNS, host));
+    finish(&cluster);
+}
