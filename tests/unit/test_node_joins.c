@@ -199,9 +199,22 @@ TEST(test_who_is_not_reached_stays_out)
         hm_node_free(cluster.nodes[1]);
         boot(&cluster, 1);
         run_for(&cluster, 8000);
-        expect_refused(&cluster, 1, "TCP port 9610 does not work");
+        expect_refused(&cluster, 1, "no answer comes to TCP port 9610");
         finish(&cluster);
     }
+}
+
+/* A real node that hears no datagram sends none that counts, so the leader cannot tell it why. */
+TEST(test_who_is_reached_over_tcp_alone_names_udp)
+{
+    struct cluster cluster = {.seed = 5};
+    start(&cluster, "first", &control_module, true);
+    run_for(&cluster, 2000);
+    cluster.no_datagrams[0] = cluster.no_datagrams[1] = true;
+    start(&cluster, "second", &host_module, false);
+    run_for(&cluster, 20000);
+    expect_refused(&cluster, 1, "no datagram comes to UDP port 9610");
+    finish(&cluster);
 }
 
 /* An answer that comes to a former leader is no question to it: the two would ask each other, and

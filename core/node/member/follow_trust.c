@@ -119,7 +119,8 @@ static void hear_control(struct hm_node *node, const struct hm_joined *digest)
                      digest->members_place.epoch >= node->trust->date.epoch;
     if ((node->trust->is_kept_out || is_astray) && hm_bootstrap_borrows(node) &&
         node->phase < HM_PHASE_STOPPING) {
-        hm_act_log(node, HM_LOG_WARN, "refused by a control node",
+        hm_act_log(node, HM_LOG_WARN,
+                   is_astray ? "borrowed a false generation" : "refused by a control node",
                    "next=\"starts again, without what it has borrowed\"");
         hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now, "drops what it has borrowed");
     }

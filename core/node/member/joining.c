@@ -299,7 +299,7 @@ void hm_joining_distrust(struct hm_node *node, const struct hm_addr *addr)
              "cluster was restored there without the key of a control node: `hivemind join TOKEN` "
              "here, with a token from there",
              HM_ADDR_TEXT(addr));
-    node->joining->by_stream = true; /* so no firewall is blamed */
+    node->joining->by_datagram = node->joining->by_stream = true; /* so no firewall is blamed */
     if (hm_joining_is_unanswered(node)) {
         keep_reason(node, hm_bytes_of_text(text), "trust");
     }
@@ -339,26 +339,34 @@ void hm_joining_connected(struct hm_node *node)
 }
 
 /* Answers to a join come over TCP, to the address that this node advertises. If datagrams arrive
- * and no stream does within 3 s, a firewall most likely blocks TCP. If nothing arrives, although
- * this node could connect, it blocks all: the control plane has tried for 5 s then. */
+ * and no stream does within 3 s, a firewall most likely blocks TCP, and the other way round. If
+ * nothing arrives, although this node could connect, it blocks all: the control plane has tried for
+ * 5 s then. */
 static void explain_silence(struct hm_node *node)
 {
     struct hm_joining *joining = node->joining;
     char text[256];
-    bool by_datagram = joining->by_datagram;
-    if (!(by_datagram || joining->connects) || joining->by_stream ||
-        node->now < joining->silent_since + (by_datagram ? 1 : 3) * SILENT_MS) {
+    bool is_reached = joining->by_datagram || joining->by_stream;
+    if ((is_reached ? joining->by_datagram && joining->by_stream : !joining->connects) ||
+        node->now < joining->silent_since + (joining->by_datagram ? 1 : 3) * SILENT_MS) {
         return;
     }
-    snprintf(text, sizeof text,
-             by_datagram
-                 ? "the control plane reaches this node over UDP, but TCP port %u does not work: "
-                   "no connection comes to %s; a firewall has to let it through"
-                 : "this node reaches the control plane, but no answer comes to port %u, %s: a "
-                   "firewall, here or on the way, has to let UDP and TCP through",
-             node->config.addr.port, HM_ADDR_TEXT(&node->config.addr));
-    note_reason(node, HM_UNREACHABLE, hm_bytes_of_text(text), by_datagram ? "tcp" : "udp, tcp");
-    joining->by_datagram = joining->connects = false;
+    snprintf(
+        text, sizeof text,
+        joining->by_datagram
+            ? "members reach this node over UDP, but no answer comes to TCP port %u, %s: no "
+              "control node runs, or a firewall has to let that through"
+        : joining->by_stream
+            ? "the control plane reaches this node over TCP, but no datagram comes to UDP port "
+              "%u, %s: a firewall has to let it through"
+            : "this node reaches the cluster, but no answer comes to port %u, %s: no control "
+              "node runs, or a firewall, here or on the way, has to let UDP and TCP through",
+        node->config.addr.port, HM_ADDR_TEXT(&node->config.addr));
+    note_reason(node, HM_UNREACHABLE, hm_bytes_of_text(text),
+                !is_reached          ? "udp, tcp"
+                : joining->by_stream ? "udp"
+                                     : "tcp");
+    joining->by_datagram = joining->by_stream = joining->connects = false;
     joining->silent_since = node->now;
 }
 
