@@ -461,7 +461,7 @@ void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
     const struct row *row = find_row(message->kind);
     /* Borrowed members may lack the control nodes. */
     bool member = hm_members_find(&node->view->members, &from->id) ||
-                  (node->borrows_members && hm_trust_is_control(node, &node->signer));
+                  (node->borrowing.members && hm_trust_is_control(node, &node->signer));
     /* Only control nodes know all members, and so can refuse others. A control node that has not
      * applied its log yet accepts everybody, as does one whose log may have ended without it. */
     bool judges = node->is_control && node->view->cluster != 0 && !node->gives_up_control;

@@ -233,7 +233,7 @@ TEST(test_a_control_node_without_a_quorum_replaces_no_borrowed_copy)
     run_for(&cluster, 100);
     for (int i = 0; i < 100; i++) {
         run_for(&cluster, 100);
-        assert_true(i < 20 || cluster.nodes[DNS]->bootstrap->borrows);
+        assert_true(i < 20 || cluster.nodes[DNS]->borrowing.records);
     }
     finish(&cluster);
 }

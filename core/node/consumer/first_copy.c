@@ -45,14 +45,14 @@ static bool needs_control(const struct hm_node *node)
     const struct hm_bootstrap *bootstrap = node->bootstrap;
     return node->now < node->strict_until ||
            (hm_trust_is_secure(node) &&
-            (bootstrap->has_control ||
-             (!node->borrows_members && bootstrap->tries <= CONTROL_TRIES)));
+            (node->borrowing.has_quorum ||
+             (!node->borrowing.members && bootstrap->tries <= CONTROL_TRIES)));
 }
 
 static hm_ms look_deadline(const struct hm_node *node)
 {
     bool looks = node->consumes && !node->is_control && hm_trust_is_secure(node) &&
-                 !node->bootstrap->has_control;
+                 !node->borrowing.has_quorum;
     return looks ? node->bootstrap->look_at : HM_NEVER;
 }
 
@@ -280,7 +280,7 @@ static void take_first_page(struct hm_node *node, const struct hm_records_page *
 {
     struct hm_view *view = &node->bootstrap->loaded;
     node->bootstrap->loads = true;
-    node->bootstrap->borrows = false;
+    node->borrowing.records = false;
     node->bootstrap->floor = (struct hm_place){0};
     hm_records_fini(&view->records);
     view->state_position = page->state_place.position;
@@ -316,14 +316,14 @@ static bool is_of_no_use(const struct hm_node *node, struct hm_place place)
         return false;
     }
     struct hm_place kept = {node->view->state_epoch, node->view->state_position};
-    if (hm_trust_is_secure(node) && !bootstrap->has_control && hm_feed_is_ahead(kept, place)) {
+    if (hm_trust_is_secure(node) && !node->borrowing.has_quorum && hm_feed_is_ahead(kept, place)) {
         return true;
     }
-    if (first && bootstrap->borrows && bootstrap->has_control) {
+    if (first && node->borrowing.records && node->borrowing.has_quorum) {
         return hm_feed_is_ahead(bootstrap->floor, place);
     }
     return hm_feed_is_ahead(ours, place) || hm_feed_is_ahead(bootstrap->floor, place) ||
-           (first && (is_left || (bootstrap->behind && !bootstrap->has_control &&
+           (first && (is_left || (bootstrap->behind && !node->borrowing.has_quorum &&
                                   !hm_feed_is_ahead(place, ours))));
 }
 
@@ -343,9 +343,9 @@ static void end_bootstrap(struct hm_node *node)
 static void find_control(struct hm_node *node, const struct hm_records_page *page)
 {
     struct hm_bootstrap *bootstrap = node->bootstrap;
-    bootstrap->has_control = true;
+    node->borrowing.has_quorum = true;
     bootstrap->floor = page->state_place;
-    if (bootstrap->borrows) {
+    if (node->borrowing.records) {
         hm_act_log(node, HM_LOG_INFO, "a control node answers again",
                    "next=\"takes the records from there\"");
         hm_bootstrap_start(node, false);
@@ -360,7 +360,8 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     bool is_borrowed = hm_trust_is_secure(node) && !hm_trust_is_control(node, &node->signer);
     bool is_late = page->call >= bootstrap->first_call && page->call < bootstrap->call;
     if (page->call == LOOK_CALL) {
-        if (!is_borrowed && page->status == HM_OK && !bootstrap->has_control && !node->is_control) {
+        if (!is_borrowed && page->status == HM_OK && !node->borrowing.has_quorum &&
+            !node->is_control) {
             find_control(node, page);
         }
         return;
@@ -372,7 +373,7 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     }
     /* A control node without a quorum may be far behind, so the consumers are asked before it. */
     bool is_early =
-        needs_control(node) && !bootstrap->has_control && node->now >= node->strict_until;
+        needs_control(node) && !node->borrowing.has_quorum && node->now >= node->strict_until;
     struct hm_place kept = {node->view->state_epoch, node->view->state_position};
     if (page->status == HM_OK && hm_trust_is_secure(node) && !needs_control(node) &&
         node->state_as_of_ms && !bootstrap->loads && bootstrap->tries > KEPT_TRIES &&
@@ -392,7 +393,7 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     if (bootstrap->after_scope.size == 0) {
         take_first_page(node, page);
     }
-    bootstrap->borrows |= is_borrowed;
+    node->borrowing.records |= is_borrowed;
     bootstrap->doubts_catalog |= is_borrowed;
     for (uint32_t i = 0; i < page->records_count; i++) {
         hm_records_load(&bootstrap->loaded.records, &page->records[i]);
@@ -409,7 +410,7 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
         hm_catalog_spare(node->catalog, node->now + SPARED_MS);
     }
     take_last_page(node);
-    if (node->catalog && bootstrap->doubts_catalog && !bootstrap->borrows) {
+    if (node->catalog && bootstrap->doubts_catalog && !node->borrowing.records) {
         bootstrap->doubts_catalog = false;
         hm_catalog_drop(node->catalog, true);
     }

@@ -9,11 +9,10 @@
  * config. */
 struct hm_bootstrap {
     bool done;
-    /* The next four are for a secure cluster. */
-    bool borrows;     /* another consumer gave a page of the records that are served or loaded */
-    bool has_control; /* a control node with a quorum has answered since this start, */
-    struct hm_place floor; /* at this place; zero after the next first page */
-    hm_ms look_at;         /* when such a one is asked for next */
+    /* In a secure cluster: the place of the first control node with a quorum that has answered;
+     * zero after the next first page. */
+    struct hm_place floor;
+    hm_ms look_at; /* when such a one is asked for next */
     /* The catalog may have configs of borrowed records or false events, with versions that hide the
      * true ones. They are dropped when a control node has given the records. */
     bool doubts_catalog;
@@ -41,7 +40,7 @@ bool hm_bootstrap_knows_state(const struct hm_node *node);
 /* Is the cluster secure, and are members or records of this node those of another consumer? */
 static inline bool hm_bootstrap_borrows(const struct hm_node *node)
 {
-    return hm_trust_is_secure(node) && (node->borrows_members || node->bootstrap->borrows);
+    return hm_trust_is_secure(node) && (node->borrowing.members || node->borrowing.records);
 }
 
 /* In a secure cluster: has a control node given this node its members and records? */

@@ -85,7 +85,7 @@ static void notice_revocation(struct hm_node *node)
         checks->renew_at = node->now + SETTLE_MS;
     }
     checks->exposure = exposure;
-    checks->knows_exposure = node->bootstrap->done && !node->stale && !node->bootstrap->borrows;
+    checks->knows_exposure = node->bootstrap->done && !node->stale && !node->borrowing.records;
 }
 
 /* Renews members and records alike: a feed that has begun anew lately holds no event that could

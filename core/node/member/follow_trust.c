@@ -112,12 +112,12 @@ void hm_follow_trust_on_list(struct hm_node *node, const struct hm_peer *from,
  * has borrowed. So it starts again. */
 static void hear_control(struct hm_node *node, const struct hm_joined *digest)
 {
-    node->trust->was_let_in |= digest->status == HM_OK && digest->whole;
-    node->trust->is_kept_out = hm_joining_obstacle_of(digest->status) != NULL;
+    node->borrowing.was_let_in |= digest->status == HM_OK && digest->whole;
+    node->borrowing.is_kept_out = hm_joining_obstacle_of(digest->status) != NULL;
     bool is_astray = digest->status == HM_OK && digest->generation != node->generation &&
                      digest->generation >> 32 <= node->generation >> 32 &&
                      digest->members_place.epoch >= node->trust->date.epoch;
-    if ((node->trust->is_kept_out || is_astray) && hm_bootstrap_borrows(node) &&
+    if ((node->borrowing.is_kept_out || is_astray) && hm_bootstrap_borrows(node) &&
         node->phase < HM_PHASE_STOPPING) {
         hm_act_log(node, HM_LOG_WARN,
                    is_astray ? "borrowed a false generation" : "refused by a control node",
@@ -152,7 +152,7 @@ bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_peer *fr
         digest->generation == node->generation ||
         (!node->generation && epoch > HM_EPOCH_FIRST && epoch <= node->trust->date.epoch);
     bool takes = sender && !node->is_revoked && hm_joining_is_unanswered(node) &&
-                 !node->trust->is_kept_out && digest->cluster == node->cluster && is_same;
+                 !node->borrowing.is_kept_out && digest->cluster == node->cluster && is_same;
     node->trust->is_confirmed = node->trust->is_confirmed && !takes;
     return takes;
 }

@@ -501,7 +501,7 @@ void hm_joining_adopt(struct hm_node *node, const struct hm_joined *digest)
     hm_generation_take(node, digest->generation);
     /* Control nodes learn the members from the log. Those that a control node of a secure cluster
      * has told do not give way to those of another node. */
-    if (!node->is_control && (digest->whole || !node->trust->was_let_in)) {
+    if (!node->is_control && (digest->whole || !node->borrowing.was_let_in)) {
         hm_known_members_take_digest(node, digest);
     }
     hm_data_keep_identity(node);

@@ -10,6 +10,7 @@
 #include "core/engine/swim.h"
 #include "core/log/logs.h"
 #include "core/node/shared/act_queue.h"
+#include "core/node/shared/borrowing.h"
 #include "core/node/shared/callbacks.h"
 #include "core/node/shared/data_directory.h"
 #include "core/node/shared/generation.h"
@@ -100,7 +101,7 @@ struct hm_node {
     struct hm_slice slice;
     struct hm_swim swim;
     uint64_t state_as_of_ms; /* Unix time of the copy from the disk that is served; 0: none is */
-    bool borrows_members;    /* its last digest was not that of a control node */
+    struct hm_borrowing borrowing;
     /* It was told false events of members: see hm_permissions_tells_members. */
     hm_ms doubts_until;
     /* Its copy of the state had false events, or may have: until then only control nodes tell it

@@ -21,8 +21,6 @@ struct hm_trust {
     /* A secure cluster has refused this node, which has no list yet. It asks no stranger then: it
      * would believe the first who lets it in. */
     bool was_refused;
-    bool was_let_in;   /* a trusted control node has let this node in since its start */
-    bool is_kept_out;  /* the last trusted control node that answered has refused it */
     bool is_outdated;  /* this control node has applied events that may change the list */
     bool is_confirmed; /* a control node has let this node in since it made the list itself */
     /* The configuration has role control, and the list does not allow it: the node works without it
@@ -59,7 +57,7 @@ static inline bool hm_trust_is_secure(const struct hm_node *node)
  */
 static inline bool hm_trust_borrows_members(const struct hm_node *node)
 {
-    return hm_trust_is_secure(node) && node->borrows_members;
+    return hm_trust_is_secure(node) && node->borrowing.members;
 }
 /* The entry of the list with this node id, or with this key; NULL: there is none. */
 const struct hm_node_with_key *hm_trust_find_id(const struct hm_node *node, const struct hm_id *id);
