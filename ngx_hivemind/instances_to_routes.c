@@ -173,7 +173,7 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
                  : instance->suspect || !instance->healthy ? HM_TABLE_SUSPECT
                                                            : HM_TABLE_PASSING,
         .removed = instance->host->braked,
-        .failing = !instance->healthy && instance->service->health != HM_HEALTH_UNKNOWN,
+        .failing = !instance->healthy,
         .unseen = instance->service->health == HM_HEALTH_UNKNOWN,
         .host = instance->host->name,
     };
@@ -189,13 +189,13 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
         service->name = instance->service->name;
     }
     hm_draft_add(&service->draft, &endpoint);
-    hm_rules_draft_add(&service->rules, instance->service);
+    hm_rules_draft_add(&service->rules, instance->service, instance->served);
     add_site_rules(service, instance->service);
 }
 
 static void add_rules(void *context, const struct hm_catalog_instance *instance)
 {
-    hm_rules_draft_add(context, instance->service);
+    hm_rules_draft_add(context, instance->service, instance->served);
 }
 
 /* A site whose last instance is gone keeps the rules that it had `before`, which may be newer than

@@ -285,7 +285,7 @@ void ngx_hivemind_look_after(struct ngx_hivemind_peer *peer, bool is_connected, 
         return;
     }
     if (peer->conf->closes && is_taken_out(peer)) {
-        ngx_log_error(NGX_LOG_WARN, peer->pool->log, 0,
+        ngx_log_error(NGX_LOG_ERR, peer->pool->log, 0,
                       "hivemind: the cluster has taken %V out of service \"%s\": close=failing "
                       "ends the connection",
                       peer->pc->name, peer->target.service.text);

@@ -129,8 +129,7 @@ static ngx_int_t redirect(ngx_http_request_t *r, struct hm_bytes target)
     const char *host = r->headers_in.host ? (char *)r->headers_in.host->value.data : "";
     const char *port = host + strcspn(host, ":");
     size_t port_size = *port ? 1 + strspn(port + 1, "0123456789") : 0;
-    bool is_tls =
-        r->http_connection->ssl || ngx_http_hivemind_has_header(r, "x-forwarded-proto", "https");
+    bool is_tls = ngx_http_hivemind_is_https(r);
     u_char *url =
         ngx_pnalloc(r->pool, sizeof "https://" + target.size + port_size + r->unparsed_uri.len);
     if (url == NULL) {

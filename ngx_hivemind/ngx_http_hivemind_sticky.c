@@ -46,6 +46,6 @@ ngx_table_elt_t *ngx_http_hivemind_write_cookie(ngx_http_request_t *r,
         return NULL;
     }
     ngx_sprintf(text, "%s=%016uxL; Path=/; HttpOnly; SameSite=Lax%s%Z", sticky->name, cookie,
-                r->connection->ssl ? "; Secure" : "");
+                ngx_http_hivemind_is_https(r) ? "; Secure" : "");
     return ngx_http_hivemind_add_header(r, "Set-Cookie", (char *)text);
 }

@@ -45,7 +45,8 @@ void hm_rules_add_lists(struct hm_buf *text, struct hm_bytes rules)
     }
 }
 
-void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance)
+void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance,
+                        bool gets_requests)
 {
     const struct hm_domain *first = instance->vhosts;
     const struct hm_domain *claim =
@@ -64,8 +65,9 @@ void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *i
     if (claim == first || !hm_tags_redirect(instance->tags, instance->tags_count, draft->site) ||
         !hm_name_is_domain(first->name)) {
         draft->is_served = true;
-    } else if (draft->target.size == 0) {
+    } else if (draft->target.size == 0 || (gets_requests && !draft->target_works)) {
         draft->target = first->name;
+        draft->target_works = gets_requests;
     }
 }
 

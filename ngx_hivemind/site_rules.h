@@ -19,11 +19,13 @@ struct hm_rules_draft {
     bool is_opened;         /* such a tag is only=anybody */
     bool is_served;         /* an instance has it as a site of its own, so it leads nowhere else */
     struct hm_bytes target; /* where the first instance that redirects it leads; borrowed */
+    bool target_works;      /* that instance gets requests; such a one comes before all others */
     uint64_t history;       /* hash of the history of the records, which changes at a recovery */
     struct hm_buf text;
 };
 
-void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance);
+void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *instance,
+                        bool gets_requests);
 /* Adds a line only= to the text of a draft, unless that has the same one. */
 void hm_rules_add_networks(struct hm_buf *text, struct hm_bytes list);
 /* The same for each such line of a route's rules. */

@@ -248,6 +248,12 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
     if (own->takes && own->announce.vhosts_count == 0) {
         argp_error(state, "--take needs --vhost: the virtual hosts to take over");
     }
+    if (own->announce.port == 0 &&
+        (own->announce.tags_count || own->announce.weight || own->announce.ttl_s || own->command)) {
+        argp_error(state,
+                   "PORT 0 only takes the names of --vhost over, and announces nothing: give "
+                   "the other options, as --inside, where the service is announced");
+    }
     struct hm_addr address = hm_tags_address(own->tags, own->announce.tags_count);
     if (own->command && (own->announce.ttl_s || !hm_addr_is_none(&address))) {
         argp_error(state, "--ttl and --address are not for a service with a check command");

@@ -76,28 +76,61 @@ static bool is_drained(const struct hm_instance_view *instance)
     return hm_bytes_begin(instance->reason, hm_bytes_of_text("draining"));
 }
 
-/* Names the services of which no instance is left after a drain. */
+/* Has the instance the visitors of this site? Any has those of the empty one. */
+static bool gets_site(const struct hm_instance_view *instance, struct hm_bytes site)
+{
+    return site.size == 0 || instance->vhosts_count == 0 ||
+           HM_FIND(instance->vhosts, instance->vhosts_count, one, hm_bytes_equal(one->name, site));
+}
+
+/* Does another instance of the same service get requests for the site? */
+static bool is_replaced(const struct hm_instances_reply *all,
+                        const struct hm_instance_view *drained, struct hm_bytes site)
+{
+    return HM_FIND(
+        all->instances, all->instances_count, one,
+        one->served && hm_name_equal(&one->service, &drained->service) && gets_site(one, site) &&
+            !(hm_name_equal(&one->host, &drained->host) && one->addr.port == drained->addr.port));
+}
+
+/* Names the services and sites of this host of which no instance is left after a drain. */
 static void warn_of_last(struct hm_given *given, const struct hm_name *service)
 {
-    struct hm_message reply = {0};
-    const struct hm_message query = HM_MSG(instances_query, .service = *service);
-    const struct hm_instances_reply *all = &reply.instances_reply;
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message of_host = {0}, of_all = {0};
+    const struct hm_instances_reply *own = &of_host.instances_reply, *all = &of_all.instances_reply;
+    struct hm_message query = HM_MSG(instances_query, .service = *service, .own = true);
+    enum hm_status status = HM_OK;
     for (int tries = 0; /* the node that answers may hear of the drain a moment later */
-         tries < TRIES && !HM_FIND(all->instances, all->instances_count, one, is_drained(one));
+         tries < TRIES && status == HM_OK &&
+         !HM_FIND(own->instances, own->instances_count, one, is_drained(one));
          tries++) {
         (void)poll(NULL, 0, tries * TRY_MS);
-        if (hm_control_ask(&given->client.control, &query, given->options.timeout_ms,
-                           HM_MSG_instances_reply, &given->client.arena, &reply) != HM_OK) {
-            return;
-        }
+        status = hm_control_ask(&given->client.control, &query, given->options.timeout_ms,
+                                HM_MSG_instances_reply, &arena, &of_host);
     }
-    HM_EACH(all->instances, all->instances_count, one) {
-        if (is_drained(one) &&
-            !HM_FIND(all->instances, all->instances_count, other,
-                     hm_name_equal(&other->service, &one->service) &&
-                         (other->served || (is_drained(other) && other < one)))) {
+    query.instances_query.own = false;
+    if (status != HM_OK ||
+        hm_control_ask(&given->client.control, &query, given->options.timeout_ms,
+                       HM_MSG_instances_reply, &given->client.arena, &of_all) != HM_OK) {
+        return;
+    }
+    HM_EACH(own->instances, own->instances_count, one) {
+        const struct hm_domain *site =
+            HM_FIND(one->vhosts, one->vhosts_count, its, !is_replaced(all, one, its->name));
+        if (!is_drained(one) ||
+            HM_FIND(own->instances, (size_t)(one - own->instances), other,
+                    is_drained(other) && hm_name_equal(&other->service, &one->service) &&
+                        (!site || gets_site(other, site->name)))) {
+            continue;
+        }
+        if (!is_replaced(all, one, (struct hm_bytes){0})) {
             hm_complain("no instance of %s is left: until `hivemind undrain` %s", one->service.text,
                         one->vhosts_count ? "its sites answer 502" : "DNS has no address for it");
+        } else if (site) {
+            hm_complain(
+                "no instance of %s is left for %.*s: until `hivemind undrain` it answers 502",
+                one->service.text, HM_TEXT(site->name));
         }
     }
 }

@@ -5,6 +5,7 @@ import contextlib
 import os
 import pathlib
 import signal
+import socket
 import subprocess
 
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, main, until
@@ -177,6 +178,20 @@ def test_a_refusal_ends():
         assert "failing container shop-1" not in node.facts()
         said = node.ask("https list")
         assert "install nginx and" in said.stderr, said
+
+
+def test_a_check_has_a_port_of_the_container():
+    """As Patroni's does. A paused container fails, so that it keeps no sessions."""
+    port, inner, published = free_ports(3)
+    with machine() as (_, node, engine), socket.create_server(("0.0.0.0", published)):
+        engine.run("shop-1", port, {"hivemind": f"shop {port} --check tcp:{inner}"})
+        engine.containers["shop-1".ljust(64, "_")]["NetworkSettings"]["Ports"][f"{inner}/tcp"] = [{"HostIp": "", "HostPort": str(published)}]
+        engine.tell("update", "shop-1")
+        until("it is served", lambda: services(node) == {port: "served"})
+        engine.change("shop-1", "pause", Status="paused")
+        until("it fails", lambda: node.json("services", "shop")[0]["health"] == "failing")
+        engine.change("shop-1", "unpause", Status="running")
+        until("it is back", lambda: services(node) == {port: "served"} and node.json("services", "shop")[0]["health"] == "passing")
 
 
 def test_health_and_end():

@@ -202,6 +202,23 @@ def test_redirect():
         announce(two, "shop", shop, "--vhost", "new.example", "--redirect", SHOP)
         sites.answer(f"308 http://{WWW}/", "w.example")
 
+        # Of two targets the one of an instance that gets requests counts.
+        for host, name in (one, "blue.example"), (two, "green.example"):
+            announce(host, "turn", other, "--vhost", name, "--redirect", "t.example")
+        assert two.ask("drain", "shop").returncode == 0
+        for host, lost, name in (one, "blue.example", "green.example"), (two, "green.example", "blue.example"):
+            said = host.ask("drain", *["turn"] * (host is two)).stderr
+            assert f"no instance of turn is left for {lost}" in said and "of shop" not in said, said
+            sites.answer(f"308 http://{name}/", "t.example")
+            assert host.ask("undrain").returncode == 0
+
+        # The name of a service comes first in DNS.
+        clash = "t.example is a site of service turn, but DNS leads there to the instances of service t,"
+        assert clash in announce(two, "t", other)
+        assert clash in announce(one, "turn", other, "--vhost", "blue.example", "--redirect", "t.example")
+        for option in "--inside", "--public", "--redirect=t.example":
+            assert "PORT 0 only takes" in announce(sites.control, "turn", 0, "--vhost", "blue.example", "--take", option, code=2)
+
         # The last instance is gone, and nginx is reloaded.
         two.signal(signal.SIGKILL)
         until("the host is removed", lambda: "h1" not in sites.control.members(), 40)
@@ -559,6 +576,13 @@ def test_sessions():
         stay()
         undrained = sites.hosts[0].ask("undrain")
         assert undrained.returncode == 0, undrained
+        first.get(SHOP, X_Forwarded_Proto="https")
+        assert first.headers["Set-Cookie"].endswith("; Secure")
+
+        # A new version that never passes its check.
+        assert sites.hosts[0].ask("withdraw", "shop").returncode == 0
+        sites.hosts[0].ask("announce", "shop", ports[0], "--vhost", SHOP, "--check", f"tcp:{checks[0]}", "--timeout", "1s")
+        sites.answer("200 1", SHOP, Cookie=cookies["200 0"])
 
         def ask(door):
             with socket.create_connection(("127.0.0.1", door), DEADLINE_S) as session, contextlib.suppress(ConnectionError):
@@ -575,6 +599,7 @@ def test_sessions():
                     until("sessions go to the primary", lambda: {ask(door) for _ in range(10)} == {str(primary)}, 40)
                 assert [session.recv(1) for session in sessions] == [b""] * len(sessions), "those at the last one have ended"
                 sessions = [sites.enter_context(socket.create_connection(("127.0.0.1", door), DEADLINE_S)) for door in doors]
+        assert any("[error]" in line and "close=failing" in line for line in (first.dir / "log").read_text().splitlines())
 
 
 if __name__ == "__main__":

@@ -292,6 +292,10 @@ static enum hm_health find_fault(const struct hm_container *container,
         }
         return HM_HEALTH_CLOSED;
     }
+    if (strcmp(hm_json_text_at(state, "Status"), "paused") == 0) {
+        hm_buf_append_text(why, "it is paused"); /* or it would keep its sessions, as in a drain */
+        return HM_HEALTH_FAILING;
+    }
     bool is_known =
         strcmp(status, "healthy") == 0 || /* or the node makes the check */
         HM_FIND(announce->tags + 1, announce->tags_count - 1, tag,
@@ -312,6 +316,37 @@ static enum hm_health find_fault(const struct hm_container *container,
     }
     hm_buf_printf(why, "%s%s%.*s", status, line.size ? ": " : "", HM_TEXT(line));
     return HM_HEALTH_FAILING;
+}
+
+/* Gives the service the tags of its label. The port of a check is one in the container, too, and
+ * becomes the published one; another one is the machine's. */
+static void put_tags(const struct hm_container *container, const struct hm_container_label *label,
+                     struct hm_arena *arena, struct hm_service *service)
+{
+    const struct hm_announce *announce = &label->announce;
+    const json_t *ports =
+        json_object_get(json_object_get(container->network, "NetworkSettings"), "Ports");
+    char text[HM_TAG_BYTES_MAX + 1];
+    service->tags = hm_arena_alloc(arena, HM_TAGS_MAX, sizeof *service->tags);
+    for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, text);) {
+        HM_LOCAL(hm_buf, tag);
+        struct hm_check_tag check;
+        if (!label->address && strncmp(text, HM_CHECK_TAG, strlen(HM_CHECK_TAG)) == 0 &&
+            hm_check_tag_read(text + strlen(HM_CHECK_TAG), &check) && check.port) {
+            char key[sizeof "4294967295/tcp"];
+            snprintf(key, sizeof key, "%u/tcp", check.port);
+            uint16_t published = (uint16_t)atoi(
+                hm_json_text_at(json_array_get(json_object_get(ports, key), 0), "HostPort"));
+            check.port = published ? published : check.port;
+            hm_check_tag_write(&check, &tag);
+        }
+        if (!hm_tags_add(service->tags, &service->tags_count,
+                         tag.size ? hm_buf_text(&tag) : text)) {
+            service->tags = announce->tags; /* the longer port has made them too many */
+            service->tags_count = announce->tags_count;
+            return;
+        }
+    }
 }
 
 bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
@@ -351,13 +386,12 @@ bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
             item->service = (struct hm_service){
                 .name = announce->service,
                 .weight = announce->weight ? announce->weight : HM_SHOW_WEIGHT_UNIT,
-                .tags = announce->tags,
-                .tags_count = announce->tags_count,
                 .vhosts = announce->vhosts,
                 .vhosts_count = announce->vhosts_count,
                 .health = (uint8_t)health,
                 .draining = now < container->stops_until || strcmp(state, "paused") == 0 ||
                             strcmp(container->listed, "stopping") == 0};
+            put_tags(container, label, arena, &item->service);
         }
         list->services_count++;
     }

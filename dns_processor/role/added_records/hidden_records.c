@@ -112,6 +112,33 @@ static void warn_of_name(struct hm_dns *dns, const char *zone, struct hm_bytes w
     }
 }
 
+static void note_instance(void *context, const struct hm_module_instance *)
+{
+    *(bool *)context = true;
+}
+
+/* The name of a service comes before the same one as another service's virtual host. */
+static void warn_of_clash(const struct hm_dns *dns, const char *zone, struct hm_bytes within,
+                          struct hm_buf *out)
+{
+    HM_LOCAL(hm_buf, vhost);
+    struct hm_name service, owner;
+    bool is_service = false;
+    hm_buf_printf(&vhost, "%.*s.%s", HM_TEXT(within), zone);
+    if (hm_name_set(&service, (const char *)within.data, within.size) &&
+        hm_module_vhost(dns->ctx, hm_buf_view(&vhost), &owner) &&
+        !hm_name_equal_nocase(&owner, &service)) {
+        hm_module_instances(dns->ctx, &service, note_instance, &is_service);
+    }
+    if (is_service) {
+        hm_buf_printf(
+            out,
+            "%.*s is a site of service %s, but DNS leads there to the instances of service "
+            "%s, and not to nginx: announce %s by another name\n",
+            HM_TEXT(vhost), owner.text, service.text, service.text);
+    }
+}
+
 /* A virtual host in a zone that is taken from other servers is found if these have its name. */
 static void warn_of_copy(const struct hm_dns *dns, const struct hm_dns_named *zone,
                          struct hm_bytes vhost, struct hm_buf *out)
@@ -161,6 +188,7 @@ static bool answer_announced(struct hm_dns *dns, const struct hm_question *quest
             struct hm_bytes within = is_service ? name : name_within(name, zone);
             if (within.size && within.size < HM_DNS_NAME_TEXT_BYTES) {
                 warn_of_name(dns, zone, within, &lines);
+                warn_of_clash(dns, zone, within, &lines);
             }
             if (within.size && !is_service) {
                 warn_of_copy(dns, &dns->zones.items[i], name, &lines);
