@@ -1,7 +1,8 @@
 #include "core/engine/lite_keepalive.h"
 
+#include "core/wire/host_config.h"
+
 #define LEASE_MS_MIN 1000u
-#define LEASE_MS_MAX (24u * 3600u * 1000u)
 
 static bool is_vhost(struct hm_bytes name)
 {
@@ -34,7 +35,7 @@ const char *hm_lite_keepalive_read(const struct hm_keepalive *alive, const struc
     const char *problem = NULL;
     if (!hm_name_is_label(&alive->name)) {
         problem = "a host is named by a DNS label";
-    } else if (alive->lease_ms < LEASE_MS_MIN || alive->lease_ms > LEASE_MS_MAX) {
+    } else if (alive->lease_ms < LEASE_MS_MIN || alive->lease_ms > HM_LEASE_MS_MAX) {
         problem = "a lease lasts from 1 s to 24 h";
     } else if ((alive->version.seq & 1) || alive->version.boot == 0) {
         problem = "the version of a living host is even";

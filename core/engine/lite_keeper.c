@@ -623,7 +623,9 @@ enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
     /* A device whose address has changed repeats what it was told at the old one, by its keeper.
      * Others wait for the end of its lease: each host has the key, and can learn its id. */
     struct hm_addr at = address_of(keeper, entry);
-    bool is_elsewhere = !hm_addr_is_none(&at) && !hm_addr_same_ip(&at, &from->addr);
+    /* The address of an adopted lease is the word of another keeper; a signature outweighs it. */
+    bool is_hearsay = entry && entry->lease && !entry->lease->call && hm_lite_id_has_key(&from->id);
+    bool is_elsewhere = !hm_addr_is_none(&at) && !hm_addr_same_ip(&at, &from->addr) && !is_hearsay;
     bool has_moved = is_elsewhere && alive->challenge == challenge_of(keeper, &from->id, &at);
     char reason[128];
     if (problem) {
@@ -671,7 +673,9 @@ void hm_lite_keeper_recorded(struct hm_lite_keeper *keeper, hm_ms now, const str
     struct hm_lease *lease = entry->lease;
     entry->recorded = true;
     entry->record = *lite;
-    if (lease && hm_id_equal(&lite->keeper, &keeper->self)) {
+    if (lease && lease->is_borrowed && !lease->call && !is_end(&lease->version)) {
+        free_lease(keeper, entry); /* it is adopted anew */
+    } else if (lease && hm_id_equal(&lite->keeper, &keeper->self)) {
         bool news = hm_version_is_newer(version, &lease->committed);
         lease->committed = hm_version_newer(&lease->committed, version);
         if (news && !is_end(&lease->version)) {
@@ -762,10 +766,11 @@ void hm_lite_keeper_adopt(struct hm_lite_keeper *keeper, hm_ms now,
     lease->config = hm_bytes_copy(state->config);
     lease->expires_at = now + lease->lite.lease_ms;
     set_due(keeper, lease->expires_at);
-    if (hm_id_equal(&entry->record.keeper, &keeper->self)) {
+    lease->is_borrowed = committed == NULL;
+    if (committed && hm_id_equal(&entry->record.keeper, &keeper->self)) {
         lease->committed = *committed;
     }
-    if (hm_version_is_newer(&lease->version, &lease->committed)) {
+    if (committed && hm_version_is_newer(&lease->version, &lease->committed)) {
         submit_at(keeper, lease, now);
     }
     check_entries(keeper, now);

@@ -52,6 +52,7 @@ struct hm_lease {
                                     with this number or a lower one was repeated by the network, and
                                     prolongs nothing */
     hm_ms expires_at;            /* end of the lease while the lite host is alive */
+    bool is_borrowed;            /* it was adopted from records that may be false */
     bool withdrawn;              /* the lite host has ended the lease itself */
     bool held;                   /* too many leases ended together: the end is pushed later */
     hm_ms push_at;               /* when its end is pushed, unless the log answers before; HM_NEVER:
@@ -134,7 +135,8 @@ void hm_lite_keeper_gone(struct hm_lite_keeper *keeper, hm_ms now, const struct 
 void hm_lite_keeper_pushed(struct hm_lite_keeper *keeper, hm_ms now,
                            const struct hm_host_state *state);
 /* After HM_KEEPER_ADOPT: takes over a lease that nobody keeps. `state`: the highest version that is
- * known; `committed`: that of the log. Copied. */
+ * known; `committed`: that of the log; NULL: the records are borrowed, so nothing of them is
+ * submitted. Copied. */
 void hm_lite_keeper_adopt(struct hm_lite_keeper *keeper, hm_ms now,
                           const struct hm_host_state *state, const struct hm_version *committed);
 /* The log has answered the request for this version. */

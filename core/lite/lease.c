@@ -254,6 +254,9 @@ static enum lite_news take_refusal(struct lite_lease *lease, hm_ms now,
     lease->refused_wait_ms = hm_min(wait, most);
     lease->next_at = now + lease->refused_wait_ms;
     lease->kept = false;
+    if (kept->status == HM_BAD_ARGUMENT) {
+        lease->version.seq = 2; /* a false answer may have raised it beyond what the log takes */
+    }
     if (kept->status == HM_WRONG_CLUSTER && (!lease->answered_at || is_lost(lease, now))) {
         lease->cluster = 0; /* its own is gone, as when `control found` has made a new one */
     }

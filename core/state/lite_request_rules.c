@@ -68,6 +68,19 @@ static bool is_taken(const struct hm_state *state, const struct hm_lite *asker,
     return out->status != HM_OK;
 }
 
+/* In a secure cluster: would a false request outlast the next keepalive of the true device by more
+ * than a lease, or keep a node out that is away? */
+static bool is_beyond_limits(const struct hm_state *state, const struct hm_request_keep *request)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    struct hm_id key = hm_permits_key_of(&state->view, &request->lite.id);
+    return hm_state_is_secure(state) &&
+           (request->lite.lease_ms > HM_LEASE_MS_MAX ||
+            !hm_version_can_rise(&request->state.version, state->time_ms) ||
+            hm_permits_find(&state->view, "key", &key, &arena, &permit));
+}
+
 void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *request,
                     struct hm_outcome *out)
 {
@@ -88,6 +101,9 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
                !hm_id_equal(&asker->id, &request->state.host) || hm_addr_is_none(&asker->addr)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT,
                         "a lite host needs an id, an address, and a DNS label as name");
+    } else if (is_beyond_limits(state, request)) {
+        hm_state_refuse(out, HM_BAD_ARGUMENT,
+                        "its lease or its version is too high, or its id is that of a node");
     } else if (is_taken(state, asker, &known, have_known, out) ||
                hm_state_refuses_lite(state, asker, out)) {
         /* The reason is in `out` already. */

@@ -5,6 +5,7 @@
  * first hosts, which failed before there were three, are brought back. All that is kept is a
  * record, so snapshots have it. */
 #include "core/base/memory.h"
+#include "core/state/permits.h"
 #include "core/state/state_internal.h"
 
 #define WINDOW_MS    10000u
@@ -227,7 +228,7 @@ static void bring_back(struct hm_state *state, const struct hm_shares *shares, u
         struct hm_fallen_host host;
         const struct hm_id *id = &state->fallen[i].id;
         if (hm_shares_read_fallen(&state->fallen[i], &arena, &host) &&
-            is_gone(state, id, &host.name) &&
+            is_gone(state, id, &host.name) && !hm_permits_is_revoked(&state->view, id) &&
             hm_shares_are_lost(shares, host.state.config, LOST_PERCENT)) {
             bring_one_back(state, id, &host, until_ms, out);
         }
@@ -307,6 +308,17 @@ void hm_decide_release(struct hm_state *state, const struct hm_request_release *
         }
     }
     hm_state_end_reserved(state, until_ms, out);
+}
+
+void hm_state_release_revoked(struct hm_state *state, struct hm_outcome *out)
+{
+    struct hm_id host = {{0}};
+    struct hm_braked braked;
+    while (out->events < FAIL_EVENTS_MAX && hm_view_next_braked(&state->view, &host, &braked)) {
+        if (hm_permits_is_revoked(&state->view, &host)) {
+            release(state, &host, &braked.name, out);
+        }
+    }
 }
 
 void hm_state_unbrake(struct hm_state *state, const struct hm_member *member,

@@ -254,6 +254,7 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
         hm_permits_put(state, "key", &key->id, &key->permit, out);
     }
     remove_members(state, machine, text, out);
+    hm_state_release_revoked(state, out);
     hm_buf_append_text(
         text, HM_SUM(machine->keys, machine->count, key, hm_permits_end_tokens(state, key->id, out))
                   ? "The join tokens that it made have ended\n"

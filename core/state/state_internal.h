@@ -185,6 +185,8 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum
  * another member of its name is removed. */
 void hm_state_unbrake(struct hm_state *state, const struct hm_member *member,
                       struct hm_outcome *out);
+/* Removes what the removal brake keeps of hosts whose keys are revoked. */
+void hm_state_release_revoked(struct hm_state *state, struct hm_outcome *out);
 /* The lease of a lite host has expired. True: the removal brake keeps it for brake_ms, as suspect
  * (0: it never does), and brings back those that expired shortly before. */
 bool hm_state_brake_lapse(struct hm_state *state, const struct hm_lite *lite, uint32_t brake_ms,

@@ -22,6 +22,16 @@ static inline struct hm_version hm_version_newer(const struct hm_version *a,
     return hm_version_is_newer(b, a) ? *b : *a;
 }
 
+/* The longest lease of a lite host. */
+#define HM_LEASE_MS_MAX (24u * 3600u * 1000u)
+
+/* Can a lite host go on from this version? It replaces a false config by a higher seq, so the limit
+ * of that has to rise with the time. */
+static inline bool hm_version_can_rise(const struct hm_version *version, uint64_t unix_ms)
+{
+    return version->seq <= unix_ms + UINT32_MAX;
+}
+
 /* Writes the virtual hosts of an encoded config, each once with its service, at most `most`;
  * returns how many. The list is in `arena`, its texts point into `config`. 0: there are none, or it
  * is no config. */

@@ -197,10 +197,8 @@ static inline void revoke_node(struct cluster *cluster, size_t number)
     run_for(cluster, 100);
 }
 
-static inline void begin(struct cluster *cluster)
+static inline void make_secure(struct cluster *cluster)
 {
-    *cluster = (struct cluster){.has_keys = true, .as_owner = true};
-    start_seven(cluster);
     command(cluster, HM_KEYS_SECURE, "", NULL);
     expect_answer(cluster, HM_BUSY, "asked for their keys");
     run_for(cluster, 100);
@@ -210,6 +208,13 @@ static inline void begin(struct cluster *cluster)
     for (size_t i = 0; i < cluster->count; i++) {
         assert_true(hm_trust_is_secure(cluster->nodes[i]));
     }
+}
+
+static inline void begin(struct cluster *cluster)
+{
+    *cluster = (struct cluster){.has_keys = true, .as_owner = true};
+    start_seven(cluster);
+    make_secure(cluster);
     assert_int_equal(members(cluster, leader_of(cluster)), 7);
 }
 

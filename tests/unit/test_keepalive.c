@@ -334,6 +334,43 @@ TEST(test_a_recorded_keepalive_moves_no_device)
     end_signing(&host);
 }
 
+/* Has the keeper adopt the device at a false address. Returns how many requests it submits. */
+static size_t adopt_falsely(struct signing *host, bool is_borrowed)
+{
+    struct hm_host_state state = {host->from.id, {1, 2}, hm_buf_view(&host->config)};
+    struct hm_lite lite = host->keeper.entries[0].record;
+    struct hm_effect effect;
+    size_t requests = 0;
+    lite.keeper = net_peer(1).id;
+    lite.addr.ip[3] = 66;
+    hm_lite_keeper_submitted(&host->keeper, 1, &lite.id, &state.version, HM_OK,
+                             (struct hm_bytes){0});
+    hm_lite_keeper_recorded(&host->keeper, 1, &lite, &state.version);
+    hm_lite_keeper_adopt(&host->keeper, 1, &state, is_borrowed ? NULL : &state.version);
+    assert_int_equal(host->keeper.entries[0].lease->lite.addr.ip[3], 66);
+    (void)challenge_of(&host->keeper);
+    hm_lite_keeper_tick(&host->keeper, 2);
+    while (hm_outbox_pop(&host->keeper.outbox, &effect)) {
+        requests += effect.kind == HM_EFFECT_APPLY;
+    }
+    return requests;
+}
+
+TEST(test_a_signed_keepalive_outweighs_an_adopted_lease_and_a_borrowed_one_is_not_committed)
+{
+    for (int is_borrowed = 0; is_borrowed < 2; is_borrowed++) {
+        struct signing host;
+        start_signing(&host);
+        hm_lite_keeper_tick(&host.keeper, 1);
+        assert_int_equal(adopt_falsely(&host, is_borrowed), !is_borrowed);
+        host.alive.keepalive.version.seq += 2;
+        sign_next(&host, &host.key);
+        assert_int_equal(say_signed(&host, 3), HM_OK);
+        assert_int_equal(host.keeper.entries[0].lease->lite.addr.ip[3], 7);
+        end_signing(&host);
+    }
+}
+
 TEST(test_a_flood_of_signatures_starves_no_device)
 {
     struct signing host;

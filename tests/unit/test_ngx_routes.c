@@ -144,7 +144,7 @@ TEST(states_follow_checks_and_drains, set_up, tear_down)
     add_host(fixture, 6, "closed", &web);
     service = follow(fixture, "shop.example");
     for (uint32_t i = 0; hm_route_endpoint(&service, i, &endpoint); i++) {
-        assert_int_equal(endpoint.failing, endpoint.addr.ip[3] == 3 || endpoint.addr.ip[3] == 6);
+        assert_int_equal(endpoint.failing, endpoint.addr.ip[3] >= 3 && endpoint.addr.ip[3] != 5);
         assert_int_equal(endpoint.weight, 10);
     }
 }

@@ -1,6 +1,7 @@
 /* In a secure cluster the pushed services of a member count by its signature. Whoever passes them
  * on cannot change them (docs/KEYS.md). */
 #include "core/node/consumer/first_copy.h"
+#include "core/node/shared/outgoing_requests.h"
 #include "tests/publish_config.h"
 #include "tests/unit/secure_world.h"
 
@@ -167,5 +168,95 @@ TEST(test_false_services_of_a_control_node_end_with_its_revocation)
     revoke_node(&cluster, lost);
     run_for(&cluster, 5000);
     assert_false(serves_last_config(&cluster, DNS, host));
+    finish(&cluster);
+}
+
+TEST(test_a_config_of_an_earlier_start_is_not_repeated)
+{
+    HM_LOCAL(hm_buf, config);
+    HM_LOCAL(hm_buf, bytes);
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_id id = id_of(&cluster, OTHER_DNS); /* it has no role host, and so no record */
+    struct hm_host_state old = last_config(id, NULL, &config);
+    old.version.boot = member_with(&cluster, id)->boot - 1;
+    pass_on(&cluster, hm_host_state_sign(key_of(&cluster, OTHER_DNS), &old, &bytes));
+    assert_null(hm_catalog_host(cluster.nodes[DNS]->catalog, &id));
+    finish(&cluster);
+}
+
+TEST(test_false_services_of_the_open_cluster_end_when_it_is_secure)
+{
+    HM_LOCAL(hm_buf, config);
+    struct cluster cluster = {.has_keys = true, .as_owner = true};
+    start_seven(&cluster);
+    struct hm_id host = id_of(&cluster, OTHER);
+    pass_on(&cluster, last_config(host, NULL, &config));
+    run_for(&cluster, 3000);
+    assert_true(serves_last_config(&cluster, OTHER_DNS, host));
+    make_secure(&cluster);
+    for (size_t i = DNS; i <= OTHER_DNS; i++) {
+        assert_false(serves_last_config(&cluster, i, host));
+        assert_int_equal(instances(&cluster, i, "web"), 2);
+    }
+    finish(&cluster);
+}
+
+/* Has the other DNS server ask to keep a device. True: the log has it so. */
+static bool keep_counts(struct cluster *cluster, struct hm_id id, uint32_t lease_ms, uint64_t seq)
+{
+    HM_LOCAL(hm_buf, config);
+    struct hm_lite lite = {id, hm_name_of("cam"), addr_of(OUTSIDE), id_of(cluster, OTHER_DNS),
+                           lease_ms};
+    hm_message_encode(&config, &HM_MSG(host_config, .addresses = &(struct hm_address){lite.addr},
+                                       .addresses_count = 1));
+    hm_outgoing_submit(cluster->nodes[OTHER_DNS],
+                       &HM_MSG(request_keep, lite, {id, {1, seq}, hm_buf_view(&config)}),
+                       HM_CALL_KEEP, 0, HM_NEVER);
+    drain(cluster, OTHER_DNS);
+    run_for(cluster, 200);
+    return hm_view_lite(view_of(cluster, 0), &lite.name, &lite);
+}
+
+TEST(test_a_false_device_has_limits)
+{
+    HM_LOCAL(hm_buf, config);
+    struct cluster cluster;
+    begin(&cluster);
+    command(&cluster, HM_KEYS_ALLOW, "", HM_ROLE_LITE);
+    expect_answer(&cluster, HM_OK, "");
+    struct hm_id id = stranger(1).id, away = id_of(&cluster, OTHER);
+    cluster.dead[OTHER] = true;
+    run_for(&cluster, 10000);
+    assert_null(member_with(&cluster, away));
+    assert_false(keep_counts(&cluster, away, 60000, 2));
+    assert_false(keep_counts(&cluster, id, UINT32_MAX, 2));
+    assert_false(keep_counts(&cluster, id, 60000, UINT64_MAX - 1));
+    assert_true(keep_counts(&cluster, id, 60000, 2));
+    struct hm_host_state last = last_config(id, NULL, &config);
+    last.version.seq = UINT64_MAX - 1;
+    pass_on(&cluster, last);
+    assert_non_null(hm_catalog_host(cluster.nodes[DNS]->catalog, &id));
+    finish(&cluster);
+}
+
+/* One is revoked before the brake would bring it back, and one while the brake keeps it. */
+TEST(test_the_removal_brake_keeps_nothing_of_a_revoked_host)
+{
+    struct cluster cluster = {.has_keys = true, .as_owner = true};
+    start_seven(&cluster);
+    size_t third = start(&cluster, "third", &host_module, false);
+    run_for(&cluster, 3000);
+    make_secure(&cluster);
+    cluster.nodes[leader_of(&cluster)]->config.removal_brake_ms = 30000;
+    cluster.dead[HOST] = true;
+    run_for(&cluster, 4000);
+    revoke_node(&cluster, HOST);
+    cluster.dead[OTHER] = cluster.dead[third] = true;
+    run_for(&cluster, 5000);
+    assert_null(member_with(&cluster, id_of(&cluster, OTHER)));
+    assert_int_equal(instances(&cluster, DNS, "web"), 2);
+    revoke_node(&cluster, OTHER);
+    assert_int_equal(instances(&cluster, DNS, "web"), 1);
     finish(&cluster);
 }

@@ -502,7 +502,9 @@ static bool is_still_valid(const struct hm_catalog *catalog, const struct hm_cat
                hm_id_equal(&lite.id, &entry->host.id);
     }
     struct hm_id key = hm_permits_key_of(catalog->view, &entry->host.id);
-    return entry->held.signature.size && hm_id_equal(&entry->signer, &key);
+    const struct hm_member *member = hm_members_find(&catalog->view->members, &entry->host.id);
+    return entry->held.signature.size && hm_id_equal(&entry->signer, &key) &&
+           !(member && entry->host.version.boot < member->boot);
 }
 
 void hm_catalog_drop(struct hm_catalog *catalog, bool doubts)

@@ -36,6 +36,16 @@ void hm_bootstrap_reload_catalog(struct hm_node *node)
     hm_reconcile_admit(&node->reconcile, node->now, NULL);
 }
 
+void hm_bootstrap_doubt_catalog(struct hm_node *node)
+{
+    if (node->bootstrap->done && node->bootstrap->retry_at == HM_NEVER) {
+        hm_catalog_drop(node->catalog, true);
+        hm_bootstrap_reload_catalog(node);
+    } else {
+        node->bootstrap->doubts_catalog = true;
+    }
+}
+
 /* ---- bootstrap ---- */
 
 /* Nothing proves the pages of a consumer. So in a secure cluster they count only until a control

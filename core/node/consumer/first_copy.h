@@ -52,6 +52,9 @@ void hm_bootstrap_start(struct hm_node *node, bool behind);
 HM_MUST_USE enum hm_status hm_bootstrap_evolve(struct hm_node *node, const struct hm_event *event);
 /* Members or records were replaced as a whole: updates the catalog, which keeps what was pushed. */
 void hm_bootstrap_reload_catalog(struct hm_node *node);
+/* Drops the configs of members that are neither committed nor signed: now, or when the bootstrap
+ * that is under way has ended. */
+void hm_bootstrap_doubt_catalog(struct hm_node *node);
 /* Part of a page may have come from this host, which is asked for none meanwhile. */
 void hm_bootstrap_stream_moves(struct hm_node *node, const struct hm_addr *addr);
 void hm_bootstrap_on_pull(struct hm_node *node, const struct hm_request *request);

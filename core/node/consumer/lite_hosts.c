@@ -143,7 +143,8 @@ static void adopt(struct hm_node *node, const struct hm_id *id)
             state.config = hm_buf_view(&newest);
             state.version = host->version;
         }
-        hm_lite_keeper_adopt(&node->keeper, node->now, &state, &committed);
+        hm_lite_keeper_adopt(&node->keeper, node->now, &state,
+                             node->borrowing.records ? NULL : &committed);
     }
 }
 

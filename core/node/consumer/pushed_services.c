@@ -8,6 +8,13 @@
 #include "core/wire/host_config.h"
 #include "core/wire/signatures.h"
 
+#define COMMIT_MS 2000u /* a true config that was pushed is committed within this time */
+
+struct hm_pushed_services {
+    bool was_open; /* configs were taken while the cluster was open */
+    hm_ms drop_at; /* when these are dropped, as it is secure now; 0: never */
+};
+
 void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_peer *from,
                                   const struct hm_message *message)
 {
@@ -26,8 +33,10 @@ static void pump_reconcile(struct hm_node *node)
 }
 
 /* A version that is not newer changes no services. HM_DENIED: the host's key has not signed it, as
- * with a config that the sender has of the log. HM_BAD_BYTES: the signature is wrong. */
-static enum hm_status check_signature(const struct hm_node *node, const struct hm_host_state *state)
+ * with a config that the sender has of the log; or it is of an earlier start, and may be repeated
+ * by anybody. HM_BAD_BYTES: the signature is wrong. */
+static enum hm_status check_signature(const struct hm_node *node, const struct hm_member *member,
+                                      const struct hm_host_state *state)
 {
     struct hm_reconcile_host known;
     if (!hm_catalog_find_version(node->catalog, &state->host, &known) ||
@@ -35,7 +44,7 @@ static enum hm_status check_signature(const struct hm_node *node, const struct h
         return HM_OK;
     }
     struct hm_id signer = hm_signature_signer(state->config);
-    if (!hm_trust_is_key_of(node, &state->host, &signer)) {
+    if (state->version.boot < member->boot || !hm_trust_is_key_of(node, &state->host, &signer)) {
         return HM_DENIED;
     }
     return hm_host_state_is_signed(state) ? HM_OK : HM_BAD_BYTES;
@@ -46,12 +55,18 @@ static enum hm_status check_signature(const struct hm_node *node, const struct h
 static enum hm_status take_push(void *context, const struct hm_host_state *pushed)
 {
     struct hm_node *node = context;
+    const struct hm_member *member = hm_members_find(&node->view->members, &pushed->host);
     struct hm_host_state state = *pushed;
     enum hm_status status = HM_OK;
-    if (hm_trust_is_secure(node) && hm_members_find(&node->view->members, &state.host)) {
-        status = check_signature(node, &state);
+    if (hm_trust_is_secure(node) && member) {
+        status = check_signature(node, member, &state);
     } else {
         state.config = hm_signature_cut(state.config);
+    }
+    if (!hm_trust_is_secure(node)) {
+        node->pushed_services->was_open = true;
+    } else if (!member && !hm_version_can_rise(&state.version, node->now + node->wall_offset)) {
+        status = HM_DENIED;
     }
     status = status == HM_OK ? hm_catalog_push(node->catalog, &state) : status;
     node->dropped += status == HM_BAD_BYTES;
@@ -94,14 +109,26 @@ static void start_reconcile(struct hm_node *node)
                       hm_random_u64(&node->random));
 }
 
+static void notice_secure(struct hm_node *node)
+{
+    if (node->pushed_services->was_open && hm_trust_is_secure(node)) {
+        *node->pushed_services = (struct hm_pushed_services){.drop_at = node->now + COMMIT_MS};
+    }
+}
+
 static void tick_reconcile(struct hm_node *node)
 {
+    if (node->pushed_services->drop_at && node->now >= node->pushed_services->drop_at) {
+        node->pushed_services->drop_at = 0;
+        hm_bootstrap_doubt_catalog(node);
+    }
     hm_reconcile_tick(&node->reconcile, node->now);
 }
 
 static hm_ms reconcile_deadline(const struct hm_node *node)
 {
-    return hm_reconcile_deadline(&node->reconcile);
+    hm_ms drop_at = node->pushed_services->drop_at;
+    return hm_min(hm_reconcile_deadline(&node->reconcile), drop_at ? drop_at : HM_NEVER);
 }
 
 static void free_reconcile(struct hm_node *node)
@@ -109,11 +136,13 @@ static void free_reconcile(struct hm_node *node)
     hm_reconcile_fini(&node->reconcile);
 }
 
-const struct hm_part hm_part_reconcile = {
+const struct hm_part hm_part_pushed_services = {
+    .size = sizeof(struct hm_pushed_services),
     .start = start_reconcile,
     .phases = HM_IN_CLUSTER,
     .tick = tick_reconcile,
     .deadline = reconcile_deadline,
+    .settle = notice_secure,
     .pump = pump_reconcile,
     .fini = free_reconcile,
 };

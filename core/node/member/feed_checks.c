@@ -96,9 +96,9 @@ static void begin_anew(struct hm_node *node, hm_ms strict_ms)
         *check = (struct feed_check){0};
     }
     node->strict_until = hm_max(node->strict_until, node->now + strict_ms);
-    node->bootstrap->doubts_catalog = true;
     hm_known_members_want_fresh(node, 0);
     hm_bootstrap_start(node, false);
+    hm_bootstrap_doubt_catalog(node);
 }
 
 static void tick_checks(struct hm_node *node)
