@@ -64,6 +64,7 @@ void hm_feed_fini(struct hm_feed *feed)
 
 static void forget_tries(struct hm_feed *feed)
 {
+    feed->rounds_in_vain = 0;
     for (size_t i = 0; i <= feed->count; i++) {
         feed->links[i].tried = false;
         feed->links[i].behind = false;
@@ -377,7 +378,9 @@ static void retry_links(struct hm_feed *feed, hm_ms now)
             return;
         }
     }
+    uint32_t rounds = feed->rounds_in_vain;
     forget_tries(feed);
+    feed->rounds_in_vain = rounds + 1;
     feed->pull_at = now + PULL_TIMEOUT_MS;
 }
 

@@ -68,7 +68,8 @@ struct hm_feed {
     uint32_t held_capacity; /* grows to ring_events */
     uint32_t early_count;
     bool started;
-    bool gave_up; /* HM_FEED_BEHIND was notified */
+    bool gave_up;            /* HM_FEED_BEHIND was notified */
+    uint32_t rounds_in_vain; /* so often in turn no neighbour that is ahead has answered a pull */
     struct hm_random random;
     struct hm_outbox outbox;
     struct hm_arena arena;

@@ -1,6 +1,7 @@
 /* In a secure cluster events count by the signature of a control node, and records by its stream.
  * Whoever passes them on cannot change them (docs/KEYS.md). */
 #include "core/node/consumer/first_copy.h"
+#include "core/node/member/known_members.h"
 #include "core/node/shared/generation.h"
 #include "core/node/shared/phase.h"
 #include "tests/unit/secure_world.h"
@@ -393,5 +394,21 @@ TEST(test_one_false_incarnation_takes_no_grace_away)
         assert_true(hm_swim_incarnation(&cluster.nodes[to]->swim, &victim->id) >> 32 <=
                     victim->incarnation >> 32);
     }
+    finish(&cluster);
+}
+
+/* It has missed its removal, and watches no control node that would refuse its probes. */
+TEST(test_a_host_whose_pulls_nobody_answers_asks_the_control_plane)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[OTHER];
+    assert_true(node->slices->fresh_at > cluster.now + 60000);
+    uint64_t call = node->slices->fresh_call;
+    say(&cluster, OTHER, stranger(1),
+        &HM_MSG(feed_news, HM_FEED_MEMBERS, {node->view->epoch, node->view->members_position + 1}));
+    run_for(&cluster, 15000);
+    assert_true(node->slices->fresh_call > call);
+    assert_int_equal(node->phase, HM_PHASE_MEMBER);
     finish(&cluster);
 }

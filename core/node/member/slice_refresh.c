@@ -18,6 +18,8 @@
 /* How long a node relies on the members that it knows, up to twice as long at random. A host may
  * have told false events, or all control nodes may have come back from older images. */
 #define RENEW_MS 600000u
+/* Neighbours answer no pull of a node that was put out. After some 10 s it renews the members. */
+#define ROUNDS_IN_VAIN 16u
 
 /* Asks a control node, or now and then an address under join:. While this node was cut off, the
  * control plane may have moved: then none of the known addresses answers, and names under join:
@@ -146,6 +148,10 @@ static void plan_renewal(struct hm_node *node)
         hm_known_members_want_fresh(node, 0);
     } else if (node->trust->is_confirmed || !hm_trust_is_secure(node)) {
         hm_known_members_want_fresh(node, RENEW_MS);
+    }
+    if (node->feeds[HM_FEED_MEMBERS].rounds_in_vain == ROUNDS_IN_VAIN &&
+        node->slices->fresh_can_wait && node->slices->fresh_at != HM_NEVER) {
+        node->slices->fresh_at = hm_min(node->slices->fresh_at, node->now + FRESH_AGAIN_MS);
     }
 }
 
