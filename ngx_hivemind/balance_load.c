@@ -223,7 +223,8 @@ uint64_t hm_balance_cookie(const struct hm_table_endpoint *endpoint)
 /* Chooses the endpoint that has the request's session, also while it drains or its host is
  * suspected. Failures of other requests count only if it took no connection: one broken page must
  * not end all sessions. Where no endpoint has the cookie's address, a passing one with its host and
- * port does. A suspect that fails its check, or that only the brake keeps, is a `last_resort`.
+ * port does. A suspect that fails its check, or that only the brake keeps, is a `last_resort`, as
+ * is one that has not passed its check yet.
  */
 static bool choose_by_cookie(struct choice *choice, bool last_resort)
 {
@@ -237,7 +238,8 @@ static bool choose_by_cookie(struct choice *choice, bool last_resort)
         if (is_exact || (difference >> 16 == 0 && endpoint.state == HM_TABLE_PASSING)) {
             choice->endpoint = endpoint;
             bool is_good = !endpoint.failing && !endpoint.removed;
-            found = (is_good || (last_resort && endpoint.state == HM_TABLE_SUSPECT)) &&
+            found = (is_good ||
+                     (last_resort && (endpoint.state == HM_TABLE_SUSPECT || endpoint.unseen))) &&
                     !is_out(choice, &endpoint);
         }
     }

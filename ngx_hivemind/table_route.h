@@ -24,7 +24,7 @@ struct hm_table_endpoint {
     uint32_t weight; /* 1 .. HM_TABLE_WEIGHT_MAX */
     enum hm_table_state state;
     bool removed;        /* its host failed, and is kept as suspect by the removal brake */
-    bool failing;        /* its check fails, or nothing listens on its port */
+    bool failing;        /* its check has not passed, or nothing listens on its port */
     bool unseen;         /* its host has not seen yet that it listens */
     struct hm_name host; /* the host that announced it */
     bool is_located;

@@ -4,6 +4,7 @@
 #include "core/cli/declared_services.h"
 #include "core/cli/print_serving_report.h"
 #include "core/show/question.h"
+#include "core/wire/tags.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -87,10 +88,11 @@ static bool gets_site(const struct hm_instance_view *instance, struct hm_bytes s
 static bool is_replaced(const struct hm_instances_reply *all,
                         const struct hm_instance_view *drained, struct hm_bytes site)
 {
-    return HM_FIND(
-        all->instances, all->instances_count, one,
-        one->served && hm_name_equal(&one->service, &drained->service) && gets_site(one, site) &&
-            !(hm_name_equal(&one->host, &drained->host) && one->addr.port == drained->addr.port));
+    return HM_FIND(all->instances, all->instances_count, one,
+                   one->served && hm_name_equal(&one->service, &drained->service) &&
+                       gets_site(one, site) &&
+                       !(hm_name_equal(&one->host, &drained->host) &&
+                         hm_addr_equal(&one->addr, &drained->addr)));
 }
 
 /* Names the services and sites of this host of which no instance is left after a drain. */
@@ -116,21 +118,19 @@ static void warn_of_last(struct hm_given *given, const struct hm_name *service)
         return;
     }
     HM_EACH(own->instances, own->instances_count, one) {
-        const struct hm_domain *site =
-            HM_FIND(one->vhosts, one->vhosts_count, its, !is_replaced(all, one, its->name));
-        if (!is_drained(one) ||
-            HM_FIND(own->instances, (size_t)(one - own->instances), other,
-                    is_drained(other) && hm_name_equal(&other->service, &one->service) &&
-                        (!site || gets_site(other, site->name)))) {
-            continue;
-        }
-        if (!is_replaced(all, one, (struct hm_bytes){0})) {
+        bool is_last = is_drained(one) && !is_replaced(all, one, (struct hm_bytes){0});
+        if (is_last &&
+            one == HM_FIND(own->instances, own->instances_count, first,
+                           is_drained(first) && hm_name_equal(&first->service, &one->service))) {
             hm_complain("no instance of %s is left: until `hivemind undrain` %s", one->service.text,
                         one->vhosts_count ? "its sites answer 502" : "DNS has no address for it");
-        } else if (site) {
-            hm_complain(
-                "no instance of %s is left for %.*s: until `hivemind undrain` it answers 502",
-                one->service.text, HM_TEXT(site->name));
+        }
+        HM_EACH(one->vhosts, is_drained(one) && !is_last ? one->vhosts_count : 0, site) {
+            if (!is_replaced(all, one, site->name) &&
+                !hm_tags_redirect(one->tags, one->tags_count, site->name)) {
+                hm_complain("no instance of %s is left for %.*s, until `hivemind undrain`",
+                            one->service.text, HM_TEXT(site->name));
+            }
         }
     }
 }

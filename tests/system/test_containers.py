@@ -185,7 +185,8 @@ def test_a_check_has_a_port_of_the_container():
     port, inner, published = free_ports(3)
     with machine() as (_, node, engine), socket.create_server(("0.0.0.0", published)):
         engine.run("shop-1", port, {"hivemind": f"shop {port} --check tcp:{inner}"})
-        engine.containers["shop-1".ljust(64, "_")]["NetworkSettings"]["Ports"][f"{inner}/tcp"] = [{"HostIp": "", "HostPort": str(published)}]
+        engine.containers["shop-1".ljust(64, "_")]["NetworkSettings"]["Ports"][f"{inner}/tcp"] = [
+            {"HostIp": "127.0.0.1", "HostPort": str(inner)}, {"HostIp": "", "HostPort": str(published)}]
         engine.tell("update", "shop-1")
         until("it is served", lambda: services(node) == {port: "served"})
         engine.change("shop-1", "pause", Status="paused")

@@ -216,6 +216,7 @@ def test_redirect():
         clash = "t.example is a site of service turn, but DNS leads there to the instances of service t,"
         assert clash in announce(two, "t", other)
         assert clash in announce(one, "turn", other, "--vhost", "blue.example", "--redirect", "t.example")
+        assert announce(two, "t", other, "--vhost", "t.example", code=1).count(clash) == 1
         for option in "--inside", "--public", "--redirect=t.example":
             assert "PORT 0 only takes" in announce(sites.control, "turn", 0, "--vhost", "blue.example", "--take", option, code=2)
 
@@ -583,6 +584,8 @@ def test_sessions():
         assert sites.hosts[0].ask("withdraw", "shop").returncode == 0
         sites.hosts[0].ask("announce", "shop", ports[0], "--vhost", SHOP, "--check", f"tcp:{checks[0]}", "--timeout", "1s")
         sites.answer("200 1", SHOP, Cookie=cookies["200 0"])
+        assert sites.hosts[1].ask("withdraw", "shop").returncode == 0
+        sites.answer("200 0", SHOP, Cookie=cookies["200 0"])
 
         def ask(door):
             with socket.create_connection(("127.0.0.1", door), DEADLINE_S) as session, contextlib.suppress(ConnectionError):

@@ -318,8 +318,25 @@ static enum hm_health find_fault(const struct hm_container *container,
     return HM_HEALTH_FAILING;
 }
 
-/* Gives the service the tags of its label. The port of a check is one in the container, too, and
- * becomes the published one; another one is the machine's. */
+/* The port of a check is one in the container, too, and becomes the published one; another one is
+ * the machine's. One that is published on the loopback address alone is asked there. */
+static void publish_check(const json_t *ports, struct hm_check_tag *check)
+{
+    char key[sizeof "4294967295/tcp"];
+    size_t i;
+    const json_t *binding;
+    snprintf(key, sizeof key, "%u/tcp", check->port);
+    json_array_foreach(json_object_get(ports, key), i, binding) {
+        uint16_t port = (uint16_t)atoi(hm_json_text_at(binding, "HostPort"));
+        bool is_here = strcmp(hm_json_text_at(binding, "HostIp"), "127.0.0.1") == 0;
+        if (port && (i == 0 || (check->here && !is_here))) {
+            check->port = port;
+            check->here = is_here;
+        }
+    }
+}
+
+/* Gives the service the tags of its label, with the published ports of checks. */
 static void put_tags(const struct hm_container *container, const struct hm_container_label *label,
                      struct hm_arena *arena, struct hm_service *service)
 {
@@ -333,11 +350,7 @@ static void put_tags(const struct hm_container *container, const struct hm_conta
         struct hm_check_tag check;
         if (!label->address && strncmp(text, HM_CHECK_TAG, strlen(HM_CHECK_TAG)) == 0 &&
             hm_check_tag_read(text + strlen(HM_CHECK_TAG), &check) && check.port) {
-            char key[sizeof "4294967295/tcp"];
-            snprintf(key, sizeof key, "%u/tcp", check.port);
-            uint16_t published = (uint16_t)atoi(
-                hm_json_text_at(json_array_get(json_object_get(ports, key), 0), "HostPort"));
-            check.port = published ? published : check.port;
+            publish_check(ports, &check);
             hm_check_tag_write(&check, &tag);
         }
         if (!hm_tags_add(service->tags, &service->tags_count,

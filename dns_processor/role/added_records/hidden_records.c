@@ -123,19 +123,20 @@ static void warn_of_clash(const struct hm_dns *dns, const char *zone, struct hm_
 {
     HM_LOCAL(hm_buf, vhost);
     struct hm_name service, owner;
-    bool is_service = false;
+    bool is_service = false, has_owner = false; /* if that is away, `--take` is the way out */
     hm_buf_printf(&vhost, "%.*s.%s", HM_TEXT(within), zone);
     if (hm_name_set(&service, (const char *)within.data, within.size) &&
         hm_module_vhost(dns->ctx, hm_buf_view(&vhost), &owner) &&
         !hm_name_equal_nocase(&owner, &service)) {
         hm_module_instances(dns->ctx, &service, note_instance, &is_service);
+        hm_module_instances(dns->ctx, &owner, note_instance, &has_owner);
     }
-    if (is_service) {
-        hm_buf_printf(
-            out,
-            "%.*s is a site of service %s, but DNS leads there to the instances of service "
-            "%s, and not to nginx: announce %s by another name\n",
-            HM_TEXT(vhost), owner.text, service.text, service.text);
+    hm_buf_append_text(&vhost, " is a site of service");
+    if (is_service && has_owner && !strstr(hm_buf_text(out), hm_buf_text(&vhost))) {
+        hm_buf_printf(out,
+                      "%.*s %s, but DNS leads there to the instances of service "
+                      "%s, and not to nginx: announce %s by another name\n",
+                      HM_TEXT(vhost), owner.text, service.text, service.text);
     }
 }
 
