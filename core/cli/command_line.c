@@ -283,7 +283,7 @@ void hm_refuse_words(const struct hm_command *command, struct argp_state *state,
     } else if (surplus) {
         snprintf(what, sizeof what, "what is %s? ", HM_QUOTED(surplus));
     }
-    if (command->example) {
+    if (command->example && command->words) {
         argp_error(state, "%sit takes %s: `%s %s`", what, command->words, state->name,
                    command->example);
     } else {
