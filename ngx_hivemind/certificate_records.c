@@ -53,7 +53,10 @@ const struct hm_module_record *hm_https_next(const struct hm_https *https, const
     /* After the kind without its space, as a name may be empty. */
     struct hm_bytes before = {begin.data, begin.size - (*kind != 0)};
     *place = *place ? *place : hm_module_records_after(records, &scope, before);
-    const struct hm_module_record *record = hm_module_record_at(records, &scope, (*place)++);
+    const struct hm_module_record *record;
+    do { /* only an intruder writes a key in upper case, and no command could name it */
+        record = hm_module_record_at(records, &scope, (*place)++);
+    } while (record && HM_FIND(record->key.data, record->key.size, letter, isupper(*letter)));
     if (!record || !hm_bytes_begin(record->key, begin)) {
         return NULL;
     }
@@ -123,7 +126,9 @@ static void show_proofs(const struct hm_https *https)
     struct hm_bytes site;
     struct hm_route_key key;
     for (size_t place = 0; (record = hm_https_next(https, HM_HTTPS_ORDER, &place, &site));) {
-        hm_buf_printf(&proofs, " %.*s", HM_TEXT(hm_order_proof(record->value)));
+        if (!hm_shared_secret_is_exposed(&https->secret, record)) {
+            hm_buf_printf(&proofs, " %.*s", HM_TEXT(hm_order_proof(record->value)));
+        }
     }
     for (size_t place = 0; (record = hm_role_next_record(https->ctx, "dc", &place));) {
         struct hm_bytes words = record->value, word;

@@ -354,6 +354,8 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
     if (hm_state_is_secure(state)) {
         find_machine(state, &request->name, request->undo, &machine);
     }
+    struct hm_lite device;
+    bool is_device = hm_view_lite(&state->view, &request->name, &device);
     if (hm_state_is_secure(state) && !request->undo &&
         hm_permits_revoke_lite(state, &request->name, out)) {
         hm_buf_printf(
@@ -361,6 +363,13 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
             hm_permits_takes_any_lite(state)
                 ? "but comes back: run `hivemind allow --all --undo lite`, then this again"
                 : "and waits for `hivemind allow` as a new one does");
+        if (is_device && machine.count) { /* it may have taken the name of one that is away */
+            hm_buf_printf(text,
+                          "A machine has had this name, too, and is not out; if it is meant: "
+                          "`hivemind revoke %s`\n",
+                          HM_ID_TEXT(&machine.keys[0].id));
+            machine.count = 0;
+        }
         out->data = hm_buf_view(text);
     }
     if (machine.count == 0 && text->size) {

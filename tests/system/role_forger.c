@@ -1,7 +1,7 @@
 /* For test_modules.py: a machine that was broken into writes records with names that no command
  * takes. It begins when there is a dataset `first`, and goes on when there is one called `second`.
  * On node vip-1 it leads all sites to an address that is no VIP, and leaves records of role dc.
- */
+ * For test_new_secrets.py, on node `junk`: it writes what no DNS server can read. */
 #include "core/roles/records.h"
 
 static void put_record(struct hm_module_ctx *ctx, const char *scope, const char *key,
@@ -35,6 +35,14 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         put_record(ctx, "zone_records", "example p\\.q gip", sets);
         put_record(ctx, "gips", "a+b.example", hm_bytes_of_text("web"));
         put_record(ctx, "zone_options", " 10.9.0.100", (struct hm_bytes){0});
+        return;
+    }
+    if (hm_name_is(hm_module_name(ctx), "junk") && hm_module_has_state(ctx)) {
+        put_record(ctx, "dns_keys", "secret", hm_bytes_of_text("the fingerprint of no secret"));
+        put_record(ctx, "dns_keys", "zz", hm_bytes_of_text("?"));
+        put_record(ctx, "zone_options", "corp.internal signing", hm_bytes_of_text("?"));
+        put_record(ctx, "vhosts_allow", "zz.invalid com", hm_bytes_of_text("com"));
+        put_record(ctx, "zone_records", "corp.internal A", hm_bytes_of_text("\1\1\5\1\4\6\6\6\6"));
         return;
     }
     if (dataset && *step == 0) {

@@ -326,11 +326,15 @@ def test_a_role_that_lies_to_doctor():
         assert not [line for line in commands if "evil" in line.replace("'a;evil?    evil'", "")], said
 
 
+def build_forger(cluster):
+    subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", f"-I{ROOT}", f"-I{ROOT}/core/include", f"-I{BUILD}/core/include",
+                    ROOT / "tests" / "system" / "role_forger.c", "-o", cluster.dir / "forger.so"], check=True)
+
+
 def test_a_role_that_forges_records():
     """Any host may say that it has a role. The keys of its records become neither paths nor commands on others."""
     with Cluster() as cluster:
-        subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", f"-I{ROOT}", f"-I{ROOT}/core/include", f"-I{BUILD}/core/include",
-                        ROOT / "tests" / "system" / "role_forger.c", "-o", cluster.dir / "forger.so"], check=True)
+        build_forger(cluster)
         ports = free_ports(4)
         dc = f"dc: {{key: {cluster.dir}/federation.key}}\n"
         assert hivemind("keygen", "-o", cluster.dir / "federation.key").returncode == 0

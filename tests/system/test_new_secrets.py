@@ -8,8 +8,9 @@ import tempfile
 
 from cluster import free_ports, hivemind, main, until
 from rights import needs
-from secure import Secure, done, refused, roles_of, set_roles
+from secure import Secure, allow_what_it_says, done, refused, roles_of, set_roles
 from test_dnssec import CLOCK_LIBRARY, ZONE, check, dig, unbound
+from test_modules import build_forger
 
 
 class Servers(Secure):
@@ -52,6 +53,23 @@ def keys(server):
 def secrets(server):
     """The latest one first."""
     return re.findall(".{64}", (server.data / "dns-keys").read_bytes().hex())
+
+
+def test_what_nobody_reads_ends_with_the_revocation():
+    with Servers() as cluster:
+        server, = cluster.begin(1)
+        control, old = cluster.control, keys(server)
+        build_forger(cluster)
+        done(control, "allow", "--all", "--force", "forger")
+        thief = cluster.node("junk", "dns, forger", f"modules: [{cluster.dir}/forger.so]\n").start()
+        allow_what_it_says(control, thief)
+        until("its last record is listed", lambda: "6.6.6.6" in server.ask("dns list", ZONE).stdout)
+        done(control, "revoke", "junk")
+        until("the zone has another key", lambda: keys(server) - old, 60)
+        assert len(secrets(server)) == 2
+        host = cluster.admit("host", "host")
+        said = host.ask("announce", "web", 80, "--vhost", "bank.com")
+        assert "outside vhosts_allow" in said.stderr, said
 
 
 def test_dns_server_is_revoked():

@@ -69,13 +69,21 @@ static void tell_hidden(struct plan *plan, struct hm_bytes name, const struct hm
 static enum hm_status add_name(struct plan *plan, const struct hm_dns_list_name *name)
 {
     struct hm_dns_own own;
-    if (!is_sound(plan, name, &own)) {
+    struct hm_bytes key = hm_dns_zone_key(&plan->arena, plan->zone, name->name);
+    const struct hm_module_record *there =
+        hm_dns_record_find(plan->records, HM_DNS_SCOPE_RECORDS, key);
+    bool is_valid = is_sound(plan, name, &own);
+    /* An intruder can have committed anything. That is listed, and can be removed. */
+    if (!is_valid && there &&
+        (name->records.size == 0 ||
+         (plan->ask.checks && hm_bytes_equal(there->value, name->records)))) {
+        own.count = 0;
+    } else if (!is_valid) {
         hm_buf_printf(&plan->why, "%.*s is no name that can have these records",
                       (int)hm_min(name->name.size, HM_DNS_NAME_TEXT_BYTES),
                       (const char *)name->name.data);
         return HM_BAD_ARGUMENT;
     }
-    struct hm_bytes key = hm_dns_zone_key(&plan->arena, plan->zone, name->name);
     hm_dns_write_if(&plan->write, HM_DNS_SCOPE_RECORDS, key, name->index);
     hm_dns_write_change(&plan->write, HM_DNS_SCOPE_RECORDS, key, own.count > 0, name->records);
     if (plan->ask.checks) {

@@ -320,6 +320,15 @@ static bool is_exposed(const struct hm_dns *dns, const char *zone,
            hm_dns_keys_replaces(dns, hm_dns_keys_find(dns, KEY_KIND, name));
 }
 
+/* True if a revoked machine may have written the state of the zone's keys. */
+static bool may_be_false(const struct hm_dns *dns, const char *zone)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_bytes key = hm_dns_zone_key(&arena, zone, hm_bytes_of_text(HM_DNS_OPTION_SIGNING));
+    return hm_dns_keys_replaces(
+        dns, hm_dns_record_find(hm_module_records(dns->ctx), HM_DNS_SCOPE_OPTIONS, key));
+}
+
 /* Advances the signing time, or the stage of a rollover. */
 static void advance(const struct hm_dns *dns, const char *zone, struct hm_dnssec_state *state,
                     uint32_t now)
@@ -345,7 +354,7 @@ static void write_due(struct hm_dns *dns, const char *zone)
     bool advances = known && hm_dnssec_is_due(&state, now);
     bool confirms = known && state.stage == HM_DNSSEC_PENDING && has_own_parent(dns, zone);
     bool adds =
-        status == HM_NOT_FOUND ||
+        status == HM_NOT_FOUND || (status == HM_BAD_BYTES && may_be_false(dns, zone)) ||
         (known && !advances && (is_old(dns, zone, &state, now) || is_exposed(dns, zone, &state)));
     if (!is_wanted(dns, zone) || !(advances || confirms || adds) || !hm_dns_keys_ready(dns)) {
         return;

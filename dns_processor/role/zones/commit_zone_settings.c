@@ -1,10 +1,12 @@
 /* Commits the settings of zones from this node's configuration, and which zones it serves. */
+#include "core/wire/role_records.h"
 #include "dns_processor/role/cluster_names/consul_names.h"
 #include "dns_processor/role/cluster_names/follow_catalog.h"
 #include "dns_processor/role/parts.h"
 #include "dns_processor/role/zones/zone_servers.h"
 
 #define CHECK_MS          1000
+#define STRAYS_MAX        32u   /* in one write */
 #define ARRIVAL_MS        10000 /* until what was written is known here, with very many zones */
 #define ITEMS_PER_REST_MS 100u  /* a scan of so many zones and records earns 1 ms of rest */
 
@@ -30,6 +32,26 @@ static void tell_zone(struct hm_dns *dns, struct hm_dns_named *zone)
     zone->told = true;
 }
 
+/* Removes what a revoked machine has allowed in the name of a zone that there is not. */
+static bool write_stray_allowed(const struct hm_dns *dns, struct hm_arena *arena,
+                                struct hm_module_write *out)
+{
+    const struct hm_records *records = hm_module_records(dns->ctx);
+    const struct hm_module_record *at,
+        *exposure =
+            hm_dns_record_find(records, HM_SCOPE_PERMITS, hm_bytes_of_text("exposed/" HM_DNS_ROLE));
+    struct hm_dns_walk walk = hm_dns_walk(records, HM_SCOPE_VHOSTS_ALLOW, NULL);
+    *out = hm_dns_write_new(arena, STRAYS_MAX);
+    while (exposure && out->changes_count < STRAYS_MAX && (at = hm_dns_walk_next(&walk, NULL))) {
+        struct hm_bytes zone = hm_dns_key_zone(at->key);
+        if (!hm_dns_record_find(records, HM_DNS_SCOPE_ZONES, zone)) {
+            hm_dns_write_if(out, HM_DNS_SCOPE_ZONES, zone, 0);
+            hm_dns_write_change(out, HM_SCOPE_VHOSTS_ALLOW, at->key, false, (struct hm_bytes){0});
+        }
+    }
+    return out->changes_count > 0;
+}
+
 /* Writes which zones this node serves, once these are committed, and removes records of nodes that
  * are gone. */
 static bool write_names(struct hm_dns *dns, struct hm_arena *arena, struct hm_module_write *write)
@@ -41,7 +63,8 @@ static bool write_names(struct hm_dns *dns, struct hm_arena *arena, struct hm_mo
         return false;
     }
     if (!hm_dns_zone_servers_write(records, &dns->self, &dns->zones, arena, write) &&
-        !hm_dns_consul_write(records, &dns->self, &dns->zones, arena, write)) {
+        !hm_dns_consul_write(records, &dns->self, &dns->zones, arena, write) &&
+        !write_stray_allowed(dns, arena, write)) {
         return false;
     }
     dns->commit_zone_settings->names_at = now + HM_DNS_WRITE_AGAIN_MS;
