@@ -211,13 +211,15 @@ static void allow_devices(struct cluster_node *leader)
 }
 
 /* Now and then revokes a node by mistake, and takes that back. A control node is spared where
- * others are lost or set up anew, and so is one without which the log of names has no quorum. */
+ * others are lost, set up anew or were revoked before, and so is one without which the log of names
+ * has no quorum. */
 static void revoke_or_undo(struct cluster *cluster, struct cluster_node *leader)
 {
     HM_LOCAL(hm_arena, arena);
     struct sim_world *world = &cluster->world;
     struct hm_permit permit;
-    size_t first = cluster->recovers || cluster->founders ? cluster->control_count : 0;
+    size_t first =
+        cluster->recovers || cluster->founders || cluster->puts_aside ? cluster->control_count : 0;
     first = hm_max(first, cluster->names_count < 3 ? cluster->names_count : 0);
     const struct cluster_node *node =
         HM_FIND(cluster->nodes, cluster->count, one,
