@@ -607,6 +607,16 @@ static bool is_repeated(const struct hm_lease *lease, const struct hm_keepalive 
             (hm_version_is_same(&lease->version, &alive->version) && alive->call <= lease->call));
 }
 
+/* The address and length of an adopted lease are the word of another keeper. A signed keepalive
+ * outweighs them when nobody has been heard there for as long as its own lease. */
+static bool is_outweighed(const struct hm_lite_keeper_entry *entry, hm_ms now,
+                          const struct hm_keepalive *alive)
+{
+    const struct hm_lease *lease = entry->lease;
+    return lease && !lease->call && hm_lite_id_has_key(&entry->id) &&
+           now + lease->lite.lease_ms >= lease->expires_at + alive->lease_ms;
+}
+
 enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
                                     const struct hm_peer *from, const struct hm_message *message,
                                     const struct hm_letter *letter)
@@ -623,9 +633,8 @@ enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
     /* A device whose address has changed repeats what it was told at the old one, by its keeper.
      * Others wait for the end of its lease: each host has the key, and can learn its id. */
     struct hm_addr at = address_of(keeper, entry);
-    /* The address of an adopted lease is the word of another keeper; a signature outweighs it. */
-    bool is_hearsay = entry && entry->lease && !entry->lease->call && hm_lite_id_has_key(&from->id);
-    bool is_elsewhere = !hm_addr_is_none(&at) && !hm_addr_same_ip(&at, &from->addr) && !is_hearsay;
+    bool is_elsewhere = !hm_addr_is_none(&at) && !hm_addr_same_ip(&at, &from->addr) &&
+                        !is_outweighed(entry, now, alive);
     bool has_moved = is_elsewhere && alive->challenge == challenge_of(keeper, &from->id, &at);
     char reason[128];
     if (problem) {

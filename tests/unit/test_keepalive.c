@@ -343,6 +343,7 @@ static size_t adopt_falsely(struct signing *host, bool is_borrowed)
     size_t requests = 0;
     lite.keeper = net_peer(1).id;
     lite.addr.ip[3] = 66;
+    lite.lease_ms = 3600000;
     hm_lite_keeper_submitted(&host->keeper, 1, &lite.id, &state.version, HM_OK,
                              (struct hm_bytes){0});
     hm_lite_keeper_recorded(&host->keeper, 1, &lite, &state.version);
@@ -365,7 +366,8 @@ TEST(test_a_signed_keepalive_outweighs_an_adopted_lease_and_a_borrowed_one_is_no
         assert_int_equal(adopt_falsely(&host, is_borrowed), !is_borrowed);
         host.alive.keepalive.version.seq += 2;
         sign_next(&host, &host.key);
-        assert_int_equal(say_signed(&host, 3), HM_OK);
+        assert_int_equal(say_signed(&host, 3000), HM_NAME_TAKEN); /* it may be a copy */
+        assert_int_equal(say_signed(&host, 3001), HM_OK);
         assert_int_equal(host.keeper.entries[0].lease->lite.addr.ip[3], 7);
         end_signing(&host);
     }
