@@ -239,6 +239,22 @@ TEST(test_a_node_that_once_waited_follows_a_recovery_at_any_address)
     finish(&cluster);
 }
 
+/* The join that it has sent for the claim was passed on, so the control node asks for another. */
+TEST(test_a_recovery_is_followed_by_the_answer_to_a_later_join)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[OTHER];
+    uint64_t epoch = 1 + HM_EPOCH_RECOVERY;
+    say(&cluster, OTHER, voice_of(&cluster, DNS), &HM_MSG(generation, node->cluster, epoch << 32));
+    uint64_t call = hm_joining_ask(node, &(struct hm_peer){.addr = addr_of(0)});
+    say(&cluster, OTHER, voice_of(&cluster, 0),
+        &HM_MSG(joined, .call = call, .cluster = node->cluster, .generation = epoch << 32,
+                .whole = true, .members_place = {epoch, 1}));
+    assert_int_equal(node->generation, epoch << 32);
+    finish(&cluster);
+}
+
 TEST(test_a_claimed_restore_is_forgotten_after_a_minute)
 {
     struct cluster cluster;

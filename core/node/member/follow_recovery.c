@@ -230,7 +230,12 @@ bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_joined *
     following->silent_since = asked ? 0 : following->silent_since;
     /* The control node that was asked for a fresh slice may have been recovered since. */
     bool fresh = node->slices->fresh_at != HM_NEVER && digest->call == node->slices->fresh_call;
-    if (node->phase != HM_PHASE_MEMBER || (!asked && !fresh) || hm_recovery_has_log(node)) {
+    /* A control node of a secure cluster answers a join that was passed on by asking for another.
+     */
+    bool is_asked_again = following->first_call && hm_trust_is_control(node, &node->signer) &&
+                          hm_joining_is_own_call(node, digest->call);
+    if (node->phase != HM_PHASE_MEMBER || !(asked || fresh || is_asked_again) ||
+        hm_recovery_has_log(node)) {
         return asked;
     }
     if (digest->status != HM_OK || digest->cluster != node->cluster ||
