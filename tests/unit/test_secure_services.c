@@ -92,19 +92,26 @@ static void end_outage(struct cluster *cluster)
     assert_true(hm_bootstrap_is_proved(cluster->nodes[DNS]));
 }
 
+/* Lends the record of a host with the last config, which is returned, in `config`. */
+static struct hm_host_state lend_config(struct cluster *cluster, struct hm_buf *config)
+{
+    HM_LOCAL(hm_buf, value);
+    struct hm_host_state lie = last_config(id_of(cluster, OTHER), NULL, config);
+    struct hm_record record =
+        *hm_records_of_host(&view_of(cluster, 0)->records, HM_SCOPE_HOSTS, &lie.host);
+    hm_message_encode(&value, &HM_MSG(push, lie));
+    record.value = hm_buf_view(&value);
+    lend_record(cluster, record);
+    return lie;
+}
+
 TEST(test_the_services_of_a_borrowed_record_end_with_it_and_never_spread)
 {
     HM_LOCAL(hm_buf, config);
-    HM_LOCAL(hm_buf, value);
     struct cluster cluster;
     begin(&cluster);
     struct hm_id host = id_of(&cluster, OTHER);
-    struct hm_host_state lie = last_config(host, NULL, &config);
-    struct hm_record record =
-        *hm_records_of_host(&view_of(&cluster, 0)->records, HM_SCOPE_HOSTS, &host);
-    hm_message_encode(&value, &HM_MSG(push, lie));
-    record.value = hm_buf_view(&value);
-    lend_record(&cluster, record);
+    struct hm_host_state lie = lend_config(&cluster, &config);
     pass_on(&cluster, lie); /* which has it tell others of that host */
     assert_true(serves_last_config(&cluster, DNS, host));
     cluster.dead[OTHER_DNS] = false;
@@ -113,6 +120,21 @@ TEST(test_the_services_of_a_borrowed_record_end_with_it_and_never_spread)
     end_outage(&cluster);
     assert_false(serves_last_config(&cluster, DNS, host));
     assert_int_equal(instances(&cluster, DNS, "web"), 2);
+    finish(&cluster);
+}
+
+/* The borrowed config may be a true one that the recovered log has lost. */
+TEST(test_borrowed_services_stay_for_a_minute_after_a_recovery)
+{
+    HM_LOCAL(hm_buf, config);
+    struct cluster cluster;
+    begin(&cluster);
+    lend_config(&cluster, &config);
+    cluster.nodes[DNS]->stale = true;
+    end_outage(&cluster);
+    assert_true(serves_last_config(&cluster, DNS, id_of(&cluster, OTHER)));
+    run_for(&cluster, 60000);
+    assert_false(serves_last_config(&cluster, DNS, id_of(&cluster, OTHER)));
     finish(&cluster);
 }
 

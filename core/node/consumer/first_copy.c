@@ -27,6 +27,11 @@
 /* Hosts that a restored backup does not have are served for so long; they join again within
  * seconds. */
 #define SPARED_MS 15000u
+/* Within this time a true config is committed and its event is here, so no service goes back. */
+#define DROP_MS 2000u
+/* A recovery or a restore may have lost true ones. Within this time their hosts have committed them
+ * again, or are removed, also from the removal brake. */
+#define DROP_RECOVERED_MS 60000u
 
 void hm_bootstrap_reload_catalog(struct hm_node *node)
 {
@@ -36,14 +41,25 @@ void hm_bootstrap_reload_catalog(struct hm_node *node)
     hm_reconcile_admit(&node->reconcile, node->now, NULL);
 }
 
-void hm_bootstrap_doubt_catalog(struct hm_node *node)
+/* ---- false configs ---- */
+
+static void plan_drop(struct hm_node *node)
 {
-    if (node->bootstrap->done && node->bootstrap->retry_at == HM_NEVER) {
-        hm_catalog_drop(node->catalog, true);
-        hm_bootstrap_reload_catalog(node);
-    } else {
-        node->bootstrap->doubts_catalog = true;
-    }
+    struct hm_bootstrap *bootstrap = node->bootstrap;
+    bool doubts =
+        bootstrap->doubts_catalog || (bootstrap->has_open_pushes && hm_trust_is_secure(node));
+    bool is_due = doubts && node->catalog && bootstrap->done && bootstrap->retry_at == HM_NEVER &&
+                  !node->borrowing.records;
+    hm_ms at = hm_max(node->now + DROP_MS, bootstrap->keeps_until);
+    bootstrap->drop_at = is_due ? hm_min(bootstrap->drop_at, at) : HM_NEVER;
+}
+
+static void drop_doubted(struct hm_node *node)
+{
+    node->bootstrap->doubts_catalog = node->bootstrap->has_open_pushes = false;
+    node->bootstrap->drop_at = HM_NEVER;
+    hm_catalog_drop(node->catalog, true);
+    hm_bootstrap_reload_catalog(node);
 }
 
 /* ---- bootstrap ---- */
@@ -171,6 +187,7 @@ void hm_bootstrap_start(struct hm_node *node, bool behind)
 {
     struct hm_bootstrap *bootstrap = node->bootstrap;
     bootstrap->behind = behind;
+    bootstrap->drop_at = HM_NEVER;
     if (node->is_control) {
         /* A control node gets its records from the log. */
         bootstrap->done = true;
@@ -198,6 +215,10 @@ static void tick_bootstrap(struct hm_node *node)
         choose_source(node);
         pull(node);
     }
+    if (node->now >= node->bootstrap->drop_at) {
+        drop_doubted(node);
+        begin_to_ask(node);
+    }
     if (node->now >= node->bootstrap->ask_at) {
         ask_hosts(node);
     }
@@ -206,7 +227,8 @@ static void tick_bootstrap(struct hm_node *node)
 static hm_ms bootstrap_deadline(const struct hm_node *node)
 {
     const struct hm_bootstrap *bootstrap = node->bootstrap;
-    return hm_min(look_deadline(node), hm_min(bootstrap->retry_at, bootstrap->ask_at));
+    return hm_min(hm_min(look_deadline(node), bootstrap->drop_at),
+                  hm_min(bootstrap->retry_at, bootstrap->ask_at));
 }
 
 bool hm_bootstrap_knows_state(const struct hm_node *node)
@@ -418,18 +440,15 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     /* After a restore, hosts that are not in the backup join again. */
     if (node->stale && node->catalog) {
         hm_catalog_spare(node->catalog, node->now + SPARED_MS);
+        bootstrap->keeps_until = node->now + DROP_RECOVERED_MS;
     }
     take_last_page(node);
-    if (node->catalog && bootstrap->doubts_catalog && !node->borrowing.records) {
-        bootstrap->doubts_catalog = false;
-        hm_catalog_drop(node->catalog, true);
-    }
     end_bootstrap(node);
 }
 
 static void init_bootstrap(struct hm_node *node)
 {
-    node->bootstrap->retry_at = node->bootstrap->ask_at = HM_NEVER;
+    node->bootstrap->retry_at = node->bootstrap->ask_at = node->bootstrap->drop_at = HM_NEVER;
 }
 
 static void free_bootstrap(struct hm_node *node)
@@ -444,5 +463,6 @@ const struct hm_part hm_part_bootstrap = {
     .phases = HM_IN(MEMBER),
     .tick = tick_bootstrap,
     .deadline = bootstrap_deadline,
+    .settle = plan_drop,
     .fini = free_bootstrap,
 };

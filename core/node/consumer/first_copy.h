@@ -14,9 +14,12 @@ struct hm_bootstrap {
     struct hm_place floor;
     hm_ms look_at; /* when such a one is asked for next */
     /* The catalog may have configs of borrowed records or false events, with versions that hide the
-     * true ones. They are dropped when a control node has given the records. */
+     * true ones. They are dropped at `drop_at`, soon after a control node has given the records. */
     bool doubts_catalog;
-    bool behind; /* accept only records from a later position than this node's */
+    bool has_open_pushes; /* the same, once the cluster is secure */
+    hm_ms drop_at;
+    hm_ms keeps_until; /* after a recovery nothing is dropped before this time */
+    bool behind;       /* accept only records from a later position than this node's */
     /* Some pages are loaded, but not all: the old records are served until then. */
     bool loads;
     /* The loaded records and their position; the other fields are not used. */
@@ -52,9 +55,6 @@ void hm_bootstrap_start(struct hm_node *node, bool behind);
 HM_MUST_USE enum hm_status hm_bootstrap_evolve(struct hm_node *node, const struct hm_event *event);
 /* Members or records were replaced as a whole: updates the catalog, which keeps what was pushed. */
 void hm_bootstrap_reload_catalog(struct hm_node *node);
-/* Drops the configs of members that are neither committed nor signed: now, or when the bootstrap
- * that is under way has ended. */
-void hm_bootstrap_doubt_catalog(struct hm_node *node);
 /* Part of a page may have come from this host, which is asked for none meanwhile. */
 void hm_bootstrap_stream_moves(struct hm_node *node, const struct hm_addr *addr);
 void hm_bootstrap_on_pull(struct hm_node *node, const struct hm_request *request);

@@ -8,13 +8,6 @@
 #include "core/wire/host_config.h"
 #include "core/wire/signatures.h"
 
-#define COMMIT_MS 2000u /* a true config that was pushed is committed within this time */
-
-struct hm_pushed_services {
-    bool was_open; /* configs were taken while the cluster was open */
-    hm_ms drop_at; /* when these are dropped, as it is secure now; 0: never */
-};
-
 void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_peer *from,
                                   const struct hm_message *message)
 {
@@ -64,7 +57,7 @@ static enum hm_status take_push(void *context, const struct hm_host_state *pushe
         state.config = hm_signature_cut(state.config);
     }
     if (!hm_trust_is_secure(node)) {
-        node->pushed_services->was_open = true;
+        node->bootstrap->has_open_pushes = true;
     } else if (!member && !hm_version_can_rise(&state.version, node->now + node->wall_offset)) {
         status = HM_DENIED;
     }
@@ -109,26 +102,14 @@ static void start_reconcile(struct hm_node *node)
                       hm_random_u64(&node->random));
 }
 
-static void notice_secure(struct hm_node *node)
-{
-    if (node->pushed_services->was_open && hm_trust_is_secure(node)) {
-        *node->pushed_services = (struct hm_pushed_services){.drop_at = node->now + COMMIT_MS};
-    }
-}
-
 static void tick_reconcile(struct hm_node *node)
 {
-    if (node->pushed_services->drop_at && node->now >= node->pushed_services->drop_at) {
-        node->pushed_services->drop_at = 0;
-        hm_bootstrap_doubt_catalog(node);
-    }
     hm_reconcile_tick(&node->reconcile, node->now);
 }
 
 static hm_ms reconcile_deadline(const struct hm_node *node)
 {
-    hm_ms drop_at = node->pushed_services->drop_at;
-    return hm_min(hm_reconcile_deadline(&node->reconcile), drop_at ? drop_at : HM_NEVER);
+    return hm_reconcile_deadline(&node->reconcile);
 }
 
 static void free_reconcile(struct hm_node *node)
@@ -136,13 +117,11 @@ static void free_reconcile(struct hm_node *node)
     hm_reconcile_fini(&node->reconcile);
 }
 
-const struct hm_part hm_part_pushed_services = {
-    .size = sizeof(struct hm_pushed_services),
+const struct hm_part hm_part_reconcile = {
     .start = start_reconcile,
     .phases = HM_IN_CLUSTER,
     .tick = tick_reconcile,
     .deadline = reconcile_deadline,
-    .settle = notice_secure,
     .pump = pump_reconcile,
     .fini = free_reconcile,
 };

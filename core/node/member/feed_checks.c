@@ -98,7 +98,7 @@ static void begin_anew(struct hm_node *node, hm_ms strict_ms)
     node->strict_until = hm_max(node->strict_until, node->now + strict_ms);
     hm_known_members_want_fresh(node, 0);
     hm_bootstrap_start(node, false);
-    hm_bootstrap_doubt_catalog(node);
+    node->bootstrap->doubts_catalog = true;
 }
 
 static void tick_checks(struct hm_node *node)
