@@ -16,6 +16,6 @@ node_sources = files(
   'member/user_events.c', 'member/feeds.c', 'member/feed_checks.c', 'member/follow_recovery.c', 'member/slice_refresh.c', 'member/joining.c',
   'member/feature_level.c', 'member/membership.c',
   'member/readiness.c', 'member/known_members.c', 'member/join_tokens.c',
-  'why_checks_fail.c', 'status_and_lists.c', 'dispatch.c', 'tell_parts_of_event.c', 'run_and_stop.c', 'metrics.c', 'module_cluster.c', 'module_requests.c', 'modules.c', 'parts.c', 'connectivity.c', 'role_messages.c', 'start.c')
+  'why_checks_fail.c', 'status_and_lists.c', 'health_text.c', 'dispatch.c', 'tell_parts_of_event.c', 'run_and_stop.c', 'metrics.c', 'module_cluster.c', 'module_requests.c', 'modules.c', 'parts.c', 'connectivity.c', 'role_messages.c', 'start.c')
 node_lib = static_library('hm_node', node_sources, dependencies: [state, engine, conf])
 node = declare_dependency(link_with: node_lib, dependencies: [state, engine, conf])

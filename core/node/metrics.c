@@ -6,9 +6,9 @@
 #include "core/node/catalog/service_counts.h"
 #include "core/node/consumer/first_copy.h"
 #include "core/node/control/control_status.h"
+#include "core/node/health_text.h"
 #include "core/node/modules.h"
 #include "core/node/shared/incoming_requests.h"
-#include "core/node/status_and_lists.h"
 #include "core/wire/metrics_text.h"
 
 #include <stdio.h>
@@ -244,7 +244,7 @@ static void tell_node_numbers(struct hm_node *node)
          node->view->epoch, 0},
         /* The last: only nodes with the cluster's records know it. */
         {"hivemind_removal_brake_hosts", "Failed hosts whose instances the removal brake keeps",
-         hm_commands_braked_hosts(node), 0},
+         hm_health_braked_hosts(node), 0},
     };
     tell_numbers(node, numbers, HM_COUNT(numbers) - !node->carries_state);
 }

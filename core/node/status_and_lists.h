@@ -9,8 +9,6 @@ void hm_commands_on_members_query(struct hm_node *node, const struct hm_request 
 void hm_commands_on_services_query(struct hm_node *node, const struct hm_request *request);
 void hm_commands_on_instances_query(struct hm_node *node, const struct hm_request *request);
 void hm_commands_on_events_query(struct hm_node *node, const struct hm_request *request);
-/* How many failed hosts the removal brake keeps; 0 on a node without the cluster's records. */
-size_t hm_commands_braked_hosts(const struct hm_node *node);
 void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request);
 /* Hooks of HM_CALL_LEAVE. */
 void hm_commands_leave_submitted(struct hm_node *node, const struct hm_call *call,

@@ -99,6 +99,7 @@ void hm_own_config_submitted(struct hm_node *node, const struct hm_submitted *an
      * If that is too old as well, the data directory is an older copy. */
     bool at_once = answer->status == HM_SESSION_EXPIRED && !own->expired;
     own->expired = answer->status == HM_SESSION_EXPIRED;
+    own->is_outdated = own->expired && !at_once;
     if (answer->status == HM_OK) {
         bool is_new = !hm_version_is_same(&own->committed, &own->submitted);
         own->committed = own->submitted;
@@ -111,7 +112,7 @@ void hm_own_config_submitted(struct hm_node *node, const struct hm_submitted *an
         }
         return;
     }
-    if (own->expired && !at_once) {
+    if (own->is_outdated) {
         hm_act_log(node, HM_LOG_WARN, "data directory is an older copy",
                    "reason=\"the control plane knows later requests of this node, and its clock is "
                    "behind too\" next=\"joins anew when its former self is removed\"");

@@ -12,6 +12,7 @@ struct hm_own_config {
     hm_ms answered_at;    /* of the last commit */
     hm_ms submit_at;      /* the next submit is sent no earlier, after one was refused */
     bool expired;         /* the last submit was older than this node's log session */
+    bool is_outdated;     /* so was the one before: the data directory is an older copy */
     /* The submit was not taken, because the control plane has no quorum. */
     bool unheard;
     struct hm_version submitted; /* the version that `submit_call` submits */

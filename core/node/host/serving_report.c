@@ -213,7 +213,9 @@ void hm_serving_report_on_version(struct hm_node *node, const struct hm_peer *fr
         return;
     }
     struct hm_change_wait *wait = find_wait(node, found->user);
-    if (wait && hm_version_is_newer(&wait->version, version)) {
+    /* A later start is that of another copy of this machine's disk. */
+    if (wait &&
+        (hm_version_is_newer(&wait->version, version) || version->boot > wait->version.boot)) {
         return;
     }
     hm_calls_remove(&node->calls, call);

@@ -1,0 +1,225 @@
+/* The first line of `hivemind status`: whether this node is healthy, or the worst reason why not.
+ */
+#include "core/node/health_text.h"
+
+#include "core/node/accidents/accidents.h"
+#include "core/node/consumer/first_copy.h"
+#include "core/node/consumer/kept_state.h"
+#include "core/node/control/founding.h"
+#include "core/node/control/recovery.h"
+#include "core/node/host/own_services.h"
+#include "core/node/member/follow_recovery.h"
+#include "core/node/member/follow_trust.h"
+#include "core/node/member/joining.h"
+#include "core/node/member/known_members.h"
+#include "core/node/shared/peers.h"
+#include "core/node/shared/roles.h"
+
+#include <stdio.h>
+
+#define UNSERVED_MS 3000u /* a change that a role has not taken up for so long is reported */
+
+const char *hm_health_phase_text(const struct hm_node *node)
+{
+    if (node->becomes_another) {
+        return "joins anew, its data directory is an older copy";
+    }
+    switch (node->phase) {
+    case HM_PHASE_JOINING:
+        return hm_joining_why(node).size ? "joining"
+               : node->config.addr.family == 6
+                   ? "joining; nobody under `join` has answered yet: a machine that has IPv4, too, "
+                     "is reached there alone, unless its `advertise` has the IPv6 address"
+                   : "joining; nobody under `join` has answered yet";
+    case HM_PHASE_FOUNDING:
+        return "founding a cluster";
+    case HM_PHASE_MEMBER:
+        return hm_node_is_ready(node) ? "ready" : "member, not ready";
+    case HM_PHASE_FENCED:
+        return "fenced";
+    case HM_PHASE_LEAVING:
+        return "leaving";
+    case HM_PHASE_STOPPING:
+    case HM_PHASE_STOPPED:
+        return "stopping";
+    default:
+        return "starting";
+    }
+}
+
+size_t hm_health_braked_hosts(const struct hm_node *node)
+{
+    struct hm_id host = {{0}};
+    struct hm_braked braked;
+    size_t count = 0;
+    while (hm_view_next_braked(node->view, &host, &braked)) {
+        count++;
+    }
+    return count;
+}
+
+/* Is this node no member at the moment? Then `text` says why. */
+static bool is_outside(struct hm_node *node, char *text, size_t size)
+{
+    int named = snprintf(text, size, "%s: ", node->config.name.text);
+    struct hm_bytes why = hm_joining_why(node);
+    /* Where a member has said what keeps this node out, that is the reason. */
+    if (hm_founding_status_text(node, text + named, size - (size_t)named) ||
+        (!hm_joining_obstacle(node) &&
+         hm_moved_voters_text(node, text + named, size - (size_t)named)) ||
+        hm_kept_state_text(node, why, text, size)) {
+        return true;
+    }
+    if (node->phase == HM_PHASE_JOINING && why.size) {
+        snprintf(text, size, "%s: joining; not let in yet: %.*s", node->config.name.text,
+                 HM_TEXT(why));
+        return true;
+    }
+    if (node->phase != HM_PHASE_MEMBER || node->becomes_another) {
+        snprintf(text, size, "%s: %s", node->config.name.text, hm_health_phase_text(node));
+        return true;
+    }
+    return false;
+}
+
+/* What a node does not do while it cannot write to its disk. */
+static const char *without_disk(const struct hm_node *node)
+{
+    if (!node->control.raft) {
+        return "a restart forgets what it was told last";
+    }
+    bool is_journal = !hm_data_files_are_kept(node) || hm_logs_disk_failed(node->control.logs);
+    return is_journal ? "it neither votes nor leads" : "its journal is not shortened and grows";
+}
+
+/* Writes what another control plane claims behind `begin`. False: there is no claim. */
+static bool tell_of_claim(const struct hm_node *node, const char *begin, char *text, size_t size)
+{
+    const struct hm_generation_claim *claim = hm_recovery_claim(node);
+    char what[128] =
+        "leads this cluster with other voters: it or this node runs on an older copy of its disk";
+    if (!claim) {
+        return false;
+    }
+    if (claim->generation != node->generation) {
+        snprintf(what, sizeof what,
+                 "says that the control plane was recovered without this node, in epoch %llu",
+                 (unsigned long long)claim->generation >> 32);
+    }
+    snprintf(text, size,
+             "%s %s %s; if that one counts, `hivemind control rejoin` here gives way to it%s",
+             begin, HM_ADDR_TEXT(&claim->by), what,
+             hm_peers_is_only_voter(node)
+                 ? "; if this one does, `hivemind control recover` here goes beyond it"
+                 : "");
+    return true;
+}
+
+enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
+{
+    const char *role = hm_required_roles_missing(node);
+    size_t suspects = 0;
+    struct hm_peer subjects[HM_RINGS_MAX];
+    size_t count = hm_slice_subjects(&node->slice, subjects);
+    for (size_t i = 0; i < count; i++) {
+        enum hm_swim_state state = hm_swim_state(&node->swim, &subjects[i].id);
+        suspects += state == HM_SWIM_STATE_SUSPECT || state == HM_SWIM_STATE_GONE;
+    }
+    if (node->disk_failure != HM_OK) {
+        snprintf(text, size, "degraded: this node cannot write: %s; until it can, %s",
+                 hm_status_text(node->disk_failure), without_disk(node));
+        return node->disk_failure;
+    }
+    if (node->phase == HM_PHASE_FENCED) {
+        snprintf(text, size, "fenced: %s", hm_generation_fence_text());
+        return HM_STALE;
+    }
+    if (hm_follow_recovery_text(node, text, size)) {
+        return HM_NOT_READY;
+    }
+    if (node->own_config->is_outdated) {
+        snprintf(
+            text, size,
+            "stale: the data directory is an older copy, so no change of services counts: stop "
+            "the node until `hivemind members` elsewhere no longer has it");
+        return HM_STALE;
+    }
+    if (node->trouble[0]) {
+        snprintf(text, size, "cut off: %s", node->trouble);
+        return HM_NOT_READY;
+    }
+    if (node->stale) {
+        snprintf(text, size,
+                 "stale: the control plane was recovered; what was known before stays served until "
+                 "the new is here");
+        return HM_NOT_READY;
+    }
+    /* A role that waits gets no state, so its copy on the disk stays stale until it is allowed. */
+    HM_LOCAL(hm_buf, roles);
+    bool waits = node->phase == HM_PHASE_MEMBER && hm_follow_trust_waits(node, &roles);
+    if (!waits && is_outside(node, text, size)) {
+        return HM_NOT_READY;
+    }
+    if (node->control.raft && !hm_raft_has_quorum(node->control.raft, node->now)) {
+        if (!tell_of_claim(node, "degraded:", text, size)) {
+            snprintf(text, size,
+                     "degraded: the control plane has no quorum; nothing joins and nothing is "
+                     "removed, what is known stays served");
+        }
+        return HM_NO_QUORUM;
+    }
+    if (waits) {
+        snprintf(text, size,
+                 "%s gets role%s when this is run on a control node: hivemind allow %s%s",
+                 node->config.name.text, hm_buf_text(&roles), node->config.name.text,
+                 hm_buf_text(&roles));
+        return HM_NOT_READY;
+    }
+    if (role) {
+        size_t having = hm_members_count_role(&node->view->members, role);
+        snprintf(text, size,
+                 having ? "not ready: role %s is required and none of the %zu members that have it "
+                          "answers this node"
+                        : "not ready: role %s is required and no member has it",
+                 role, having);
+        return HM_NOT_READY;
+    }
+    if (node->unserved_since && node->now - node->unserved_since >= UNSERVED_MS &&
+        !hm_roles_all_serve(node)) {
+        snprintf(text, size, "degraded: the last changes are not served here; a fact tells why");
+        return HM_NOT_READY;
+    }
+    if (!hm_node_is_ready(node) || (node->catalog && !hm_bootstrap_knows_state(node))) {
+        snprintf(text, size, "not ready: still fetching the hosts");
+        return HM_NOT_READY;
+    }
+    if (!node->has_served && !hm_roles_all_serve(node)) {
+        snprintf(text, size, "not ready: what it serves is not whole yet; a fact tells more");
+        return HM_NOT_READY;
+    }
+    if (count && suspects == count && !node->control.raft) {
+        snprintf(text, size,
+                 "cut off: none of the %zu nodes that it watches answers; what is known stays "
+                 "served, and others are looked for under join:",
+                 count);
+        return HM_NOT_READY;
+    }
+    size_t kept = hm_health_braked_hosts(node);
+    char lost[400];
+    if (hm_other_cluster_text(node, text, size) || hm_recovery_stray_text(node, text, size) ||
+        tell_of_claim(node, "healthy, but", text, size)) {
+        return HM_OK;
+    }
+    if (kept) {
+        snprintf(text, size,
+                 "healthy, but %zu hosts failed at once: the removal brake keeps their instances",
+                 kept);
+    } else if (hm_lost_voters_text(node, lost, sizeof lost)) {
+        snprintf(text, size, "healthy, but %s", lost);
+    } else if (suspects) {
+        snprintf(text, size, "healthy, %zu of the %zu nodes it watches suspect", suspects, count);
+    } else {
+        snprintf(text, size, "healthy");
+    }
+    return HM_OK;
+}
