@@ -63,3 +63,26 @@ const char *hm_lite_keepalive_read(const struct hm_keepalive *alive, const struc
     }
     return problem;
 }
+
+bool hm_lite_keepalive_is_stale(const struct hm_lease *lease, const struct hm_version *newest,
+                                const struct hm_keepalive *alive, struct hm_bytes config)
+{
+    bool renews = lease && alive->call >= lease->call &&
+                  hm_version_is_same(&lease->version, &alive->version) &&
+                  !hm_version_is_newer(newest, &alive->version) &&
+                  hm_bytes_equal(lease->config, config);
+    return !renews && !hm_version_is_newer(&alive->version, newest);
+}
+
+bool hm_lite_keepalive_is_second(const struct hm_lease *lease, const struct hm_keepalive *alive)
+{
+    return lease && lease->call && !hm_version_is_end(&lease->version) && alive->cluster &&
+           hm_version_is_newer(&lease->version, &alive->version);
+}
+
+bool hm_lite_keepalive_is_repeated(const struct hm_lease *lease, const struct hm_keepalive *alive)
+{
+    return lease &&
+           (hm_version_is_newer(&lease->version, &alive->version) ||
+            (hm_version_is_same(&lease->version, &alive->version) && alive->call <= lease->call));
+}

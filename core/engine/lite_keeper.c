@@ -57,11 +57,6 @@ void hm_lite_keeper_set_cluster(struct hm_lite_keeper *keeper, uint64_t cluster)
     keeper->cluster = cluster;
 }
 
-static bool is_end(const struct hm_version *version)
-{
-    return version->seq & 1;
-}
-
 static struct hm_version end_of(const struct hm_version *version)
 {
     return (struct hm_version){version->boot, version->seq | 1};
@@ -313,7 +308,7 @@ static void push_lease(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entr
     struct hm_message message = {
         .kind = HM_MSG_push,
         .push.state = {.host = entry->id, .version = lease->version, .config = lease->config}};
-    if (is_end(&lease->version)) {
+    if (hm_version_is_end(&lease->version)) {
         hm_message_encode(&nothing, &HM_MSG(host_config));
         message.push.state.config = hm_buf_view(&nothing);
     }
@@ -327,7 +322,7 @@ static void submit(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *e
     struct hm_lease *lease = entry->lease;
     HM_LOCAL(hm_arena, arena);
     struct hm_message message = HM_MSG(request_keep);
-    if (is_end(&lease->version)) {
+    if (hm_version_is_end(&lease->version)) {
         message = HM_MSG(request_lapse, .id = entry->id, .name = lease->lite.name,
                          .version = lease->version, .expired = !lease->withdrawn);
     } else {
@@ -377,7 +372,7 @@ static void check_lease(const struct hm_lite_keeper *keeper,
                         const struct hm_lite_keeper_entry *entry)
 {
     const struct hm_lease *lease = entry->lease;
-    bool ends = is_end(&lease->version);
+    bool ends = hm_version_is_end(&lease->version);
     /* The version of a live lease has been pushed to the consumers. */
     HM_ASSERT(ends || !hm_version_is_newer(&lease->version, &lease->pushed));
     HM_ASSERT(ends || lease->push_at == HM_NEVER);
@@ -451,31 +446,6 @@ static bool take_keepalive(struct hm_lite_keeper *keeper, hm_ms now,
     return news;
 }
 
-/* Must the lite host send a newer version? It must if consumers already have this one and its
- * content may have changed: they would ignore it. Its address may have changed, which only the
- * keeper sees, so without a lease here the host has to send a new version; also if its calls start
- * again from a lower number. The answer to a keepalive that the network repeated is ignored by the
- * host. */
-static bool is_stale(const struct hm_lease *lease, const struct hm_version *newest,
-                     const struct hm_keepalive *alive, struct hm_bytes config)
-{
-    bool renews = lease && alive->call >= lease->call &&
-                  hm_version_is_same(&lease->version, &alive->version) &&
-                  !hm_version_is_newer(newest, &alive->version) &&
-                  hm_bytes_equal(lease->config, config);
-    return !renews && !hm_version_is_newer(&alive->version, newest);
-}
-
-/* Does another process with the same id hold the lease? Two hivemind-lite of one device have the
- * same id. Each sends the latest version that it knows, so a keepalive of a host that was kept
- * before and is behind the lease is from a second process. A host that has just started may only
- * have a clock that was set back. */
-static bool is_second(const struct hm_lease *lease, const struct hm_keepalive *alive)
-{
-    return lease && lease->call && !is_end(&lease->version) && alive->cluster &&
-           hm_version_is_newer(&lease->version, &alive->version);
-}
-
 static void refuse_second(struct hm_lite_keeper *keeper, const struct hm_peer *second,
                           uint64_t call, const struct hm_name *name, const struct hm_addr *first)
 {
@@ -495,7 +465,7 @@ static void refuse_second(struct hm_lite_keeper *keeper, const struct hm_peer *s
 static void tell_former(struct hm_lite_keeper *keeper, const struct hm_lease *lease,
                         const struct hm_peer *from, const struct hm_keepalive *alive)
 {
-    if (!lease || !lease->call || is_end(&lease->version) ||
+    if (!lease || !lease->call || hm_version_is_end(&lease->version) ||
         !hm_version_is_newer(&alive->version, &lease->version) ||
         hm_addr_equal(&lease->lite.addr, &from->addr)) {
         return;
@@ -534,12 +504,12 @@ static enum hm_status keep_lite_host(struct hm_lite_keeper *keeper, hm_ms now,
         tell_lite_host(keeper, &from->id, &from->addr, &told);
         return HM_FULL;
     }
-    if (is_second(entry->lease, alive)) {
+    if (hm_lite_keepalive_is_second(entry->lease, alive)) {
         refuse_second(keeper, from, alive->call, &alive->name, &entry->lease->lite.addr);
         return HM_NAME_TAKEN;
     }
     struct hm_version newest = newest_of(keeper, entry);
-    if (is_stale(entry->lease, &newest, alive, config)) {
+    if (hm_lite_keepalive_is_stale(entry->lease, &newest, alive, config)) {
         told = (struct told){.call = alive->call, .status = HM_STALE, .version = newest};
         if (entry->lease) {
             entry->lease->lite.addr = from->addr;
@@ -569,7 +539,7 @@ static struct hm_addr address_of(const struct hm_lite_keeper *keeper,
     struct hm_version version = lease   ? lease->version
                                 : entry ? newest_of(keeper, entry)
                                         : (struct hm_version){0, 1};
-    bool has_ended = is_end(&version) || entry->braked;
+    bool has_ended = hm_version_is_end(&version) || entry->braked;
     return has_ended ? (struct hm_addr){0} : lease ? lease->lite.addr : entry->record.addr;
 }
 
@@ -597,14 +567,6 @@ static enum hm_status check_signature(struct hm_lite_keeper *keeper, hm_ms now,
     wanted.signature = letter ? letter->signature : wanted.signature;
     struct hm_id signer = hm_letter_signer(&wanted);
     return hm_id_fits(id, &signer) && hm_letter_is_signed(&wanted) ? HM_OK : HM_DENIED;
-}
-
-/* Was this keepalive, or a later one, heard before? Anybody could send it again from elsewhere. */
-static bool is_repeated(const struct hm_lease *lease, const struct hm_keepalive *alive)
-{
-    return lease &&
-           (hm_version_is_newer(&lease->version, &alive->version) ||
-            (hm_version_is_same(&lease->version, &alive->version) && alive->call <= lease->call));
 }
 
 /* The address and length of an adopted lease are the word of another keeper. A signed keepalive
@@ -649,7 +611,7 @@ enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
         told.status = HM_NOT_LEADER;
     } else if (is_elsewhere && !entry->lease && candidate(keeper, &entry->record.keeper)) {
         told.status = HM_NOT_READY; /* it asks the next one, until that is its keeper */
-    } else if (has_moved && is_repeated(entry->lease, alive)) {
+    } else if (has_moved && hm_lite_keepalive_is_repeated(entry->lease, alive)) {
         return HM_REPLAYED; /* without an answer the device itself goes on to its next call */
     } else if (!has_moved && alive->challenge != challenge_of(keeper, &from->id, &from->addr)) {
         told.status = HM_REPLAYED;
@@ -682,12 +644,12 @@ void hm_lite_keeper_recorded(struct hm_lite_keeper *keeper, hm_ms now, const str
     struct hm_lease *lease = entry->lease;
     entry->recorded = true;
     entry->record = *lite;
-    if (lease && lease->is_borrowed && !lease->call && !is_end(&lease->version)) {
+    if (lease && lease->is_borrowed && !lease->call && !hm_version_is_end(&lease->version)) {
         free_lease(keeper, entry); /* it is adopted anew */
     } else if (lease && hm_id_equal(&lite->keeper, &keeper->self)) {
         bool news = hm_version_is_newer(version, &lease->committed);
         lease->committed = hm_version_newer(&lease->committed, version);
-        if (news && !is_end(&lease->version)) {
+        if (news && !hm_version_is_end(&lease->version)) {
             tell_lease(keeper, entry, HM_OK, (struct hm_bytes){0});
         }
     } else if (lease && !lease->submitted && lease->submit_at == HM_NEVER) {
@@ -716,7 +678,7 @@ void hm_lite_keeper_gone(struct hm_lite_keeper *keeper, hm_ms now, const struct 
     entry->recorded = false;
     entry->braked = false;
     entry->wanted = false;
-    if (lease && is_end(&lease->version)) {
+    if (lease && hm_version_is_end(&lease->version)) {
         tell_lease(keeper, entry, HM_OK, (struct hm_bytes){0});
         free_lease(keeper, entry);
     } else if (lease && withdrew && hm_version_is_same(&lease->version, &lease->committed)) {
@@ -739,7 +701,7 @@ void hm_lite_keeper_gone(struct hm_lite_keeper *keeper, hm_ms now, const struct 
 static bool stays_ours(const struct hm_lite_keeper *keeper,
                        const struct hm_lite_keeper_entry *entry)
 {
-    return entry->recorded && !is_end(&entry->lease->version) && is_ours(keeper, entry);
+    return entry->recorded && !hm_version_is_end(&entry->lease->version) && is_ours(keeper, entry);
 }
 
 void hm_lite_keeper_pushed(struct hm_lite_keeper *keeper, hm_ms now,
@@ -750,7 +712,7 @@ void hm_lite_keeper_pushed(struct hm_lite_keeper *keeper, hm_ms now,
     if (!lease || !hm_version_is_newer(&state->version, &lease->pushed)) {
         return; /* another node keeps it, or this node pushed that itself */
     }
-    if (is_end(&state->version)) {
+    if (hm_version_is_end(&state->version)) {
         /* The former keeper pushed that it is gone, and does not know of this one: the lite host
          * has to send a new version. */
         tell_lease(keeper, entry, HM_STALE, (struct hm_bytes){0});
@@ -790,7 +752,7 @@ void hm_lite_keeper_adopt(struct hm_lite_keeper *keeper, hm_ms now,
 static void refuse_lite_host(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry,
                              enum hm_status status, struct hm_bytes reason)
 {
-    if (!is_end(&entry->lease->version)) {
+    if (!hm_version_is_end(&entry->lease->version)) {
         tell_lease(keeper, entry, status, reason);
     }
     free_lease(keeper, entry);
@@ -814,7 +776,7 @@ void hm_lite_keeper_submitted(struct hm_lite_keeper *keeper, hm_ms now, const st
     }
     switch (status) {
     case HM_OK:
-        if (is_end(version)) {
+        if (hm_version_is_end(version)) {
             free_lease(keeper, entry);
             forget_if_unused(keeper, entry);
             break;
@@ -846,7 +808,7 @@ static bool too_many_lapse(const struct hm_lite_keeper *keeper, hm_ms now)
     size_t living = 0;
     for (size_t i = 0; i < keeper->count; i++) {
         const struct hm_lease *lease = keeper->entries[i].lease;
-        bool ended = lease && is_end(&lease->version);
+        bool ended = lease && hm_version_is_end(&lease->version);
         lapsed += ended && !lease->withdrawn && now < lease->expires_at + LAPSED_TOGETHER_MS;
         living += lease && !ended;
     }
@@ -870,7 +832,7 @@ static void tick_lease(struct hm_lite_keeper *keeper, hm_ms now, struct hm_lite_
                        bool too_many)
 {
     struct hm_lease *lease = entry->lease;
-    if (!is_end(&lease->version) && now >= lease->expires_at) {
+    if (!hm_version_is_end(&lease->version) && now >= lease->expires_at) {
         bool moved = entry->recorded && !is_ours(keeper, entry) && !lease->submitted;
         if (moved) {
             free_lease(keeper, entry);
@@ -887,7 +849,7 @@ static void tick_lease(struct hm_lite_keeper *keeper, hm_ms now, struct hm_lite_
     }
     set_due(keeper, lease->submit_at);
     set_due(keeper, lease->push_at);
-    set_due(keeper, is_end(&lease->version) ? HM_NEVER : lease->expires_at);
+    set_due(keeper, hm_version_is_end(&lease->version) ? HM_NEVER : lease->expires_at);
 }
 
 void hm_lite_keeper_tick(struct hm_lite_keeper *keeper, hm_ms now)

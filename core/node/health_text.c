@@ -12,6 +12,8 @@
 #include "core/node/member/follow_trust.h"
 #include "core/node/member/joining.h"
 #include "core/node/member/known_members.h"
+#include "core/node/shared/data_directory.h"
+#include "core/node/shared/generation.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/roles.h"
 
@@ -115,6 +117,30 @@ static bool tell_of_claim(const struct hm_node *node, const char *begin, char *t
     return true;
 }
 
+/* `suspects` of the `count` nodes that it watches do not answer. */
+static enum hm_status tell_healthy(struct hm_node *node, size_t suspects, size_t count, char *text,
+                                   size_t size)
+{
+    size_t kept = hm_health_braked_hosts(node);
+    char lost[400];
+    if (hm_other_cluster_text(node, text, size) || hm_recovery_stray_text(node, text, size) ||
+        tell_of_claim(node, "healthy, but", text, size)) {
+        return HM_OK;
+    }
+    if (kept) {
+        snprintf(text, size,
+                 "healthy, but %zu hosts failed at once: the removal brake keeps their instances",
+                 kept);
+    } else if (hm_lost_voters_text(node, lost, sizeof lost)) {
+        snprintf(text, size, "healthy, but %s", lost);
+    } else if (suspects) {
+        snprintf(text, size, "healthy, %zu of the %zu nodes it watches suspect", suspects, count);
+    } else {
+        snprintf(text, size, "healthy");
+    }
+    return HM_OK;
+}
+
 enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
 {
     const char *role = hm_required_roles_missing(node);
@@ -204,22 +230,5 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
                  count);
         return HM_NOT_READY;
     }
-    size_t kept = hm_health_braked_hosts(node);
-    char lost[400];
-    if (hm_other_cluster_text(node, text, size) || hm_recovery_stray_text(node, text, size) ||
-        tell_of_claim(node, "healthy, but", text, size)) {
-        return HM_OK;
-    }
-    if (kept) {
-        snprintf(text, size,
-                 "healthy, but %zu hosts failed at once: the removal brake keeps their instances",
-                 kept);
-    } else if (hm_lost_voters_text(node, lost, sizeof lost)) {
-        snprintf(text, size, "healthy, but %s", lost);
-    } else if (suspects) {
-        snprintf(text, size, "healthy, %zu of the %zu nodes it watches suspect", suspects, count);
-    } else {
-        snprintf(text, size, "healthy");
-    }
-    return HM_OK;
+    return tell_healthy(node, suspects, count, text, size);
 }

@@ -11,8 +11,11 @@
 #include "core/node/logs/named_logs.h"
 #include "core/node/member/joining.h"
 #include "core/node/modules.h"
+#include "core/node/shared/generation.h"
+#include "core/node/shared/incoming_requests.h"
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/outgoing_requests.h"
+#include "core/node/shared/phase.h"
 #include "core/wire/role_ask.h"
 
 #include <stdio.h>

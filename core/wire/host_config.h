@@ -22,6 +22,12 @@ static inline struct hm_version hm_version_newer(const struct hm_version *a,
     return hm_version_is_newer(b, a) ? *b : *a;
 }
 
+/* An odd seq of a lite host says that its lease has ended. */
+static inline bool hm_version_is_end(const struct hm_version *version)
+{
+    return version->seq & 1;
+}
+
 /* The longest lease of a lite host. */
 #define HM_LEASE_MS_MAX (24u * 3600u * 1000u)
 

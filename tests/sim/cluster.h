@@ -70,6 +70,7 @@ struct cluster_node {
     struct hm_version published; /* its newest */
     struct cluster_served served[CLUSTER_NODES_MAX + CLUSTER_LITES_MAX];
     size_t served_count;
+    bool had_open_pushes; /* as its bootstrap said at the last check */
     uint64_t seen_index;
 };
 
