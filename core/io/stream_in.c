@@ -45,7 +45,7 @@ struct hm_in_link {
     struct hm_buf got;              /* not yet processed; at most UNPROVED_BYTES before the proof */
     hm_ms began;
     hm_ms used;        /* when bytes came last */
-    hm_ms frame_began; /* when the last whole frame had come */
+    hm_ms frame_began; /* when the unfinished frame began; 0: there is none */
 };
 
 static void end_handshake(struct hm_in_link *link)
@@ -176,7 +176,7 @@ static bool make_room_for_frame(struct hm_in_link *link)
         for (size_t i = 0; i < transport->in_count; i++) {
             struct hm_in_link *other = transport->in[i];
             bytes += other->got.size;
-            if (other->got.size > KEEP_BYTES && other->frame_began < slowest->frame_began) {
+            if (other->got.size && other->frame_began < slowest->frame_began) {
                 slowest = other;
             }
         }
@@ -275,6 +275,7 @@ static bool take_frames(struct hm_in_link *link)
     }
     HM_TAKE_OUT(link->got.data, link->got.size, 0, done);
     link->frame_began = done || !link->frame_began ? link->used : link->frame_began;
+    link->frame_began = link->got.size ? link->frame_began : 0;
     if (link->got.size == 0 && link->got.capacity > KEEP_BYTES) {
         hm_buf_fini(&link->got);
     }

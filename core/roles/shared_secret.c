@@ -146,10 +146,8 @@ bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx
         /* A secret that this node lacks may be replaced only while no record needs it, and after a
          * delay: the node that created it may not know yet that it was committed. */
         hm_ms wait_ms = secret->is_unsure ? SILENT_MS : AGAIN_MS;
-        /* The revoked machine may have written the fingerprint, and records that nobody reads. */
-        bool may_be_false = secret->count && hm_shared_secret_is_exposed(secret, record);
         bool replaces = secret->missing_at && now >= secret->missing_at + wait_ms &&
-                        (may_be_false || !secret->kind->misses(secret, ctx));
+                        !secret->kind->misses(secret, ctx);
         secret->is_unsure = false;
         secret->missing_at = lacks && !secret->missing_at ? now : secret->missing_at;
         /* A write may be committed before its record is known here. */

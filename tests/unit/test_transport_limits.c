@@ -213,6 +213,23 @@ TEST(test_unfinished_frames_are_limited)
     begin_frame(&world, next, 700000);
     UNTIL(&world, is_closed(slow));
     assert_false(is_closed(next));
+    /* So do many short ones. */
+    close(next);
+    for (size_t i = 0; i < 5; i++) {
+        fds[i] = other_cluster(&world, &theirs);
+        begin_frame(&world, fds[i], 200000);
+    }
+    begun = hm_transport_now(world.a.transport);
+    while (hm_transport_now(world.a.transport) <= begun) {
+        uv_run(&world.loop, UV_RUN_NOWAIT);
+    }
+    next = other_cluster(&world, &theirs);
+    begin_frame(&world, next, 700000);
+    UNTIL(&world, HM_SUM(fds, 5, fd, is_closed(*fd)) >= 4);
+    assert_false(is_closed(next));
+    HM_EACH(fds, 5, fd) {
+        close(*fd);
+    }
     /* Other clusters have some dozens of streams. */
     for (size_t i = 0; i <= HM_CLUSTER_STREAMS_MAX; i++) {
         fds[i] = other_cluster(&world, &theirs);
