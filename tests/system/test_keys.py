@@ -137,6 +137,19 @@ def test_token_in_the_configuration():
         assert "box, twin have one key" in told or "twin, box have one key" in told, told
 
 
+def test_nobody_reads_the_session_of_another():
+    """An entry in it would have the owner's next one taken for a retry."""
+    with Secure() as cluster:
+        control = cluster.found()
+        host = cluster.admit("web", "host")
+        done(control, "log create", "audit")
+        done(control, "log append", "audit", "paid 1")
+        session = re.search(r'"session": ?"(.*?)"', done(host, "log read", "audit", "--format", "json"))[1]
+        done(host, "log append", "audit", "junk", "--session", session, "--seq", 2)
+        done(control, "log append", "audit", "paid 2")
+        assert "paid 2" in done(control, "log read", "audit")
+
+
 def test_revoke():
     with Secure() as cluster:
         c1 = cluster.found()

@@ -739,3 +739,21 @@ TEST(test_no_quorum_waits_for_a_revoked_voter)
     assert_non_null(member_with(&cluster, id_of(&cluster, failed)));
     finish(&cluster);
 }
+
+/* One host sends them from many addresses. */
+TEST(test_waiting_questions_leave_room_for_others)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_message waits =
+        HM_MSG(events_query, .call = 1, .from = view_of(&cluster, 0)->index + 1, .wait_ms = 30000);
+    struct voice host = voice_of(&cluster, HOST);
+    for (uint32_t i = 0; i < 17 * 1024; i++) {
+        host.addr.ip[2] = (uint8_t)(i / 1024);
+        say(&cluster, 0, host, &waits);
+    }
+    size_t sent = cluster.sent;
+    say(&cluster, 0, voice_of(&cluster, OTHER), &HM_MSG(members_query, .call = 1));
+    assert_int_equal(cluster.sent, sent + 1);
+    finish(&cluster);
+}

@@ -1,10 +1,14 @@
 #include "core/node/logs/log_reads.h"
 
 #include "core/node/shared/incoming_requests.h"
+#include "core/node/shared/trusted_nodes.h"
 
-#define PAGE_ENTRIES 4096u
-#define PAGE_BYTES   (1u << 20) /* with one entry of any size it fits a message */
-#define WAIT_MOST_MS 30000u
+#include <string.h>
+
+#define PAGE_ENTRIES  4096u
+#define PAGE_BYTES    (1u << 20) /* with one entry of any size it fits a message */
+#define WAIT_MOST_MS  30000u
+#define SESSION_SHOWN 9u /* bytes: the time, and 18 random bits of 74 */
 
 static void fill_page(const struct hm_replica *replica, const struct hm_log_read *read,
                       struct hm_arena *arena, struct hm_log_page *page)
@@ -51,6 +55,10 @@ void hm_log_reads_serve(struct hm_node *node, uint64_t token, const struct hm_na
                          (unsigned long long)page->newest, (unsigned long long)read->from);
     } else {
         fill_page(replica, read, &arena, page);
+        /* Whoever knows a session can have its next entries taken for retries of his own. */
+        HM_EACH(page->items, hm_trust_is_secure(node) ? page->items_count : 0, item) {
+            memset(item->session.bytes + SESSION_SHOWN, 0, sizeof item->session - SESSION_SHOWN);
+        }
     }
     hm_incoming_answer(node, token, &message);
 }

@@ -16,6 +16,7 @@
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/peers.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #include <stdio.h>
 
@@ -25,20 +26,23 @@ struct hm_log_calls {
     size_t bytes;    /* in their messages */
     bool is_cut_off; /* the last question to the event log reached no leader in time */
     struct hm_client_sessions sessions;
+    struct hm_random random; /* for their ids alone, which others must not guess */
 };
 
 /* The rest of HM_RAFT_ENTRY_BYTES_MAX is for what the log adds to an entry. */
 #define DATA_BYTES_MAX  (HM_RAFT_ENTRY_BYTES_MAX - 64u)
 #define CALLS_MAX       8192u
 #define CALLS_BYTES_MAX (64u << 20)
-#define ANSWER_MS       5000u
-#define CUT_OFF_MS      2500u /* three tries, as who holds a lock has to learn of it soon */
-#define PASSED_ON_MS    4000u /* for a forwarded call: less than the forwarding node waits */
-#define HOPS_MAX        3u
-#define RETRY_MOST_MS   400u
-#define REMOTE_MS       800u /* a leader that is alive answers sooner */
-#define UNKNOWN_TRIES   4u   /* the log may have been created just now, on another node */
-#define FOLLOW_MS       500u /* a carrier waits so long for an entry: less than REMOTE_MS */
+/* Of one host. Five control nodes can pass that much on to a leader. */
+#define HOST_BYTES_MAX (10u << 20)
+#define ANSWER_MS      5000u
+#define CUT_OFF_MS     2500u /* three tries, as who holds a lock has to learn of it soon */
+#define PASSED_ON_MS   4000u /* for a forwarded call: less than the forwarding node waits */
+#define HOPS_MAX       3u
+#define RETRY_MOST_MS  400u
+#define REMOTE_MS      800u /* a leader that is alive answers sooner */
+#define UNKNOWN_TRIES  4u   /* the log may have been created just now, on another node */
+#define FOLLOW_MS      500u /* a carrier waits so long for an entry: less than REMOTE_MS */
 
 /* The fields that all requests to a log have: the log's name, and how often the request was
  * forwarded. */
@@ -371,8 +375,8 @@ static void pin(struct hm_node *node, struct hm_call *call, struct hm_message *m
 static bool take_session(struct hm_node *node, struct hm_call *call, struct hm_log_write *write,
                          uint64_t log_ms)
 {
-    bool taken = hm_client_sessions_take(&node->log_calls->sessions, &node->random, node->now,
-                                         &write->name, log_ms, &call->request_id);
+    bool taken = hm_client_sessions_take(&node->log_calls->sessions, &node->log_calls->random,
+                                         node->now, &write->name, log_ms, &call->request_id);
     write->session = call->request_id.session;
     write->seq = call->request_id.seq;
     return taken;
@@ -554,6 +558,22 @@ void hm_log_calls_answered(struct hm_node *node, struct hm_call *call,
     hm_incoming_answer(node, token, &copy);
 }
 
+/* Would the host that asks have more than its share of bytes on their way? */
+static bool is_greedy(struct hm_node *node, uint64_t token, size_t bytes)
+{
+    const struct hm_origin *asker = hm_incoming_origin(node, token);
+    if (!asker || !asker->of_key || node->log_calls->bytes + bytes <= HOST_BYTES_MAX) {
+        return false;
+    }
+    for (size_t i = 0; i < node->calls.count; i++) {
+        const struct hm_call *call = hm_calls_at(&node->calls, i);
+        const struct hm_origin *other =
+            call->kind == HM_CALL_LOG ? hm_incoming_origin(node, call->user) : NULL;
+        bytes += other && other->of_key == asker->of_key ? call->message.size : 0;
+    }
+    return bytes > HOST_BYTES_MAX;
+}
+
 static void begin_call(struct hm_node *node, uint64_t token, const struct hm_message *message)
 {
     struct hm_message onward = *message;
@@ -562,7 +582,8 @@ static void begin_call(struct hm_node *node, uint64_t token, const struct hm_mes
     size_t bytes = writes                              ? message->log_write.data.size
                    : message->kind == HM_MSG_log_query ? message->log_query.data.size
                                                        : 0;
-    if (node->log_calls->count >= CALLS_MAX || node->log_calls->bytes + bytes > CALLS_BYTES_MAX) {
+    if (node->log_calls->count >= CALLS_MAX || node->log_calls->bytes + bytes > CALLS_BYTES_MAX ||
+        is_greedy(node, token, bytes)) {
         hm_incoming_answer_status(
             node, token, HM_FULL,
             "node %s has too many entries on their way; this one was not taken",
@@ -652,6 +673,11 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
     }
 }
 
+static void start_log_calls(struct hm_node *node)
+{
+    hm_random_init(&node->log_calls->random, hm_trust_secret_number(node));
+}
+
 static void free_log_calls(struct hm_node *node)
 {
     hm_client_sessions_fini(&node->log_calls->sessions);
@@ -659,5 +685,6 @@ static void free_log_calls(struct hm_node *node)
 
 const struct hm_part hm_part_log_calls = {
     .size = sizeof(struct hm_log_calls),
+    .start = start_log_calls,
     .fini = free_log_calls,
 };

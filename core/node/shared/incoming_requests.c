@@ -16,9 +16,13 @@
 #define REQUEST_MS   60000u
 #define JOIN_MS      1000u /* the leader answers joins itself: they count for so long */
 #define REQUESTS_MAX 16384u
-/* Of hosts at one address, so that none takes the room of all. Others pass on what hosts ask. */
+/* Of hosts at one address or with one key, so that none takes the room of all. Others pass on what
+ * hosts ask. */
 #define REQUESTS_OF_ADDRESS 1024u
-#define ADDRESSES           1024u /* counted separately, by hashes of the addresses */
+/* Of all hosts and strangers together, so that the control socket and other nodes always have room.
+ */
+#define REQUESTS_OF_HOSTS 12288u
+#define ADDRESSES         1024u /* counted separately, by hashes of the addresses */
 /* So much of a second their questions may take. */
 #define SECOND_MS 1000u
 #define SHARE_US  500000u
@@ -40,6 +44,7 @@ struct hm_incoming_requests {
     struct hm_index by_token; /* of the origins */
     uint64_t last_token;
     uint16_t of_address[ADDRESSES];
+    uint16_t of_key[ADDRESSES];
     uint32_t took_us[ADDRESSES]; /* since the second began */
     hm_ms second_ends;
     struct held *held;
@@ -123,15 +128,24 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_origin *origin)
     uint16_t *of_address = &requests->of_address[place];
     bool is_counted =
         !hm_addr_is_none(&node->source) && !hm_permissions_has_rights(node, &origin->peer.id);
+    uint16_t *of_key = is_counted && !hm_id_is_none(&node->signer)
+                           ? &requests->of_key[hm_hash_id(0, &node->signer) % ADDRESSES]
+                           : NULL;
     bool is_greedy = *of_address >= REQUESTS_OF_ADDRESS ||
+                     (of_key && *of_key >= REQUESTS_OF_ADDRESS) ||
+                     requests->count >= REQUESTS_OF_HOSTS ||
                      (node->now < requests->second_ends && requests->took_us[place] > SHARE_US);
     if (requests->count >= REQUESTS_MAX || (is_counted && is_greedy)) {
         return 0;
     }
     *of_address += is_counted;
+    if (of_key) {
+        ++*of_key;
+    }
     struct hm_origin *opened = &HM_APPEND(requests->origins, requests->count);
     *opened = *origin;
     opened->of_address = is_counted ? of_address : NULL;
+    opened->of_key = of_key;
     opened->token = hm_incoming_new_token(node);
     opened->forget_at = node->now + (origin->asked == HM_MSG_join ? JOIN_MS : REQUEST_MS);
     hm_index_add(&requests->by_token, opened->token, (uint32_t)requests->count - 1);
@@ -152,6 +166,9 @@ static void forget_origin(struct hm_incoming_requests *requests, size_t at)
     uint32_t last = (uint32_t)--requests->count;
     if (origin->of_address) {
         --*origin->of_address;
+    }
+    if (origin->of_key) {
+        --*origin->of_key;
     }
     hm_index_remove(&requests->by_token, origin->token, (uint32_t)at);
     *origin = requests->origins[last];

@@ -24,6 +24,7 @@ struct hm_origin {
     bool wraps;
     hm_ms forget_at;
     uint16_t *of_address; /* how many are open from where it came; NULL: not counted */
+    uint16_t *of_key;     /* the same of the key that has signed its stream */
 };
 
 /* The `call` of a request or an answer; NULL: the message is neither. */
