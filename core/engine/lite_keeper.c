@@ -12,8 +12,9 @@
 
 #define LITES_MAX          65536u
 #define RETRY_MS           1000u
-#define ANSWER_MS          1000u  /* how long an expired lease waits for the log's answer */
-#define BRAKE_MS           30000u /* the same when too many leases have expired together */
+#define ANSWER_MS          1000u   /* how long an expired lease waits for the log's answer */
+#define BRAKE_MS           30000u  /* the same when too many leases have expired together */
+#define HEARSAY_MS         600000u /* see is_outweighed */
 #define LAPSED_MIN         3u
 #define LAPSED_TOGETHER_MS 10000u
 #define KEEPERS_TOLD       3u
@@ -570,13 +571,14 @@ static enum hm_status check_signature(struct hm_lite_keeper *keeper, hm_ms now,
 }
 
 /* The address and length of an adopted lease are the word of another keeper. A signed keepalive
- * outweighs them when nobody has been heard there for as long as its own lease. */
+ * outweighs them when nobody has been heard there for as long as its own lease, and HEARSAY_MS: it
+ * may be of a copy, whose original has a longer interval. */
 static bool is_outweighed(const struct hm_lite_keeper_entry *entry, hm_ms now,
                           const struct hm_keepalive *alive)
 {
     const struct hm_lease *lease = entry->lease;
     return lease && !lease->call && hm_lite_id_has_key(&entry->id) &&
-           now + lease->lite.lease_ms >= lease->expires_at + alive->lease_ms;
+           now + lease->lite.lease_ms >= lease->expires_at + hm_max(alive->lease_ms, HEARSAY_MS);
 }
 
 enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,

@@ -366,8 +366,8 @@ TEST(test_a_signed_keepalive_outweighs_an_adopted_lease_and_a_borrowed_one_is_no
         assert_int_equal(adopt_falsely(&host, is_borrowed), !is_borrowed);
         host.alive.keepalive.version.seq += 2;
         sign_next(&host, &host.key);
-        assert_int_equal(say_signed(&host, 3000), HM_NAME_TAKEN); /* it may be a copy */
-        assert_int_equal(say_signed(&host, 3001), HM_OK);
+        assert_int_equal(say_signed(&host, 600000), HM_NAME_TAKEN); /* it may be a copy */
+        assert_int_equal(say_signed(&host, 600001), HM_OK);
         assert_int_equal(host.keeper.entries[0].lease->lite.addr.ip[3], 7);
         end_signing(&host);
     }
