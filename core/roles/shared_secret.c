@@ -186,6 +186,14 @@ void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_mo
     while ((consumer = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &place))) {
         count += hm_role_is_of(consumer, role);
     }
+    if (secret->missing_at && hm_shared_secret_is_exposed(secret, find_fingerprint(secret, ctx))) {
+        hm_module_fact(
+            ctx, "failing secret",
+            "a revoked machine knows the secret of role %s, and no node answers that has "
+            "it and could replace it; hivemind members # start such a node, or remove "
+            "what `hivemind %s list` shows as not readable",
+            role, strcmp(role, "dns") == 0 ? "dns key" : "https");
+    }
     if (count < 2 && secret->is_ready &&
         secret->kind->misses(&(struct hm_shared_secret){.count = 0}, ctx)) {
         hm_module_fact(ctx, HM_FACT_ONLY_HERE,

@@ -121,9 +121,11 @@ static struct hm_name word_for(const struct hm_state *state, const struct hm_id 
                                const struct hm_name *name)
 {
     HM_LOCAL(machine, named);
+    struct hm_lite device;
     find_machine(state, name, false, &named);
-    return HM_FIND(named.keys, named.count, one,
-                   !hm_id_equal(&one->id, key) && !hm_id_equal(&one->permit.by, key))
+    return hm_view_lite(&state->view, name, &device) ||
+                   HM_FIND(named.keys, named.count, one,
+                           !hm_id_equal(&one->id, key) && !hm_id_equal(&one->permit.by, key))
                ? hm_name_of(HM_ID_TEXT(key))
                : *name;
 }
@@ -356,7 +358,9 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
     }
     struct hm_lite device;
     bool is_device = hm_view_lite(&state->view, &request->name, &device);
-    if (hm_state_is_secure(state) && !request->undo &&
+    /* A device can call itself like the id of a key. */
+    bool is_key = machine.count && hm_permits_is_key_id(&request->name);
+    if (hm_state_is_secure(state) && !request->undo && !is_key &&
         hm_permits_revoke_lite(state, &request->name, out)) {
         hm_buf_printf(
             text, "The device %s is out, %s\n", name,

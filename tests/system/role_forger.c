@@ -40,6 +40,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     if (hm_name_is(hm_module_name(ctx), "junk") && hm_module_has_state(ctx)) {
         put_record(ctx, "dns_keys", "secret", hm_bytes_of_text("the fingerprint of no secret"));
         put_record(ctx, "dns_keys", "zz", hm_bytes_of_text("?"));
+        put_record(ctx, "dns_keys", "tsig zz", hm_bytes_of_text("?"));
         put_record(ctx, "zone_options", "corp.internal signing", hm_bytes_of_text("?"));
         put_record(ctx, "vhosts_allow", "zz.invalid com", hm_bytes_of_text("com"));
         put_record(ctx, "zone_records", "corp.internal A", hm_bytes_of_text("\1\1\5\1\4\6\6\6\6"));

@@ -100,13 +100,20 @@ static void hash_secret(const uint8_t secret[HM_SHARED_SECRET_BYTES],
     crypto_generichash(out, HM_SHARED_SECRET_BYTES, secret, HM_SHARED_SECRET_BYTES, NULL, 0);
 }
 
+/* The fingerprint is no key, nor is what an intruder has written under another kind. */
+static bool is_key(const struct hm_module_record *record)
+{
+    return hm_bytes_begin(record->key, hm_bytes_of_text(HM_DNS_KEY_KIND_TSIG " ")) ||
+           hm_bytes_begin(record->key, hm_bytes_of_text(HM_DNS_KEY_KIND_DNSSEC " "));
+}
+
 static bool misses_key(const struct hm_shared_secret *has, const struct hm_module_ctx *ctx)
 {
     uint8_t key[HM_DNS_KEY_BYTES_MAX];
     const struct hm_module_record *record;
     struct hm_dns_walk walk = hm_dns_walk(hm_module_records(ctx), HM_DNS_SCOPE_KEYS, NULL);
     while ((record = hm_dns_walk_next(&walk, NULL)) &&
-           (hm_text_is(record->key, HM_SHARED_SECRET_RECORD) || open_record(has, record, key))) {
+           (!is_key(record) || open_record(has, record, key))) {
     }
     sodium_memzero(key, sizeof key);
     return record;

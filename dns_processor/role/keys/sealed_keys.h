@@ -11,9 +11,10 @@
 #include "core/base/arena.h"
 #include <hivemind/module.h>
 
-#define HM_DNS_SCOPE_KEYS    "dns_keys"
-#define HM_DNS_KEY_KIND_TSIG "tsig"
-#define HM_DNS_KEY_BYTES_MAX 4096u /* limit for the size of a key */
+#define HM_DNS_SCOPE_KEYS      "dns_keys"
+#define HM_DNS_KEY_KIND_TSIG   "tsig"
+#define HM_DNS_KEY_KIND_DNSSEC "dnssec"
+#define HM_DNS_KEY_BYTES_MAX   4096u /* limit for the size of a key */
 
 struct hm_dns;
 

@@ -16,7 +16,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define KEY_KIND         "dnssec" /* kind of the keys in sealed_keys.h */
 #define WRITE_MS         20000u
 #define OPTION_BYTES_MAX 64u
 #define LOOK_MS          5000u /* interval of checks; the clock may be changed meanwhile */
@@ -63,7 +62,7 @@ static bool read_key(const struct hm_dns *dns, const char *zone, struct hm_bytes
     HM_LOCAL(hm_arena, arena);
     uint8_t secret[HM_DNS_KEY_BYTES_MAX];
     const struct hm_module_record *record =
-        hm_dns_keys_find(dns, KEY_KIND, name_key(&arena, zone, public_key));
+        hm_dns_keys_find(dns, HM_DNS_KEY_KIND_DNSSEC, name_key(&arena, zone, public_key));
     size_t size = dns->sealed_keys && record ? hm_dns_keys_open(dns, record, secret) : 0;
     bool found = hm_dnssec_key_read((struct hm_bytes){secret, size}, out) &&
                  hm_bytes_equal(public_of(out), public_key);
@@ -220,8 +219,8 @@ static void write_state(struct hm_dns *dns, const char *zone, const struct hm_dn
     hm_dns_write_if_same(&write, hm_module_records(dns->ctx), HM_DNS_SCOPE_OPTIONS, name);
     hm_dns_write_change(&write, HM_DNS_SCOPE_OPTIONS, name, state != NULL, hm_buf_view(&value));
     if (key) {
-        hm_dns_keys_change(dns, KEY_KIND, name_key(&arena, zone, public_of(key)), secret, &arena,
-                           &write);
+        hm_dns_keys_change(dns, HM_DNS_KEY_KIND_DNSSEC, name_key(&arena, zone, public_of(key)),
+                           secret, &arena, &write);
     }
     hm_ms until = dns->signing_keys->asked_until ? dns->signing_keys->asked_until
                                                  : hm_module_now(dns->ctx) + WRITE_MS;
@@ -245,12 +244,14 @@ static bool is_used(const struct hm_dns *dns, struct hm_bytes name)
 /* Removes the secrets of replaced keys and of deleted zones. */
 static void remove_unused(struct hm_dns *dns)
 {
-    struct hm_dns_walk walk = hm_dns_walk(hm_module_records(dns->ctx), HM_DNS_SCOPE_KEYS, KEY_KIND);
+    struct hm_dns_walk walk =
+        hm_dns_walk(hm_module_records(dns->ctx), HM_DNS_SCOPE_KEYS, HM_DNS_KEY_KIND_DNSSEC);
     for (struct hm_bytes name; hm_dns_walk_next(&walk, &name);) {
         if (!is_used(dns, name)) {
             HM_LOCAL(hm_arena, arena);
             struct hm_module_write write = hm_dns_write_new(&arena, 2);
-            hm_dns_keys_change(dns, KEY_KIND, name, (struct hm_bytes){0}, &arena, &write);
+            hm_dns_keys_change(dns, HM_DNS_KEY_KIND_DNSSEC, name, (struct hm_bytes){0}, &arena,
+                               &write);
             dns->signing_keys->write =
                 hm_module_write(dns->ctx, &write, hm_module_now(dns->ctx) + WRITE_MS);
             return;
@@ -309,15 +310,13 @@ static bool is_old(const struct hm_dns *dns, const char *zone, const struct hm_d
            (now - state->since) / HM_DNSSEC_DAY_S >= most;
 }
 
-/* True if a revoked machine knows the latest key, and another one can follow now. A second key that
- * does not sign yet is dropped for that; a later stage has to end first. */
+/* True if a revoked machine knows the latest key. */
 static bool is_exposed(const struct hm_dns *dns, const char *zone,
                        const struct hm_dnssec_state *state)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_bytes name = name_key(&arena, zone, hm_dnssec_state_key(state, state->key_count - 1));
-    return state->stage <= HM_DNSSEC_PUBLISHED &&
-           hm_dns_keys_replaces(dns, hm_dns_keys_find(dns, KEY_KIND, name));
+    return hm_dns_keys_replaces(dns, hm_dns_keys_find(dns, HM_DNS_KEY_KIND_DNSSEC, name));
 }
 
 /* True if a revoked machine may have written the state of the zone's keys. */
@@ -353,9 +352,10 @@ static void write_due(struct hm_dns *dns, const char *zone)
     bool known = status == HM_OK;
     bool advances = known && hm_dnssec_is_due(&state, now);
     bool confirms = known && state.stage == HM_DNSSEC_PENDING && has_own_parent(dns, zone);
-    bool adds =
-        status == HM_NOT_FOUND || (status == HM_BAD_BYTES && may_be_false(dns, zone)) ||
-        (known && !advances && (is_old(dns, zone, &state, now) || is_exposed(dns, zone, &state)));
+    /* An exposed second key that does not sign yet is dropped; a later stage has to end first. */
+    bool replaces = known && state.stage <= HM_DNSSEC_PUBLISHED && is_exposed(dns, zone, &state);
+    bool adds = status == HM_NOT_FOUND || (status == HM_BAD_BYTES && may_be_false(dns, zone)) ||
+                (known && !advances && (is_old(dns, zone, &state, now) || replaces));
     if (!is_wanted(dns, zone) || !(advances || confirms || adds) || !hm_dns_keys_ready(dns)) {
         return;
     }
@@ -674,8 +674,15 @@ static void tell_facts(struct hm_dns *dns)
         if (!is_wanted(dns, zone)) {
             continue;
         }
-        snprintf(key, sizeof key, "dns.signed.%s", zone);
         bool known = find_state(dns, zone, &state) == HM_OK;
+        if (known && state.stage == HM_DNSSEC_PENDING && is_exposed(dns, zone, &state)) {
+            snprintf(key, sizeof key, "failing key %s", zone);
+            hm_module_fact(dns->ctx, key,
+                           "a revoked machine knows its new key, too, and another one follows only "
+                           "when this replacement has ended; hivemind dns roll %s",
+                           zone);
+        }
+        snprintf(key, sizeof key, "dns.signed.%s", zone);
         enum hm_dnssec_algorithm wanted = find_wish(dns, zone).algorithm;
         if (lacks_library(known ? state.algorithm : wanted)) {
             hm_module_fact(dns->ctx, key,

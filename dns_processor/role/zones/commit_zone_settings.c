@@ -32,7 +32,8 @@ static void tell_zone(struct hm_dns *dns, struct hm_dns_named *zone)
     zone->told = true;
 }
 
-/* Removes what a revoked machine has allowed in the name of a zone that there is not. */
+/* Removes what a revoked machine has allowed in the name of a zone that there is not, or under a
+ * key without a suffix. */
 static bool write_stray_allowed(const struct hm_dns *dns, struct hm_arena *arena,
                                 struct hm_module_write *out)
 {
@@ -44,8 +45,10 @@ static bool write_stray_allowed(const struct hm_dns *dns, struct hm_arena *arena
     *out = hm_dns_write_new(arena, STRAYS_MAX);
     while (exposure && out->changes_count < STRAYS_MAX && (at = hm_dns_walk_next(&walk, NULL))) {
         struct hm_bytes zone = hm_dns_key_zone(at->key);
-        if (!hm_dns_record_find(records, HM_DNS_SCOPE_ZONES, zone)) {
-            hm_dns_write_if(out, HM_DNS_SCOPE_ZONES, zone, 0);
+        const struct hm_module_record *owner =
+            hm_dns_record_find(records, HM_DNS_SCOPE_ZONES, zone);
+        if (!owner || hm_dns_key_tail(at->key).size == 0) {
+            hm_dns_write_if(out, HM_DNS_SCOPE_ZONES, zone, owner ? owner->index : 0);
             hm_dns_write_change(out, HM_SCOPE_VHOSTS_ALLOW, at->key, false, (struct hm_bytes){0});
         }
     }
