@@ -610,7 +610,7 @@ TEST(test_false_events_are_found_out)
         answer_pull(&world, PEER, 11, 2, 6);
         PASS_UNTIL(&world, world.pulled_of != PEER);
         answer_pull(&world, world.pulled_of, 10, 2, 5);
-        assert_int_equal(served(&world, HOST_1), 5);
+        PASS_UNTIL(&world, served(&world, HOST_1) == 5); /* when the feed has caught up */
         finish(&world);
     }
 }
