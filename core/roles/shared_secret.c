@@ -190,9 +190,9 @@ void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_mo
         hm_module_fact(
             ctx, "failing secret",
             "a revoked machine knows the secret of role %s, and no node answers that has "
-            "it and could replace it; hivemind members # start such a node, or remove "
-            "what `hivemind %s list` shows as not readable",
-            role, strcmp(role, "dns") == 0 ? "dns key" : "https");
+            "it and could replace it; hivemind help keys # start such a node; if there is "
+            "none, see there under \"Putting a machine out\"",
+            role);
     }
     if (count < 2 && secret->is_ready &&
         secret->kind->misses(&(struct hm_shared_secret){.count = 0}, ctx)) {

@@ -145,7 +145,7 @@ def test_nobody_reads_the_session_of_another():
         done(control, "log create", "audit")
         done(control, "log append", "audit", "paid 1")
         session = re.search(r'"session": ?"(.*?)"', done(host, "log read", "audit", "--format", "json"))[1]
-        done(host, "log append", "audit", "junk", "--session", session, "--seq", 2)
+        assert "is shortened" in host.ask("log append", "audit", "junk", "--session", session, "--seq", 2).stderr
         done(control, "log append", "audit", "paid 2")
         assert "paid 2" in done(control, "log read", "audit")
 

@@ -10,6 +10,12 @@
 #define WAIT_MOST_MS  30000u
 #define SESSION_SHOWN 9u /* bytes: the time, and 18 random bits of 74 */
 
+bool hm_log_reads_is_shortened(const struct hm_id *session)
+{
+    return !hm_id_is_none(session) &&
+           !HM_FIND(session->bytes + SESSION_SHOWN, sizeof *session - SESSION_SHOWN, byte, *byte);
+}
+
 static void fill_page(const struct hm_replica *replica, const struct hm_log_read *read,
                       struct hm_arena *arena, struct hm_log_page *page)
 {

@@ -584,8 +584,9 @@ static void begin_call(struct hm_node *node, uint64_t token, const struct hm_mes
                                                        : 0;
     if (node->log_calls->count >= CALLS_MAX || node->log_calls->bytes + bytes > CALLS_BYTES_MAX ||
         is_greedy(node, token, bytes)) {
+        /* A node that passes an entry on repeats it, and an earlier try may have been taken. */
         hm_incoming_answer_status(
-            node, token, HM_FULL,
+            node, token, *heading_of(&onward).hops ? HM_BUSY : HM_FULL,
             "node %s has too many entries on their way; this one was not taken",
             node->config.name.text);
         return;
@@ -653,6 +654,11 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
     } else if (write && hm_id_is_none(&write->session) != (write->seq == 0)) {
         hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT,
                                   "a session and a seq, which counts from 1, come together");
+    } else if (write && hm_trust_is_secure(node) && hm_log_reads_is_shortened(&write->session)) {
+        hm_incoming_answer_status(
+            node, request->token, HM_BAD_ARGUMENT,
+            "this session is shortened, as readers see it: give the whole one, "
+            "which `hivemind log session` has printed");
     } else if (message->kind == HM_MSG_log_change &&
                message->log_change.what > HM_LOG_CHANGE_SNAPSHOT) {
         hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT, "unknown change");
