@@ -624,6 +624,25 @@ static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
     return only;
 }
 
+/* A voter that stops or is suspected, if the other voters that are members have no quorum without
+ * it and this one; NULL: none. One that is no member any more is replaced first. */
+static const struct hm_member *find_needed_voter(const struct hm_node *node)
+{
+    const struct hm_member *needed = NULL;
+    size_t count, others = 0, there = 0;
+    const struct hm_voter *voters = hm_raft_voters(node->control.raft, &count);
+    HM_EACH(voters, count, voter) {
+        const struct hm_member *member = hm_members_find(&node->view->members, &voter->id);
+        if (voter->voting && member && !hm_id_equal(&voter->id, &node->id)) {
+            bool is_there = hm_swim_state(&node->swim, &voter->id) <= HM_SWIM_STATE_ALIVE;
+            others++;
+            there += is_there;
+            needed = is_there ? needed : member;
+        }
+    }
+    return hm_raft_votes(node->control.raft, &node->id) && 2 * there <= others ? needed : NULL;
+}
+
 void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request)
 {
     if (node->phase != HM_PHASE_MEMBER) {
@@ -647,6 +666,14 @@ void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request
         hm_incoming_answer_status(node, request->token, HM_BUSY,
                                   "no other control node has the cluster's log yet, or is heard: "
                                   "try again when `hivemind control status` shows one");
+        return;
+    }
+    const struct hm_member *needed = node->control.raft ? find_needed_voter(node) : NULL;
+    if (needed && hm_raft_has_quorum(node->control.raft, node->now)) {
+        hm_incoming_answer_status(node, request->token, HM_BUSY,
+                                  "control node %s is away, and without this one there would be no "
+                                  "quorum: start it, or try again when it has been removed",
+                                  needed->name.text);
         return;
     }
     if (!refuse_leave(node, request)) {

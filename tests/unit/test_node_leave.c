@@ -370,3 +370,16 @@ TEST(test_a_stop_that_one_control_node_hears)
     assert_int_equal(members(&cluster, told), 5); /* the grace is over */
     finish(&cluster);
 }
+
+TEST(test_no_voter_leaves_while_the_quorum_needs_it)
+{
+    struct cluster cluster = {0};
+    start_seven(&cluster);
+    size_t leader = leader_of(&cluster), away = (leader + 1) % 3;
+    hm_node_stop(cluster.nodes[away], cluster.now);
+    drain(&cluster, away);
+    run_for(&cluster, 1000);
+    tell(&cluster, leader, &HM_MSG(leave));
+    expect_answer(&cluster, HM_BUSY, "is away");
+    finish(&cluster);
+}
