@@ -319,7 +319,7 @@ static enum hm_health find_fault(const struct hm_container *container,
 }
 
 /* The port of a check is one in the container, too, and becomes the published one; another one is
- * the machine's. One that is published on the loopback address alone is asked there. */
+ * the machine's. The node asks no container at the loopback address. */
 static void publish_check(const json_t *ports, struct hm_check_tag *check)
 {
     char key[sizeof "4294967295/tcp"];
@@ -328,10 +328,9 @@ static void publish_check(const json_t *ports, struct hm_check_tag *check)
     snprintf(key, sizeof key, "%u/tcp", check->port);
     json_array_foreach(json_object_get(ports, key), i, binding) {
         uint16_t port = (uint16_t)atoi(hm_json_text_at(binding, "HostPort"));
-        bool is_here = strcmp(hm_json_text_at(binding, "HostIp"), "127.0.0.1") == 0;
-        if (port && (i == 0 || (check->here && !is_here))) {
-            check->port = port;
-            check->here = is_here;
+        check->port = port ? port : check->port;
+        if (strncmp(hm_json_text_at(binding, "HostIp"), "127.", 4) != 0) {
+            return;
         }
     }
 }
