@@ -136,7 +136,7 @@ void writers_start(struct cluster *cluster)
             writer->session.bytes[at] =
                 (uint8_t)((CLUSTER_WALL_START_MS + world->now) >> (40 - 8 * at));
         }
-        writer->session.bytes[15] = (uint8_t)i;
+        writer->session.bytes[15] = (uint8_t)(1 + i);
         ask_soon(writer, 5000);
     }
 }
