@@ -138,9 +138,12 @@ static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsi
     bool is_told = words.size && !is_running(record) &&
                    record->index < hm_orders_authority(https, site)->index;
     /* A revoked machine may have written that its order runs, or has failed. */
-    is_told = is_told || (words.size && hm_shared_secret_is_exposed(&https->secret, record));
+    bool predates_revocation = words.size && hm_shared_secret_is_exposed(&https->secret, record);
     /* After a failure the time may be far away: a node wrote it whose clock was wrong. */
-    return is_cut || is_told || (words.size ? next > hm_wall_ms() + DAY_MS : is_lost) ? 0 : next;
+    return is_cut || is_told || predates_revocation ||
+                   (words.size ? next > hm_wall_ms() + DAY_MS : is_lost)
+               ? 0
+               : next;
 }
 
 /* Can the Internet find the site, as far as its name tells? */

@@ -77,7 +77,7 @@ static bool is_drained(const struct hm_instance_view *instance)
     return hm_bytes_begin(instance->reason, hm_bytes_of_text("draining"));
 }
 
-/* Has the instance the visitors of this site? Any has those of the empty one. */
+/* Does the instance get the visitors of this site? An empty `site` stands for any. */
 static bool gets_site(const struct hm_instance_view *instance, struct hm_bytes site)
 {
     return site.size == 0 || instance->vhosts_count == 0 ||
@@ -85,8 +85,8 @@ static bool gets_site(const struct hm_instance_view *instance, struct hm_bytes s
 }
 
 /* Does another instance of the same service get requests for the site? */
-static bool is_replaced(const struct hm_instances_reply *all,
-                        const struct hm_instance_view *drained, struct hm_bytes site)
+static bool is_served_by_another(const struct hm_instances_reply *all,
+                                 const struct hm_instance_view *drained, struct hm_bytes site)
 {
     return HM_FIND(all->instances, all->instances_count, one,
                    one->served && hm_name_equal(&one->service, &drained->service) &&
@@ -118,7 +118,7 @@ static void warn_of_last(struct hm_given *given, const struct hm_name *service)
         return;
     }
     HM_EACH(own->instances, own->instances_count, one) {
-        bool is_last = is_drained(one) && !is_replaced(all, one, (struct hm_bytes){0});
+        bool is_last = is_drained(one) && !is_served_by_another(all, one, (struct hm_bytes){0});
         if (is_last &&
             one == HM_FIND(own->instances, own->instances_count, first,
                            is_drained(first) && hm_name_equal(&first->service, &one->service))) {
@@ -126,7 +126,7 @@ static void warn_of_last(struct hm_given *given, const struct hm_name *service)
                         one->vhosts_count ? "its sites answer 502" : "DNS has no address for it");
         }
         HM_EACH(one->vhosts, is_drained(one) && !is_last ? one->vhosts_count : 0, site) {
-            if (!is_replaced(all, one, site->name) &&
+            if (!is_served_by_another(all, one, site->name) &&
                 !hm_tags_redirect(one->tags, one->tags_count, site->name)) {
                 hm_complain("no instance of %s is left for %.*s, until `hivemind undrain`",
                             one->service.text, HM_TEXT(site->name));

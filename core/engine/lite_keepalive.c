@@ -37,7 +37,7 @@ const char *hm_lite_keepalive_read(const struct hm_keepalive *alive, const struc
         problem = "a host is named by a DNS label";
     } else if (alive->lease_ms < LEASE_MS_MIN || alive->lease_ms > HM_LEASE_MS_MAX) {
         problem = "a lease lasts from 1 s to 24 h";
-    } else if ((alive->version.seq & 1) || alive->version.boot == 0) {
+    } else if (hm_version_is_end(&alive->version) || alive->version.boot == 0) {
         problem = "the version of a living host is even";
     } else if (hm_message_decode_only(alive->config, HM_MSG_host_config, &arena, &message) !=
                HM_OK) {

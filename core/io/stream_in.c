@@ -274,8 +274,11 @@ static bool take_frames(struct hm_in_link *link)
         done += size;
     }
     HM_TAKE_OUT(link->got.data, link->got.size, 0, done);
-    link->frame_began = done || !link->frame_began ? link->used : link->frame_began;
-    link->frame_began = link->got.size ? link->frame_began : 0;
+    if (link->got.size == 0) {
+        link->frame_began = 0;
+    } else if (done || !link->frame_began) {
+        link->frame_began = link->used;
+    }
     if (link->got.size == 0 && link->got.capacity > KEEP_BYTES) {
         hm_buf_fini(&link->got);
     }

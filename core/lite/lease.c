@@ -283,7 +283,7 @@ static enum lite_news take_answer(struct lite_lease *lease, hm_ms now,
                                   const struct hm_keepalive_reply *kept)
 {
     bool answer = lease->waiting && kept->call == lease->call;
-    bool gone = kept->version.seq & 1;
+    bool gone = hm_version_is_end(&kept->version);
     if (kept->call != lease->call) {
         return LITE_NOTHING; /* it belongs to an earlier call */
     }

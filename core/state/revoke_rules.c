@@ -359,8 +359,8 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
     struct hm_lite device;
     bool is_device = hm_view_lite(&state->view, &request->name, &device);
     /* A device can call itself like the id of a key. */
-    bool is_key = machine.count && hm_permits_is_key_id(&request->name);
-    if (hm_state_is_secure(state) && !request->undo && !is_key &&
+    bool names_key = machine.count && hm_permits_is_key_id(&request->name);
+    if (hm_state_is_secure(state) && !request->undo && !names_key &&
         hm_permits_revoke_lite(state, &request->name, out)) {
         hm_buf_printf(
             text, "The device %s is out, %s\n", name,

@@ -27,10 +27,11 @@
 /* Hosts that a restored backup does not have are served for so long; they join again within
  * seconds. */
 #define SPARED_MS 15000u
-/* Within this time a true config is committed and its event is here, so no service goes back. */
+/* Delay before unproved configs are dropped. Within it a true one is committed and its event
+ * arrives, so no service goes back to an older version. */
 #define DROP_MS 2000u
-/* A recovery or a restore may have lost true ones. Within this time their hosts have committed them
- * again, or are removed, also from the removal brake. */
+/* The same delay after a recovery or a restore, which may have lost true configs. Within it their
+ * hosts have committed them again, or are removed, also from the removal brake. */
 #define DROP_RECOVERED_MS 60000u
 
 void hm_bootstrap_reload_catalog(struct hm_node *node)
@@ -54,7 +55,7 @@ static void plan_drop(struct hm_node *node)
     bootstrap->drop_at = is_due ? hm_min(bootstrap->drop_at, at) : HM_NEVER;
 }
 
-static void drop_doubted(struct hm_node *node)
+static void drop_unproved_configs(struct hm_node *node)
 {
     node->bootstrap->doubts_catalog = node->bootstrap->has_open_pushes = false;
     node->bootstrap->drop_at = HM_NEVER;
@@ -216,7 +217,7 @@ static void tick_bootstrap(struct hm_node *node)
         pull(node);
     }
     if (node->now >= node->bootstrap->drop_at) {
-        drop_doubted(node);
+        drop_unproved_configs(node);
         begin_to_ask(node);
     }
     if (node->now >= node->bootstrap->ask_at) {

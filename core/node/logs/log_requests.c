@@ -33,7 +33,7 @@ struct hm_log_calls {
 #define DATA_BYTES_MAX  (HM_RAFT_ENTRY_BYTES_MAX - 64u)
 #define CALLS_MAX       8192u
 #define CALLS_BYTES_MAX (64u << 20)
-/* Of one host. Five control nodes can pass that much on to a leader. */
+/* Limit for the bytes of one host. Five control nodes can each pass that much on to a leader. */
 #define HOST_BYTES_MAX (10u << 20)
 #define ANSWER_MS      5000u
 #define CUT_OFF_MS     2500u /* three tries, as who holds a lock has to learn of it soon */
@@ -559,7 +559,7 @@ void hm_log_calls_answered(struct hm_node *node, struct hm_call *call,
 }
 
 /* Would the host that asks have more than its share of bytes on their way? */
-static bool is_greedy(struct hm_node *node, uint64_t token, size_t bytes)
+static bool exceeds_host_share(struct hm_node *node, uint64_t token, size_t bytes)
 {
     const struct hm_origin *asker = hm_incoming_origin(node, token);
     if (!asker || !asker->of_key || node->log_calls->bytes + bytes <= HOST_BYTES_MAX) {
@@ -583,7 +583,7 @@ static void begin_call(struct hm_node *node, uint64_t token, const struct hm_mes
                    : message->kind == HM_MSG_log_query ? message->log_query.data.size
                                                        : 0;
     if (node->log_calls->count >= CALLS_MAX || node->log_calls->bytes + bytes > CALLS_BYTES_MAX ||
-        is_greedy(node, token, bytes)) {
+        exceeds_host_share(node, token, bytes)) {
         /* A node that passes an entry on repeats it, and an earlier try may have been taken. */
         hm_incoming_answer_status(
             node, token, *heading_of(&onward).hops ? HM_BUSY : HM_FULL,

@@ -18,7 +18,8 @@
 /* How long a node relies on the members that it knows, up to twice as long at random. A host may
  * have told false events, or all control nodes may have come back from older images. */
 #define RENEW_MS 600000u
-/* Neighbours answer no pull of a node that was put out. After some 10 s it renews the members. */
+/* Neighbours answer no pull of a node that was put out. So a node asks the control plane after this
+ * many rounds of unanswered pulls, some 10 s. */
 #define ROUNDS_IN_VAIN 16u
 
 /* Asks a control node, or now and then an address under join:. While this node was cut off, the

@@ -118,8 +118,8 @@ static void note_instance(void *context, const struct hm_module_instance *)
 }
 
 /* The name of a service comes before the same one as another service's virtual host. */
-static void warn_of_clash(const struct hm_dns *dns, const char *zone, struct hm_bytes within,
-                          struct hm_buf *out)
+static void warn_of_name_conflict(const struct hm_dns *dns, const char *zone,
+                                  struct hm_bytes within, struct hm_buf *out)
 {
     HM_LOCAL(hm_buf, vhost);
     struct hm_name service, owner;
@@ -189,7 +189,7 @@ static bool answer_announced(struct hm_dns *dns, const struct hm_question *quest
             struct hm_bytes within = is_service ? name : name_within(name, zone);
             if (within.size && within.size < HM_DNS_NAME_TEXT_BYTES) {
                 warn_of_name(dns, zone, within, &lines);
-                warn_of_clash(dns, zone, within, &lines);
+                warn_of_name_conflict(dns, zone, within, &lines);
             }
             if (within.size && !is_service) {
                 warn_of_copy(dns, &dns->zones.items[i], name, &lines);

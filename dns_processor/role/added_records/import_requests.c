@@ -72,13 +72,13 @@ static enum hm_status add_name(struct plan *plan, const struct hm_dns_list_name 
     struct hm_bytes key = hm_dns_zone_key(&plan->arena, plan->zone, name->name);
     const struct hm_module_record *there =
         hm_dns_record_find(plan->records, HM_DNS_SCOPE_RECORDS, key);
+    /* An invalid record that an intruder has committed can still be listed and removed. */
+    bool lists_or_removes =
+        there && (name->records.size == 0 ||
+                  (plan->ask.checks && hm_bytes_equal(there->value, name->records)));
     bool is_valid = is_sound(plan, name, &own);
-    /* An intruder can have committed anything. That is listed, and can be removed. */
-    if (!is_valid && there &&
-        (name->records.size == 0 ||
-         (plan->ask.checks && hm_bytes_equal(there->value, name->records)))) {
-        own.count = 0;
-    } else if (!is_valid) {
+    own.count = is_valid ? own.count : 0;
+    if (!is_valid && !lists_or_removes) {
         hm_buf_printf(&plan->why, "%.*s is no name that can have these records",
                       (int)hm_min(name->name.size, HM_DNS_NAME_TEXT_BYTES),
                       (const char *)name->name.data);

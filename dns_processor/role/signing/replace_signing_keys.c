@@ -320,7 +320,7 @@ static bool is_exposed(const struct hm_dns *dns, const char *zone,
 }
 
 /* True if a revoked machine may have written the state of the zone's keys. */
-static bool may_be_false(const struct hm_dns *dns, const char *zone)
+static bool is_state_exposed(const struct hm_dns *dns, const char *zone)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_bytes key = hm_dns_zone_key(&arena, zone, hm_bytes_of_text(HM_DNS_OPTION_SIGNING));
@@ -354,7 +354,7 @@ static void write_due(struct hm_dns *dns, const char *zone)
     bool confirms = known && state.stage == HM_DNSSEC_PENDING && has_own_parent(dns, zone);
     /* An exposed second key that does not sign yet is dropped; a later stage has to end first. */
     bool replaces = known && state.stage <= HM_DNSSEC_PUBLISHED && is_exposed(dns, zone, &state);
-    bool adds = status == HM_NOT_FOUND || (status == HM_BAD_BYTES && may_be_false(dns, zone)) ||
+    bool adds = status == HM_NOT_FOUND || (status == HM_BAD_BYTES && is_state_exposed(dns, zone)) ||
                 (known && !advances && (is_old(dns, zone, &state, now) || replaces));
     if (!is_wanted(dns, zone) || !(advances || confirms || adds) || !hm_dns_keys_ready(dns)) {
         return;

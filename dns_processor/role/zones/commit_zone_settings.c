@@ -32,18 +32,19 @@ static void tell_zone(struct hm_dns *dns, struct hm_dns_named *zone)
     zone->told = true;
 }
 
-/* Removes what a revoked machine has allowed in the name of a zone that there is not, or under a
- * key without a suffix. */
+/* After the revocation of a DNS server: removes records of scope vhosts_allow whose key has no
+ * committed zone, or no suffix. Only an intruder writes such records. */
 static bool write_stray_allowed(const struct hm_dns *dns, struct hm_arena *arena,
                                 struct hm_module_write *out)
 {
     const struct hm_records *records = hm_module_records(dns->ctx);
-    const struct hm_module_record *at,
-        *exposure =
-            hm_dns_record_find(records, HM_SCOPE_PERMITS, hm_bytes_of_text("exposed/" HM_DNS_ROLE));
+    if (!hm_dns_record_find(records, HM_SCOPE_PERMITS, hm_bytes_of_text("exposed/" HM_DNS_ROLE))) {
+        return false;
+    }
+    const struct hm_module_record *at;
     struct hm_dns_walk walk = hm_dns_walk(records, HM_SCOPE_VHOSTS_ALLOW, NULL);
     *out = hm_dns_write_new(arena, STRAYS_MAX);
-    while (exposure && out->changes_count < STRAYS_MAX && (at = hm_dns_walk_next(&walk, NULL))) {
+    while (out->changes_count < STRAYS_MAX && (at = hm_dns_walk_next(&walk, NULL))) {
         struct hm_bytes zone = hm_dns_key_zone(at->key);
         const struct hm_module_record *owner =
             hm_dns_record_find(records, HM_DNS_SCOPE_ZONES, zone);
