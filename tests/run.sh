@@ -31,6 +31,8 @@ excerpt() {
     local words='error|ERROR|FAIL|assert|SUMMARY|Test unit written|Traceback|imeout|TIMEOUT'
     if [[ $1 = */tidy-* ]]; then
         head -n 12 "$1"
+    elif grep -q '^Traceback' "$1"; then # a node's log may stand before it, full of errors that are expected
+        sed -n '/^Traceback/,/^[A-Za-z.]*\(Error\|Expired\)/p' "$1" | cut -c 1-300 | tail -n 14
     elif ! grep -E "$words" "$1" | cut -c 1-200 | head -n 12 | grep .; then
         tail -n 20 "$1"
     fi
