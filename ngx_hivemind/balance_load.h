@@ -49,6 +49,9 @@ void hm_balance_init(struct hm_balance *balance, struct hm_balance_known *known,
 void hm_balance_changed(struct hm_balance_known *known, uint64_t hash,
                         const struct hm_route *before, const struct hm_route *after, hm_ms now);
 
+/* Notes that the service with this hash in its key has no endpoint from `now` on: requests wait. */
+void hm_balance_lost(struct hm_balance_known *known, uint64_t hash, hm_ms now);
+
 /* Finds what hm_route_service tells of a virtual host, or of a site's certificate: of the route
  * with just this name, or else of the next wildcard above. HM_NOT_FOUND: there is none. HM_BUSY:
  * the table cannot be read. `site`, which may be NULL, gets the route's hm_route_site. */

@@ -251,6 +251,22 @@ static void make_route(struct hm_follow *follow, const struct hm_table *table,
     }
 }
 
+/* Has the visitors of a site wait if it goes to a service that has no endpoint yet. The site's
+ * route is written first, and the grant of its name may also overtake the instance. */
+static void await_successor(const struct hm_table *table, const struct hm_route *before,
+                            const struct hm_route *after, struct hm_balance_known *known, hm_ms now)
+{
+    struct hm_name old = hm_route_service(before), successor = hm_route_service(after);
+    struct hm_table_reading reading;
+    struct hm_route_key key;
+    struct hm_route route;
+    if (!hm_name_equal(&old, &successor) && successor.size && hm_table_begin(table, &reading) &&
+        hm_route_key_set(&key, HM_ROUTE_SERVICE, hm_name_bytes(&successor)) &&
+        !(hm_table_find(&reading, &key, &route) && route.counts[HM_TABLE_PASSING])) {
+        hm_balance_lost(known, key.hash, now);
+    }
+}
+
 /* Updates the route of a key. False: the table has no memory for it. */
 static bool show_route(struct hm_follow *follow, const struct hm_route_key *key,
                        struct hm_writer *writer, const struct hm_catalog *catalog,
@@ -266,6 +282,9 @@ static bool show_route(struct hm_follow *follow, const struct hm_route_key *key,
     (void)!hm_route_open(&after, hm_buf_view(&route));
     if (known) {
         hm_balance_changed(known, key->hash, &before, &after, now);
+    }
+    if (known && key->kind == HM_ROUTE_VHOST && before.data && after.data) {
+        await_successor(writer->table, &before, &after, known, now);
     }
     if (route.size == 0) {
         hm_writer_remove(writer, key);

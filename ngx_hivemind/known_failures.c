@@ -116,13 +116,21 @@ void hm_balance_ended(struct hm_balance *balance, const struct hm_balance_target
     tries->probing = false;
 }
 
+void hm_balance_lost(struct hm_balance_known *known, uint64_t hash, hm_ms now)
+{
+    struct hm_balance_service *service = hm_known_service(known, hash, true);
+    service->lost_at = service->mark.used_at = now;
+}
+
 void hm_balance_changed(struct hm_balance_known *known, uint64_t hash,
                         const struct hm_route *before, const struct hm_route *after, hm_ms now)
 {
     bool had = before->counts[HM_TABLE_PASSING], has = after->counts[HM_TABLE_PASSING];
-    struct hm_balance_service *service = had == has ? NULL : hm_known_service(known, hash, had);
-    if (service) {
-        service->lost_at = has ? 0 : now;
+    struct hm_balance_service *service = has && !had ? hm_known_service(known, hash, false) : NULL;
+    if (had && !has) {
+        hm_balance_lost(known, hash, now);
+    } else if (service) {
+        service->lost_at = 0;
         service->mark.used_at = now;
     }
     for (uint32_t i = 0; i < after->counts[HM_TABLE_PASSING]; i++) {

@@ -426,6 +426,30 @@ TEST(a_service_has_no_rule_of_a_name_that_is_kept_for_another, set_up, tear_down
     }
 }
 
+TEST(visitors_wait_for_the_service_that_has_got_their_site, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    static struct hm_balance_known known;
+    static struct hm_balance balance;
+    struct hm_balance_target target = {.service = hm_name_of("green"), .wait_ms = 10000};
+    struct hm_table_endpoint endpoint;
+    hm_balance_init(&balance, &known, 1);
+    /* The second time the service was lost long ago. */
+    for (hm_ms now = 1000; now < 100000; now += 60000) {
+        struct hm_balance_tries tries = {0};
+        add_vhost(fixture, "shop.example", "blue");
+        (void)follow(fixture, "shop.example");
+        add_vhost(fixture, "shop.example", "green");
+        hm_follow_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view, &known,
+                       now);
+        assert_int_equal(
+            hm_balance_choose(&balance, &fixture->table, &target, &tries, now, &endpoint),
+            HM_NOT_FOUND);
+        assert_true(hm_balance_waits(&balance, &target, &tries, now + 9999));
+        assert_false(hm_balance_waits(&balance, &target, &tries, now + 10000));
+    }
+}
+
 TEST(an_invalid_list_closes_a_site, set_up, tear_down)
 {
     struct fixture *fixture = *given;
