@@ -493,11 +493,24 @@ static void tell_of_use(struct hm_state *state, const struct hm_request_enroll *
     out->data = hm_buf_view(&state->outcome_data);
 }
 
-/* A token for hosts makes no control nodes. */
-static bool allows_control(const struct hm_token_record *token)
+/* May the machine become a control node? By a token without roles in a secure cluster only while
+ * all others that came by it are such: each of them may have kept it. */
+static bool allows_control(const struct hm_state *state, const struct hm_request_enroll *request,
+                           const struct found *found)
 {
-    return HM_FIND(token->roles, token->roles_count, role, hm_name_is(&role->name, "control")) ||
-           token->roles_count == 0;
+    HM_LOCAL(hm_arena, arena);
+    const struct hm_view *view = &state->view;
+    struct hm_request_enroll use;
+    struct token_key key;
+    if (found->token.roles_count) {
+        return hm_roles_have(found->token.roles, found->token.roles_count, "control");
+    }
+    struct hm_range uses = uses_of(
+        view, find_record(view, key_of(&key, hm_state_token_id(request->public_key), NULL)));
+    return !hm_state_is_secure(state) || (found->used && found->use.control) ||
+           !HM_FIND(view->records.items + uses.first, uses.end - uses.first, one,
+                    read_use(*one, &arena, &use) && !use.control &&
+                        !hm_id_equal(&use.machine, &request->machine));
 }
 
 void hm_decide_enroll(struct hm_state *state, const struct hm_request_enroll *request,
@@ -510,7 +523,7 @@ void hm_decide_enroll(struct hm_state *state, const struct hm_request_enroll *re
         struct hm_request_enroll use = *request;
         /* The decision stands, because the machine may have started as a control node. */
         bool decided = found.used && found.use.control;
-        use.control = request->control && allows_control(&found.token) &&
+        use.control = request->control && allows_control(state, request, &found) &&
                       (decided || count_controls(state, request) < CONTROLS_WANTED);
         use.time_ms = state->time_ms;
         out->index = found.index;
@@ -541,16 +554,27 @@ bool hm_state_refuses_token(const struct hm_state *state, const struct hm_reques
     HM_LOCAL(hm_arena, arena);
     struct hm_request_enroll use = use_of(request);
     struct found found = {0};
-    bool refuses = is_refused(state, &use, time_ms, false, &arena, &found, out);
+    const struct hm_label nginx = {hm_name_of("nginx")};
+    if (is_refused(state, &use, time_ms, false, &arena, &found, out)) {
+        return true;
+    }
     hm_role_set_add(roles, found.token.roles, found.token.roles_count);
-    return refuses;
+    if (roles->count == 0) {
+        bool may_control = allows_control(state, &use, &found);
+        *roles = hm_permits_wanted(&request->member);
+        HM_KEEP(roles->items, roles->count, role,
+                may_control || !hm_name_is(&role->name, "control"));
+        hm_role_set_add(roles, &nginx, request->letter.kind == HM_LETTER_JOINS_WITH_NGINX);
+    }
+    return false;
 }
 
 void hm_state_use_token(struct hm_state *state, const struct hm_request_admit *request,
-                        struct hm_outcome *out)
+                        const struct hm_role_set *roles, struct hm_outcome *out)
 {
     struct token_key key;
     struct hm_request_enroll use = use_of(request);
+    use.control = hm_roles_have(roles->items, roles->count, "control");
     if (!find_record(&state->view, key_of(&key, hm_state_token_id(use.public_key), &use.machine))) {
         put_use(state, &use, out);
     }

@@ -522,10 +522,6 @@ static bool refuses_letter(const struct hm_state *state, const struct hm_request
         if (hm_permits_find(&state->view, word, NULL, &arena, &other)) {
             permit->by = other.by;
         }
-        if (roles->count == 0) {
-            *roles = hm_permits_wanted(&request->member);
-            hm_role_set_add(roles, &nginx, letter->kind == HM_LETTER_JOINS_WITH_NGINX);
-        }
     }
     return out->status != HM_OK || refuses_id(state, &request->member.id, &letter->key, out);
 }
@@ -549,7 +545,7 @@ void hm_decide_admit(struct hm_state *state, const struct hm_request_admit *requ
         return;
     }
     if (request->letter.kind != HM_LETTER_NGINX) {
-        hm_state_use_token(state, request, out);
+        hm_state_use_token(state, request, &roles, out);
     }
     permit_key(state, &node, permit, &roles, out);
 }

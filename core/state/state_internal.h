@@ -123,12 +123,12 @@ void hm_state_end_tokens(struct hm_state *state, struct hm_outcome *out);
 
 void hm_state_revoke_token(struct hm_state *state, uint32_t id, struct hm_outcome *out);
 /* Can the key of this request not join by the token that has signed its letter? Otherwise `roles`
- * gets those of the token. */
+ * gets those of the token, or without any those that the node asks for and the token allows. */
 bool hm_state_refuses_token(const struct hm_state *state, const struct hm_request_admit *request,
                             uint64_t time_ms, struct hm_role_set *roles, struct hm_outcome *out);
-/* Takes a use of that token, unless the key has got the cluster key by one. */
+/* Takes a use of that token for a key with `roles`, unless it has got the cluster key by one. */
 void hm_state_use_token(struct hm_state *state, const struct hm_request_admit *request,
-                        struct hm_outcome *out);
+                        const struct hm_role_set *roles, struct hm_outcome *out);
 
 /* ---- lite_request_rules.c ---- */
 

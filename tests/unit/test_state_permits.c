@@ -332,6 +332,39 @@ TEST(test_who_was_away_for_longest_makes_room)
     free_state(state);
 }
 
+/* Lets a key in by token 7, as a node with one role. True if it may have that role then. */
+static bool comes_by_token(struct hm_state *state, uint8_t key, struct hm_label *role)
+{
+    static const uint8_t public_key[32] = {7};
+    const char name[] = {'n', (char)('0' + key), 0};
+    struct hm_request_admit admission = {
+        {.kind = HM_LETTER_JOINS, .key = key_id(key), .signer = {public_key, sizeof public_key}},
+        member_of(key, name)};
+    admission.member.id = node_id(key, key);
+    admission.member.roles = role;
+    admission.member.roles_count = 1;
+    decide(state, &HM_MSG(request_token, .token = 7, .uses = 9, .lasts_ms = 3600000,
+                          .public_key = admission.letter.signer));
+    struct hm_message request = {.kind = HM_MSG_request_admit, .request_admit = admission};
+    assert_int_equal(decide(state, &request).status, HM_OK);
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    assert_true(
+        hm_permits_find(hm_state_view(state), "key", &admission.letter.key, &arena, &permit));
+    return hm_roles_have(permit.roles, permit.roles_count, role->name.text);
+}
+
+TEST(test_a_token_that_a_host_may_have_kept_makes_no_control_node)
+{
+    struct hm_state *state = secured();
+    assert_true(comes_by_token(state, 2, &control));
+    assert_true(comes_by_token(state, 3, &control));
+    assert_true(comes_by_token(state, 4, &host));
+    assert_false(comes_by_token(state, 5, &control));
+    assert_true(comes_by_token(state, 6, &host));
+    free_state(state);
+}
+
 /* Its token would take it for a new key: with the roles that it asks for, and not revoked. */
 TEST(test_a_key_that_makes_room_does_not_return_by_its_token)
 {
