@@ -11,10 +11,10 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define QUEUE_BYTES_MAX (HM_WIRE_MESSAGE_BYTES_MAX * 2)
-#define CONNECTIONS_MAX 512
-#define READ_BYTES      (16u << 10)
-#define KEEP_BYTES      (16u << 10) /* buffers larger than this are freed when empty */
+#define QUEUE_BYTES_MAX         (HM_WIRE_MESSAGE_BYTES_MAX * 2)
+#define CONTROL_CONNECTIONS_MAX 512
+#define READ_BYTES              (16u << 10)
+#define KEEP_BYTES              (16u << 10) /* buffers larger than this are freed when empty */
 /* Connections with more buffered bytes than this are subject to HM_CONTROL_BYTES_MAX. */
 #define LARGE_BYTES     (64u << 10)
 #define ACCEPT_PAUSE_MS 100
@@ -39,7 +39,7 @@ struct hm_control_server {
     int fd;
     struct hm_watch *watch;
     struct hm_timer *again; /* ends a pause after the process ran out of descriptors */
-    struct connection *connections[CONNECTIONS_MAX];
+    struct connection *connections[CONTROL_CONNECTIONS_MAX];
     size_t count;
     size_t dirty; /* number of dirty connections */
     struct hm_index by_number;
@@ -64,7 +64,7 @@ static void drop_connection(struct connection *connection)
     hm_index_move(&control->by_number, control->connections[place]->number, last, place);
     control->dirty -= connection->dirty;
     HM_ASSERT(control->dirty <= control->count);
-    if (control->count == CONNECTIONS_MAX - 1 && control->watch != NULL) {
+    if (control->count == CONTROL_CONNECTIONS_MAX - 1 && control->watch != NULL) {
         hm_watch_set(control->watch, HM_WATCH_READ);
     }
     hm_watch_close(connection->watch);
@@ -218,7 +218,7 @@ static void on_accept(void *user, int)
     connection->watch = hm_watch_open(control->loop, fd, HM_WATCH_READ, on_ready, connection);
     hm_index_add(&control->by_number, connection->number, (uint32_t)control->count);
     control->connections[control->count++] = connection;
-    if (control->count == CONNECTIONS_MAX) {
+    if (control->count == CONTROL_CONNECTIONS_MAX) {
         hm_watch_set(control->watch, 0); /* further clients wait in the backlog */
     }
 }
@@ -226,7 +226,7 @@ static void on_accept(void *user, int)
 static void on_again(void *user)
 {
     struct hm_control_server *control = user;
-    if (control->count < CONNECTIONS_MAX) {
+    if (control->count < CONTROL_CONNECTIONS_MAX) {
         hm_watch_set(control->watch, HM_WATCH_READ);
     }
 }
