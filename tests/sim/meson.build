@@ -27,6 +27,8 @@ foreach name : ['wiped_founder', 'node_set_back', 'replaced', 'role_returns', 'r
 endforeach
 # A replica that is set back writes with times that others regard as known.
 test('sim_store_set_back', sim, args: ['store', '2009', '9'], suite: 'sim')
+# A control node cannot write its key when the cluster is made secure.
+test('sim_key_on_full_disk', sim, args: ['lost', '20069'], suite: 'sim')
 # A DNS server was removed, and has hosts alone as neighbours, which it does not believe.
 test('sim_removed_dns', sim, args: ['names', '1022'], suite: 'sim')
 test('sim_dc_add', sim, args: ['--scenario', 'dc_add'], suite: 'plain_simulations')

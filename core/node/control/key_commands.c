@@ -3,6 +3,7 @@
 #include "core/base/hash.h"
 #include "core/node/accidents/accidents.h"
 #include "core/node/shared/act_queue.h"
+#include "core/node/shared/data_directory.h"
 #include "core/node/shared/generation.h"
 #include "core/node/shared/incoming_requests.h"
 #include "core/node/shared/node_permissions.h"
@@ -324,13 +325,19 @@ static struct shown *find_shown(const struct hm_key_commands *commands, const st
     return at == HM_INDEX_END ? NULL : &commands->shown[at];
 }
 
+/* A control node shows no key that its next start may lack, as that would cost its vote. */
+static bool shows_key(const struct hm_node *node)
+{
+    return !node->is_control || hm_data_last_write(node, HM_NODE_KEY_FILE) == 0;
+}
+
 void hm_key_commands_on_probe(struct hm_node *node, const struct hm_peer *from,
                               const struct hm_message *message)
 {
     const struct hm_key_probe *probe = &message->key_probe;
     struct shown *shown = find_shown(node->key_commands, &from->id);
     struct hm_peer known;
-    if (!probe->answer && hm_permissions_is_control(node, &from->id) &&
+    if (!probe->answer && shows_key(node) && hm_permissions_is_control(node, &from->id) &&
         hm_peers_find(node, &from->id, &known)) {
         hm_act_send(node, &known, &HM_MSG(key_probe, .call = probe->call, .answer = true));
     } else if (probe->answer && shown && shown->call == probe->call &&
@@ -370,11 +377,11 @@ static size_t survey(struct hm_node *node, bool anew)
             shown = &HM_APPEND(commands->shown, commands->shown_count);
             *shown =
                 (struct shown){*id, .call = hm_trust_secret_number(node), .asked_at = node->now};
-            if (hm_id_equal(id, &node->id)) {
-                shown->key = node->trust->key.id;
-            } else {
+            if (!hm_id_equal(id, &node->id)) {
                 hm_act_send(node, &(struct hm_peer){*id, (*member)->addr},
                             &HM_MSG(key_probe, .call = shown->call));
+            } else if (shows_key(node)) {
+                shown->key = node->trust->key.id;
             }
         }
         open += shown && hm_id_is_none(&shown->key) && node->now < shown->asked_at + PROBE_MS;
@@ -385,12 +392,7 @@ static size_t survey(struct hm_node *node, bool anew)
 /* Why a member would be put out; NULL: it would stay. */
 static const char *fault_of(const struct hm_member *member, const struct shown *shown)
 {
-    /* The log has the release of the last join. A control node joins after it has written its key.
-     */
-    const char *earlier = hm_member_has_role(member, "control")
-                              ? "runs the earlier release, or cannot write its disk"
-                              : "runs the earlier release";
-    return member->feature < HM_FEATURE_PERMITS   ? earlier
+    return member->feature < HM_FEATURE_PERMITS   ? "runs the earlier release"
            : !shown || hm_id_is_none(&shown->key) ? "does not answer"
            : shown->differs                       ? "has shown two keys, as two machines would"
                                                   : NULL;
@@ -430,7 +432,11 @@ static void secure(struct hm_node *node, const struct hm_request *request)
             nodes[count++] =
                 (struct hm_node_with_key){(*member)->id, shown->key, .control = is_control};
         } else if (out++ < NAMED_MAX || is_control) {
-            hm_buf_printf(&names, "%s%s %s", out > 1 ? "; " : "", (*member)->name.text, fault);
+            /* A control node writes its key before it joins with a new release, or shows the key.
+             */
+            hm_buf_printf(&names, "%s%s %s%s", out > 1 ? "; " : "", (*member)->name.text, fault,
+                          is_control && !(shown && shown->differs) ? ", or cannot write its disk"
+                                                                   : "");
         }
         is_control_out = is_control_out || (fault && is_control);
     }
