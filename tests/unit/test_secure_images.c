@@ -59,6 +59,28 @@ TEST(test_false_records_renew_the_members_too)
     finish(&twin);
 }
 
+/* No image: it was off, and comes back alone. */
+TEST(test_a_control_node_without_a_quorum_brings_no_revoked_host_back)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t behind = (leader_of(&cluster) + 1) % 3;
+    run_for(&cluster, 3000);
+    cluster.dead[behind] = true;
+    command(&cluster, HM_KEYS_REVOKE, cluster.configs[HOST].name.text, NULL);
+    expect_answer(&cluster, HM_OK, "");
+    run_for(&cluster, 10);
+    assert_true(knows(&cluster, DNS, behind));
+    set_control_down(&cluster, true);
+    cluster.dead[behind] = false;
+    for (int i = 0; i < 10; i++) {
+        run_for(&cluster, CHECKED_MS);
+        assert_false(knows(&cluster, DNS, HOST) || knows(&cluster, OTHER_DNS, HOST));
+        assert_int_equal(cluster.nodes[DNS]->strict_until, 0);
+    }
+    finish(&cluster);
+}
+
 TEST(test_members_are_renewed_though_no_event_differs)
 {
     struct cluster cluster, twin;

@@ -47,13 +47,16 @@ static bool is_checked(const struct hm_node *node, uint8_t number)
 
 static void ask_control(struct hm_node *node, uint8_t number, const struct hm_peer *control)
 {
-    struct hm_place *good = &node->feed_checks->items[number].good;
+    struct feed_check *check = &node->feed_checks->items[number];
+    struct hm_place *good = &check->good;
     const struct hm_feed *feed = &node->feeds[number];
     struct hm_place first = hm_feed_place_at(feed, feed->first_held - 1);
     if (hm_feed_is_ahead(first, *good) || hm_feed_is_ahead(*good, feed->place)) {
         *good = first; /* the feed has begun anew, or has dropped events */
     }
-    hm_act_send(node, control, &HM_MSG(feed_pull, .feed = number, .after = *good));
+    /* A control node that may only have missed what it is asked for does not answer (feeds.c). */
+    hm_act_send(node, control,
+                &HM_MSG(feed_pull, .feed = number, .after = check->ahead ? check->known : *good));
 }
 
 /* Control nodes that have come back from older images give positions to other events. This is a

@@ -5,6 +5,7 @@
 #include "core/node/consumer/first_copy.h"
 #include "core/node/member/known_members.h"
 #include "core/node/shared/act_queue.h"
+#include "core/node/shared/generation.h"
 #include "core/node/shared/phase.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "core/wire/signatures.h"
@@ -31,6 +32,11 @@ void hm_feeds_on_message(struct hm_node *node, const struct hm_peer *from,
     /* All messages of feeds start with the feed's number, so it is read through any one of them. */
     uint8_t number = message->feed_event.feed;
     if (number != HM_FEED_MEMBERS && (number != HM_FEED_STATE || !node->carries_state)) {
+        return;
+    }
+    /* The asker would take this node's place for that of the log, and its own events for false. */
+    if (message->kind == HM_MSG_feed_pull && node->is_control && !hm_generation_knows_log(node) &&
+        hm_feed_is_ahead(message->feed_pull.after, hm_feed_place(&node->feeds[number]))) {
         return;
     }
     if (message->kind == HM_MSG_feed_range) {
