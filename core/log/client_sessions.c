@@ -27,8 +27,8 @@ static void take_place(struct hm_client_sessions *sessions, struct hm_client_ses
                                   .place = (uint32_t)(session - sessions->items) + 1};
 }
 
-/* A place for a new session: that of an old one without open requests, or another. NULL: there is
- * none. */
+/* A place for a new session: that of an old one without open requests, or a further one, or else
+ * that of any without open requests. NULL: there is none. */
 static struct hm_client_session *find_place(struct hm_client_sessions *sessions, hm_ms now)
 {
     for (size_t i = 0; i < sessions->count; i++) {
@@ -37,7 +37,7 @@ static struct hm_client_session *find_place(struct hm_client_sessions *sessions,
         }
     }
     if (sessions->count >= SESSIONS_MAX) {
-        return NULL;
+        return HM_FIND(sessions->items, sessions->count, session, session->open == 0);
     }
     return &HM_APPEND(sessions->items, sessions->count);
 }

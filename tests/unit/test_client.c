@@ -135,6 +135,20 @@ TEST(test_a_session_has_a_window_under_way)
     hm_client_sessions_fini(&seats.sessions);
 }
 
+TEST(test_an_idle_session_makes_room)
+{
+    struct seats seats = {.log = hm_name_of("audit"), .sessions = {.window = 1}};
+    struct hm_request_id last;
+    hm_random_init(&seats.random, 1);
+    while (take(&seats, 5, 1000, &last)) {
+    }
+    seats.log = hm_name_of("other");
+    assert_false(take(&seats, 5, 1000, &last));
+    hm_client_sessions_release(&seats.sessions, 6, &last, HM_OK);
+    assert_true(take(&seats, 6, 1000, &last));
+    hm_client_sessions_fini(&seats.sessions);
+}
+
 TEST(test_a_session_that_the_log_forgot_is_given_up)
 {
     struct seats seats = {.log = hm_name_of("audit"), .sessions = {.window = 1}};

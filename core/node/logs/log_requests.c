@@ -558,11 +558,17 @@ void hm_log_calls_answered(struct hm_node *node, struct hm_call *call,
     hm_incoming_answer(node, token, &copy);
 }
 
+static bool is_of_host(struct hm_node *node, uint64_t token)
+{
+    const struct hm_origin *asker = hm_incoming_origin(node, token);
+    return asker && asker->of_key;
+}
+
 /* Would the host that asks have more than its share of bytes on their way? */
 static bool exceeds_host_share(struct hm_node *node, uint64_t token, size_t bytes)
 {
     const struct hm_origin *asker = hm_incoming_origin(node, token);
-    if (!asker || !asker->of_key || node->log_calls->bytes + bytes <= HOST_BYTES_MAX) {
+    if (!is_of_host(node, token) || node->log_calls->bytes + bytes <= HOST_BYTES_MAX) {
         return false;
     }
     for (size_t i = 0; i < node->calls.count; i++) {
@@ -659,6 +665,11 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
             node, request->token, HM_BAD_ARGUMENT,
             "this session is shortened, as readers see it: give the whole one, "
             "which `hivemind log session` has printed");
+    } else if (write && write->seq == 0 && hm_trust_is_secure(node) &&
+               is_of_host(node, request->token)) {
+        /* It would use up this node's sessions. A host that knows its cluster has its own. */
+        hm_incoming_answer_status(node, request->token, HM_BUSY,
+                                  "the node has just started: ask again");
     } else if (message->kind == HM_MSG_log_change &&
                message->log_change.what > HM_LOG_CHANGE_SNAPSHOT) {
         hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT, "unknown change");
