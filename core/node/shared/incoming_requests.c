@@ -107,30 +107,37 @@ uint64_t hm_incoming_new_token(struct hm_node *node)
     return ++node->incoming_requests->last_token;
 }
 
+/* The place of an address among the counters. It depends on a secret, as does that of a key: else a
+ * host could choose its own so that it uses up the share of another. */
+static size_t place_of(const struct hm_node *node, const struct hm_addr *addr)
+{
+    return hm_hash(node->config.secret, (struct hm_bytes){addr->ip, addr->family == 4 ? 4 : 16}) %
+           ADDRESSES;
+}
+
 void hm_node_took(struct hm_node *node, const struct hm_addr *from, uint64_t us)
 {
     struct hm_incoming_requests *requests = node->incoming_requests;
-    struct hm_addr source = *from;
-    source.port = 0;
     if (node->now >= requests->second_ends) {
         memset(requests->took_us, 0, sizeof requests->took_us);
         requests->second_ends = node->now + SECOND_MS;
     }
-    if (!hm_addr_is_loopback(&source)) { /* there are many nodes, on a machine that may be busy */
-        requests->took_us[hm_hash_addr(&source) % ADDRESSES] += (uint32_t)us;
+    if (!hm_addr_is_loopback(from)) { /* there are many nodes, on a machine that may be busy */
+        requests->took_us[place_of(node, from)] += (uint32_t)us;
     }
 }
 
 uint64_t hm_incoming_open(struct hm_node *node, const struct hm_origin *origin)
 {
     struct hm_incoming_requests *requests = node->incoming_requests;
-    size_t place = hm_hash_addr(&node->source) % ADDRESSES;
+    size_t place = place_of(node, &node->source);
     uint16_t *of_address = &requests->of_address[place];
     bool is_counted =
         !hm_addr_is_none(&node->source) && !hm_permissions_has_rights(node, &origin->peer.id);
-    uint16_t *of_key = is_counted && !hm_id_is_none(&node->signer)
-                           ? &requests->of_key[hm_hash_id(0, &node->signer) % ADDRESSES]
-                           : NULL;
+    uint16_t *of_key =
+        is_counted && !hm_id_is_none(&node->signer)
+            ? &requests->of_key[hm_hash_id(node->config.secret, &node->signer) % ADDRESSES]
+            : NULL;
     bool is_greedy = *of_address >= REQUESTS_OF_ADDRESS ||
                      (of_key && *of_key >= REQUESTS_OF_ADDRESS) ||
                      requests->count >= REQUESTS_OF_HOSTS ||
