@@ -15,6 +15,7 @@
 #include "core/node/shared/incoming_requests.h"
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/outgoing_requests.h"
+#include "core/node/shared/peers.h"
 #include "core/node/shared/phase.h"
 #include "core/wire/role_ask.h"
 
@@ -624,25 +625,6 @@ static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
     return only;
 }
 
-/* A voter that stops or is suspected, if the other voters that are members have no quorum without
- * it and this one; NULL: none. One that is no member any more is replaced first. */
-static const struct hm_member *find_needed_voter(const struct hm_node *node)
-{
-    const struct hm_member *needed = NULL;
-    size_t count, others = 0, there = 0;
-    const struct hm_voter *voters = hm_raft_voters(node->control.raft, &count);
-    HM_EACH(voters, count, voter) {
-        const struct hm_member *member = hm_members_find(&node->view->members, &voter->id);
-        if (voter->voting && member && !hm_id_equal(&voter->id, &node->id)) {
-            bool is_there = hm_swim_state(&node->swim, &voter->id) <= HM_SWIM_STATE_ALIVE;
-            others++;
-            there += is_there;
-            needed = is_there ? needed : member;
-        }
-    }
-    return hm_raft_votes(node->control.raft, &node->id) && 2 * there <= others ? needed : NULL;
-}
-
 void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request)
 {
     if (node->phase != HM_PHASE_MEMBER) {
@@ -668,12 +650,9 @@ void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request
                                   "try again when `hivemind control status` shows one");
         return;
     }
-    const struct hm_member *needed = node->control.raft ? find_needed_voter(node) : NULL;
-    if (needed && hm_raft_has_quorum(node->control.raft, node->now)) {
-        hm_incoming_answer_status(node, request->token, HM_BUSY,
-                                  "control node %s is away, and without this one there would be no "
-                                  "quorum: start it, or try again when it has been removed",
-                                  needed->name.text);
+    struct hm_outcome refusal;
+    if (hm_peers_keep_voter(node, &node->id, &refusal)) { /* a leader of release 0.6 does not ask */
+        hm_incoming_answer_status(node, request->token, HM_BUSY, "%s", refusal.reason);
         return;
     }
     if (!refuse_leave(node, request)) {

@@ -19,6 +19,10 @@ const struct hm_view *hm_state_view(const struct hm_state *state);
 /* The committed feature level: the highest that all members have supported at the same time. It
  * never falls, and a node that supports less cannot join. 0: no cluster yet. */
 uint32_t hm_state_feature(const struct hm_state *state);
+/* Does a service that is there have one of these virtual hosts, or is one not allowed? Then `out`
+ * has the refusal. */
+bool hm_state_refuses_take(const struct hm_state *state, const struct hm_request_take *request,
+                           struct hm_outcome *out);
 /* The config of a member that failed within a day, and has not come back; false: there is none. */
 bool hm_state_past_host(const struct hm_state *state, const struct hm_name *name,
                         struct hm_arena *arena, struct hm_host_state *out);

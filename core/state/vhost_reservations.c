@@ -163,6 +163,12 @@ static bool is_kept_back(const struct hm_state *state, const struct hm_claim *cl
     return out->status != HM_OK;
 }
 
+bool hm_state_refuses_take(const struct hm_state *state, const struct hm_request_take *request,
+                           struct hm_outcome *out)
+{
+    return HM_FIND(request->claims, request->claims_count, claim, is_kept_back(state, claim, out));
+}
+
 /* Gives the virtual host to the service: at once if one of its hosts waits for it, else when a host
  * claims it within a minute, which the person who asked for this will see to. */
 static void take_over(struct hm_state *state, const struct hm_claim *claim, struct hm_outcome *out)
@@ -195,9 +201,8 @@ void hm_decide_take(struct hm_state *state, const struct hm_request_take *reques
     if (!member ||
         !(hm_member_has_role(member, HM_ROLE_HOST) || hm_member_has_role(member, "control"))) {
         hm_state_refuse(out, HM_DENIED, "only nodes with role host or control do that");
-    }
-    for (uint32_t i = 0; i < request->claims_count && out->status == HM_OK; i++) {
-        (void)is_kept_back(state, &request->claims[i], out);
+    } else {
+        (void)hm_state_refuses_take(state, request, out);
     }
     for (uint32_t i = 0; i < request->claims_count && out->status == HM_OK; i++) {
         take_over(state, &request->claims[i], out);

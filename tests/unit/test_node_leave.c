@@ -1,5 +1,6 @@
 /* Nodes that leave: hosts, consumers and voters, also without a control plane that confirms it. */
 #include "core/node/shared/data_directory.h"
+#include "core/node/shared/outgoing_requests.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
 
@@ -368,6 +369,22 @@ TEST(test_a_stop_that_one_control_node_hears)
     assert_int_equal(members(&cluster, told), 6); /* without the leader */
     run_for(&cluster, 20000);
     assert_int_equal(members(&cluster, told), 5); /* the grace is over */
+    finish(&cluster);
+}
+
+TEST(test_the_leader_keeps_a_voter_that_has_not_noticed_the_loss_of_another)
+{
+    struct cluster cluster = {0};
+    start_seven(&cluster);
+    size_t leader = leader_of(&cluster), away = (leader + 1) % 3, leaver = (leader + 2) % 3;
+    hm_node_stop(cluster.nodes[away], cluster.now);
+    drain(&cluster, away);
+    run_for(&cluster, 1000);
+    hm_outgoing_leave(cluster.nodes[leaver], 0, HM_OK);
+    drain(&cluster, leaver);
+    run_for(&cluster, 1000);
+    assert_int_equal(cluster.nodes[leaver]->phase, HM_PHASE_MEMBER);
+    assert_int_equal(members(&cluster, leader), 7);
     finish(&cluster);
 }
 

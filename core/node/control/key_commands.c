@@ -479,13 +479,18 @@ static bool is_needed(const struct hm_node *node, const struct hm_name *name)
     size_t count, others = 0, there = 0;
     const struct hm_voter *voters = hm_raft_voters(node->control.raft, &count);
     HM_EACH(voters, count, voter) {
-        uint64_t match;
-        bool heard = false;
-        (void)hm_raft_progress(node->control.raft, node->now, &voter->id, &match, &heard);
         others += voter->voting && voter != own;
-        there += voter->voting && voter != own && (heard || hm_id_equal(&voter->id, &node->id));
+        there += voter->voting && voter != own && hm_peers_voter_is_there(node, &voter->id);
     }
     return own && own->voting && !hm_id_equal(&own->id, &node->id) && 2 * there <= others;
+}
+
+/* Under a flood of requests the leader has never applied all that is committed, and the command may
+ * be the one that ends the flood. */
+static bool may_decide(const struct hm_node *node)
+{
+    return hm_generation_knows_log(node) ||
+           (node->caught_up && hm_raft_has_quorum(node->control.raft, node->now));
 }
 
 void hm_key_commands_on_command(struct hm_node *node, const struct hm_request *request)
@@ -517,7 +522,7 @@ void hm_key_commands_on_command(struct hm_node *node, const struct hm_request *r
         hm_outgoing_forward_to_whom(node, request->token,
                                     &(struct hm_whom){.wait_ms = command->timeout_ms + PROBE_MS},
                                     request->message);
-    } else if (!hm_node_is_leader(node) || !hm_generation_knows_log(node)) {
+    } else if (!hm_node_is_leader(node) || !may_decide(node)) {
         hm_incoming_answer_status(node, request->token, HM_NO_QUORUM,
                                   "nothing was changed: the control plane has no quorum; `hivemind "
                                   "control status` tells who is missing");

@@ -86,36 +86,54 @@ static struct hm_bytes complete(const struct hm_node *node, struct hm_bytes requ
     return request;
 }
 
+/* No plain host takes the sites of machines that are away: an intruder's would wait for each
+ * restart. Nor does it ask for those of one that is there, whose failure may be on its way. */
+static bool refuses_take(struct hm_node *node, const struct hm_id *asker,
+                         const struct hm_request_take *take, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_buf, why);
+    struct hm_vacant_vhost reserved;
+    if (hm_permissions_command(node, asker, "control", &why)) {
+        return false;
+    }
+    if (HM_FIND(take->claims, take->claims_count, one,
+                hm_view_reserved(node->view, one->key, &reserved) &&
+                    !hm_name_equal(&reserved.service, &one->owner))) {
+        out->status = HM_DENIED;
+        snprintf(out->reason, sizeof out->reason, "%s; there with PORT 0", hm_buf_text(&why));
+        return true;
+    }
+    return hm_state_refuses_take(node->control.state, take, out);
+}
+
 /* Refuses a key or a lite host without a permit, or an unknown or expired join token, before the
- * request gets into the log. Anybody could send such requests again and again, and fill the log.
- * And no plain host takes the sites of machines that are away: an intruder's would wait for each
- * restart. */
+ * request gets into the log. Anybody could send such requests again and again, and fill the log. */
 static bool is_refused_early(struct hm_node *node, const struct hm_submit *submit,
                              struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(hm_buf, why);
     struct hm_message message;
-    const struct hm_request_take *take = &message.request_take;
-    struct hm_vacant_vhost reserved;
-    if (!hm_node_is_leader(node) || !hm_generation_knows_log(node) ||
+    if (!hm_node_is_leader(node) ||
         hm_message_decode_first(submit->request, &arena, &message) != HM_OK) {
         return false;
+    }
+    if (message.kind == HM_MSG_request_take &&
+        refuses_take(node, &submit->session, &message.request_take, out)) {
+        return true;
+    }
+    if (message.kind == HM_MSG_request_leave &&
+        hm_members_find(&node->view->members, &submit->session) &&
+        hm_peers_keep_voter(node, &submit->session, out)) {
+        return true;
+    }
+    if (!hm_generation_knows_log(node)) {
+        return false; /* the state decides the rest again */
     }
     struct hm_member asker = {.id = submit->session};
     struct hm_role_set roles;
     if (hm_state_is_secure(node->control.state) &&
         !hm_permits_restrict(node->view, &asker, &roles, &asker)) {
         out->status = HM_REMOVED;
-        return true;
-    }
-    if (message.kind == HM_MSG_request_take &&
-        HM_FIND(take->claims, take->claims_count, one,
-                hm_view_reserved(node->view, one->key, &reserved) &&
-                    !hm_name_equal(&reserved.service, &one->owner)) &&
-        !hm_permissions_command(node, &submit->session, "control", &why)) {
-        out->status = HM_DENIED;
-        snprintf(out->reason, sizeof out->reason, "%s; there with PORT 0", hm_buf_text(&why));
         return true;
     }
     if (message.kind == HM_MSG_request_keep &&
