@@ -69,7 +69,8 @@ static bool is_taken(const struct hm_state *state, const struct hm_lite *asker,
 }
 
 /* In a secure cluster: would a false request outlast the next keepalive of the true device by more
- * than a lease, or keep a node out that is away? */
+ * than a lease, or keep a node out that is away? A revoked key may have taken the id of a device.
+ */
 static bool is_beyond_limits(const struct hm_state *state, const struct hm_request_keep *request)
 {
     HM_LOCAL(hm_arena, arena);
@@ -78,7 +79,8 @@ static bool is_beyond_limits(const struct hm_state *state, const struct hm_reque
     return hm_state_is_secure(state) &&
            (request->lite.lease_ms > HM_LEASE_MS_MAX ||
             !hm_version_can_rise(&request->state.version, state->time_ms) ||
-            hm_permits_find(&state->view, "key", &key, &arena, &permit));
+            (hm_permits_find(&state->view, "key", &key, &arena, &permit) &&
+             (!permit.revoked || hm_id_fits(&request->lite.id, &key))));
 }
 
 void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *request,
@@ -118,7 +120,8 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
         hm_state_forget_fallen(state, &asker->id); /* the keepalive shows that the host is alive */
         hm_state_unbrake_lite(state, &asker->id, out);
         out->index = state->view.index;
-    } else {
+    } else if (!hm_state_refuses_growth(state, request->state.config.size, committed.config.size,
+                                        out)) {
         if (upgrades) {
             hm_state_remove_lite(state, &known, false, out);
         }

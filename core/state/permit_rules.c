@@ -446,7 +446,8 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
 
 /* ---- letting a key in ---- */
 
-/* May this key get a random node id? Not one that is, or could be, that of another key. */
+/* May this key get a random node id? Not one that is, or could be, that of another key or of a
+ * device. */
 static bool refuses_id(const struct hm_state *state, const struct hm_id *id,
                        const struct hm_id *key, struct hm_outcome *out)
 {
@@ -456,7 +457,7 @@ static bool refuses_id(const struct hm_state *state, const struct hm_id *id,
     bool refuses =
         !hm_id_equal(&owner, key) &&
         (!hm_id_fits(id, &owner) || hm_permits_find(&state->view, "key", &owner, &arena, &permit) ||
-         hm_members_find(&state->view.members, id));
+         hm_members_find(&state->view.members, id) || hm_lite_id_has_key(id));
     if (refuses) {
         hm_state_refuse(out, HM_DENIED,
                         "its id is that of a node with another key; with an empty data directory "

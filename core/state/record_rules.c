@@ -16,6 +16,24 @@
 /* DNS zones grow until all records together have so many bytes, half of what fits a snapshot. The
  * other half is for what the cluster cannot do without: hosts, VIPs, certificates. */
 #define ZONES_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 2)
+/* In a secure cluster no request makes them larger than this, so that a snapshot always fits. */
+#define RECORDS_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 4 * 3)
+
+bool hm_state_refuses_growth(const struct hm_state *state, size_t added, size_t freed,
+                             struct hm_outcome *out)
+{
+    bool refuses = added > freed &&
+                   state->view.records.bytes + added - freed > RECORDS_GROW_BYTES_MAX &&
+                   hm_state_is_secure(state);
+    if (refuses) {
+        hm_state_refuse(
+            out, HM_FULL,
+            "the cluster's records would have more than %u MiB: `hivemind events` shows "
+            "who writes them",
+            RECORDS_GROW_BYTES_MAX >> 20);
+    }
+    return refuses;
+}
 
 void hm_decide_host(struct hm_state *state, const struct hm_request_host *request,
                     struct hm_outcome *out)
@@ -38,7 +56,8 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
         out->index =
             hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &request->state.host)->index;
         hm_state_tell_refused(state, &request->state.host, claims, count, out);
-    } else {
+    } else if (!hm_state_refuses_growth(state, request->state.config.size, known.config.size,
+                                        out)) {
         struct hm_bytes before = hm_arena_keep(&arena, known.config); /* the record changes */
         hm_state_keep_rules(state, &request->state.host, out);
         hm_state_emit(state, &HM_MSG(host_changed, .state = request->state), out);
@@ -129,29 +148,28 @@ static bool has_room_for(const struct hm_state *state, const struct hm_request_w
     return true;
 }
 
-static bool has_room_for_zones(const struct hm_state *state, const struct hm_request_write *request,
+static bool has_room_for_bytes(const struct hm_state *state, const struct hm_request_write *request,
                                struct hm_outcome *out)
 {
     const struct hm_records *records = &state->view.records;
-    size_t added = 0;
-    size_t freed = 0;
+    size_t added[2] = {0}, freed[2] = {0}; /* in other scopes, and in zones */
     HM_EACH(request->changes, request->changes_count, change) {
-        if ((hm_name_is(&change->scope, "zone_records") ||
-             hm_name_is(&change->scope, "zone_files")) &&
-            !is_changed_later(request, change)) {
+        bool is_zone =
+            hm_name_is(&change->scope, "zone_records") || hm_name_is(&change->scope, "zone_files");
+        if (!is_changed_later(request, change)) {
             const struct hm_record *old = hm_records_find(records, &change->scope, change->key);
-            added += change->present ? change->key.size + change->value.size : 0;
-            freed += old ? old->key.size + old->value.size : 0;
+            added[is_zone] += change->present ? change->key.size + change->value.size : 0;
+            freed[is_zone] += old ? old->key.size + old->value.size : 0;
         }
     }
-    if (added > freed && records->bytes + added - freed > ZONES_GROW_BYTES_MAX) {
+    if (added[1] > freed[1] && records->bytes + added[1] - freed[1] > ZONES_GROW_BYTES_MAX) {
         hm_state_refuse(out, HM_FULL,
                         "the cluster's records would have more than %u MiB: first remove DNS "
                         "records, or a zone by `hivemind dns forget`",
                         ZONES_GROW_BYTES_MAX >> 20);
         return false;
     }
-    return true;
+    return !hm_state_refuses_growth(state, added[0], freed[0], out);
 }
 
 /* Does the request write this record before its change `i`? */
@@ -187,7 +205,7 @@ void hm_decide_write(struct hm_state *state, const struct hm_request_write *requ
                      struct hm_outcome *out)
 {
     if (!conditions_hold(state, request, out) || !has_room_for(state, request, out) ||
-        (state->feature >= HM_FEATURE_ZONE_BYTES && !has_room_for_zones(state, request, out))) {
+        (state->feature >= HM_FEATURE_ZONE_BYTES && !has_room_for_bytes(state, request, out))) {
         return;
     }
     size_t scopes = state->view.records.scope_count;

@@ -1,5 +1,6 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
+#include "core/state/permits.h"
 #include "core/state/state_internal.h"
 
 #include <stdio.h>
@@ -186,6 +187,16 @@ void hm_state_decide(struct hm_state *state, const struct hm_message *request,
 #undef DECIDE
 }
 
+/* The leader judges a request before those that are on their way, and one of these may revoke its
+ * origin. Joins and recoveries have rules of their own. */
+static bool is_of_revoked(const struct hm_state *state, enum hm_message_kind kind)
+{
+    return kind != HM_MSG_request_join && kind != HM_MSG_request_joins &&
+           kind != HM_MSG_request_recover &&
+           !hm_members_find(&state->view.members, &state->origin) && hm_state_is_secure(state) &&
+           hm_permits_is_revoked(&state->view, &state->origin);
+}
+
 static void apply_entry(void *context, const struct hm_log_entry *entry, struct hm_outcome *out)
 {
     struct hm_state *state = context;
@@ -199,6 +210,8 @@ static void apply_entry(void *context, const struct hm_log_entry *entry, struct 
     if (hm_message_decode_first(entry->request, &arena, &message) != HM_OK) {
         out->status = HM_BAD_BYTES;
         snprintf(out->reason, sizeof out->reason, "the request is malformed");
+    } else if (is_of_revoked(state, message.kind)) {
+        hm_state_refuse(out, HM_REMOVED, "the node that asks was revoked");
     } else {
         bool had_permits = state->feature >= HM_FEATURE_PERMITS;
         hm_state_decide(state, &message, out);

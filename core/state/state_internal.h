@@ -130,6 +130,12 @@ bool hm_state_refuses_token(const struct hm_state *state, const struct hm_reques
 void hm_state_use_token(struct hm_state *state, const struct hm_request_admit *request,
                         const struct hm_role_set *roles, struct hm_outcome *out);
 
+/* ---- record_rules.c ---- */
+
+/* Would the records be too large with so many bytes more and less? Then `out` has the refusal. */
+bool hm_state_refuses_growth(const struct hm_state *state, size_t added, size_t freed,
+                             struct hm_outcome *out);
+
 /* ---- lite_request_rules.c ---- */
 
 /* Is `asker` the device that had this id at this address, now with a release that signs? */

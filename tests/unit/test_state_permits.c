@@ -160,6 +160,50 @@ TEST(test_no_key_gets_the_id_of_another)
     free_state(state);
 }
 
+TEST(test_no_key_gets_the_id_of_a_device)
+{
+    struct hm_state *state = secured();
+    struct hm_id key = key_id(9);
+    assert_int_equal(allow(state, hm_lite_id_of(&key), 2, "h2", &host).status, HM_DENIED);
+    free_state(state);
+}
+
+/* The leader has proposed the write before it has applied the revocation. */
+TEST(test_nothing_counts_that_follows_its_origin_s_revocation)
+{
+    struct hm_state *state = secured();
+    struct hm_change change = {hm_name_of("dns_keys"), hm_bytes_of_text("k"), true};
+    struct hm_message write = write_of(&change, NULL);
+    struct hm_id id = id_of(2);
+    hm_permits_put(state, "id", &id, &(struct hm_permit){.by = key_id(2)}, &(struct hm_outcome){0});
+    assert_int_equal(allow(state, id_of(2), 2, "d2", &host).status, HM_OK);
+    assert_int_equal(join_as(state, id_of(2), "d2", &host, 1).status, HM_OK);
+    assert_int_equal(apply(state, 2, 0, &write).status, HM_OK);
+    assert_int_equal(revoke_name(state, "d2", false).status, HM_OK);
+    assert_int_equal(apply(state, 2, 0, &write).status, HM_REMOVED);
+    free_state(state);
+}
+
+TEST(test_records_stay_smaller_than_a_snapshot)
+{
+    static uint8_t bytes[768u << 10];
+    struct hm_state *state = secured();
+    char key[12];
+    struct hm_change change = {hm_name_of("vips"), .present = true, .value = {bytes, sizeof bytes}};
+    struct hm_message write = write_of(&change, NULL);
+    for (unsigned i = 0; i < 512; i++) {
+        snprintf(key, sizeof key, "%u", i);
+        change.key = hm_bytes_of_text(key);
+        assert_int_equal(decide(state, &write).status, i < 511 ? HM_OK : HM_FULL);
+    }
+    struct hm_message config = HM_MSG(request_host, .state = {id_of(1), {1, 1}, change.value});
+    assert_int_equal(decide(state, &config).status, HM_FULL);
+    change = (struct hm_change){change.scope, hm_bytes_of_text("0")};
+    assert_int_equal(decide(state, &write).status, HM_OK);
+    assert_int_equal(decide(state, &config).status, HM_OK);
+    free_state(state);
+}
+
 TEST(test_a_revocation_ends_all_ids_and_names_of_a_machine)
 {
     struct hm_state *state = secured();
