@@ -328,6 +328,13 @@ static int ask_cluster(struct hm_given *given, const struct hm_token *token,
         take_enrolled(own);
         fprintf(own->setup.dry_run ? stderr : stdout, "  got the cluster key from %s\n",
                 HM_ADDR_TEXT(&own->enrolled.member));
+        const struct hm_enrolled *told = &own->enrolled;
+        if (ask.may_control && !told->becomes_control && told->control_total < 3 &&
+            !told->role_count) {
+            hm_complain("this machine does not become a control node: others are about to, or the "
+                        "token has let in a machine that is none. If one is still missing: "
+                        "`hivemind role add control` here");
+        }
         if (own->setup.zone_count == HM_SETUP_ZONES_MAX) {
             hm_setup_tell_zones(&own->setup);
         }
