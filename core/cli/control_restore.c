@@ -259,7 +259,8 @@ static void tell_of_keys(bool is_believed)
                " beside the backup: "
                "each other machine needs `hivemind join TOKEN`, with a token from here");
     puts("  repeat each `hivemind revoke` and `allow` that came after the backup; machines that "
-         "joined since need `hivemind join TOKEN`");
+         "joined since need `hivemind join TOKEN`. If a revoked machine got role dns or nginx "
+         "after the backup: `hivemind revoke --secrets`");
 }
 
 static enum hm_status write_all(struct restore *restore, struct hm_backup_check *check,
@@ -278,7 +279,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
     if (status != HM_OK) {
         hm_buf_printf(error, "cannot write in %s: %s; mend that, then run this again",
                       restore->target->directory, hm_status_text(status));
-    } else if (hm_state_is_secure(check->state) && !config->other_key) {
+    } else if (hm_state_is_secure(check->state)) {
         tell_of_keys(is_believed);
     }
     if (status == HM_OK) {

@@ -13,7 +13,7 @@
 #define AGAIN_MS  100   /* while the leader asks the members for their keys */
 #define WAIT_MS   4000u /* longer than the node waits for the leader */
 
-enum { KEY_ALL = 0x400, KEY_UNDO, KEY_NOW, KEY_FORCE };
+enum { KEY_ALL = 0x400, KEY_UNDO, KEY_NOW, KEY_FORCE, KEY_SECRETS };
 
 static const char *const without_module[] = {HM_ROLE_LITE, "nginx", "state"};
 
@@ -123,10 +123,17 @@ static void check_allow(struct hm_given *given, struct argp_state *state)
 
 static void check_revoke(struct hm_given *given, struct argp_state *state)
 {
-    ((struct roles *)given->own)->command =
-        (struct hm_key_command){.what = HM_KEYS_REVOKE,
-                                .undo = hm_given_option(given, KEY_UNDO) != NULL,
-                                .name = hm_option_name(state, given->words[0], "a node")};
+    struct hm_key_command *command = &((struct roles *)given->own)->command;
+    bool secrets = hm_given_option(given, KEY_SECRETS) != NULL;
+    command->what = HM_KEYS_REVOKE;
+    command->undo = hm_given_option(given, KEY_UNDO) != NULL;
+    if (secrets && (given->words[0] || command->undo)) {
+        argp_error(state, "--secrets stands alone: it puts no machine out, and cannot be undone");
+    } else if (!secrets && !given->words[0]) {
+        argp_error(state, "NAME is missing: the machine that is put out");
+    } else if (!secrets) {
+        command->name = hm_option_name(state, given->words[0], "a node");
+    }
 }
 
 static void check_secure(struct hm_given *given, struct argp_state *)
@@ -162,7 +169,7 @@ const struct hm_command hm_command_allow = {
 
 const struct hm_command hm_command_revoke = {
     .name = "revoke",
-    .words = "NAME",
+    .words = "[NAME]",
     .help = "put a machine out that was broken into, or is lost",
     .doc =
         "Put the machine NAME and its nginx out of a secure cluster. Its services are withdrawn, "
@@ -174,6 +181,9 @@ const struct hm_command hm_command_revoke = {
     .example = "web-7",
     .options = (const struct argp_option[]){{"undo", KEY_UNDO, NULL, 0,
                                              "It was a mistake: the machine joins again by itself"},
+                                            {"secrets", KEY_SECRETS, NULL, 0,
+                                             "Only replace what a DNS server and an nginx know, as "
+                                             "for a machine that a restored backup lacks"},
                                             {0}},
     .own_bytes = sizeof(struct roles),
     .check = check_revoke,

@@ -353,6 +353,13 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
     struct hm_id own = hm_permits_key_of(&state->view, &state->origin);
     const char *name = request->name.text;
     struct hm_buf *text = hm_permits_begin_text(state);
+    if (hm_state_is_secure(state) && request->name.size == 0) {
+        hm_buf_append_text(
+            text, "Roles dns and nginx draw new secrets, as if a machine with both was revoked\n");
+        expose_secrets(state, &request->name, HM_HAD_DNS | HM_HAD_NGINX, text, out);
+        out->data = hm_buf_view(text);
+        return;
+    }
     if (hm_state_is_secure(state)) {
         find_machine(state, &request->name, request->undo, &machine);
     }
@@ -381,9 +388,11 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
     }
     if (machine.count == 0) {
         hm_state_refuse(out, HM_NOT_FOUND,
-                        request->undo ? "no node %s is revoked"
-                                      : "no node %s is known, or it is revoked already: `hivemind "
-                                        "members --all` and `hivemind events` have the names",
+                        request->undo
+                            ? "no node %s is revoked"
+                            : "no node %s is known, or it is revoked already: `hivemind "
+                              "members --all` and `hivemind events` have the names. For one that a "
+                              "restored backup lacks: `hivemind revoke --secrets`",
                         name);
         return;
     }

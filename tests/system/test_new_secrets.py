@@ -149,6 +149,16 @@ def test_new_secret_is_lost():
         assert secrets(last)[1:] == stolen and secrets(last)[0] not in secrets(lost)
 
 
+def test_secrets_are_replaced_without_a_machine():
+    with Servers() as cluster:
+        server, other = cluster.begin(2)
+        old = keys(server)
+        assert cluster.control.ask("revoke", "--secrets", "d2").returncode == cluster.control.ask("revoke").returncode == 2
+        assert "TSIG keys" in done(cluster.control, "revoke", "--secrets")
+        until("both have a new secret", lambda: len(secrets(server)) == 2 and secrets(other) == secrets(server))
+        until("the zone gets another key", lambda: keys(server) != old)
+
+
 def test_restore_from_before_the_revocation():
     """The backup names a secret that the DNS server has replaced since. A new server gets the keys all the same."""
     with Servers() as cluster:
