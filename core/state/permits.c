@@ -138,6 +138,9 @@ bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *ask
                         hm_roles_have(allowed.items, allowed.count, role->name.text) &&
                             !hm_name_is(&role->name, HM_ROLE_LITE));
     }
+    /* Without nginx this word would count as a role, and give a plain host all records. */
+    bool has_nginx = hm_roles_have(roles->items, roles->count, "nginx");
+    HM_KEEP(roles->items, roles->count, role, has_nginx || !hm_name_is(&role->name, "no-sites"));
     *out = *asker;
     out->roles = roles->items;
     out->roles_count = roles->count;

@@ -150,6 +150,22 @@ TEST(test_roles_wait_and_end)
     free_state(state);
 }
 
+TEST(test_no_sites_is_no_role_of_a_host)
+{
+    static struct hm_label hidden[] = {{{8, "no-sites"}}, {{4, "host"}}, {{5, "nginx"}}};
+    struct hm_state *state = secured();
+    struct hm_id id = node_id(2, 2);
+    admit(state, 2, 2, "h2");
+    assert_int_equal(
+        decide(state, &HM_MSG(request_allow, .roles = hidden, .roles_count = 1)).status, HM_OK);
+    join_as(state, id, "h2", hidden, 3);
+    assert_int_equal(find(state, id)->roles_count, 1);
+    allow(state, id, 2, "h2", &hidden[2]);
+    join_as(state, id, "h2", hidden, 3);
+    assert_int_equal(find(state, id)->roles_count, 3);
+    free_state(state);
+}
+
 TEST(test_no_key_gets_the_id_of_another)
 {
     struct hm_state *state = secured();
