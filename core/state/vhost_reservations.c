@@ -6,6 +6,7 @@
  * it last, as when a service is renamed (vhost_grants.c). One that its service goes on without is
  * not reserved. */
 #include "core/base/memory.h"
+#include "core/state/permits.h"
 #include "core/state/state_internal.h"
 
 /* In log time: how long an unserved virtual host stays reserved for its service, and how long a
@@ -179,6 +180,10 @@ static void take_over(struct hm_state *state, const struct hm_claim *claim, stru
     bool waits = hm_claims_held(&state->claims, claim->key, &claim->owner);
     if (!hm_view_reserved(&state->view, claim->key, &reserved)) {
         return; /* it is free, or the service's already */
+    }
+    if (!waits && hm_name_equal(&reserved.service, &claim->owner) &&
+        reserved.until_ms > state->time_ms + TAKEN_MS && hm_state_is_secure(state)) {
+        return; /* any host may ask for this, which would cut the reservation short */
     }
     if (waits) {
         hm_state_emit_record(state, HM_SCOPE_RESERVED, claim->key, NULL, out);
