@@ -479,8 +479,11 @@ static bool is_needed(const struct hm_node *node, const struct hm_name *name)
     size_t count, others = 0, there = 0;
     const struct hm_voter *voters = hm_raft_voters(node->control.raft, &count);
     HM_EACH(voters, count, voter) {
+        uint64_t match;
+        bool heard = false; /* by Raft alone: any host can have a voter taken for stopping */
+        (void)hm_raft_progress(node->control.raft, node->now, &voter->id, &match, &heard);
         others += voter->voting && voter != own;
-        there += voter->voting && voter != own && hm_peers_voter_is_there(node, &voter->id);
+        there += voter->voting && voter != own && (heard || hm_id_equal(&voter->id, &node->id));
     }
     return own && own->voting && !hm_id_equal(&own->id, &node->id) && 2 * there <= others;
 }

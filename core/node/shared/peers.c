@@ -136,7 +136,9 @@ bool hm_peers_pick_with_role(struct hm_node *node, const char *role, uint32_t at
     return false;
 }
 
-bool hm_peers_voter_is_there(const struct hm_node *node, const struct hm_id *id)
+/* False if a voter stops or is suspected; on the leader also if it does not answer, as with a full
+ * disk. */
+static bool is_voter_there(const struct hm_node *node, const struct hm_id *id)
 {
     uint64_t match;
     bool heard = true;
@@ -157,7 +159,7 @@ bool hm_peers_keep_voter(const struct hm_node *node, const struct hm_id *id, str
     HM_EACH(voters, count, voter) {
         const struct hm_member *member = hm_members_find(&node->view->members, &voter->id);
         if (voter->voting && member && !hm_id_equal(&voter->id, id)) {
-            bool is_there = hm_peers_voter_is_there(node, &voter->id);
+            bool is_there = is_voter_there(node, &voter->id);
             others++;
             there += is_there;
             needed = is_there ? needed : member;
