@@ -16,7 +16,7 @@
 /* DNS zones grow until all records together have so many bytes, half of what fits a snapshot. The
  * other half is for what the cluster cannot do without: hosts, VIPs, certificates. */
 #define ZONES_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 2)
-/* In a secure cluster no request makes them larger than this, so that a snapshot always fits. */
+/* In a secure cluster no request makes them larger than this. A snapshot also has the claims. */
 #define RECORDS_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 4 * 3)
 
 bool hm_state_refuses_growth(const struct hm_state *state, size_t added, size_t freed,
