@@ -253,8 +253,9 @@ static void make_route(struct hm_follow *follow, const struct hm_table *table,
 
 /* Has the visitors of a site wait if it goes to a service that has no endpoint yet. The site's
  * route is written first, and the grant of its name may also overtake the instance. */
-static void await_successor(const struct hm_table *table, const struct hm_route *before,
-                            const struct hm_route *after, struct hm_balance_known *known, hm_ms now)
+static void wait_for_new_service(const struct hm_table *table, const struct hm_route *before,
+                                 const struct hm_route *after, struct hm_balance_known *known,
+                                 hm_ms now)
 {
     struct hm_name old = hm_route_service(before), successor = hm_route_service(after);
     struct hm_table_reading reading;
@@ -284,7 +285,7 @@ static bool show_route(struct hm_follow *follow, const struct hm_route_key *key,
         hm_balance_changed(known, key->hash, &before, &after, now);
     }
     if (known && key->kind == HM_ROUTE_VHOST && before.data && after.data) {
-        await_successor(writer->table, &before, &after, known, now);
+        wait_for_new_service(writer->table, &before, &after, known, now);
     }
     if (route.size == 0) {
         hm_writer_remove(writer, key);

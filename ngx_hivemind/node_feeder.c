@@ -15,8 +15,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ROLE   HM_NGINX_ROLE
-#define HIDDEN "no-sites" /* beside that role: DNS leads no visitors of sites here */
+#define ROLE HM_NGINX_ROLE
 
 /* After this time without a ready node the reason is logged as an error. */
 #define LATE_MS 10000u
@@ -234,7 +233,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     hm_module_wake(ctx, now + (only->https.order.directory[0] ? ORDER_MS : FIGURES_MS));
 }
 
-static const char *const performs[] = {ROLE, HIDDEN, NULL};
+static const char *const performs[] = {ROLE, HM_NGINX_NO_SITES, NULL};
 static const char *const bootstraps[] = {ROLE, NULL};
 
 static const struct hm_module role = {
@@ -347,7 +346,7 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
     struct hm_addr listen = hm_socket_name(config->udp);
     feeder->node = (struct hm_node_config){
         .name = config->name,
-        .roles = {hm_name_of(ROLE), hm_name_of(HIDDEN)},
+        .roles = {hm_name_of(ROLE), hm_name_of(HM_NGINX_NO_SITES)},
         .role_count = config->hidden ? 2 : 1,
         .key_id = hm_key_id(config->key),
         .serve_joins = true,

@@ -27,8 +27,8 @@ static void take_place(struct hm_client_sessions *sessions, struct hm_client_ses
                                   .place = (uint32_t)(session - sessions->items) + 1};
 }
 
-/* A place for a new session: that of an old one without open requests, or a further one, or else
- * that of any without open requests. NULL: there is none. */
+/* Finds a place for a new session. It replaces an old session without open requests, or is
+ * appended; in a full table it replaces any session without open requests. NULL: all have some. */
 static struct hm_client_session *find_place(struct hm_client_sessions *sessions, hm_ms now)
 {
     for (size_t i = 0; i < sessions->count; i++) {

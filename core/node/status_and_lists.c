@@ -651,7 +651,7 @@ void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request
         return;
     }
     struct hm_outcome refusal;
-    if (hm_peers_keep_voter(node, &node->id, &refusal)) { /* a leader of release 0.6 does not ask */
+    if (hm_peers_refuses_leave(node, &node->id, &refusal)) { /* a leader of 0.6 does not check */
         hm_incoming_answer_status(node, request->token, HM_BUSY, "%s", refusal.reason);
         return;
     }

@@ -1,6 +1,7 @@
 #include "core/state/permits.h"
 
 #include "core/state/state_internal.h"
+#include "core/wire/role_ask.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -140,7 +141,8 @@ bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *ask
     }
     /* Without nginx this word would count as a role, and give a plain host all records. */
     bool has_nginx = hm_roles_have(roles->items, roles->count, "nginx");
-    HM_KEEP(roles->items, roles->count, role, has_nginx || !hm_name_is(&role->name, "no-sites"));
+    HM_KEEP(roles->items, roles->count, role,
+            has_nginx || !hm_name_is(&role->name, HM_NGINX_NO_SITES));
     *out = *asker;
     out->roles = roles->items;
     out->roles_count = roles->count;

@@ -16,7 +16,8 @@
 /* DNS zones grow until all records together have so many bytes, half of what fits a snapshot. The
  * other half is for what the cluster cannot do without: hosts, VIPs, certificates. */
 #define ZONES_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 2)
-/* In a secure cluster no request makes them larger than this. A snapshot also has the claims. */
+/* Limit for the bytes of all records in a secure cluster. It leaves room in a snapshot for the
+ * claims of virtual hosts, which are not counted. */
 #define RECORDS_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 4 * 3)
 
 bool hm_state_refuses_growth(const struct hm_state *state, size_t added, size_t freed,
@@ -152,24 +153,29 @@ static bool has_room_for_bytes(const struct hm_state *state, const struct hm_req
                                struct hm_outcome *out)
 {
     const struct hm_records *records = &state->view.records;
-    size_t added[2] = {0}, freed[2] = {0}; /* in other scopes, and in zones */
+    struct growth {
+        size_t added;
+        size_t freed;
+    } zones = {0}, others = {0};
     HM_EACH(request->changes, request->changes_count, change) {
         bool is_zone =
             hm_name_is(&change->scope, "zone_records") || hm_name_is(&change->scope, "zone_files");
         if (!is_changed_later(request, change)) {
             const struct hm_record *old = hm_records_find(records, &change->scope, change->key);
-            added[is_zone] += change->present ? change->key.size + change->value.size : 0;
-            freed[is_zone] += old ? old->key.size + old->value.size : 0;
+            struct growth *growth = is_zone ? &zones : &others;
+            growth->added += change->present ? change->key.size + change->value.size : 0;
+            growth->freed += old ? old->key.size + old->value.size : 0;
         }
     }
-    if (added[1] > freed[1] && records->bytes + added[1] - freed[1] > ZONES_GROW_BYTES_MAX) {
+    if (zones.added > zones.freed &&
+        records->bytes + zones.added - zones.freed > ZONES_GROW_BYTES_MAX) {
         hm_state_refuse(out, HM_FULL,
                         "the cluster's records would have more than %u MiB: first remove DNS "
                         "records, or a zone by `hivemind dns forget`",
                         ZONES_GROW_BYTES_MAX >> 20);
         return false;
     }
-    return !hm_state_refuses_growth(state, added[0], freed[0], out);
+    return !hm_state_refuses_growth(state, others.added, others.freed, out);
 }
 
 /* Does the request write this record before its change `i`? */

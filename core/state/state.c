@@ -187,8 +187,9 @@ void hm_state_decide(struct hm_state *state, const struct hm_message *request,
 #undef DECIDE
 }
 
-/* The leader judges a request before those that are on their way, and one of these may revoke its
- * origin. Joins and recoveries have rules of their own. */
+/* Is the origin of the request revoked? The leader checks that when it proposes the request, but an
+ * earlier entry that is not applied yet may be the revocation. Joins and recoveries have rules of
+ * their own. */
 static bool is_of_revoked(const struct hm_state *state, enum hm_message_kind kind)
 {
     return kind != HM_MSG_request_join && kind != HM_MSG_request_joins &&

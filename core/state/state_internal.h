@@ -132,7 +132,8 @@ void hm_state_use_token(struct hm_state *state, const struct hm_request_admit *r
 
 /* ---- record_rules.c ---- */
 
-/* Would the records be too large with so many bytes more and less? Then `out` has the refusal. */
+/* Would the records exceed their limit in a secure cluster if a request adds and frees so many
+ * bytes? Then `out` has the refusal. */
 bool hm_state_refuses_growth(const struct hm_state *state, size_t added, size_t freed,
                              struct hm_outcome *out);
 

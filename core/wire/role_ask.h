@@ -50,6 +50,8 @@
 
 /* What role nginx is asked about certificates, whose keys its nodes alone can read. */
 #define HM_NGINX_ROLE "nginx"
+/* Stands among the roles of an nginx that serves no sites of the cluster. */
+#define HM_NGINX_NO_SITES "no-sites"
 enum hm_nginx_ask {
     HM_NGINX_ASK_SECRET = 1, /* between nodes of the role (core/roles/shared_secret.h) */
     /* A list in JSON: `site`, `issuer`, `until`, `state`, the command `fix` if somebody has to

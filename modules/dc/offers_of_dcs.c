@@ -129,7 +129,7 @@ static bool find_nginx(const struct hm_module_ctx *ctx, const char *site,
     bool is_there = false;
     for (size_t place = 0; (record = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &place));) {
         bool is_it = hm_role_of_consumer(record, "nginx", &addr) &&
-                     !hm_role_of_consumer(record, "no-sites", &unused);
+                     !hm_role_of_consumer(record, HM_NGINX_NO_SITES, &unused);
         is_there |= is_it;
         if (is_it && !hm_addr_is_none(&addr)) {
             add_addr(addrs, addr);

@@ -325,7 +325,8 @@ static struct shown *find_shown(const struct hm_key_commands *commands, const st
     return at == HM_INDEX_END ? NULL : &commands->shown[at];
 }
 
-/* A control node shows no key that its next start may lack, as that would cost its vote. */
+/* A control node shows its key only when that is durable. Otherwise it would lose its vote at its
+ * next start. */
 static bool shows_key(const struct hm_node *node)
 {
     return !node->is_control || hm_data_last_write(node, HM_NODE_KEY_FILE) == 0;
@@ -488,8 +489,8 @@ static bool is_needed(const struct hm_node *node, const struct hm_name *name)
     return own && own->voting && !hm_id_equal(&own->id, &node->id) && 2 * there <= others;
 }
 
-/* Under a flood of requests the leader has never applied all that is committed, and the command may
- * be the one that ends the flood. */
+/* Does the leader know enough for a key command? It need not have applied the latest entries: under
+ * a flood of requests it never has, and the command may be the `revoke` that ends the flood. */
 static bool may_decide(const struct hm_node *node)
 {
     return hm_generation_knows_log(node) ||

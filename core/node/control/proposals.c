@@ -123,7 +123,7 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
     }
     if (message.kind == HM_MSG_request_leave &&
         hm_members_find(&node->view->members, &submit->session) &&
-        hm_peers_keep_voter(node, &submit->session, out)) {
+        hm_peers_refuses_leave(node, &submit->session, out)) {
         return true;
     }
     if (!hm_generation_knows_log(node)) {

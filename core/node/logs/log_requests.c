@@ -558,9 +558,9 @@ void hm_log_calls_answered(struct hm_node *node, struct hm_call *call,
     hm_incoming_answer(node, token, &copy);
 }
 
-static bool is_of_host(struct hm_node *node, uint64_t token)
+/* Is the asker a plain host that has signed its stream? Only those are counted by their keys. */
+static bool is_plain_host(const struct hm_origin *asker)
 {
-    const struct hm_origin *asker = hm_incoming_origin(node, token);
     return asker && asker->of_key;
 }
 
@@ -568,7 +568,7 @@ static bool is_of_host(struct hm_node *node, uint64_t token)
 static bool exceeds_host_share(struct hm_node *node, uint64_t token, size_t bytes)
 {
     const struct hm_origin *asker = hm_incoming_origin(node, token);
-    if (!is_of_host(node, token) || node->log_calls->bytes + bytes <= HOST_BYTES_MAX) {
+    if (!is_plain_host(asker) || node->log_calls->bytes + bytes <= HOST_BYTES_MAX) {
         return false;
     }
     for (size_t i = 0; i < node->calls.count; i++) {
@@ -666,8 +666,9 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
             "this session is shortened, as readers see it: give the whole one, "
             "which `hivemind log session` has printed");
     } else if (write && write->seq == 0 && hm_trust_is_secure(node) &&
-               is_of_host(node, request->token)) {
-        /* It would use up this node's sessions. A host that knows its cluster has its own. */
+               is_plain_host(hm_incoming_origin(node, request->token))) {
+        /* Appends without a session would use up the sessions of this node. An honest host sends
+         * one only before it knows the members. */
         hm_incoming_answer_status(node, request->token, HM_BUSY,
                                   "the node has just started: ask again");
     } else if (message->kind == HM_MSG_log_change &&

@@ -54,7 +54,8 @@ static void ask_control(struct hm_node *node, uint8_t number, const struct hm_pe
     if (hm_feed_is_ahead(first, *good) || hm_feed_is_ahead(*good, feed->place)) {
         *good = first; /* the feed has begun anew, or has dropped events */
     }
-    /* A control node that may only have missed what it is asked for does not answer (feeds.c). */
+    /* While this node is ahead it asks from its own position, so that only a control node with a
+     * quorum answers (feeds.c). */
     hm_act_send(node, control,
                 &HM_MSG(feed_pull, .feed = number, .after = check->ahead ? check->known : *good));
 }

@@ -34,7 +34,8 @@ void hm_feeds_on_message(struct hm_node *node, const struct hm_peer *from,
     if (number != HM_FEED_MEMBERS && (number != HM_FEED_STATE || !node->carries_state)) {
         return;
     }
-    /* The asker would take this node's place for that of the log, and its own events for false. */
+    /* A control node that may be behind its log does not answer a pull from a later position. The
+     * asker would conclude that its own events are false (feed_checks.c). */
     if (message->kind == HM_MSG_feed_pull && node->is_control && !hm_generation_knows_log(node) &&
         hm_feed_is_ahead(message->feed_pull.after, hm_feed_place(&node->feeds[number]))) {
         return;

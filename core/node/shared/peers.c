@@ -147,7 +147,8 @@ static bool is_voter_there(const struct hm_node *node, const struct hm_id *id)
            (heard && hm_swim_state(&node->swim, id) <= HM_SWIM_STATE_ALIVE);
 }
 
-bool hm_peers_keep_voter(const struct hm_node *node, const struct hm_id *id, struct hm_outcome *out)
+bool hm_peers_refuses_leave(const struct hm_node *node, const struct hm_id *id,
+                            struct hm_outcome *out)
 {
     const struct hm_raft *raft = node->control.raft;
     const struct hm_member *needed = NULL;

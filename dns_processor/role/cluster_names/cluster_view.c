@@ -14,8 +14,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define ROLE_PROXY  "nginx"
-#define ROLE_HIDDEN "no-sites" /* an nginx that serves no sites of the cluster has it, too */
+#define ROLE_PROXY "nginx"
 
 struct hm_name hm_dns_host_of(const struct hm_module_instance *instance)
 {
@@ -113,7 +112,7 @@ void hm_dns_cluster_proxies(const struct hm_module_ctx *ctx, struct hm_dns_targe
         const struct hm_consumer *consumer = &message.consumer;
         if (hm_message_decode_only(at->value, HM_MSG_consumer, &arena, &message) == HM_OK &&
             !consumer->failed && has_role(consumer, ROLE_PROXY) &&
-            !has_role(consumer, ROLE_HIDDEN)) {
+            !has_role(consumer, HM_NGINX_NO_SITES)) {
             hm_dns_targets_add_address(out, &consumer->addr, false);
         }
     }
