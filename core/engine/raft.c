@@ -491,6 +491,12 @@ bool hm_raft_progress(const struct hm_raft *raft, hm_ms now, const struct hm_id 
     return true;
 }
 
+bool hm_raft_answered_after(const struct hm_raft *raft, const struct hm_id *id, hm_ms time)
+{
+    const struct raft_peer *peer = raft->role == HM_RAFT_LEADER ? raft_peer_find(raft, id) : NULL;
+    return peer && peer->has_answered && peer->heard > time;
+}
+
 bool hm_raft_has_quorum(const struct hm_raft *raft, hm_ms now)
 {
     now = hm_max(now, raft->now);

@@ -255,6 +255,9 @@ bool hm_raft_is_sole_voter(const struct hm_raft *raft);
  * other one is not in the configuration. */
 bool hm_raft_progress(const struct hm_raft *raft, hm_ms now, const struct hm_id *id,
                       uint64_t *match, bool *heard);
+/* Does this node lead, and has the other one answered it later than `time`? A node that cannot
+ * write its disk does not count as answering. */
+bool hm_raft_answered_after(const struct hm_raft *raft, const struct hm_id *id, hm_ms time);
 /* Leader: a quorum answered within the election time. Others: a leader is alive. */
 bool hm_raft_has_quorum(const struct hm_raft *raft, hm_ms now);
 /* The configuration in force (the latest in the log), valid until the next call. */

@@ -57,7 +57,8 @@ struct raft_peer {
     hm_ms commit_told; /* when the node was last sent a message that tells it of a commit */
     uint64_t round_acked;
     uint64_t probe_round; /* answers to earlier rounds are older than the probe */
-    hm_ms heard;
+    hm_ms heard;          /* its last answer, or when this leader began to send to it */
+    bool has_answered;    /* `heard` is the time of an answer */
     uint64_t match_round; /* round when `match` rose last; only later refusals count */
     struct raft_clock clock;
     bool heartbeat_due;

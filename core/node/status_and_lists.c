@@ -650,11 +650,6 @@ void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request
                                   "try again when `hivemind control status` shows one");
         return;
     }
-    struct hm_outcome refusal;
-    if (hm_peers_refuses_leave(node, &node->id, &refusal)) { /* a leader of 0.6 does not check */
-        hm_incoming_answer_status(node, request->token, HM_BUSY, "%s", refusal.reason);
-        return;
-    }
     if (!refuse_leave(node, request)) {
         hm_outgoing_leave(node, request->token, HM_OK);
     }

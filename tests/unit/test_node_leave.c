@@ -380,9 +380,10 @@ TEST(test_the_leader_keeps_a_voter_that_has_not_noticed_the_loss_of_another)
     hm_node_stop(cluster.nodes[away], cluster.now);
     drain(&cluster, away);
     run_for(&cluster, 1000);
+    cluster.dead[away] = true;
     hm_outgoing_leave(cluster.nodes[leaver], 0, HM_OK);
     drain(&cluster, leaver);
-    run_for(&cluster, 1000);
+    run_for(&cluster, 2000);
     assert_int_equal(cluster.nodes[leaver]->phase, HM_PHASE_MEMBER);
     assert_int_equal(members(&cluster, leader), 7);
     finish(&cluster);
@@ -396,7 +397,21 @@ TEST(test_no_voter_leaves_while_the_quorum_needs_it)
     hm_node_stop(cluster.nodes[away], cluster.now);
     drain(&cluster, away);
     run_for(&cluster, 1000);
+    cluster.dead[away] = true;
     tell(&cluster, leader, &HM_MSG(leave));
-    expect_answer(&cluster, HM_BUSY, "is away");
+    expect_answer(&cluster, HM_DENIED, "is away");
+    finish(&cluster);
+}
+
+/* The leader has heard the dead voter a moment ago, and nobody suspects it yet. */
+TEST(test_no_voter_leaves_just_after_the_death_of_another)
+{
+    struct cluster cluster = {0};
+    start_seven(&cluster);
+    size_t leader = leader_of(&cluster), away = (leader + 1) % 3, leaver = (leader + 2) % 3;
+    cluster.dead[away] = true;
+    tell(&cluster, leaver, &HM_MSG(leave));
+    run_for(&cluster, 15000);
+    assert_true(hm_raft_has_quorum(cluster.nodes[leader]->control.raft, cluster.now));
     finish(&cluster);
 }

@@ -728,7 +728,7 @@ TEST(test_no_quorum_waits_for_a_revoked_voter)
     assert_null(member_with(&cluster, id_of(&cluster, failed)));
     const struct hm_name *name = &cluster.configs[(leader + 2) % 3].name;
     command(&cluster, HM_KEYS_REVOKE, name->text, NULL);
-    expect_answer(&cluster, HM_DENIED, "the control plane has no quorum");
+    expect_answer(&cluster, HM_DENIED, "there would be no quorum");
     struct hm_id key = key_of(&cluster, (leader + 2) % 3)->id;
     command(&cluster, HM_KEYS_REVOKE, HM_ID_TEXT(&key), NULL); /* nobody types that by mistake */
     expect_answer(&cluster, HM_OK, "");

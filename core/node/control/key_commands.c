@@ -472,23 +472,6 @@ static void secure(struct hm_node *node, const struct hm_request *request)
 
 /* ---- the commands ---- */
 
-/* Is that member a voter without which the others could commit nothing, not even an --undo? */
-static bool is_needed(const struct hm_node *node, const struct hm_name *name)
-{
-    const struct hm_member *member = hm_members_find_name(&node->view->members, name);
-    const struct hm_voter *own = member ? hm_raft_voter(node->control.raft, &member->id) : NULL;
-    size_t count, others = 0, there = 0;
-    const struct hm_voter *voters = hm_raft_voters(node->control.raft, &count);
-    HM_EACH(voters, count, voter) {
-        uint64_t match;
-        bool heard = false; /* by Raft alone: any host can have a voter taken for stopping */
-        (void)hm_raft_progress(node->control.raft, node->now, &voter->id, &match, &heard);
-        others += voter->voting && voter != own;
-        there += voter->voting && voter != own && (heard || hm_id_equal(&voter->id, &node->id));
-    }
-    return own && own->voting && !hm_id_equal(&own->id, &node->id) && 2 * there <= others;
-}
-
 /* Does the leader know enough for a key command? It need not have applied the latest entries: under
  * a flood of requests it never has, and the command may be the `revoke` that ends the flood. */
 static bool may_decide(const struct hm_node *node)
@@ -541,15 +524,6 @@ void hm_key_commands_on_command(struct hm_node *node, const struct hm_request *r
         }
     } else if (secures) {
         secure(node, request);
-    } else if (command->what == HM_KEYS_REVOKE && !command->undo &&
-               is_needed(node, &command->name)) {
-        hm_incoming_answer_status(
-            node, request->token, HM_DENIED,
-            "nothing was changed: without the vote of %s the control plane has no quorum. "
-            "Start the missing control node, or let another machine join first; if that cannot "
-            "wait, "
-            "switch %s off, and see `hivemind help recovery`",
-            command->name.text, command->name.text);
     } else if (command->what == HM_KEYS_REVOKE) {
         hm_outgoing_command(node, request->token, HM_CALL_COMMAND,
                             &HM_MSG(request_revoke, command->name, command->undo),

@@ -12,13 +12,16 @@
 
 #include <stdio.h>
 
-#define HOPS_MAX 4u
+#define HOPS_MAX         4u
+#define VOTERS_ANSWER_MS 1000u /* 20 heartbeats */
 
 /* All zero is a valid empty one. */
 struct hm_proposals {
     uint64_t next_token;
     struct hm_pending *pending; /* sorted by token */
     size_t pending_count;
+    hm_ms
+        removal_asked_at; /* since when the removal of a voter waits for the others; 0: none does */
 };
 
 enum hm_status hm_proposals_propose(struct hm_node *node, const struct hm_id *session, uint64_t seq,
@@ -106,6 +109,70 @@ static bool refuses_take(struct hm_node *node, const struct hm_id *asker,
     return hm_state_refuses_take(node->control.state, take, out);
 }
 
+/* Do the other voters have a quorum without this one? Only answers count that come after the first
+ * call, so a voter that has just died does not. Voters that are no members any more count only if
+ * the vote ends at once: a voter that leaves stays until they are replaced.
+ * HM_OK: they have, or this is no voter. HM_BUSY: call again; this lasts a second at most.
+ * HM_DENIED: they have not, and `missing` names one of them. */
+static enum hm_status may_remove(struct hm_node *node, const struct hm_id *id, bool is_at_once,
+                                 struct hm_name *missing)
+{
+    const struct hm_raft *raft = node->control.raft;
+    hm_ms *asked_at = &node->proposals->removal_asked_at;
+    size_t count, others = 0, there = 0;
+    if (!hm_raft_votes(raft, id)) {
+        return HM_OK;
+    }
+    if (*asked_at == 0 || node->now > *asked_at + 3 * VOTERS_ANSWER_MS) { /* its asker has gone */
+        *asked_at = node->now;
+    }
+    const struct hm_voter *voters = hm_raft_voters(raft, &count);
+    HM_EACH(voters, count, voter) {
+        const struct hm_member *member = hm_members_find(&node->view->members, &voter->id);
+        if (!voter->voting || hm_id_equal(&voter->id, id) || !(member || is_at_once)) {
+            continue;
+        }
+        others++;
+        if (hm_id_equal(&voter->id, &node->id) ||
+            hm_raft_answered_after(raft, &voter->id, *asked_at)) {
+            there++;
+        } else {
+            *missing = member ? member->name : hm_name_of(HM_IP_TEXT(&voter->addr));
+        }
+    }
+    bool has_quorum = there == others || 2 * there > others;
+    if (!has_quorum && node->now < *asked_at + VOTERS_ANSWER_MS) {
+        return HM_BUSY;
+    }
+    *asked_at = 0;
+    return has_quorum ? HM_OK : HM_DENIED;
+}
+
+/* No voter leaves, or is revoked by its name, while the others could commit nothing without it. */
+static bool refuses_removal(struct hm_node *node, const struct hm_id *asker,
+                            const struct hm_message *request, struct hm_outcome *out)
+{
+    const struct hm_members *members = &node->view->members;
+    bool revokes = request->kind == HM_MSG_request_revoke && !request->request_revoke.undo;
+    const struct hm_member *voter =
+        revokes ? hm_members_find_name(members, &request->request_revoke.name)
+        : request->kind == HM_MSG_request_leave ? hm_members_find(members, asker)
+                                                : NULL;
+    struct hm_name missing;
+    if (voter && !(revokes && hm_id_equal(&voter->id, &node->id))) { /* the log refuses that */
+        out->status = may_remove(node, &voter->id, revokes, &missing);
+    }
+    if (out->status == HM_DENIED) { /* debian/hivemind.prerm knows "would be no quorum" */
+        snprintf(out->reason, sizeof out->reason,
+                 "control node %s is away or cannot write its disk, and without %s there would be "
+                 "no quorum: bring it back, or %s",
+                 missing.text, revokes ? "that vote" : "this one",
+                 revokes ? "let another machine join; else see `hivemind help recovery`"
+                         : "try again when it has been removed");
+    }
+    return out->status != HM_OK;
+}
+
 /* Refuses a key or a lite host without a permit, or an unknown or expired join token, before the
  * request gets into the log. Anybody could send such requests again and again, and fill the log. */
 static bool is_refused_early(struct hm_node *node, const struct hm_submit *submit,
@@ -121,20 +188,19 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
         refuses_take(node, &submit->session, &message.request_take, out)) {
         return true;
     }
-    if (message.kind == HM_MSG_request_leave &&
-        hm_members_find(&node->view->members, &submit->session) &&
-        hm_peers_refuses_leave(node, &submit->session, out)) {
+    if (refuses_removal(node, &submit->session, &message, out)) {
         return true;
-    }
-    if (!hm_generation_knows_log(node)) {
-        return false; /* the state decides the rest again */
     }
     struct hm_member asker = {.id = submit->session};
     struct hm_role_set roles;
-    if (hm_state_is_secure(node->control.state) &&
+    bool knows_log = hm_generation_knows_log(node);
+    if (hm_state_is_secure(node->control.state) && !hm_id_equal(&asker.id, &node->id) &&
         !hm_permits_restrict(node->view, &asker, &roles, &asker)) {
-        out->status = HM_REMOVED;
+        out->status = knows_log ? HM_REMOVED : HM_BUSY; /* its permit may be on its way */
         return true;
+    }
+    if (!knows_log) {
+        return false; /* the state decides the rest again */
     }
     if (message.kind == HM_MSG_request_keep &&
         hm_state_refuses_lite(node->control.state, &message.request_keep.lite, out)) {

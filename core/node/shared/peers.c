@@ -1,8 +1,6 @@
 /* Finds peers among the members and voters that this node knows. */
 #include "core/node/shared/peers.h"
 
-#include <stdio.h>
-
 struct hm_member hm_peers_own_member(const struct hm_node *node, struct hm_label *roles)
 {
     struct hm_member member = {.id = node->id,
@@ -134,45 +132,4 @@ bool hm_peers_pick_with_role(struct hm_node *node, const char *role, uint32_t at
         }
     }
     return false;
-}
-
-/* False if a voter stops or is suspected; on the leader also if it does not answer, as with a full
- * disk. */
-static bool is_voter_there(const struct hm_node *node, const struct hm_id *id)
-{
-    uint64_t match;
-    bool heard = true;
-    (void)hm_raft_progress(node->control.raft, node->now, id, &match, &heard);
-    return hm_id_equal(id, &node->id) ||
-           (heard && hm_swim_state(&node->swim, id) <= HM_SWIM_STATE_ALIVE);
-}
-
-bool hm_peers_refuses_leave(const struct hm_node *node, const struct hm_id *id,
-                            struct hm_outcome *out)
-{
-    const struct hm_raft *raft = node->control.raft;
-    const struct hm_member *needed = NULL;
-    size_t count, others = 0, there = 0;
-    if (!raft || !hm_raft_votes(raft, id) || !hm_raft_has_quorum(raft, node->now)) {
-        return false;
-    }
-    const struct hm_voter *voters = hm_raft_voters(raft, &count);
-    HM_EACH(voters, count, voter) {
-        const struct hm_member *member = hm_members_find(&node->view->members, &voter->id);
-        if (voter->voting && member && !hm_id_equal(&voter->id, id)) {
-            bool is_there = is_voter_there(node, &voter->id);
-            others++;
-            there += is_there;
-            needed = is_there ? needed : member;
-        }
-    }
-    if (!needed || 2 * there > others) {
-        return false;
-    }
-    out->status = HM_DENIED; /* debian/hivemind.prerm knows these words */
-    snprintf(out->reason, sizeof out->reason,
-             "control node %s is away, and without this one there would be no quorum: start it, or "
-             "try again when it has been removed",
-             needed->name.text);
-    return true;
 }

@@ -30,7 +30,3 @@ bool hm_peers_pick_control(struct hm_node *node, uint32_t attempt, struct hm_pee
 /* Picks another node with this role, a different one at each try; false: none is known. */
 bool hm_peers_pick_with_role(struct hm_node *node, const char *role, uint32_t attempt,
                              struct hm_peer *out);
-/* Must this voter stay, since the other voters that are members have no quorum without it? One that
- * is no member any more is replaced first. Then `out` has the refusal of its leave. */
-bool hm_peers_refuses_leave(const struct hm_node *node, const struct hm_id *id,
-                            struct hm_outcome *out);
