@@ -3,6 +3,10 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 
+/* What a claim counts besides its key: its owner, and its entries in the table. It is no sizeof,
+ * since all nodes must count alike. */
+#define CLAIM_BYTES 256u
+
 struct hm_claimed {
     struct hm_id host;
     struct hm_claim *list;
@@ -64,6 +68,11 @@ static void want_no_more(struct hm_claims *claims, const struct hm_claim *claim)
 
 /* ---- what a host asks for ---- */
 
+size_t hm_claims_bytes(const struct hm_claim *list, uint32_t count)
+{
+    return HM_SUM(list, count, claim, CLAIM_BYTES + claim->key.size);
+}
+
 static struct hm_claimed *find_claims(const struct hm_claims *claims, const struct hm_id *host)
 {
     uint32_t at = HM_INDEX_FIND(&claims->by_host, hm_hash_id(0, host), slot,
@@ -80,6 +89,7 @@ static void forget_claims(struct hm_claims *claims, struct hm_claimed *claimed)
 {
     uint32_t at = (uint32_t)(claimed - claims->hosts);
     uint32_t last = (uint32_t)--claims->count;
+    claims->bytes -= hm_claims_bytes(claimed->list, claimed->count);
     for (uint32_t i = 0; i < claimed->count; i++) {
         want_no_more(claims, &claimed->list[i]);
     }
@@ -99,6 +109,7 @@ void hm_claims_set(struct hm_claims *claims, const struct hm_id *host, const str
     if (count == 0) {
         return;
     }
+    claims->bytes += hm_claims_bytes(list, count);
     hm_index_add(&claims->by_host, hm_hash_id(0, host), (uint32_t)claims->count);
     claimed = &HM_APPEND(claims->hosts, claims->count);
     *claimed = (struct hm_claimed){

@@ -16,8 +16,11 @@ struct hm_claims {
     struct hm_wanted *wanted;
     size_t wanted_count;
     struct hm_index by_key; /* slots of `wanted` */
+    size_t bytes;           /* hm_claims_bytes of all hosts */
 };
 
+/* What these claims count towards the limit of the state. */
+size_t hm_claims_bytes(const struct hm_claim *list, uint32_t count);
 /* Replaces the keys that a host asks for; an empty list: none. Copied. */
 void hm_claims_set(struct hm_claims *claims, const struct hm_id *host, const struct hm_claim *list,
                    uint32_t count);

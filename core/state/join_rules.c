@@ -130,6 +130,17 @@ static void decide_return(struct hm_state *state, const struct hm_member *known,
     }
 }
 
+/* A key can have any number of ids. When a secure cluster is full, only keys join that are away: so
+ * it has at most twice as many members as permits, and nobody shuts a machine out by his ids. */
+static bool is_one_id_too_many(const struct hm_state *state, const struct hm_id *id)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    struct hm_id key = hm_permits_key_of(&state->view, id);
+    return state->view.members.count >= HM_PERMITS_MAX && hm_state_is_secure(state) &&
+           hm_permits_find(&state->view, "key", &key, &arena, &permit) && !permit.away_ms;
+}
+
 void hm_decide_join(struct hm_state *state, const struct hm_request_join *request,
                     struct hm_outcome *out)
 {
@@ -175,6 +186,10 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
                         hm_addr_format(&asker->addr, text), neighbour->name.text);
     } else if (hm_members_find(members, &asker->id)) {
         decide_return(state, hm_members_find(members, &asker->id), asker, out);
+    } else if (is_one_id_too_many(state, &asker->id)) {
+        hm_state_refuse(out, HM_FULL,
+                        "the cluster has %u members, and one of them has the key of node %s",
+                        HM_PERMITS_MAX, asker->name.text);
     } else {
         struct hm_message joined = HM_MSG(member_joined, .member = *asker);
         hm_state_unbrake(state, asker, out);

@@ -16,16 +16,17 @@
 /* DNS zones grow until all records together have so many bytes, half of what fits a snapshot. The
  * other half is for what the cluster cannot do without: hosts, VIPs, certificates. */
 #define ZONES_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 2)
-/* Limit for the bytes of all records in a secure cluster. It leaves room in a snapshot for the
- * claims of virtual hosts, which are not counted. */
+/* Limit for the bytes of all records and claims in a secure cluster. The rest of a snapshot is for
+ * members, events and sessions. */
 #define RECORDS_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 4 * 3)
 
 bool hm_state_refuses_growth(const struct hm_state *state, size_t added, size_t freed,
                              struct hm_outcome *out)
 {
-    bool refuses = added > freed &&
-                   state->view.records.bytes + added - freed > RECORDS_GROW_BYTES_MAX &&
-                   hm_state_is_secure(state);
+    bool refuses =
+        added > freed &&
+        state->view.records.bytes + state->claims.bytes + added - freed > RECORDS_GROW_BYTES_MAX &&
+        hm_state_is_secure(state);
     if (refuses) {
         hm_state_refuse(
             out, HM_FULL,
@@ -43,6 +44,8 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
     struct hm_host_state known = {0};
     const struct hm_claim *claims = request->claims;
     uint32_t count = hm_state_limit_claims(state, &claims, request->claims_count, &arena);
+    uint32_t held_count;
+    const struct hm_claim *held = hm_claims_of(&state->claims, &request->state.host, &held_count);
     const char *key = HM_ID_TEXT(&request->state.host);
     if (count < request->claims_count) {
         snprintf(out->reason, sizeof out->reason,
@@ -57,8 +60,9 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
         out->index =
             hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &request->state.host)->index;
         hm_state_tell_refused(state, &request->state.host, claims, count, out);
-    } else if (!hm_state_refuses_growth(state, request->state.config.size, known.config.size,
-                                        out)) {
+    } else if (!hm_state_refuses_growth(
+                   state, request->state.config.size + hm_claims_bytes(claims, count),
+                   known.config.size + hm_claims_bytes(held, held_count), out)) {
         struct hm_bytes before = hm_arena_keep(&arena, known.config); /* the record changes */
         hm_state_keep_rules(state, &request->state.host, out);
         hm_state_emit(state, &HM_MSG(host_changed, .state = request->state), out);

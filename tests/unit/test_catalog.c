@@ -223,6 +223,40 @@ TEST(higher_version_wins, set_up, tear_down)
     assert_int_equal(seq_served(fixture, 1), 1);
 }
 
+TEST(pushes_end_at_a_bound, set_up, tear_down)
+{
+    static uint8_t text[250];
+    static struct hm_domain sites[16];
+    static struct hm_service services[250];
+    struct fixture *fixture = *given;
+    const struct hm_host_config large = {.services = services,
+                                         .services_count = HM_COUNT(services)};
+    memset(text, 'a', sizeof text);
+    HM_EACH(sites, HM_COUNT(sites), site) {
+        site->name = (struct hm_bytes){text, sizeof text};
+    }
+    HM_EACH(services, HM_COUNT(services), one) {
+        *one = (struct hm_service){.name = hm_name_of("web"),
+                                   .port = 80,
+                                   .vhosts = sites,
+                                   .vhosts_count = HM_COUNT(sites)};
+    }
+    uint8_t number = 0;
+    enum hm_status status;
+    do {
+        char name[8];
+        snprintf(name, sizeof name, "h%u", ++number);
+        join(fixture, number, name);
+        status = push(fixture, number, 1, 1, &large);
+    } while (status == HM_OK && number < 200);
+    assert_int_equal(status, HM_FULL);
+    assert_in_range(number, 100, 140);
+    leave(fixture, 1);
+    assert_int_equal(push(fixture, number, 1, 1, &large), HM_OK);
+    commit(fixture, 2, 1, 2, &large);
+    assert_int_equal(seq_served(fixture, 2), 2);
+}
+
 TEST(only_members_are_served, set_up, tear_down)
 {
     struct fixture *fixture = *given;

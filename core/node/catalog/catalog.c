@@ -18,6 +18,10 @@
 #define WITHDRAWN_MS  10000u
 #define WITHDRAWN_MAX 1000u
 
+/* No push is taken while the configs of the other hosts have so many bytes. Committed configs come
+ * all the same: the log has a limit of its own. */
+#define PUSHES_BYTES_MAX (128u << 20)
+
 struct withdrawn {
     struct hm_bytes vhost; /* owned */
     hm_ms until;
@@ -30,6 +34,7 @@ struct hm_catalog {
     void *context;
     bool quiet; /* during a reload, which ends with one note for all hosts */
     struct hm_catalog_entries entries;
+    size_t held_bytes; /* of all entries */
     struct hm_lost_services lost;
     struct withdrawn *withdrawn; /* by time */
     size_t withdrawn_count;
@@ -83,6 +88,7 @@ static void serve_host(struct hm_catalog *catalog, struct hm_catalog_entry *entr
     }
     hm_host_table_unfile(&catalog->entries, entry);
     entry->held = held ? *held : (struct hm_held){0};
+    catalog->held_bytes += entry->held.bytes - old.bytes;
     entry->host.config = held && !entry->ended ? &entry->held.config : NULL;
     hm_host_table_file(&catalog->entries, entry);
     struct hm_catalog_side after = side_of(entry);
@@ -294,6 +300,9 @@ enum hm_status hm_catalog_push(struct hm_catalog *catalog, const struct hm_host_
         }
         hm_host_table_count(&catalog->entries, entry, &entry->host.version, true);
         return HM_OK;
+    }
+    if (catalog->held_bytes - entry->held.bytes > PUSHES_BYTES_MAX) {
+        return HM_FULL;
     }
     struct hm_host_state bare = {state->host, state->version, hm_signature_cut(state->config)};
     enum hm_status status = take_config(catalog, entry, &bare, true);

@@ -45,7 +45,8 @@ void hm_catalog_refresh_lite(struct hm_catalog *catalog, const struct hm_name *n
 /* Takes a pushed config, with the signature behind it, which the caller has checked if the config
  * is newer. HM_OK: it is newer than the present one and served from now on, or it was
  * committed before and is now known to be pushed, too; HM_STALE: it changes nothing; HM_NOT_FOUND:
- * the host is no member; HM_BAD_BYTES: it does not decode. */
+ * the host is no member; HM_BAD_BYTES: it does not decode; HM_FULL: the configs of other hosts have
+ * more than 128 MiB. */
 HM_MUST_USE enum hm_status hm_catalog_push(struct hm_catalog *catalog,
                                            const struct hm_host_state *state);
 /* The host is no member any more, or its lease as a lite host has ended: from now on only its

@@ -61,7 +61,8 @@ enum hm_status hm_packed_config_read(struct hm_bytes bytes, struct hm_held *out)
     }
     if (status == HM_OK) {
         pack_config(&packer, &message.host_config, &held.config);
-        held.memory = hm_alloc(packer.used + 1, 1);
+        held.bytes = packer.used + 1;
+        held.memory = hm_alloc(held.bytes, 1);
         packer = (struct packer){.memory = held.memory};
         pack_config(&packer, &message.host_config, &held.config);
         *out = held;

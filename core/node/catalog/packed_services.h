@@ -6,6 +6,7 @@
 /* All zero is a valid empty one. May be moved: nothing points to the struct itself. */
 struct hm_held {
     void *memory;
+    size_t bytes;                 /* of `memory` */
     struct hm_host_config config; /* its lists and texts are in `memory` */
     /* The received bytes, if addresses were left out of `config`; owned. */
     struct hm_bytes whole;
