@@ -446,18 +446,18 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
 
 /* ---- letting a key in ---- */
 
-/* May this key get a random node id? Not one that is, or could be, that of another key or of a
- * device. */
+/* May this key get a random node id? Not one that is, or could be, that of another key, of its node
+ * or of a device. */
 static bool refuses_id(const struct hm_state *state, const struct hm_id *id,
                        const struct hm_id *key, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
     struct hm_id owner = hm_permits_key_of(&state->view, id);
-    bool refuses =
-        !hm_id_equal(&owner, key) &&
-        (!hm_id_fits(id, &owner) || hm_permits_find(&state->view, "key", &owner, &arena, &permit) ||
-         hm_members_find(&state->view.members, id) || hm_lite_id_has_key(id));
+    bool refuses = !hm_id_equal(&owner, key) &&
+                   (!hm_id_fits(id, &owner) || hm_id_equal(id, &owner) ||
+                    hm_permits_find(&state->view, "key", &owner, &arena, &permit) ||
+                    hm_members_find(&state->view.members, id) || hm_lite_id_has_key(id));
     if (refuses) {
         hm_state_refuse(out, HM_DENIED,
                         "its id is that of a node with another key; with an empty data directory "
@@ -518,8 +518,9 @@ static bool refuses_letter(const struct hm_state *state, const struct hm_request
         hm_state_refuse(out, HM_BAD_ARGUMENT, "its letter is not for joining");
     } else if (!hm_state_refuses_token(state, request, time_ms, roles, out)) {
         char word[16];
-        snprintf(word, sizeof word, "token/%08x", hm_state_token_id(letter->signer));
-        *permit = (struct hm_permit){.name = request->member.name};
+        *permit = (struct hm_permit){.name = request->member.name,
+                                     .token = hm_state_token_id(letter->signer)};
+        snprintf(word, sizeof word, "token/%08x", permit->token);
         if (hm_permits_find(&state->view, word, NULL, &arena, &other)) {
             permit->by = other.by;
         }

@@ -314,7 +314,7 @@ void hm_state_release_revoked(struct hm_state *state, struct hm_outcome *out)
 {
     struct hm_id host = {{0}};
     struct hm_braked braked;
-    while (out->events < FAIL_EVENTS_MAX && hm_view_next_braked(&state->view, &host, &braked)) {
+    while (hm_view_next_braked(&state->view, &host, &braked)) {
         if (hm_permits_is_revoked(&state->view, &host)) {
             release(state, &host, &braked.name, out);
         }

@@ -171,6 +171,33 @@ static void tell_other_keys(struct hm_state *state, const struct machine *machin
     }
 }
 
+/* Names the keys that came by the machine's token and are away. It may have kept the token, and let
+ * in a key that no list of members shows. */
+static void tell_token_siblings(const struct hm_state *state, const struct machine *machine,
+                                struct hm_buf *text)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_range keys = hm_permits_range(&state->view, "key");
+    size_t count = 0;
+    for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
+        struct hm_permit permit;
+        struct hm_id key;
+        if (hm_permits_read(state->view.records.items[i], &arena, &permit, &key) &&
+            !permit.revoked && permit.away_ms && permit.token && !is_of(machine, &permit.by) &&
+            HM_FIND(machine->keys, machine->count, one, one->permit.token == permit.token) &&
+            count++ < HM_PERMITS_NAMED_MAX) {
+            hm_buf_printf(text,
+                          "%s at %s came by the same token, and is away; if it is not yours: "
+                          "`hivemind revoke %s`\n",
+                          permit.name.text, HM_IP_TEXT(&permit.addr), HM_ID_TEXT(&key));
+        }
+    }
+    if (count > HM_PERMITS_NAMED_MAX) {
+        hm_buf_printf(text, "So did %zu more, which `hivemind allow` lists\n",
+                      count - HM_PERMITS_NAMED_MAX);
+    }
+}
+
 /* Appends a line with the first word of each record whose key begins with `kind`, unless there is a
  * record with the word `unless` in its place. */
 static void tell_exposed(const struct hm_records *records, const char *scope, const char *kind,
@@ -262,6 +289,7 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
                   ? "The join tokens that it made have ended\n"
                   : "");
     tell_other_keys(state, machine, text);
+    tell_token_siblings(state, machine, text);
     HM_EACH(machine->keys, machine->count, key) {
         hm_state_end_token_of(state, key->id, text, out);
     }
@@ -354,8 +382,8 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
     const char *name = request->name.text;
     struct hm_buf *text = hm_permits_begin_text(state);
     if (hm_state_is_secure(state) && request->name.size == 0) {
-        hm_buf_append_text(
-            text, "Roles dns and nginx draw new secrets, as if a machine with both was revoked\n");
+        hm_buf_append_text(text, "Roles dns and nginx draw new secrets. What follows is said of "
+                                 "whoever had the old ones\n");
         expose_secrets(state, &request->name, HM_HAD_DNS | HM_HAD_NGINX, text, out);
         out->data = hm_buf_view(text);
         return;

@@ -172,6 +172,7 @@ TEST(test_no_key_gets_the_id_of_another)
     admit(state, 2, 2, "h2");
     assert_int_equal(allow(state, id_of(1), 3, "c1", &control).status, HM_DENIED);
     assert_int_equal(allow(state, node_id(2, 7), 3, "h3", &host).status, HM_DENIED);
+    assert_int_equal(allow(state, key_id(4), 3, "h3", &host).status, HM_DENIED);
     assert_false(is_permitted(state, key_id(3)));
     free_state(state);
 }
@@ -217,6 +218,15 @@ TEST(test_records_stay_smaller_than_a_snapshot)
     change = (struct hm_change){change.scope, hm_bytes_of_text("0")};
     assert_int_equal(decide(state, &write).status, HM_OK);
     assert_int_equal(decide(state, &config).status, HM_OK);
+    struct hm_claim claims[250];
+    memset(bytes, 'a', 4096);
+    HM_EACH(claims, HM_COUNT(claims), claim) {
+        *claim = (struct hm_claim){{bytes, 4096}, hm_name_of("web")};
+    }
+    config.request_host.state.version.seq++;
+    config.request_host.claims = claims;
+    config.request_host.claims_count = HM_COUNT(claims);
+    assert_int_equal(decide(state, &config).status, HM_FULL);
     free_state(state);
 }
 
@@ -425,6 +435,41 @@ TEST(test_a_token_that_a_host_may_have_kept_makes_no_control_node)
     free_state(state);
 }
 
+TEST(test_a_revocation_names_keys_that_came_by_the_same_token)
+{
+    struct hm_state *state = secured();
+    comes_by_token(state, 2, &host);
+    comes_by_token(state, 3, &host);
+    comes_by_token(state, 4, &host_and_dns[1]);
+    assert_int_equal(join_as(state, node_id(2, 2), "n2", &host, 1).status, HM_OK);
+    assert_int_equal(join_as(state, node_id(3, 3), "n3", &host, 1).status, HM_OK);
+    decide(state, &HM_MSG(request_token, .token = 7)); /* n2 ends the token that it has kept */
+    struct hm_outcome outcome = revoke_name(state, "n2", false);
+    assert_true(says(outcome, "n4 at") && says(outcome, "came by the same token"));
+    assert_false(says(outcome, "n3 at"));
+    free_state(state);
+}
+
+TEST(test_the_ids_of_one_key_shut_no_machine_out)
+{
+    struct hm_state *state = secured();
+    admit(state, 2, 2, "h2");
+    struct hm_member clone = *find(state, node_id(2, 2));
+    clone.roles = &host;
+    for (unsigned i = 2; i <= HM_PERMITS_MAX; i++) {
+        char name[16];
+        snprintf(name, sizeof name, "clone-%u", i);
+        clone.name = hm_name_of(name);
+        clone.id.bytes[1] = (uint8_t)(i >> 8);
+        clone.id.bytes[2] = (uint8_t)i;
+        clone.addr.port = (uint16_t)(20000 + i);
+        assert_int_equal(decide(state, &HM_MSG(request_join, clone)).status,
+                         i < HM_PERMITS_MAX ? HM_OK : HM_FULL);
+    }
+    admit(state, 3, 3, "h3");
+    free_state(state);
+}
+
 /* Its token would take it for a new key: with the roles that it asks for, and not revoked. */
 TEST(test_a_key_that_makes_room_does_not_return_by_its_token)
 {
@@ -491,7 +536,10 @@ TEST(test_the_id_of_a_key_means_no_node_that_has_it_as_its_id)
 {
     struct hm_state *state = secured();
     struct hm_id sleeper = key_id(3);
-    allow(state, sleeper, 2, "decoy", &host);
+    struct hm_outcome outcome = {0};
+    allow(state, node_id(2, 2), 2, "decoy", &host);
+    /* As `secure` writes it for a member of the earlier release, which has chosen its id. */
+    hm_permits_put(state, "id", &sleeper, &(struct hm_permit){.by = key_id(2)}, &outcome);
     allow(state, node_id(3, 3), 3, "h3", &host);
     revoke_name(state, HM_ID_TEXT(&sleeper), false);
     assert_true(is_permitted(state, key_id(2)) && !is_permitted(state, sleeper));

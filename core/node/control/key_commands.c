@@ -14,6 +14,7 @@
 #include "core/wire/limits.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define WAITING_MAX 256u
@@ -174,15 +175,28 @@ static void answer_text(struct hm_node *node, const struct hm_request *request, 
     hm_incoming_answer(node, request->token, &HM_MSG(answer, .data = hm_buf_view(text)));
 }
 
-/* The keys that a revoked machine has let in, and that no list of members shows. The permit of that
- * machine may have made room for others. */
+static int compare_tokens(const void *a, const void *b)
+{
+    return memcmp(a, b, sizeof(uint32_t));
+}
+
+/* The keys that a revoked machine has let in, or may have by the token that it came by, and that no
+ * list of members shows. The permit of that machine may have made room for others. */
 static void list_orphans(const struct hm_view *view, struct hm_buf *text)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_range keys = hm_permits_range(view, "key");
-    size_t count = 0;
+    HM_AUTO_FREE uint32_t *tokens = hm_alloc(keys.end - keys.first + 1, sizeof *tokens);
+    struct hm_permit permit;
+    size_t count = 0, token_count = 0;
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
-        struct hm_permit permit;
+        if (hm_permits_read(view->records.items[i], &arena, &permit, NULL) && permit.revoked &&
+            permit.token) {
+            tokens[token_count++] = permit.token;
+        }
+    }
+    HM_SORT(tokens, token_count, compare_tokens);
+    for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
         struct hm_permit by = {.name = hm_name_of("?"), .revoked = true};
         struct hm_id key;
         if (!hm_permits_read(view->records.items[i], &arena, &permit, &key) || permit.revoked ||
@@ -190,10 +204,17 @@ static void list_orphans(const struct hm_view *view, struct hm_buf *text)
             continue;
         }
         (void)hm_permits_find(view, "key", &permit.by, &arena, &by);
-        if (by.revoked && count++ < ORPHANS_MAX) {
-            hm_buf_printf(
-                text, "hivemind revoke %s    # %s at %s is away; the revoked %s let it in\n",
-                HM_ID_TEXT(&key), permit.name.text, HM_IP_TEXT(&permit.addr), by.name.text);
+        if ((by.revoked ||
+             bsearch(&permit.token, tokens, token_count, sizeof *tokens, compare_tokens)) &&
+            count++ < ORPHANS_MAX) {
+            hm_buf_printf(text, "hivemind revoke %s    # %s at %s is away; ", HM_ID_TEXT(&key),
+                          permit.name.text, HM_IP_TEXT(&permit.addr));
+            if (by.revoked) {
+                hm_buf_printf(text, "the revoked %s let it in\n", by.name.text);
+            } else {
+                hm_buf_printf(text, "it came by token %08x, as a revoked machine did\n",
+                              permit.token);
+            }
         }
     }
     if (count > ORPHANS_MAX) {
