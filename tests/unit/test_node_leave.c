@@ -411,6 +411,8 @@ TEST(test_no_voter_leaves_just_after_the_death_of_another)
     size_t leader = leader_of(&cluster), away = (leader + 1) % 3, leaver = (leader + 2) % 3;
     cluster.dead[away] = true;
     tell(&cluster, leaver, &HM_MSG(leave));
+    run_for(&cluster, 200);
+    assert_int_equal(members(&cluster, leader), 7);
     run_for(&cluster, 15000);
     assert_true(hm_raft_has_quorum(cluster.nodes[leader]->control.raft, cluster.now));
     finish(&cluster);
