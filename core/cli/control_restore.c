@@ -20,7 +20,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-enum { KEY_CHECK = 0x500, KEY_OTHER_KEY };
+enum { KEY_CHECK = 0x500, KEY_OTHER_KEY, KEY_REPLACE };
 
 static const struct argp_option options[] = {
     {"config", 'c', "CONFIG", 0,
@@ -30,6 +30,7 @@ static const struct argp_option options[] = {
     {"other-key", KEY_OTHER_KEY, NULL, 0,
      "Accept a node whose key differs from the backup's, for a copy that the old cluster must not "
      "hear"},
+    {"replace", KEY_REPLACE, NULL, 0, HM_RESTORE_REPLACE_HELP},
     {0},
 };
 
@@ -75,6 +76,7 @@ struct restore {
     int lock;                    /* of the directory; -1: not locked yet */
     struct hm_disk_file *files;  /* in the directory, when it was locked */
     size_t file_count;
+    bool replaces;    /* they have control data, which is put aside */
     int opened;       /* the directory, if root restores; else -1 */
     const char *path; /* for all work in the directory; of `opened`, where there is one */
     char opened_path[sizeof "/proc/self/fd/-2147483648"];
@@ -181,7 +183,13 @@ static enum hm_status look_inside(struct restore *restore, const struct hm_backu
     name_directory(restore, error);
     if (status == HM_OK) {
         hm_buf_printf(error, "%s: ", directory);
-        status = hm_restore_is_free(head, restore->files, restore->file_count, error);
+        restore->config.known_epoch =
+            hm_restore_known_epoch(head, restore->files, restore->file_count);
+        restore->replaces = restore->target->replaces &&
+                            hm_restore_has_control_data(head, restore->files, restore->file_count);
+        if (!restore->replaces) {
+            status = hm_restore_is_free(head, restore->files, restore->file_count, error);
+        }
         for (size_t i = 0; i < restore->file_count; i++) {
             restore->config.has_announcements |=
                 strcmp(restore->files[i].name, HM_RESTORE_ANNOUNCEMENTS) == 0;
@@ -221,7 +229,8 @@ static struct hm_name *declared_services(const struct restore *restore, size_t *
 }
 
 /* Takes the key that came with the backup, else that of the directory, else a new one; but none
- * that was revoked. Returns whether the members believe it. */
+ * that was revoked. A control node whose data is replaced keeps its own, as the machine that made
+ * the backup may still have the other. Returns whether the members believe it. */
 static bool choose_key(struct restore *restore, const struct hm_backup_check *check,
                        char text[HM_KEY_TEXT_BYTES])
 {
@@ -231,9 +240,11 @@ static bool choose_key(struct restore *restore, const struct hm_backup_check *ch
     struct hm_key seed;
     const struct hm_disk_file *own = HM_FIND(restore->files, restore->file_count, file,
                                              strcmp(file->name, HM_NODE_KEY_FILE) == 0);
-    const struct hm_key *found = restore->target->node_key ? restore->target->node_key
-                                 : own && hm_key_parse(own->content, &seed) == HM_OK ? &seed
-                                                                                     : NULL;
+    bool has_own = own && hm_key_parse(own->content, &seed) == HM_OK;
+    bool keeps_own = has_own && restore->replaces && !hm_restore_is_revoked(check, &seed);
+    const struct hm_key *found = restore->target->node_key && !keeps_own ? restore->target->node_key
+                                 : has_own                               ? &seed
+                                                                         : NULL;
     if (found && !hm_restore_is_revoked(check, found)) {
         seed = *found;
     } else {
@@ -246,7 +257,7 @@ static bool choose_key(struct restore *restore, const struct hm_backup_check *ch
     (void)hm_restore_take_place(check, self);
     struct hm_permit permit = find_permit(check, &seed, &arena);
     hm_key_wipe(&seed);
-    return hm_roles_have(permit.roles, permit.roles_count, "control");
+    return keeps_own || hm_roles_have(permit.roles, permit.roles_count, "control");
 }
 
 static void tell_of_keys(bool is_believed)
@@ -263,6 +274,22 @@ static void tell_of_keys(bool is_believed)
          "after the backup: `hivemind revoke --secrets`");
 }
 
+/* Removes what an interrupted restore has left, or puts the control data aside. */
+static enum hm_status clear_directory(struct restore *restore)
+{
+    HM_LOCAL(hm_buf, where);
+    HM_LOCAL(hm_buf, error);
+    if (!restore->replaces) {
+        return hm_restore_clean(restore->files, restore->file_count, write_ops, restore);
+    }
+    enum hm_status status = hm_disk_put_aside(restore->path, &where, &error);
+    if (status == HM_OK) {
+        name_directory(restore, &where);
+        printf("  put the control data aside in %s\n", hm_buf_text(&where));
+    }
+    return status;
+}
+
 static enum hm_status write_all(struct restore *restore, struct hm_backup_check *check,
                                 struct hm_buf *error)
 {
@@ -271,8 +298,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
     config->declared = declared;
     char key[HM_KEY_TEXT_BYTES];
     bool is_believed = choose_key(restore, check, key);
-    enum hm_status status =
-        hm_restore_clean(restore->files, restore->file_count, write_ops, restore);
+    enum hm_status status = clear_directory(restore);
     if (status == HM_OK) {
         status = hm_restore(config, check, write_ops, restore);
     }
@@ -281,6 +307,9 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
                       restore->target->directory, hm_status_text(status));
     } else if (hm_state_is_secure(check->state)) {
         tell_of_keys(is_believed);
+    } else if (config->known_epoch) { /* only nodes of secure clusters keep that */
+        puts("  the backup is from before `hivemind control secure`, so the cluster is open again: "
+             "run `hivemind control secure --now`, and repeat each `hivemind revoke`");
     }
     if (status == HM_OK) {
         puts("  repeat each `hivemind announce --inside`, `--public` and `--take` that came after "
@@ -292,15 +321,16 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
 
 /* ---- restoring ---- */
 
-static void tell_plan(const struct hm_restore_target *target, const struct hm_backup_check *check)
+static void tell_plan(const struct restore *restore, const struct hm_backup_check *check)
 {
+    const struct hm_restore_target *target = restore->target;
     hm_read_backup_print(check, false);
     printf("\nNode %s begins anew with it in %s, as a control plane of one voter:\n"
            "  epoch %llu follows epoch %llu; what was committed after event %llu is lost\n"
            "  the other control nodes of the backup are no members any more; they join as new\n"
            "  everybody else follows by itself, or is found gone\n",
            target->name.text, target->directory,
-           (unsigned long long)hm_restore_epoch(&check->file.head),
+           (unsigned long long)hm_restore_epoch(&check->file.head, restore->config.known_epoch),
            (unsigned long long)check->file.head.epoch,
            (unsigned long long)hm_state_view(check->state)->index);
 }
@@ -311,7 +341,7 @@ static bool is_wanted(const struct restore *restore, const struct hm_backup_chec
 {
     bool only_check = given && hm_given_option(given, KEY_CHECK);
     if (given && (only_check || !hm_given_option(given, 'y'))) {
-        tell_plan(restore->target, check);
+        tell_plan(restore, check);
     }
     return !given || (!only_check && hm_is_confirmed(given));
 }
@@ -365,6 +395,10 @@ int hm_restore_into(const struct hm_restore_target *target, struct hm_backup_che
         code = EXIT_FAILED;
     } else if (!done) {
         code = hm_given_option(given, KEY_CHECK) ? EXIT_OK : EXIT_FAILED;
+    } else if (given) {
+        printf("restored into %s: epoch %llu begins when node %s is started\n", target->directory,
+               (unsigned long long)hm_restore_epoch(&check->file.head, restore.config.known_epoch),
+               target->name.text);
     }
     hm_close(restore.lock);
     hm_close(restore.opened);
@@ -405,7 +439,8 @@ static int restore_node(const struct hm_settings *settings, struct hm_backup_che
     struct hm_restore_target target = {.root = settings->root,
                                        .roles = settings->roles,
                                        .role_count = settings->role_count,
-                                       .other_key = hm_given_option(given, KEY_OTHER_KEY) != NULL};
+                                       .other_key = hm_given_option(given, KEY_OTHER_KEY) != NULL,
+                                       .replaces = hm_given_option(given, KEY_REPLACE) != NULL};
     int code = EXIT_FAILED;
     struct hm_key seed; /* a copy of the cluster is not to hold the key of a real control node */
     target.node_key =
@@ -421,10 +456,6 @@ static int restore_node(const struct hm_settings *settings, struct hm_backup_che
         code = hm_restore_into(&target, check, given);
     } else if (status == HM_BAD_CONFIG) {
         code = EXIT_USAGE;
-    }
-    if (code == EXIT_OK && !hm_given_option(given, KEY_CHECK)) {
-        printf("restored into %s: epoch %llu begins when node %s is started\n", target.directory,
-               (unsigned long long)hm_restore_epoch(&check->file.head), target.name.text);
     }
     hm_key_wipe(&seed);
     return code;
@@ -455,7 +486,8 @@ const struct hm_command hm_command_control_restore = {
     .help = "restore a control node from a backup",
     .doc =
         "Make the data directory of a control node from a backup (- is standard input), after all "
-        "control nodes have lost theirs. The node must not run, and its directory must be empty. "
+        "control nodes have lost theirs. The node must not run, and its directory must have no "
+        "control data, unless --replace is given. "
         "When the node is started it goes on alone in a new epoch. The other nodes follow it, or "
         "join as new ones. It gets the key in file node.key beside FILE, if there is "
         "one.\vEverything that was committed after the backup is lost. If one control "

@@ -6,6 +6,11 @@
 #include "core/conf/value.h"
 #include "core/node/logs/backup_check.h"
 
+#define HM_RESTORE_REPLACE_HELP                                                             \
+    "Restore over the control data that this node has, which is put aside. Stop all other " \
+    "control "                                                                              \
+    "nodes first"
+
 struct hm_restore_target {
     const char *directory;
     const struct hm_conf_node *root; /* the node's configuration; NULL: it has none yet */
@@ -15,6 +20,7 @@ struct hm_restore_target {
     size_t role_count;
     uint32_t key_id;
     bool other_key;                /* the backup may be of a cluster with another key */
+    bool replaces;                 /* control data of the backup's cluster is put aside */
     const struct hm_key *node_key; /* that of the control node which made the backup; NULL: none */
 };
 

@@ -22,6 +22,7 @@ enum {
     KEY_HTTP_PORT,
     KEY_DRY_RUN,
     KEY_RESTORE,
+    KEY_REPLACE,
     KEY_KEY
 };
 
@@ -39,6 +40,7 @@ static const struct argp_option options[] = {
     {"restore", KEY_RESTORE, "BACKUP", 0,
      "Bring back a cluster that has lost all its control nodes, from a directory of the daily "
      "backup or a file of `hivemind control backup`. The machine gets the roles that it had"},
+    {"replace", KEY_REPLACE, NULL, 0, HM_RESTORE_REPLACE_HELP},
     {"key", KEY_KEY, "KEYFILE|-", 0,
      "With --restore: a copy of the cluster's key, which is in no backup (" HM_SETUP_KEY
      "); - asks for it"},
@@ -82,6 +84,9 @@ static void check_init_options(struct hm_given *given, struct argp_state *state)
         argp_error(
             state,
             "--key belongs to --restore FILE; without a backup, copy the key to " HM_SETUP_KEY);
+    }
+    if (hm_given_option(given, KEY_REPLACE) && !hm_given_option(given, KEY_RESTORE)) {
+        argp_error(state, "--replace belongs to --restore FILE");
     }
 }
 
@@ -184,6 +189,7 @@ static int read_backup(struct hm_given *given)
         take_zones(init);
     }
     init->setup.backup = &init->backup;
+    init->setup.replaces = hm_given_option(given, KEY_REPLACE) != NULL;
     init->setup.key = &init->key;
     init->setup.seed = hm_restore_read_key(file, &init->seed) ? &init->seed : NULL;
     return code;

@@ -75,9 +75,9 @@ static void print_table(const struct hm_backup_check *check)
     printf("  made      %s, on %s%s\n", HM_TIME_TEXT(head->time_ms), head->node.text,
            head->local ? ", of what that node knew" : "");
     printf("  key       %08x\n", head->key);
-    printf("  epoch     %llu, event %llu; a restore begins epoch %llu\n",
+    printf("  epoch     %llu, event %llu; a restore begins epoch %llu, or a later one\n",
            (unsigned long long)head->epoch, (unsigned long long)view->index,
-           (unsigned long long)hm_restore_epoch(head));
+           (unsigned long long)hm_restore_epoch(head, 0));
     printf("  holds     members: %zu, hosts: %zu, records: %zu\n\n", view->members.count,
            hm_backup_check_records(check, HM_SCOPE_HOSTS), view->records.count);
     hm_rows_table(&logs, check->logs, check->file.log_count, &sheet);
@@ -93,7 +93,7 @@ static void print_json(const struct hm_backup_check *check)
         json_sprintf("%016llx", (unsigned long long)head->cluster), "key",
         json_sprintf("%08x", head->key), "node", hm_json_name(&head->node), "local", head->local,
         "time", HM_TIME_TEXT(head->time_ms), "epoch", (json_int_t)head->epoch, "next_epoch",
-        (json_int_t)hm_restore_epoch(head), "members", (json_int_t)view->members.count, "hosts",
+        (json_int_t)hm_restore_epoch(head, 0), "members", (json_int_t)view->members.count, "hosts",
         (json_int_t)hm_backup_check_records(check, HM_SCOPE_HOSTS), "records",
         (json_int_t)view->records.count, "logs",
         hm_rows_json(&logs, check->logs, check->file.log_count)));

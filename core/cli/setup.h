@@ -69,6 +69,7 @@ struct hm_setup {
     /* The backup of a lost cluster, checked with its content, which this machine brings back; NULL:
      * none */
     struct hm_backup_check *backup;
+    bool replaces; /* the backup takes the place of the control data that the node has */
     const struct hm_setup_service *services; /* announced from the start */
     size_t service_count;
     const char *advertise; /* IP address for other machines; NULL: chosen automatically */

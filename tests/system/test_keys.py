@@ -387,6 +387,34 @@ def test_nodes_that_do_not_follow_a_restore_say_so():
             until("it has come", lambda: early.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
 
 
+def test_restores_over_a_cluster_that_runs():
+    """The steps of the recipe after a break-in, twice. The backup is of another control node than the restored one."""
+    with Secure() as cluster:
+        c1 = cluster.found()
+        others = [cluster.admit(name, "control") for name in ("c2", "c3")]
+        host, backup = cluster.admit("h1", "host"), cluster.dir / "backup"
+        until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
+        done(others[0], "control backup", str(backup))
+        shutil.copy(others[0].data / "node.key", cluster.dir)
+        key, epochs = c1.facts()["node_key"], set()
+        for _ in "first", "second":
+            for node in c1, *others:
+                node.stop()
+            command = "control", "restore", backup, "-c", c1.file, "--yes"
+            assert "--replace" in hivemind(*command).stderr
+            restored = hivemind(*command, "--replace")
+            assert restored.returncode == 0 and "aside" in restored.stdout, restored
+            until("it is restored", lambda started=c1.start(): started.facts().get("control.voters") == "1")
+            assert c1.facts()["node_key"] == key
+            epochs.add(c1.facts()["epoch"])
+            for node in others:
+                until("it is fenced", lambda started=node.start(): "fenced" in said(started))
+                done(node, "control rejoin", "--yes")
+            until("all vote again", lambda: voters(c1) == ["c1", "c2", "c3"], 40)
+            until("the host has come", lambda: host.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
+        assert len(epochs) == 2, epochs
+
+
 def move(node, last, join):
     """Gives a node that is stopped the address 127.0.0.LAST, and this node under `join`."""
     text = re.sub(r"advertise: [\d.]+", f"advertise: 127.0.0.{last}", node.file.read_text())

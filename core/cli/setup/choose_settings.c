@@ -477,7 +477,8 @@ static enum hm_status check_backup(struct hm_setup_plan *plan, struct hm_buf *er
     HM_LOCAL(hm_buf, identity);
     const char *data = (const char *)plan->place.data.data;
     (void)hm_text_read_in(data, HM_NODE_IDENTITY_FILE, &identity);
-    plan->votes = plan->cluster != 0 && hm_node_has_voted(hm_buf_view(&identity));
+    plan->votes =
+        plan->cluster != 0 && !plan->asked->replaces && hm_node_has_voted(hm_buf_view(&identity));
     HM_LOCAL(hm_buf, begun); /* it may have had another --name */
     hm_buf_printf(&begun, "%s/" HM_RESTORE_BEGUN,
                   hm_setup_founds(plan) ? "/var/lib/hivemind/*" : data);

@@ -37,7 +37,7 @@ struct hm_setup_plan {
     bool lost;        /* the same, and no member to ask */
     bool returns;     /* configured, and now joins with the addresses of members */
     uint64_t cluster; /* last cluster of the node, from its data; 0: none */
-    bool votes;       /* the node has control data of that cluster */
+    bool votes;       /* the node has control data of that cluster, and keeps it */
     struct hm_loader loader;
     struct hm_settings settings;
     struct hm_place_of_node place; /* of the daemon */

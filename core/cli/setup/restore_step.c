@@ -15,6 +15,7 @@ static struct hm_restore_target describe_target(const struct hm_setup_plan *plan
                                        .roles = names,
                                        .role_count = hm_setup_list_roles(plan, names),
                                        .key_id = hm_key_id(plan->asked->key),
+                                       .replaces = plan->asked->replaces,
                                        .node_key = plan->asked->seed};
     target.addr.port = target.addr.port ? target.addr.port : HM_DAEMON_PORT;
     return target;
@@ -58,8 +59,8 @@ int hm_setup_step_restore(struct hm_setup_steps *steps)
         return EXIT_OK;
     }
     if (plan->votes) { /* of this cluster, as the plan has checked */
-        printf("  kept %s, which has this cluster's data; to restore over it, `systemctl stop "
-               "hivemind` and move what it has elsewhere first\n",
+        printf("  kept %s, which has this cluster's data: nothing is restored over it without "
+               "--replace\n",
                directory);
     } else {
         code = restore(steps, directory);

@@ -14,9 +14,23 @@ static uint64_t epoch_of(const struct hm_backup_head *head)
     return head->generation >> 32 > head->epoch ? head->generation >> 32 : head->epoch;
 }
 
-uint64_t hm_restore_epoch(const struct hm_backup_head *head)
+uint64_t hm_restore_epoch(const struct hm_backup_head *head, uint64_t known_epoch)
 {
-    return epoch_of(head) + HM_EPOCH_RECOVERY;
+    return hm_max(epoch_of(head), known_epoch) + HM_EPOCH_RECOVERY;
+}
+
+uint64_t hm_restore_known_epoch(const struct hm_backup_head *head, const struct hm_disk_file *files,
+                                size_t count)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message message;
+    const struct hm_disk_file *list =
+        HM_FIND(files, count, file, strcmp(file->name, HM_NODE_TRUSTED_FILE) == 0);
+    bool knows = list &&
+                 hm_data_get_checked(list->content, HM_MSG_trusted_nodes, &arena, &message) &&
+                 message.trusted_nodes.cluster == head->cluster &&
+                 message.trusted_nodes.date.epoch < UINT32_MAX - HM_EPOCH_RECOVERY;
+    return knows ? message.trusted_nodes.date.epoch : 0;
 }
 
 static const struct hm_member *find_host(const struct hm_member *member)
@@ -109,7 +123,7 @@ enum hm_status hm_restore_may(const struct hm_backup_check *check,
                       hm_state_feature(check->state), config->self.feature);
         return HM_WRONG_FEATURE;
     }
-    if (hm_restore_epoch(head) > UINT32_MAX) {
+    if (hm_restore_epoch(head, 0) > UINT32_MAX) {
         hm_buf_printf(error, "no epoch above %llu is left", (unsigned long long)epoch_of(head));
         return HM_TOO_LARGE;
     }
@@ -136,6 +150,17 @@ static bool is_of_member(const struct hm_backup_head *head, const struct hm_disk
                     (was.cluster != 0 && (was.voted || was.cluster != head->cluster));
     }
     return is_member;
+}
+
+bool hm_restore_has_control_data(const struct hm_backup_head *head,
+                                 const struct hm_disk_file *files, size_t count)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_node_identity was;
+    const struct hm_disk_file *identity =
+        HM_FIND(files, count, file, strcmp(file->name, HM_NODE_IDENTITY_FILE) == 0);
+    return identity && hm_data_get_identity(identity->content, &arena, &was) && was.voted &&
+           was.cluster == head->cluster;
 }
 
 static enum hm_status check_rejoin(const struct hm_backup_head *head, struct hm_bytes content,
@@ -170,8 +195,8 @@ enum hm_status hm_restore_is_free(const struct hm_backup_head *head,
             hm_buf_printf(
                 error,
                 "file %s is there already: a node has its data there, which is newer than "
-                "any backup; `hivemind control recover` goes on with it. To give it up, "
-                "rename that directory",
+                "any backup; `hivemind control recover` goes on with it. --replace gives it up, "
+                "if it is of this cluster; else rename that directory",
                 files[i].name);
             status = HM_EXISTS;
         } else if (strcmp(files[i].name, HM_NODE_REJOIN_FILE) == 0) {
@@ -326,7 +351,8 @@ enum hm_status hm_restore(const struct hm_restore_config *config, struct hm_back
     struct restoring restoring = {.config = config,
                                   .write = write,
                                   .context = context,
-                                  .epoch = hm_restore_epoch(&check->file.head)};
+                                  .epoch =
+                                      hm_restore_epoch(&check->file.head, config->known_epoch)};
     restoring.generation = restoring.epoch << 32 | chance;
     restoring.logs = hm_logs_new(&(struct hm_logs_config){
         .self = {config->self.id, config->self.addr}, .secret = config->seed, .durable = true});

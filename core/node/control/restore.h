@@ -12,6 +12,7 @@ struct hm_restore_config {
     struct hm_bytes node_key; /* content of the file with that key; empty: none is written */
     uint32_t key_id;
     bool other_key;       /* the backup may be of a cluster with another key */
+    uint64_t known_epoch; /* see hm_restore_known_epoch */
     struct hm_id history; /* of the new epoch; random */
     uint64_t seed;        /* of the journal; random and secret */
     /* Role host has its own file of announcements in the directory, which is newer than the
@@ -21,8 +22,16 @@ struct hm_restore_config {
     size_t declared_count;
 };
 
-/* The epoch of the restored cluster: higher than the backup's, by as much as after a recovery. */
-uint64_t hm_restore_epoch(const struct hm_backup_head *head);
+/* The epoch of the restored cluster: higher than the backup's and than `known_epoch`, by as much as
+ * after a recovery. */
+uint64_t hm_restore_epoch(const struct hm_backup_head *head, uint64_t known_epoch);
+/* The epoch that the node with these files has followed in the backup's cluster. Members follow no
+ * restore that is not above theirs. 0: unknown, as in an open cluster. */
+uint64_t hm_restore_known_epoch(const struct hm_backup_head *head, const struct hm_disk_file *files,
+                                size_t count);
+/* Are these the files of a control node of the backup's cluster? */
+bool hm_restore_has_control_data(const struct hm_backup_head *head,
+                                 const struct hm_disk_file *files, size_t count);
 /* Finds the member of the backup, other than a control node, that has this node's name; NULL: there
  * is none. The node takes over its id, and so its records, unless that id needs another key; then
  * it displaces the member. The caller makes sure that no machine at the member's address runs
