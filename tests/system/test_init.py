@@ -393,10 +393,10 @@ def test_a_lost_cluster_comes_back():
         assert is_answered("web.home.test")
 
         # Over the data of a node that runs.
-        one.run("hivemind dns add home.test late 60 A 10.9.9.9")
+        one.run("hivemind names register late --owner bob")
         assert "without --replace" in one.run("hivemind init --restore /root/control.backup").stdout
         assert "put the control data aside" in one.run("hivemind init --restore /root/control.backup --replace").stdout
-        assert is_answered("web.home.test") and "late" not in one.run("hivemind dns list home.test").stdout
+        assert is_answered("web.home.test") and "late" not in one.run("hivemind names list").stdout
 
         # A host that has its data and its files gets the role that it lacks.
         one.run("systemctl stop hivemind nginx")

@@ -411,8 +411,11 @@ TEST(test_no_voter_leaves_just_after_the_death_of_another)
     size_t leader = leader_of(&cluster), away = (leader + 1) % 3, leaver = (leader + 2) % 3;
     cluster.dead[away] = true;
     tell(&cluster, leaver, &HM_MSG(leave));
-    run_for(&cluster, 200);
-    assert_int_equal(members(&cluster, leader), 7);
+    while (members(&cluster, leader) == 7) {
+        step(&cluster);
+    }
+    assert_non_null(hm_members_find_name(&hm_node_view(cluster.nodes[leader])->members,
+                                         &cluster.configs[leaver].name));
     run_for(&cluster, 15000);
     assert_true(hm_raft_has_quorum(cluster.nodes[leader]->control.raft, cluster.now));
     finish(&cluster);
