@@ -470,7 +470,8 @@ void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
     bool passes = member || own || row->strangers ||
                   (!judges && node->is_control &&
                    (!hm_trust_is_secure(node) || hm_permissions_is_control(node, &from->id))) ||
-                  (row->passing && !hm_generation_knows_log(node));
+                  (row->passing && !hm_generation_knows_log(node) &&
+                   !(judges && row->request && hm_trust_is_secure(node)));
     if (node->phase == HM_PHASE_FENCED && !row->fenced && !own) {
         hm_generation_refuse_peer(node, from, HM_STALE, hm_generation_fence_text());
     } else if (!row->message && !row->request &&

@@ -650,7 +650,12 @@ void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request
                                   "try again when `hivemind control status` shows one");
         return;
     }
-    if (!refuse_leave(node, request)) {
+    struct hm_outcome refusal; /* the leader checks more, unless it has release 0.6 */
+    struct hm_other_voters others = hm_peers_other_voters(node, &node->id, true, 0);
+    if (others.count && hm_raft_has_quorum(node->control.raft, node->now) &&
+        hm_peers_lack_quorum(&others, true, &refusal)) {
+        hm_incoming_answer_status(node, request->token, refusal.status, "%s", refusal.reason);
+    } else if (!refuse_leave(node, request)) {
         hm_outgoing_leave(node, request->token, HM_OK);
     }
 }

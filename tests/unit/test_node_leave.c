@@ -411,12 +411,28 @@ TEST(test_no_voter_leaves_just_after_the_death_of_another)
     size_t leader = leader_of(&cluster), away = (leader + 1) % 3, leaver = (leader + 2) % 3;
     cluster.dead[away] = true;
     tell(&cluster, leaver, &HM_MSG(leave));
-    while (members(&cluster, leader) == 7) {
-        step(&cluster);
-    }
-    assert_non_null(hm_members_find_name(&hm_node_view(cluster.nodes[leader])->members,
-                                         &cluster.configs[leaver].name));
-    run_for(&cluster, 15000);
+    expect_answer(&cluster, HM_DENIED, "is away");
+    assert_int_equal(members(&cluster, leader), 6); /* although it was removed meanwhile */
     assert_true(hm_raft_has_quorum(cluster.nodes[leader]->control.raft, cluster.now));
+    finish(&cluster);
+}
+
+/* A voter that stops answers Raft for a moment longer. */
+TEST(test_no_voter_leaves_while_another_one_stops)
+{
+    struct cluster cluster = {0};
+    start_seven(&cluster);
+    size_t leader = leader_of(&cluster), away = (leader + 1) % 3, leaver = (leader + 2) % 3;
+    hm_node_stop(cluster.nodes[away], cluster.now);
+    drain(&cluster, away);
+    run_for(&cluster, 10);
+    tell(&cluster, leaver, &HM_MSG(leave));
+    assert_int_equal(cluster.nodes[leaver]->phase,
+                     HM_PHASE_MEMBER); /* whatever the leader's release */
+    expect_answer(&cluster, HM_DENIED, "is away");
+    hm_outgoing_leave(cluster.nodes[leaver], 0, HM_STALE);
+    drain(&cluster, leaver);
+    run_for(&cluster, 3000);
+    assert_int_equal(members(&cluster, leader), 7);
     finish(&cluster);
 }

@@ -757,3 +757,36 @@ TEST(test_waiting_questions_leave_room_for_others)
     assert_int_equal(cluster.sent, sent + 1);
     finish(&cluster);
 }
+
+TEST(test_a_flood_of_requests_leaves_room_for_others)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t leader = leader_of(&cluster);
+    const struct hm_raft *raft = cluster.nodes[leader]->control.raft;
+    struct hm_message emit = HM_MSG(request_emit, .name = hm_bytes_of_text("flood"));
+    struct voice host = voice_of(&cluster, HOST), other = voice_of(&cluster, OTHER);
+    uint64_t before = hm_raft_last_index(raft);
+    for (int i = 0; i < 1000; i++) {
+        submit(&cluster, leader, host, host.id, &emit);
+    }
+    assert_int_equal(hm_raft_last_index(raft), before + 128);
+    submit(&cluster, leader, other, other.id, &emit);
+    assert_int_equal(hm_raft_last_index(raft), before + 129);
+    finish(&cluster);
+}
+
+/* Not from a host, nor by way of a control node whose log grows. */
+TEST(test_the_cluster_key_alone_learns_nothing_of_checks)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t follower = (leader_of(&cluster) + 1) % 3;
+    struct hm_message query = HM_MSG(checks_query, .call = 1, .host = cluster.configs[HOST].name);
+    size_t sent = cluster.sent;
+    say(&cluster, HOST, stranger(1), &query);
+    cluster.now += 1000; /* the follower has no quorum now */
+    say(&cluster, follower, stranger(1), &query);
+    assert_int_equal(cluster.sent, sent);
+    finish(&cluster);
+}

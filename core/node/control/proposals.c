@@ -14,14 +14,27 @@
 
 #define HOPS_MAX         4u
 #define VOTERS_ANSWER_MS 1000u /* 20 heartbeats */
+#define REMOVAL_KEPT_MS  5000u /* its request is repeated within 2 s */
+/* Most requests of one key, unless it is a control node's, among the last so many that wait for
+ * their commit. A flood would delay heartbeats, and the `revoke` that is to end it. */
+#define PENDING_OF_KEY_MAX 128u
+#define PENDING_LOOKED_AT  1024u
+
+/* A request to remove a voter, which waits for answers of the others. */
+struct removal {
+    struct hm_id session;
+    uint64_t seq;
+    hm_ms asked_at;
+    struct hm_other_voters others; /* as they were last counted; `count` as at `asked_at` */
+};
 
 /* All zero is a valid empty one. */
 struct hm_proposals {
     uint64_t next_token;
     struct hm_pending *pending; /* sorted by token */
     size_t pending_count;
-    hm_ms
-        removal_asked_at; /* since when the removal of a voter waits for the others; 0: none does */
+    struct removal *removals;
+    size_t removal_count;
 };
 
 enum hm_status hm_proposals_propose(struct hm_node *node, const struct hm_id *session, uint64_t seq,
@@ -109,68 +122,60 @@ static bool refuses_take(struct hm_node *node, const struct hm_id *asker,
     return hm_state_refuses_take(node->control.state, take, out);
 }
 
-/* Do the other voters have a quorum without this one? Only answers count that come after the first
- * call, so a voter that has just died does not. Voters that are no members any more count only if
- * the vote ends at once: a voter that leaves stays until they are replaced.
- * HM_OK: they have, or this is no voter. HM_BUSY: call again; this lasts a second at most.
- * HM_DENIED: they have not, and `missing` names one of them. */
-static enum hm_status may_remove(struct hm_node *node, const struct hm_id *id, bool is_at_once,
-                                 struct hm_name *missing)
+static struct removal *find_removal(struct hm_node *node, const struct hm_submit *submit)
 {
-    const struct hm_raft *raft = node->control.raft;
-    hm_ms *asked_at = &node->proposals->removal_asked_at;
-    size_t count, others = 0, there = 0;
-    if (!hm_raft_votes(raft, id)) {
-        return HM_OK;
+    struct hm_proposals *proposals = node->proposals;
+    HM_KEEP(proposals->removals, proposals->removal_count, one,
+            node->now < one->asked_at + REMOVAL_KEPT_MS);
+    struct removal *found =
+        HM_FIND(proposals->removals, proposals->removal_count, one,
+                one->seq == submit->seq && hm_id_equal(&one->session, &submit->session));
+    if (!found) {
+        found = &HM_APPEND(proposals->removals, proposals->removal_count);
+        *found = (struct removal){submit->session, submit->seq, node->now};
     }
-    if (*asked_at == 0 || node->now > *asked_at + 3 * VOTERS_ANSWER_MS) { /* its asker has gone */
-        *asked_at = node->now;
-    }
-    const struct hm_voter *voters = hm_raft_voters(raft, &count);
-    HM_EACH(voters, count, voter) {
-        const struct hm_member *member = hm_members_find(&node->view->members, &voter->id);
-        if (!voter->voting || hm_id_equal(&voter->id, id) || !(member || is_at_once)) {
-            continue;
-        }
-        others++;
-        if (hm_id_equal(&voter->id, &node->id) ||
-            hm_raft_answered_after(raft, &voter->id, *asked_at)) {
-            there++;
-        } else {
-            *missing = member ? member->name : hm_name_of(HM_IP_TEXT(&voter->addr));
-        }
-    }
-    bool has_quorum = there == others || 2 * there > others;
-    if (!has_quorum && node->now < *asked_at + VOTERS_ANSWER_MS) {
-        return HM_BUSY;
-    }
-    *asked_at = 0;
-    return has_quorum ? HM_OK : HM_DENIED;
+    return found;
 }
 
-/* No voter leaves, or is revoked by its name, while the others could commit nothing without it. */
-static bool refuses_removal(struct hm_node *node, const struct hm_id *asker,
+/* No voter leaves, or is revoked by its name, while the others could commit nothing without it.
+ * Only answers count that come after the request, so a voter that has just died does not: until
+ * then, for a second at most, the request is refused as HM_BUSY. A voter that fails meanwhile stays
+ * missing, since a node with an outdated disk does not wait until that one is replaced. */
+static bool refuses_removal(struct hm_node *node, const struct hm_submit *submit,
                             const struct hm_message *request, struct hm_outcome *out)
 {
     const struct hm_members *members = &node->view->members;
+    bool leaves = request->kind == HM_MSG_request_leave;
     bool revokes = request->kind == HM_MSG_request_revoke && !request->request_revoke.undo;
     const struct hm_member *voter =
-        revokes ? hm_members_find_name(members, &request->request_revoke.name)
-        : request->kind == HM_MSG_request_leave ? hm_members_find(members, asker)
-                                                : NULL;
-    struct hm_name missing;
-    if (voter && !(revokes && hm_id_equal(&voter->id, &node->id))) { /* the log refuses that */
-        out->status = may_remove(node, &voter->id, revokes, &missing);
+        revokes  ? hm_members_find_name(members, &request->request_revoke.name)
+        : leaves ? hm_members_find(members, &submit->session)
+                 : NULL;
+    if (!voter || !hm_raft_votes(node->control.raft, &voter->id) ||
+        (revokes && hm_id_equal(&voter->id, &node->id))) { /* the log refuses that */
+        return false;
     }
-    if (out->status == HM_DENIED) { /* debian/hivemind.prerm knows "would be no quorum" */
-        snprintf(out->reason, sizeof out->reason,
-                 "control node %s is away or cannot write its disk, and without %s there would be "
-                 "no quorum: bring it back, or %s",
-                 missing.text, revokes ? "that vote" : "this one",
-                 revokes ? "let another machine join; else see `hivemind help recovery`"
-                         : "try again when it has been removed");
+    struct removal *removal = find_removal(node, submit);
+    struct hm_other_voters others =
+        hm_peers_other_voters(node, &voter->id, leaves, removal->asked_at);
+    others.count = hm_max(others.count, removal->others.count);
+    others.missing = others.missing.size ? others.missing : removal->others.missing;
+    removal->others = others;
+    if (hm_peers_lack_quorum(&others, leaves, out) &&
+        node->now < removal->asked_at + VOTERS_ANSWER_MS) {
+        out->status = HM_BUSY;
     }
     return out->status != HM_OK;
+}
+
+static bool has_too_many_pending(const struct hm_node *node, const struct hm_id *asker)
+{
+    const struct hm_proposals *proposals = node->proposals;
+    size_t count = hm_min(proposals->pending_count, PENDING_LOOKED_AT);
+    struct hm_id key = hm_key_id_in(asker);
+    return count >= PENDING_OF_KEY_MAX && !hm_peers_is_control(node, asker) &&
+           HM_SUM(proposals->pending + proposals->pending_count - count, count, one,
+                  hm_id_fits(&one->session, &key)) >= PENDING_OF_KEY_MAX;
 }
 
 /* Refuses a key or a lite host without a permit, or an unknown or expired join token, before the
@@ -188,7 +193,7 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
         refuses_take(node, &submit->session, &message.request_take, out)) {
         return true;
     }
-    if (refuses_removal(node, &submit->session, &message, out)) {
+    if (refuses_removal(node, submit, &message, out)) {
         return true;
     }
     struct hm_member asker = {.id = submit->session};
@@ -245,7 +250,9 @@ void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *reque
     hm_incoming_close(node, request->token);
     enum hm_status status = hm_permissions_submit(node, &request->from, submit);
     struct hm_outcome refusal = {.status = HM_OK};
-    if (status == HM_OK && is_refused_early(node, submit, &refusal)) {
+    if (status == HM_OK && has_too_many_pending(node, &submit->session)) {
+        status = HM_BUSY;
+    } else if (status == HM_OK && is_refused_early(node, submit, &refusal)) {
         status = refusal.status;
     } else if (status == HM_OK) {
         HM_LOCAL(hm_buf, completed);
@@ -268,6 +275,7 @@ void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *reque
 static void free_proposals(struct hm_node *node)
 {
     hm_free(node->proposals->pending);
+    hm_free(node->proposals->removals);
 }
 
 const struct hm_part hm_part_proposals = {

@@ -1,6 +1,8 @@
 /* Finds peers among the members and voters that this node knows. */
 #include "core/node/shared/peers.h"
 
+#include <stdio.h>
+
 struct hm_member hm_peers_own_member(const struct hm_node *node, struct hm_label *roles)
 {
     struct hm_member member = {.id = node->id,
@@ -132,4 +134,44 @@ bool hm_peers_pick_with_role(struct hm_node *node, const char *role, uint32_t at
         }
     }
     return false;
+}
+
+struct hm_other_voters hm_peers_other_voters(const struct hm_node *node, const struct hm_id *id,
+                                             bool leaves, hm_ms since)
+{
+    const struct hm_raft *raft = node->control.raft;
+    struct hm_other_voters others = {0};
+    size_t count = 0;
+    const struct hm_voter *voters =
+        raft && hm_raft_votes(raft, id) ? hm_raft_voters(raft, &count) : NULL;
+    HM_EACH(voters, count, voter) {
+        const struct hm_member *member = hm_members_find(&node->view->members, &voter->id);
+        if (!voter->voting || hm_id_equal(&voter->id, id) || (leaves && !member)) {
+            continue;
+        }
+        others.count++;
+        if (hm_id_equal(&voter->id, &node->id) ||
+            ((!since || hm_raft_answered_after(raft, &voter->id, since)) &&
+             !(leaves && is_doubtful(node, &voter->id)))) {
+            others.there++;
+        } else {
+            others.missing = member ? member->name : hm_name_of(HM_IP_TEXT(&voter->addr));
+        }
+    }
+    return others;
+}
+
+bool hm_peers_lack_quorum(const struct hm_other_voters *others, bool leaves, struct hm_outcome *out)
+{
+    bool lack = others->count && 2 * others->there <= others->count;
+    if (lack) { /* debian/hivemind.prerm knows "would be no quorum" */
+        out->status = HM_DENIED;
+        snprintf(out->reason, sizeof out->reason,
+                 "control node %s is away or cannot write its disk, and without %s there would be "
+                 "no quorum: bring it back, or %s",
+                 others->missing.text, leaves ? "this one" : "that vote",
+                 leaves ? "try again when it has been removed"
+                        : "let another machine join; else see `hivemind help recovery`");
+    }
+    return lack;
 }

@@ -30,3 +30,20 @@ bool hm_peers_pick_control(struct hm_node *node, uint32_t attempt, struct hm_pee
 /* Picks another node with this role, a different one at each try; false: none is known. */
 bool hm_peers_pick_with_role(struct hm_node *node, const char *role, uint32_t attempt,
                              struct hm_peer *out);
+
+/* The other voters, when one is to be removed. */
+struct hm_other_voters {
+    size_t count;
+    size_t there;
+    struct hm_name missing; /* one that is not there */
+};
+
+/* Counts the voters besides `id`. One is there if it has answered this leader after `since`; with 0
+ * that is not asked. For a voter that `leaves` those are missing, too, that stop or are suspected,
+ * and those that are no members any more are left out: it stays until they are replaced. For a
+ * revocation Raft alone counts, since any host can have a voter taken for stopping. */
+struct hm_other_voters hm_peers_other_voters(const struct hm_node *node, const struct hm_id *id,
+                                             bool leaves, hm_ms since);
+/* Have they no quorum by themselves? Then `out` has the refusal. */
+bool hm_peers_lack_quorum(const struct hm_other_voters *others, bool leaves,
+                          struct hm_outcome *out);
