@@ -1,6 +1,7 @@
 /* Records of the consumers with their addresses, from which DNS makes the answers for virtual
  * hosts. They are in the log, so that all DNS servers answer alike. A failed consumer keeps its
  * record, marked as failed. */
+#include "core/state/permit_rules.h"
 #include "core/state/state_internal.h"
 
 /* How many failed consumers keep their record; beyond that the one that failed first loses it. */
@@ -24,12 +25,30 @@ static void put_consumer(struct hm_state *state, struct hm_bytes key,
     }
 }
 
-static bool is_failed(const struct hm_record *record)
+/* Has the consumer failed; with `at`, at this IP address? */
+static bool is_failed(const struct hm_record *record, const struct hm_addr *at)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     return hm_message_decode_only(record->value, HM_MSG_consumer, &arena, &message) == HM_OK &&
-           message.consumer.failed;
+           message.consumer.failed && (!at || hm_addr_same_ip(at, &message.consumer.addr));
+}
+
+/* Is it the record of a failed consumer in a secure cluster? Any host can take that one's name, so
+ * the name alone does not end the record, on which the delegation of a zone may depend. */
+static bool is_protected(const struct hm_state *state, const struct hm_record *record)
+{
+    return is_failed(record, NULL) && hm_state_is_secure(state);
+}
+
+void hm_state_forget_consumer(struct hm_state *state, const struct hm_permit *permit,
+                              struct hm_outcome *out)
+{
+    struct hm_name lower = hm_name_lower(&permit->name);
+    const struct hm_record *record = find_consumer(state, hm_name_bytes(&lower));
+    if (record && hm_permits_roles_had(permit) && is_failed(record, &permit->addr)) {
+        hm_state_emit_record(state, HM_SCOPE_CONSUMERS, hm_name_bytes(&lower), NULL, out);
+    }
 }
 
 /* Removes the record of the consumer that failed first, if there are more than
@@ -43,7 +62,7 @@ static void trim(struct hm_state *state, struct hm_outcome *out)
     for (size_t i = hm_records_after(records, &scope, (struct hm_bytes){0});
          i < records->count && hm_name_equal(&records->items[i]->scope, &scope); i++) {
         const struct hm_record *record = records->items[i];
-        if (is_failed(record)) {
+        if (is_failed(record, NULL)) {
             count++;
             first = first && first->index < record->index ? first : record;
         }
@@ -76,8 +95,16 @@ void hm_state_place_consumer(struct hm_state *state, const struct hm_member *mem
                                            .roles = member->roles,
                                            .roles_count = member->roles_count},
                      out);
-    } else if (find_consumer(state, key)) {
-        hm_state_emit_record(state, HM_SCOPE_CONSUMERS, key, NULL, out);
+    } else {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_permit permit;
+        struct hm_id its = hm_permits_key_of(&state->view, &member->id);
+        if (hm_permits_find(&state->view, "key", &its, &arena, &permit)) {
+            permit.name = name;
+            permit.addr = member->addr;
+            hm_state_forget_consumer(state, &permit, out);
+        }
+        hm_state_displace_consumer(state, &name, false, out);
     }
 }
 
@@ -89,7 +116,7 @@ void hm_state_displace_consumer(struct hm_state *state, const struct hm_name *na
     const struct hm_record *record = find_consumer(state, key);
     if (record && failed) {
         mark_failed(state, record, key, out);
-    } else if (record) {
+    } else if (record && !is_protected(state, record)) {
         hm_state_emit_record(state, HM_SCOPE_CONSUMERS, key, NULL, out);
     }
 }

@@ -89,7 +89,8 @@ bool hm_state_past_host(const struct hm_state *state, const struct hm_name *name
     struct hm_fallen_host host;
     for (size_t i = state->fallen_count; i > 0; i--) {
         if (hm_shares_read_fallen(&state->fallen[i - 1], arena, &host) &&
-            hm_name_equal_nocase(&host.name, name) && hm_id_is_none(&host.keeper)) {
+            hm_name_equal_nocase(&host.name, name) && hm_id_is_none(&host.keeper) &&
+            !hm_permits_is_revoked(&state->view, &state->fallen[i - 1].id)) {
             *out = host.state;
             return true;
         }

@@ -198,6 +198,26 @@ static void tell_token_siblings(const struct hm_state *state, const struct machi
     }
 }
 
+/* Names the key that has let the machine in, unless it is a control node's: an intruder may have
+ * passed his name on to a new key, and kept the first one. */
+static void tell_sponsors(const struct hm_state *state, const struct machine *machine,
+                          struct hm_buf *text)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit by;
+    size_t count = 0;
+    HM_EACH(machine->keys, machine->count, key) {
+        if (hm_permits_find(&state->view, "key", &key->permit.by, &arena, &by) && !by.revoked &&
+            !hm_roles_have(by.roles, by.roles_count, "control") && count++ < HM_PERMITS_NAMED_MAX) {
+            hm_buf_printf(text,
+                          "%s was let in by %s at %s, which is not out; if that is his, too: "
+                          "`hivemind revoke %s`\n",
+                          key->permit.name.text, by.name.text, HM_IP_TEXT(&by.addr),
+                          HM_ID_TEXT(&key->permit.by));
+        }
+    }
+}
+
 /* Appends a line with the first word of each record whose key begins with `kind`, unless there is a
  * record with the word `unless` in its place. */
 static void tell_exposed(const struct hm_records *records, const char *scope, const char *kind,
@@ -278,6 +298,7 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
                           HM_IP_TEXT(&key->permit.addr));
         }
         had |= hm_permits_roles_had(&key->permit);
+        hm_state_forget_consumer(state, &key->permit, out);
         key->permit.revoked = true;
         key->permit.away_ms = state->time_ms;
         hm_permits_put(state, "key", &key->id, &key->permit, out);
@@ -290,6 +311,7 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
                   : "");
     tell_other_keys(state, machine, text);
     tell_token_siblings(state, machine, text);
+    tell_sponsors(state, machine, text);
     HM_EACH(machine->keys, machine->count, key) {
         hm_state_end_token_of(state, key->id, text, out);
     }
@@ -298,7 +320,24 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
                              "key, which has time: `hivemind help cluster-key`\n");
 }
 
-/* Takes back the last revocation alone: an earlier machine of that name stays out. */
+/* A name means no single revocation if keys that had it were revoked at different times: one may
+ * be an earlier machine, or an intruder who has taken the name. */
+static bool refuses_undo(const struct hm_name *word, const struct machine *machine,
+                         struct hm_outcome *out)
+{
+    struct hm_id id;
+    bool refuses = !hm_id_parse(word->text, word->size, &id) &&
+                   HM_FIND(machine->keys, machine->count, key,
+                           key->permit.away_ms != machine->keys[0].permit.away_ms);
+    if (refuses) {
+        hm_state_refuse(out, HM_CONFLICT,
+                        "several keys of this name were revoked: name one by the `node_key` that "
+                        "`hivemind status` shows on its machine");
+    }
+    return refuses;
+}
+
+/* Takes back the last revocation alone: an nginx that was revoked before its machine stays out. */
 static void take_back(struct hm_state *state, struct machine *machine, struct hm_buf *text,
                       struct hm_outcome *out)
 {
@@ -424,7 +463,8 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
                         name);
         return;
     }
-    if (!request->undo && refuses_word(state, &request->name, &machine, out)) {
+    if (request->undo ? refuses_undo(&request->name, &machine, out)
+                      : refuses_word(state, &request->name, &machine, out)) {
         return;
     }
     struct machine_key today = key_of_today(state, &request->name, &machine);

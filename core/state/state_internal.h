@@ -167,12 +167,16 @@ void hm_state_note_token(struct hm_state *state, struct hm_bytes token, bool is_
 /* ---- consumers.c ---- */
 
 /* Writes the record of a new or changed member if it is a consumer; else deletes the record with
- * its name. */
+ * its name, in a secure cluster that of a failed one only as hm_state_forget_consumer does. */
 void hm_state_place_consumer(struct hm_state *state, const struct hm_member *member,
                              struct hm_outcome *out);
 /* A member with this name left or failed: deletes its record, or marks it as failed. */
 void hm_state_displace_consumer(struct hm_state *state, const struct hm_name *name, bool failed,
                                 struct hm_outcome *out);
+/* Deletes the record of a failed consumer with the name and IP address of this permit, unless that
+ * was always a plain host's, which can take any name. */
+void hm_state_forget_consumer(struct hm_state *state, const struct hm_permit *permit,
+                              struct hm_outcome *out);
 
 /* ---- join_rules.c ---- */
 

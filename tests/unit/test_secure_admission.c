@@ -333,7 +333,7 @@ TEST(test_all_keys_that_a_revoked_host_has_let_in_are_listed)
     for (uint16_t i = 1; i <= 10; i++) {
         HM_LOCAL(hm_buf, line);
         key = stranger(i).key;
-        hm_buf_printf(&line, "hivemind revoke %s ", HM_ID_TEXT(&key));
+        hm_buf_printf(&line, "hivemind revoke %s\n", HM_ID_TEXT(&key));
         command(&cluster, HM_KEYS_LIST, "", NULL);
         await_reply(&cluster);
         assert_non_null(memmem(cluster.reply.data, cluster.reply.size, line.data, line.size));

@@ -3,6 +3,7 @@
 #include "core/state/join_token_rules.h"
 #include "core/state/permit_rules.h"
 #include "core/state/permits.h"
+#include "core/state/state_internal.h"
 #include "tests/unit/state_fixture.h"
 #include "tests/unit/test.h"
 
@@ -243,12 +244,6 @@ TEST(test_a_revocation_ends_all_ids_and_names_of_a_machine)
     assert_int_equal(hm_state_view(state)->members.count, 2);
     assert_int_equal(join_as(state, node_id(2, 8), "h8", &host, 1).status, HM_REMOVED);
     assert_int_equal(allow(state, node_id(2, 2), 2, "h2", &host).status, HM_DENIED);
-    /* Its successor is revoked by mistake. */
-    admit(state, 5, 5, "h2");
-    revoke_name(state, "h2", false);
-    assert_true(says(revoke_name(state, "h2", true), "may join again"));
-    assert_true(is_permitted(state, key_id(5)));
-    assert_false(is_permitted(state, key_id(2)));
     free_state(state);
 }
 
@@ -302,7 +297,8 @@ TEST(test_a_name_takes_no_nginx_of_another_machine_along)
         assert_true(!is_permitted(state, key_id(2)) && is_permitted(state, key_id(3)));
         /* A machine may have nginx alone. */
         assert_true(says(revoke_name(state, "h2", false), "h2-nginx at 10.0.0.3 is out"));
-        revoke_name(state, "h2", true);
+        struct hm_id nginx = key_id(3);
+        revoke_name(state, HM_ID_TEXT(&nginx), true);
         assert_true(!is_permitted(state, key_id(2)) && is_permitted(state, key_id(3)));
         free_state(state);
     }
@@ -447,6 +443,73 @@ TEST(test_a_revocation_names_keys_that_came_by_the_same_token)
     struct hm_outcome outcome = revoke_name(state, "n2", false);
     assert_true(says(outcome, "n4 at") && says(outcome, "came by the same token"));
     assert_false(says(outcome, "n3 at"));
+    free_state(state);
+}
+
+TEST(test_a_revocation_names_the_key_that_has_let_it_in)
+{
+    struct hm_state *state = secured();
+    struct hm_id first = key_id(2), second = key_id(102);
+    admit(state, 2, 2, "h2");
+    admit_nginx(state, 2);
+    assert_true(says(revoke_name(state, HM_ID_TEXT(&second), false), HM_ID_TEXT(&first)));
+    assert_false(says(revoke_name(state, "h2", false), "was let in by"));
+    free_state(state);
+}
+
+TEST(test_no_name_takes_back_one_of_several_revocations)
+{
+    struct hm_state *state = secured();
+    struct hm_id honest = key_id(2);
+    for (uint8_t key = 2; key <= 3; key++) {
+        admit(state, key, key, "h2");
+        assert_int_equal(revoke_name(state, "h2", false).status, HM_OK);
+    }
+    assert_int_equal(revoke_name(state, "h2", true).status, HM_CONFLICT);
+    assert_int_equal(revoke_name(state, HM_ID_TEXT(&honest), true).status, HM_OK);
+    assert_true(is_permitted(state, honest) && !is_permitted(state, key_id(3)));
+    free_state(state);
+}
+
+TEST(test_the_record_of_a_failed_consumer_ends_with_its_key_and_not_by_its_name)
+{
+    struct hm_state *state = secured();
+    const struct hm_records *records = &hm_state_view(state)->records;
+    struct hm_id key = key_id(2);
+    struct hm_member server = member_of(2, "d2");
+    server.id = node_id(2, 2);
+    server.roles = &host_and_dns[1];
+    server.roles_count = 1;
+    server.feeds = HM_MEMBER_CARRIES_STATE | HM_MEMBER_CONSUMES;
+    allow(state, server.id, 2, "d2", server.roles);
+    decide(state, &HM_MSG(request_join, server));
+    hm_state_remove_member(state, &server.id, HM_GOING_FAILED, &(struct hm_outcome){0});
+    allow(state, node_id(3, 2), 3, "d2", &host);
+    assert_int_equal(join_as(state, node_id(3, 2), "d2", &host, 1).status,
+                     HM_OK); /* same address */
+    decide(state, &HM_MSG(request_leave, node_id(3, 2)));
+    assert_non_null(hm_records_of(records, HM_SCOPE_CONSUMERS, hm_bytes_of_text("d2")));
+    revoke_name(state, HM_ID_TEXT(&key), false);
+    assert_null(hm_records_of(records, HM_SCOPE_CONSUMERS, hm_bytes_of_text("d2")));
+    free_state(state);
+}
+
+TEST(test_no_restored_node_gets_the_services_of_a_revoked_one)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, config);
+    struct hm_state *state = secured();
+    struct hm_service web = {.name = hm_name_of("web"), .port = 80};
+    struct hm_name name = hm_name_of("c3");
+    struct hm_host_state past;
+    struct hm_node_ref failure = {.id = node_id(2, 2)};
+    admit(state, 2, 2, "c3");
+    hm_message_encode(&config, &HM_MSG(host_config, .services = &web, .services_count = 1));
+    decide(state, &HM_MSG(request_host, .state = {failure.id, {1, 1}, hm_buf_view(&config)}));
+    decide(state, &HM_MSG(request_fail, .nodes = &failure, .nodes_count = 1, .brake_ms = 60000));
+    assert_true(hm_state_past_host(state, &name, &arena, &past));
+    revoke_name(state, "c3", false);
+    assert_false(hm_state_past_host(state, &name, &arena, &past));
     free_state(state);
 }
 

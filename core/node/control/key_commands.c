@@ -207,14 +207,14 @@ static void list_orphans(const struct hm_view *view, struct hm_buf *text)
         if ((by.revoked ||
              bsearch(&permit.token, tokens, token_count, sizeof *tokens, compare_tokens)) &&
             count++ < ORPHANS_MAX) {
-            hm_buf_printf(text, "hivemind revoke %s    # %s at %s is away; ", HM_ID_TEXT(&key),
-                          permit.name.text, HM_IP_TEXT(&permit.addr));
+            hm_buf_printf(text, "# %s at %s is away; ", permit.name.text, HM_IP_TEXT(&permit.addr));
             if (by.revoked) {
-                hm_buf_printf(text, "the revoked %s let it in\n", by.name.text);
+                hm_buf_printf(text, "the revoked %s let it in", by.name.text);
             } else {
-                hm_buf_printf(text, "it came by token %08x, as a revoked machine did\n",
+                hm_buf_printf(text, "it came by token %08x, as a revoked machine did",
                               permit.token);
             }
+            hm_buf_printf(text, ". If it is not yours: hivemind revoke %s\n", HM_ID_TEXT(&key));
         }
     }
     if (count > ORPHANS_MAX) {
@@ -530,6 +530,8 @@ void hm_key_commands_on_command(struct hm_node *node, const struct hm_request *r
         hm_outgoing_forward_to_whom(node, request->token,
                                     &(struct hm_whom){.wait_ms = command->timeout_ms + PROBE_MS},
                                     request->message);
+    } else if (node->phase == HM_PHASE_LEAVING) {
+        hm_incoming_answer_status(node, request->token, HM_BUSY, "the leader leaves");
     } else if (!hm_node_is_leader(node) || !may_decide(node)) {
         hm_incoming_answer_status(node, request->token, HM_NO_QUORUM,
                                   "nothing was changed: the control plane has no quorum; `hivemind "
