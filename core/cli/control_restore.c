@@ -119,11 +119,45 @@ static const struct hm_member *find_control(const struct restore *restore,
     return NULL;
 }
 
-/* May the restore begin, as far as the backup and other machines tell? */
-static enum hm_status check_backup(const struct restore *restore,
-                                   const struct hm_backup_check *check, struct hm_buf *error)
+/* Finds a control node of today that runs, or this node itself. So a --replace that is repeated by
+ * mistake gives nothing up. */
+static bool refuses_replace(const struct restore *restore, const struct hm_trusted_nodes *known,
+                            struct hm_buf *error)
 {
+    const struct hm_addr *own = &restore->target->addr;
+    if (hm_test_connection(own, NULL) == HM_CONNECTION_TAKEN) {
+        hm_buf_append_text(
+            error, "this node runs, and --replace would give up all that was committed after the "
+                   "backup. If that is meant, `systemctl stop hivemind` first; to finish a restore "
+                   "that is done, leave --replace out");
+        return true;
+    }
+    const struct hm_node_with_key *runs =
+        HM_FIND(known->nodes, known->nodes_count, one,
+                one->control && hm_test_connection(&one->addr, NULL) == HM_CONNECTION_TAKEN);
+    if (runs) {
+        hm_buf_printf(error,
+                      "a control node runs at %s: `systemctl stop hivemind` on all of them first",
+                      HM_ADDR_TEXT(&runs->addr));
+    }
+    return runs != NULL;
+}
+
+/* May the restore begin, as far as the backup and other machines tell? Notes the epoch that this
+ * node has followed. */
+static enum hm_status check_backup(struct restore *restore, const struct hm_backup_check *check,
+                                   struct hm_buf *error)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, list);
     const struct hm_member *was = restore->was;
+    (void)hm_text_read_in(restore->target->directory, HM_NODE_TRUSTED_FILE, &list);
+    struct hm_trusted_nodes known =
+        hm_restore_read_trusted(&check->file.head, hm_buf_view(&list), &arena);
+    restore->config.known_epoch = known.date.epoch;
+    if (restore->target->replaces && refuses_replace(restore, &known, error)) {
+        return HM_EXISTS;
+    }
     if (was && !hm_addr_equal(&was->addr, &restore->target->addr) &&
         hm_test_connection(&was->addr, NULL) == HM_CONNECTION_TAKEN) {
         hm_buf_printf(
@@ -183,8 +217,6 @@ static enum hm_status look_inside(struct restore *restore, const struct hm_backu
     name_directory(restore, error);
     if (status == HM_OK) {
         hm_buf_printf(error, "%s: ", directory);
-        restore->config.known_epoch =
-            hm_restore_known_epoch(head, restore->files, restore->file_count);
         restore->replaces = restore->target->replaces &&
                             hm_restore_has_control_data(head, restore->files, restore->file_count);
         if (!restore->replaces) {

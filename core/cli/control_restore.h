@@ -6,10 +6,8 @@
 #include "core/conf/value.h"
 #include "core/node/logs/backup_check.h"
 
-#define HM_RESTORE_REPLACE_HELP                                                             \
-    "Restore over the control data that this node has, which is put aside. Stop all other " \
-    "control "                                                                              \
-    "nodes first"
+#define HM_RESTORE_REPLACE_HELP \
+    "Restore over this node's control data, which is put aside. Stop all control nodes first"
 
 struct hm_restore_target {
     const char *directory;

@@ -450,6 +450,10 @@ enum hm_status hm_disk_put_aside(const char *directory, struct hm_buf *where, st
     if (to < 0) {
         status = explain(error, "make a directory in", directory, errno);
     } else {
+        struct stat above;
+        if (geteuid() == 0 && fstat(from, &above) == 0) {
+            (void)!fchown(to, above.st_uid, above.st_gid);
+        }
         /* An older file says what the node was before: the current identity replaces it. */
         if (faccessat(from, "identity", F_OK, 0) == 0) {
             unlinkat(from, HM_NODE_REJOIN_FILE, 0);

@@ -157,7 +157,12 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
         return node->disk_failure;
     }
     if (node->phase == HM_PHASE_FENCED) {
-        snprintf(text, size, "fenced: %s", hm_generation_fence_text());
+        snprintf(text, size, "fenced: %s",
+                 node->generation && node->generation >> 32 == node->generation_seen >> 32
+                     ? "another restore or recovery has the same epoch as this node's; `hivemind "
+                       "control recover` on the one node whose log is to count, then `hivemind "
+                       "control rejoin` on the others"
+                     : hm_generation_fence_text());
         return HM_STALE;
     }
     if (hm_follow_recovery_text(node, text, size)) {

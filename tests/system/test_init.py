@@ -395,6 +395,8 @@ def test_a_lost_cluster_comes_back():
         # Over the data of a node that runs.
         one.run("hivemind names register late --owner bob")
         assert "without --replace" in one.run("hivemind init --restore /root/control.backup").stdout
+        assert "this node runs" in one.run("hivemind init --restore /root/control.backup --replace", check=False).stderr
+        one.run("systemctl stop hivemind")
         assert "put the control data aside" in one.run("hivemind init --restore /root/control.backup --replace").stdout
         assert is_answered("web.home.test") and "late" not in one.run("hivemind names list").stdout
 

@@ -398,9 +398,10 @@ def test_restores_over_a_cluster_that_runs():
         shutil.copy(others[0].data / "node.key", cluster.dir)
         key, epochs = c1.facts()["node_key"], set()
         for _ in "first", "second":
-            for node in c1, *others:
-                node.stop()
             command = "control", "restore", backup, "-c", c1.file, "--yes"
+            for node in c1, *others:
+                assert ("this node runs" if node is c1 else "a control node runs") in hivemind(*command, "--replace").stderr
+                node.stop()
             assert "--replace" in hivemind(*command).stderr
             restored = hivemind(*command, "--replace")
             assert restored.returncode == 0 and "aside" in restored.stdout, restored

@@ -194,6 +194,7 @@ def test_two_recoveries_fence_each_other():
         nodes[1].kill()
         nodes[1].start()
         until("it is still fenced", lambda: "fenced" in nodes[1].ask("status").stdout)
+        assert "same epoch" in nodes[1].ask("status").stdout, "`control rejoin` on both would leave no log"
         # People say which one counts.
         done = nodes[1].ask("control recover", "--yes")
         assert done.returncode == 0 and "epoch 131073" in done.stdout, done

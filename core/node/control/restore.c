@@ -19,18 +19,14 @@ uint64_t hm_restore_epoch(const struct hm_backup_head *head, uint64_t known_epoc
     return hm_max(epoch_of(head), known_epoch) + HM_EPOCH_RECOVERY;
 }
 
-uint64_t hm_restore_known_epoch(const struct hm_backup_head *head, const struct hm_disk_file *files,
-                                size_t count)
+struct hm_trusted_nodes hm_restore_read_trusted(const struct hm_backup_head *head,
+                                                struct hm_bytes content, struct hm_arena *arena)
 {
-    HM_LOCAL(hm_arena, arena);
     struct hm_message message;
-    const struct hm_disk_file *list =
-        HM_FIND(files, count, file, strcmp(file->name, HM_NODE_TRUSTED_FILE) == 0);
-    bool knows = list &&
-                 hm_data_get_checked(list->content, HM_MSG_trusted_nodes, &arena, &message) &&
-                 message.trusted_nodes.cluster == head->cluster &&
-                 message.trusted_nodes.date.epoch < UINT32_MAX - HM_EPOCH_RECOVERY;
-    return knows ? message.trusted_nodes.date.epoch : 0;
+    bool counts = hm_data_get_checked(content, HM_MSG_trusted_nodes, arena, &message) &&
+                  message.trusted_nodes.cluster == head->cluster &&
+                  message.trusted_nodes.date.epoch < UINT32_MAX - HM_EPOCH_RECOVERY;
+    return counts ? message.trusted_nodes : (struct hm_trusted_nodes){0};
 }
 
 static const struct hm_member *find_host(const struct hm_member *member)
@@ -159,6 +155,10 @@ bool hm_restore_has_control_data(const struct hm_backup_head *head,
     struct hm_node_identity was;
     const struct hm_disk_file *identity =
         HM_FIND(files, count, file, strcmp(file->name, HM_NODE_IDENTITY_FILE) == 0);
+    if (!identity &&
+        HM_FIND(files, count, file, is_of_log(file))) { /* putting it aside was interrupted */
+        identity = HM_FIND(files, count, file, strcmp(file->name, HM_NODE_REJOIN_FILE) == 0);
+    }
     return identity && hm_data_get_identity(identity->content, &arena, &was) && was.voted &&
            was.cluster == head->cluster;
 }

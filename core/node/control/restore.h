@@ -12,7 +12,7 @@ struct hm_restore_config {
     struct hm_bytes node_key; /* content of the file with that key; empty: none is written */
     uint32_t key_id;
     bool other_key;       /* the backup may be of a cluster with another key */
-    uint64_t known_epoch; /* see hm_restore_known_epoch */
+    uint64_t known_epoch; /* that the node has followed, as other members may; 0: unknown */
     struct hm_id history; /* of the new epoch; random */
     uint64_t seed;        /* of the journal; random and secret */
     /* Role host has its own file of announcements in the directory, which is newer than the
@@ -25,10 +25,10 @@ struct hm_restore_config {
 /* The epoch of the restored cluster: higher than the backup's and than `known_epoch`, by as much as
  * after a recovery. */
 uint64_t hm_restore_epoch(const struct hm_backup_head *head, uint64_t known_epoch);
-/* The epoch that the node with these files has followed in the backup's cluster. Members follow no
- * restore that is not above theirs. 0: unknown, as in an open cluster. */
-uint64_t hm_restore_known_epoch(const struct hm_backup_head *head, const struct hm_disk_file *files,
-                                size_t count);
+/* Decodes a node's file `trusted`, which has the control nodes and the epoch that it has followed
+ * last. All zero: it is none of the backup's cluster, as in an open one. */
+struct hm_trusted_nodes hm_restore_read_trusted(const struct hm_backup_head *head,
+                                                struct hm_bytes content, struct hm_arena *arena);
 /* Are these the files of a control node of the backup's cluster? */
 bool hm_restore_has_control_data(const struct hm_backup_head *head,
                                  const struct hm_disk_file *files, size_t count);
