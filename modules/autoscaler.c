@@ -15,6 +15,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -280,10 +281,11 @@ static void see_host(void *context, const struct hm_module_committed_host *host)
     struct autoscaler *all = hm_module_state(ctx);
     all->is_braked |= host->braked;
     HM_EACH(all->pools, all->pool_count, pool) {
-        unsigned number = 0;
+        char digits[10];
         size_t size = pool->service.size;
         if (strncasecmp(host->name->text, pool->service.text, size) == 0 &&
-            sscanf(host->name->text + size, "-%9u", &number) == 1) {
+            sscanf(host->name->text + size, "-%9[0-9]", digits) == 1) { /* %u would take a sign */
+            unsigned number = (unsigned)strtoul(digits, NULL, 10);
             pool->seen.number = hm_max(pool->seen.number, number);
         }
         bool serves = false;

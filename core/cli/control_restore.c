@@ -137,7 +137,8 @@ static bool refuses_replace(const struct restore *restore, const struct hm_trust
                 one->control && hm_test_connection(&one->addr, NULL) == HM_CONNECTION_TAKEN);
     if (runs) {
         hm_buf_printf(error,
-                      "a control node runs at %s: `systemctl stop hivemind` on all of them first",
+                      "a control node runs at %s: `systemctl stop hivemind` on all of them first. "
+                      "If another machine has that address now, switch it off meanwhile",
                       HM_ADDR_TEXT(&runs->addr));
     }
     return runs != NULL;

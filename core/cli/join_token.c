@@ -6,6 +6,7 @@
 #include "core/base/words.h"
 #include "core/state/join_token_rules.h"
 #include "core/wire/check_tag.h"
+#include "core/wire/node_key.h"
 #include "core/wire/role_ask.h"
 
 #include <sodium.h>
@@ -126,8 +127,13 @@ void hm_token_take_roles(struct hm_token_wish *wish, const char *name,
     char nginx[HM_NAME_MAX + 8];
     snprintf(nginx, sizeof nginx, "%s-nginx", name);
     if (strcasecmp(member->name.text, nginx) == 0) {
-        wish->nginx = true;
+        wish->nginx |= hm_member_has_role(member, "nginx");
     } else if (strcasecmp(member->name.text, name) == 0) {
+        struct hm_id key = hm_key_id_in(&member->id);
+        if (!hm_id_fits(&wish->like, &key)) {
+            wish->other = wish->addr;
+        }
+        wish->addr = member->addr;
         wish->like = member->id;
         wish->role_count = hm_min(member->roles_count, HM_TOKEN_ROLES_MAX - 1);
         memcpy(wish->roles, member->roles, wish->role_count * sizeof *wish->roles);
@@ -185,6 +191,12 @@ static int find_roles(struct hm_given *given, const char *name, struct hm_token_
     }
     if (wish->nginx) {
         wish->roles[wish->role_count++].name = hm_name_of("nginx");
+    }
+    if (code == EXIT_OK && !hm_addr_is_none(&wish->other)) { /* anybody can take a free name */
+        hm_complain("%s was at %s, and with another key before at %s; if the last one was not "
+                    "yours, take nothing "
+                    "from here, and name the roles by --roles",
+                    name, HM_IP_TEXT(&wish->addr), HM_IP_TEXT(&wish->other));
     }
     return code;
 }

@@ -13,8 +13,10 @@ struct hm_token_wish {
     uint32_t lasts_ms;
     struct hm_label roles[HM_TOKEN_ROLES_MAX];
     uint32_t role_count;
-    bool nginx;        /* found beside the roles of a machine */
-    struct hm_id like; /* of the member whose roles were taken */
+    bool nginx;           /* found beside the roles of a machine */
+    struct hm_id like;    /* of the member whose roles were taken */
+    struct hm_addr addr;  /* of that member */
+    struct hm_addr other; /* of an earlier one with its name and another key */
 };
 
 struct hm_made_token {

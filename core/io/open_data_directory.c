@@ -410,7 +410,7 @@ static int make_aside(int from, char name[32])
     for (unsigned number = 1; number < 10000; number++) {
         snprintf(name, 32, "aside-%u", number);
         if (mkdirat(from, name, 0700) == 0) {
-            return openat(from, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+            return openat(from, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
         }
         if (errno != EEXIST) {
             return -1;

@@ -116,6 +116,21 @@ bool hm_permits_is_revoked(const struct hm_view *view, const struct hm_id *id)
     return hm_permits_find(view, "key", &key, &arena, &permit) && permit.revoked;
 }
 
+bool hm_permits_is_successor(const struct hm_view *view, const struct hm_member *member,
+                             const struct hm_id *id, const struct hm_addr *addr)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit own;
+    struct hm_permit by;
+    struct hm_id key = hm_permits_key_of(view, &member->id);
+    struct hm_id former = hm_permits_key_of(view, id);
+    return !hm_permits_find(view, "key", &key, &arena, &own) || hm_id_equal(&key, &former) ||
+           hm_addr_same_ip(addr, &member->addr) ||
+           (hm_name_equal_nocase(&own.name, &member->name) &&
+            hm_permits_find(view, "key", &own.by, &arena, &by) &&
+            hm_roles_have(by.roles, by.roles_count, "control"));
+}
+
 bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *asker,
                          struct hm_role_set *roles, struct hm_member *out)
 {

@@ -52,6 +52,11 @@ bool hm_permits_is_key_id(const struct hm_name *name);
 struct hm_id hm_permits_key_of(const struct hm_view *view, const struct hm_id *id);
 /* Was that key revoked? */
 bool hm_permits_is_revoked(const struct hm_view *view, const struct hm_id *id);
+/* May `member` stand for the host that had its name, with this id and address? In a secure cluster
+ * anybody can take a free name, so it needs that one's key or IP address, or a control node has let
+ * its key in under this name. */
+bool hm_permits_is_successor(const struct hm_view *view, const struct hm_member *member,
+                             const struct hm_id *id, const struct hm_addr *addr);
 
 /* Gives the member that a node may become: `asker` without the roles that wait for `hivemind
  * allow`, which are in `roles`. False: its key has no permit, or was revoked. */

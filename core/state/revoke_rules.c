@@ -337,16 +337,27 @@ static bool refuses_undo(const struct hm_name *word, const struct machine *machi
     return refuses;
 }
 
-/* Takes back the last revocation alone: an nginx that was revoked before its machine stays out. */
-static void take_back(struct hm_state *state, struct machine *machine, struct hm_buf *text,
-                      struct hm_outcome *out)
+/* Takes back the last revocation alone: an nginx that was revoked before its machine stays out. So
+ * does one that went along by its name, if who has let it in is revoked. */
+static void take_back(struct hm_state *state, const struct hm_name *word, struct machine *machine,
+                      struct hm_buf *text, struct hm_outcome *out)
 {
+    struct hm_id id;
+    bool is_by_id = hm_id_parse(word->text, word->size, &id);
     uint64_t last_ms = 0;
     HM_EACH(machine->keys, machine->count, key) {
         last_ms = hm_max(last_ms, key->permit.away_ms);
     }
     HM_EACH(machine->keys, machine->count, key) {
-        if (key->permit.away_ms == last_ms) {
+        if (!is_by_id && !hm_name_equal_nocase(&key->permit.name, word) &&
+            !is_of(machine, &key->permit.by) &&
+            hm_permits_is_revoked(&state->view, &key->permit.by)) {
+            hm_buf_printf(text,
+                          "%s at %s stays out, as a revoked machine has let it in; if it is yours: "
+                          "`hivemind revoke --undo %s`\n",
+                          key->permit.name.text, HM_IP_TEXT(&key->permit.addr),
+                          HM_ID_TEXT(&key->id));
+        } else if (key->permit.away_ms == last_ms) {
             key->permit.revoked = false;
             hm_permits_put(state, "key", &key->id, &key->permit, out);
             hm_buf_printf(text, "%s at %s may join again, and does so by itself\n",
@@ -486,7 +497,7 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
         return;
     }
     if (request->undo) {
-        take_back(state, &machine, text, out);
+        take_back(state, &request->name, &machine, text, out);
     } else {
         revoke_machine(state, &request->name, &machine, text, out);
     }

@@ -193,7 +193,7 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum
 /* ---- removal_brake.c ---- */
 
 /* Before a member is let in: it gets back what the removal brake kept of it. What the brake kept of
- * another member of its name is removed. */
+ * another member of its name is removed, if this one is its successor. */
 void hm_state_unbrake(struct hm_state *state, const struct hm_member *member,
                       struct hm_outcome *out);
 /* Removes what the removal brake keeps of hosts whose keys are revoked. */

@@ -254,6 +254,15 @@ def test_like_tells_the_services():
         successor.ask(*shlex.split(lines[1])[1:])
         until("the successor has the same", lambda: lines[1] in control.ask("token create", "--like", "h2").stderr)
         assert "announce" not in control.ask("token create", "--like", "c1").stderr, "it has no role host"
+        assert "another key" not in done.stderr
+        dead.dir.rename(cluster.dir / "former")
+        for name, port in zip(("h1-nginx", "h1"), free_ports(2)):  # anybody can take these names
+            dead = cluster.add(name, port, "host", join_line, data=cluster.dir / f"other-{name}").start()
+            until(f"{name} is ready", dead.is_healthy)
+        dead.kill()
+        until("it is removed", lambda: "h1 " not in control.ask("members", "--all").stdout)
+        assert "with another key before" in control.ask("token create", "--like", "h1").stderr
+        assert "nginx" not in control.ask("token list").stdout
 
 
 def test_like_a_machine_that_ran_quietly():

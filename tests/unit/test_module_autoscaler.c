@@ -274,6 +274,18 @@ TEST(test_numbers_of_living_hosts)
     fixture_fini(&ctx);
 }
 
+/* "web--1" would be the highest number, and the next one 0. */
+TEST(test_no_name_has_a_negative_number)
+{
+    struct hm_module_ctx ctx;
+    set_up(&ctx, 2);
+    world.names = "web--";
+    run_for(&ctx, 10, "");
+    world.hosts[0].is_there = false;
+    run_for(&ctx, 2, "start 1,");
+    fixture_fini(&ctx);
+}
+
 /* Many hosts are silent at once, as a network that fails has them: no machine is started. */
 TEST(test_removal_brake)
 {

@@ -513,6 +513,47 @@ TEST(test_no_restored_node_gets_the_services_of_a_revoked_one)
     free_state(state);
 }
 
+TEST(test_the_removal_brake_gives_way_to_a_successor_alone)
+{
+    HM_LOCAL(hm_buf, config);
+    struct hm_state *state = secured();
+    struct hm_service web = {.name = hm_name_of("web"), .port = 80};
+    struct hm_node_ref failed[3];
+    struct hm_braked braked;
+    hm_message_encode(&config, &HM_MSG(host_config, .services = &web, .services_count = 1));
+    for (uint8_t i = 0; i < 3; i++) {
+        failed[i].id = node_id(2 + i, 2 + i);
+        admit(state, 2 + i, 2 + i, (char[]){'w', (char)('0' + i), 0});
+        decide(state, &HM_MSG(request_host, .state = {failed[i].id, {1, 1}, hm_buf_view(&config)}));
+    }
+    decide(state, &HM_MSG(request_fail, .nodes = failed, .nodes_count = 3, .brake_ms = 60000));
+    admit(state, 5, 5, "intruder");
+    assert_int_equal(join_as(state, node_id(5, 6), "w0", &host, 1).status, HM_OK);
+    admit(state, 7, 7, "w1");
+    join_as(state, node_id(4, 8), "w2", &host, 1);
+    for (uint8_t i = 0; i < 3; i++) {
+        assert_int_equal(hm_view_braked(hm_state_view(state), &failed[i].id, &braked), i == 0);
+    }
+    free_state(state);
+}
+
+TEST(test_no_name_takes_back_a_key_that_a_revoked_one_has_let_in)
+{
+    struct hm_state *state = secured();
+    struct hm_id his = key_id(103);
+    struct hm_permit permit = {hm_name_of("h2-nginx"), member_of(2, "").addr, .by = key_id(3)};
+    admit(state, 2, 2, "h2");
+    admit(state, 3, 3, "h3");
+    hm_permits_put(state, "key", &his, &permit, &(struct hm_outcome){0});
+    revoke_name(state, "h2", false);
+    revoke_name(state, "h3", false);
+    assert_true(says(revoke_name(state, "h2", true), HM_ID_TEXT(&his)));
+    assert_true(is_permitted(state, key_id(2)) && !is_permitted(state, his));
+    revoke_name(state, HM_ID_TEXT(&his), true);
+    assert_true(is_permitted(state, his));
+    free_state(state);
+}
+
 TEST(test_the_ids_of_one_key_shut_no_machine_out)
 {
     struct hm_state *state = secured();

@@ -15,10 +15,10 @@
 #define HOPS_MAX         4u
 #define VOTERS_ANSWER_MS 1000u /* 20 heartbeats */
 #define REMOVAL_KEPT_MS  5000u /* its request is repeated within 2 s */
-/* Most requests of one key, unless it is a control node's, among the last so many that wait for
- * their commit. A flood would delay heartbeats, and the `revoke` that is to end it. */
+/* Most requests that wait for their commit, of one key and of all, before only control nodes are
+ * heard. A flood would delay heartbeats, and the `revoke` that is to end it. */
 #define PENDING_OF_KEY_MAX 128u
-#define PENDING_LOOKED_AT  1024u
+#define PENDING_OF_ALL_MAX 1024u
 
 /* A request to remove a voter, which waits for answers of the others. */
 struct removal {
@@ -171,11 +171,12 @@ static bool refuses_removal(struct hm_node *node, const struct hm_submit *submit
 static bool has_too_many_pending(const struct hm_node *node, const struct hm_id *asker)
 {
     const struct hm_proposals *proposals = node->proposals;
-    size_t count = hm_min(proposals->pending_count, PENDING_LOOKED_AT);
+    size_t count = proposals->pending_count;
     struct hm_id key = hm_key_id_in(asker);
     return count >= PENDING_OF_KEY_MAX && !hm_peers_is_control(node, asker) &&
-           HM_SUM(proposals->pending + proposals->pending_count - count, count, one,
-                  hm_id_fits(&one->session, &key)) >= PENDING_OF_KEY_MAX;
+           (count >= PENDING_OF_ALL_MAX ||
+            HM_SUM(proposals->pending, count, one, hm_id_fits(&one->session, &key)) >=
+                PENDING_OF_KEY_MAX);
 }
 
 /* Refuses a key or a lite host without a permit, or an unknown or expired join token, before the
