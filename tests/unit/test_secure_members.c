@@ -629,6 +629,20 @@ TEST(test_a_request_from_before_a_return_says_why_it_ends)
     finish(&cluster);
 }
 
+/* They go by way of different control nodes. */
+TEST(test_a_request_that_many_have_overtaken_is_made)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    uint64_t before = view_of(&cluster, 0)->index;
+    for (int i = 0; i < 120; i++) {
+        tell(&cluster, OTHER, &HM_MSG(emit, .name = hm_bytes_of_text("on"), .timeout_ms = 5000));
+    }
+    run_for(&cluster, 5000);
+    assert_int_equal(view_of(&cluster, 0)->index - before, 120);
+    finish(&cluster);
+}
+
 TEST(test_a_host_lends_nobody_its_membership)
 {
     struct cluster cluster;

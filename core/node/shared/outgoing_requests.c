@@ -231,10 +231,12 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_peer *from,
         return;
     }
     const struct hm_call_hooks *hooks = hooks_of(node, call);
-    /* All earlier tries were refused, as those of a node that was no member for a moment. So the
-     * request was not applied, and may have a number of the new session. */
+    /* All tries were refused: this node was no member for a moment, or later requests have
+     * overtaken this one by way of another control node. So it was not applied, and may have a new
+     * number. */
     uint32_t *refused = &((struct hm_node_call *)call)->refused;
-    if (answer->status == HM_SESSION_EXPIRED && *refused && *refused + 1 == call->attempt) {
+    if (answer->status == HM_SESSION_EXPIRED && *refused + 1 == call->attempt) {
+        ++*refused;
         renumber(node, call);
         hm_calls_try_sooner(&node->calls, call, node->now);
         return;
