@@ -156,6 +156,12 @@ static enum hm_status check_backup(struct restore *restore, const struct hm_back
     struct hm_trusted_nodes known =
         hm_restore_read_trusted(&check->file.head, hm_buf_view(&list), &arena);
     restore->config.known_epoch = known.date.epoch;
+    HM_EACH(known.nodes, known.nodes_count, one) {
+        if (one->control && restore->config.former_count < HM_NODE_KNOWN_MAX &&
+            !hm_addr_equal(&one->addr, &restore->target->addr)) {
+            restore->config.former[restore->config.former_count++].addr = one->addr;
+        }
+    }
     if (restore->target->replaces && refuses_replace(restore, &known, error)) {
         return HM_EXISTS;
     }

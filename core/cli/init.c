@@ -256,12 +256,8 @@ static int run_init(struct hm_given *given)
     struct init *init = given->own;
     HM_LOCAL(hm_buf, again);
     hm_given_again(given, NULL, &again);
-    const uint8_t *replace = memmem(again.data, again.size, " --replace", strlen(" --replace"));
-    if (replace) { /* the command that finishes a restore must not begin another one */
-        HM_TAKE_OUT(again.data, again.size, (size_t)(replace - again.data), strlen(" --replace"));
-    }
     init->setup.command = "hivemind init";
-    init->setup.again = hm_buf_text(&again);
+    init->setup.again = (char *)hm_buf_text(&again);
     init->setup.zones = init->zones;
     init->setup.name = hm_given_option(given, KEY_NAME);
     init->setup.advertise = hm_given_option(given, KEY_ADDRESS);

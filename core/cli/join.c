@@ -397,7 +397,7 @@ static int run_join(struct hm_given *given)
     HM_LOCAL(hm_buf, again);
     hm_given_again(given, given->words[0], &again);
     own->setup.command = "hivemind join";
-    own->setup.again = hm_buf_text(&again);
+    own->setup.again = (char *)hm_buf_text(&again);
     own->setup.services = own->services;
     own->setup.name = own->name.size ? own->name.text : NULL;
     own->setup.advertise = hm_given_option(given, KEY_ADDRESS);

@@ -49,12 +49,13 @@ struct hm_setup_service {
 /* What to set up. The pointers must stay valid during the call. */
 struct hm_setup {
     const char *command; /* "hivemind join": named in the files as their author */
-    const char *again;   /* the whole command, for messages that say how to go on */
-    const char *name;    /* of the node; NULL: the host name */
-    unsigned roles;      /* of enum hm_setup_role; 0: dns and host, nginx if it is installed, and
-                            control and http if the machine founds a cluster or `control` is set */
-    unsigned former;     /* with a backup: the roles that this machine had; 0: unknown */
-    bool control;        /* the cluster has too few control nodes */
+    char *again; /* the whole command, for messages that say how to go on; a restore takes --replace
+                    out */
+    const char *name; /* of the node; NULL: the host name */
+    unsigned roles;   /* of enum hm_setup_role; 0: dns and host, nginx if it is installed, and
+                         control and http if the machine founds a cluster or `control` is set */
+    unsigned former;  /* with a backup: the roles that this machine had; 0: unknown */
+    bool control;     /* the cluster has too few control nodes */
     const char *const *zones; /* zones that DNS serves, with their sites in nginx; none: those of
                                  the present configuration, else of the cluster, else home.arpa */
     size_t zone_count;

@@ -154,6 +154,9 @@ static enum hm_status take_identity(struct hm_node *node, struct hm_bytes conten
     for (size_t i = 0; i < node->known_count; i++) {
         node->known[i] = identity.controls[i].addr;
     }
+    if (good && hm_addr_is_none(&identity.addr)) { /* a node that has run writes its address */
+        hm_recovery_recall_former(node);
+    }
     if (!good) {
         hm_buf_printf(error,
                       "file identity of the data directory is damaged: restore it from a copy, or "

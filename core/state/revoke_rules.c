@@ -330,9 +330,10 @@ static bool refuses_undo(const struct hm_name *word, const struct machine *machi
                    HM_FIND(machine->keys, machine->count, key,
                            key->permit.away_ms != machine->keys[0].permit.away_ms);
     if (refuses) {
-        hm_state_refuse(out, HM_CONFLICT,
-                        "several keys of this name were revoked: name one by the `node_key` that "
-                        "`hivemind status` shows on its machine");
+        hm_state_refuse(
+            out, HM_CONFLICT,
+            "this name or its nginx was revoked more than once: name one by the `node_key` that "
+            "`hivemind status` shows on its machine");
     }
     return refuses;
 }

@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """A key for each node, as operators meet it: allow, revoke, control secure, lost keys, images, letters."""
 
+import concurrent.futures
 import contextlib
 import re
 import shutil
@@ -414,6 +415,39 @@ def test_restores_over_a_cluster_that_runs():
             until("all vote again", lambda: voters(c1) == ["c1", "c2", "c3"], 40)
             until("the host has come", lambda: host.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
         assert len(epochs) == 2, epochs
+
+
+def test_control_nodes_that_come_back_together_are_fenced():
+    """One is newer than the backup, and a recovery follows the restore. The restored node has no `join`."""
+    with Secure() as cluster:
+        c1, backup = cluster.found(), cluster.dir / "backup"
+        others = [cluster.admit("c2", "control")]
+        done(c1, "control backup", str(backup))
+        others.append(cluster.admit("c3", "control"))
+        until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
+        for node in c1, *others:
+            node.stop()
+        assert hivemind("control", "restore", backup, "-c", c1.file, "--yes", "--replace").returncode == 0
+        until("it is restored", lambda started=c1.start(): started.facts().get("control.voters") == "1")
+        done(c1, "control recover", "--yes")
+        fenced = c1.facts().get("control.fenced", "")
+        assert "c2" in fenced and "c1" not in fenced, fenced
+        for node in others:
+            node.start()
+        until("both are fenced", lambda: all("fenced" in said(node) for node in others))
+
+
+def test_voters_go_one_after_the_other():
+    with Secure() as cluster:
+        nodes = [cluster.found()] + [cluster.admit(name, "control") for name in ("c2", "c3")]
+        until("all vote", lambda: voters(nodes[0]) == ["c1", "c2", "c3"])
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            leave = pool.submit(nodes[1].ask, "leave")
+            until("it has left", lambda: "member left" in nodes[0].log.read_text())
+            done(nodes[0], "revoke", "c3")
+            assert leave.result().returncode == 0
+        until("one is left", lambda: voters(nodes[0]) == ["c1"])
+        done(nodes[0], "emit", "on")
 
 
 def move(node, last, join):

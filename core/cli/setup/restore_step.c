@@ -4,6 +4,7 @@
 #include "core/io/disk.h"
 
 #include <stdio.h>
+#include <string.h>
 
 static struct hm_restore_target describe_target(const struct hm_setup_plan *plan,
                                                 struct hm_name names[HM_NODE_ROLES_MAX])
@@ -41,6 +42,11 @@ static int restore(struct hm_setup_steps *steps, const char *directory)
     int code = plan->systemd && plan->configured ? hm_setup_stop_unit(HM_SETUP_UNIT) : EXIT_OK;
     if (code == EXIT_OK) {
         code = hm_restore_into(&target, plan->asked->backup, NULL);
+    }
+    char *replace = strstr(plan->asked->again, " --replace");
+    if (code == EXIT_OK && replace) { /* the command that goes on must not restore again */
+        const char *behind = replace + strlen(" --replace");
+        memmove(replace, behind, strlen(behind) + 1);
     }
     if (code == EXIT_OK) {
         hm_setup_say(steps, "restored the cluster into %s, as of event %llu", directory,

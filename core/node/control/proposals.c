@@ -26,6 +26,7 @@ struct removal {
     uint64_t seq;
     hm_ms asked_at;
     struct hm_other_voters others; /* as they were last counted; `count` as at `asked_at` */
+    struct hm_id passed;           /* its voter, once it has been let into the log */
 };
 
 /* All zero is a valid empty one. */
@@ -137,10 +138,28 @@ static struct removal *find_removal(struct hm_node *node, const struct hm_submit
     return found;
 }
 
+/* Is another voter than this one on its way out, and still counted by the log? */
+static bool is_another_going(const struct hm_node *node, const struct hm_id *id)
+{
+    const struct hm_proposals *proposals = node->proposals;
+    size_t count;
+    const struct hm_voter *voters = hm_raft_voters(node->control.raft, &count);
+    HM_EACH(voters, count, voter) {
+        if (voter->voting && !hm_id_equal(&voter->id, id) &&
+            (hm_permits_is_revoked(node->view, &voter->id) ||
+             HM_FIND(proposals->removals, proposals->removal_count, one,
+                     hm_id_equal(&one->passed, &voter->id)))) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /* No voter leaves, or is revoked by its name, while the others could commit nothing without it.
  * Only answers count that come after the request, so a voter that has just died does not: until
  * then, for a second at most, the request is refused as HM_BUSY. A voter that fails meanwhile stays
- * missing, since a node with an outdated disk does not wait until that one is replaced. */
+ * missing, since a node with an outdated disk does not wait until that one is replaced. Voters go
+ * one after the other, as each removal needs the vote of the next. */
 static bool refuses_removal(struct hm_node *node, const struct hm_submit *submit,
                             const struct hm_message *request, struct hm_outcome *out)
 {
@@ -156,6 +175,11 @@ static bool refuses_removal(struct hm_node *node, const struct hm_submit *submit
         return false;
     }
     struct removal *removal = find_removal(node, submit);
+    if (hm_id_is_none(&removal->passed) && is_another_going(node, &voter->id)) {
+        *removal = (struct removal){submit->session, submit->seq, node->now};
+        out->status = HM_BUSY;
+        return true;
+    }
     struct hm_other_voters others =
         hm_peers_other_voters(node, &voter->id, leaves, removal->asked_at);
     others.count = hm_max(others.count, removal->others.count);
@@ -165,6 +189,7 @@ static bool refuses_removal(struct hm_node *node, const struct hm_submit *submit
         node->now < removal->asked_at + VOTERS_ANSWER_MS) {
         out->status = HM_BUSY;
     }
+    removal->passed = out->status == HM_OK ? voter->id : removal->passed;
     return out->status != HM_OK;
 }
 

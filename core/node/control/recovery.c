@@ -42,6 +42,10 @@ struct hm_recovery {
     struct hm_generation_claim claim;
     struct hm_generation_claim stray; /* of a member that has not followed the restore */
     hm_ms claim_log_at;               /* the next claim is logged no earlier */
+    /* At the first start after a restore: the control nodes of before, which the backup may lack.
+     */
+    struct hm_addr former[HM_NODE_KNOWN_MAX];
+    size_t former_count;
 };
 
 static uint64_t epoch_of(uint64_t generation)
@@ -249,9 +253,18 @@ static void tell_generation(struct hm_node *node)
     HM_EACH(left, count, one) {
         tell_address(node, &one->addr);
     }
+    HM_EACH(node->recovery->former, node->recovery->former_count, addr) {
+        tell_address(node, addr);
+    }
     HM_EACH(node->config.join, node->config.join_count, addr) {
         tell_address(node, addr);
     }
+}
+
+void hm_recovery_recall_former(struct hm_node *node)
+{
+    memcpy(node->recovery->former, node->known, sizeof node->known);
+    node->recovery->former_count = node->known_count;
 }
 
 /* ---- the survivor ---- */

@@ -34,6 +34,8 @@ void hm_recovery_note_stray(struct hm_node *node, const struct hm_peer *from, ui
 bool hm_recovery_stray_text(const struct hm_node *node, char *text, size_t size);
 /* At the start: what file `fenced` says. */
 void hm_recovery_recall_fence(struct hm_node *node, struct hm_bytes content);
+/* The identity was written by a restore: the addresses in it are told of the new generation. */
+void hm_recovery_recall_former(struct hm_node *node);
 void hm_recovery_on_recover(struct hm_node *node, const struct hm_request *request);
 /* Tells others of this node's new generation once it is durable. Must be called before the effects
  * of the recovered log are sent. */

@@ -333,12 +333,14 @@ static enum hm_status begin_restore(const struct restoring *restoring, uint64_t 
         {.kind = HM_DISK_REMOVE, .file = HM_NODE_TRUSTED_FILE},
         {.kind = HM_DISK_REPLACE, .file = HM_NODE_KEY_FILE, .bytes = key}};
     HM_LOCAL(hm_buf, bytes);
-    hm_data_put_identity(&bytes,
-                         &(struct hm_node_identity){.id = restoring->config->self.id,
-                                                    .name = restoring->config->self.name,
-                                                    .cluster = cluster,
-                                                    .boot = restoring->config->self.boot - 1,
-                                                    .voted = true});
+    hm_data_put_identity(&bytes, &(struct hm_node_identity){
+                                     .id = restoring->config->self.id,
+                                     .name = restoring->config->self.name,
+                                     .cluster = cluster,
+                                     .boot = restoring->config->self.boot - 1,
+                                     .voted = true,
+                                     .controls = (struct hm_address *)restoring->config->former,
+                                     .controls_count = restoring->config->former_count});
     enum hm_status status = write_file(restoring, HM_RESTORE_BEGUN, &bytes);
     return status == HM_OK ? restoring->write(restoring->context, ops, key.size ? 3 : 1) : status;
 }

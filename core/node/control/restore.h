@@ -5,6 +5,7 @@
 
 #include "core/engine/disk.h"
 #include "core/node/logs/backup_check.h"
+#include "core/node/shared/data_directory.h"
 
 /* The node that is restored. */
 struct hm_restore_config {
@@ -13,6 +14,8 @@ struct hm_restore_config {
     uint32_t key_id;
     bool other_key;       /* the backup may be of a cluster with another key */
     uint64_t known_epoch; /* that the node has followed, as other members may; 0: unknown */
+    struct hm_address former[HM_NODE_KNOWN_MAX]; /* other control nodes that it has known */
+    uint32_t former_count;
     struct hm_id history; /* of the new epoch; random */
     uint64_t seed;        /* of the journal; random and secret */
     /* Role host has its own file of announcements in the directory, which is newer than the
