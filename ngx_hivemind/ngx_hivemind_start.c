@@ -156,6 +156,18 @@ static void tell_shared_user(ngx_cycle_t *cycle, const struct ngx_hivemind_conf 
     }
 }
 
+/* nginx binds with SO_REUSEADDR. Any user could bind the node's UDP port as well then, and would
+ * get its datagrams. */
+static void share_no_port(ngx_cycle_t *cycle)
+{
+    const int off = 0;
+    HM_EACH((ngx_listening_t *)cycle->listening.elts, cycle->listening.nelts, ls) {
+        if (ls->handler == ngx_hivemind_refuse && ls->type == SOCK_DGRAM) {
+            (void)setsockopt(ls->fd, SOL_SOCKET, SO_REUSEADDR, &off, sizeof off);
+        }
+    }
+}
+
 /* Runs in the master. `nginx -t` must not touch the running nginx's table. */
 static ngx_int_t init_module(ngx_cycle_t *cycle)
 {
@@ -170,6 +182,7 @@ static ngx_int_t init_module(ngx_cycle_t *cycle)
     }
     ngx_hivemind_make_tables(cycle, conf);
     make_counts(cycle);
+    share_no_port(cycle);
     if (core->master) {
         tell_shared_user(cycle, conf, core->user);
         ngx_hivemind_begin(conf);

@@ -124,6 +124,18 @@ def test_reload(nginx, cluster, ports):
             follows(nginx, cluster, ports[0])
 
 
+def test_nobody_shares_the_port(nginx, cluster, ports):
+    """Who could bind it would get the node's datagrams."""
+    with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as thief:
+        thief.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            thief.bind(("127.0.0.1", nginx.node))
+        except OSError:
+            subprocess.run(nginx.command("-t"), check=True, stderr=subprocess.DEVNULL)
+        else:
+            raise AssertionError("another process has bound the port of the node")
+
+
 def test_renamed(nginx, cluster, ports):
     """Its host may get another name: it is the same node, and what it serves goes on."""
     with Load(nginx, "/", "shop.example") as load:
@@ -592,7 +604,8 @@ def with_private_run():
         os.execvp("unshare", ["unshare", "-m", "sh", "-c", script, sys.executable, *sys.argv])
 
 
-TESTS = (test_router, test_node_killed, test_reload, test_renamed, test_port_alone, test_own_user, test_out_of_reach, test_https,
+TESTS = (test_router, test_node_killed, test_reload, test_nobody_shares_the_port, test_renamed,
+         test_port_alone, test_own_user, test_out_of_reach, test_https,
          test_logs_are_rotated, test_goes_on_without, test_leaves, test_links_in_the_state, test_state_of_others, test_restart, test_slow_disk,
          test_few_rights, test_large_table, test_deploy, test_without_the_cluster, test_socket_of_root, test_stale_socket,
          test_socket_of_a_user)
