@@ -643,6 +643,26 @@ TEST(test_a_request_that_many_have_overtaken_is_made)
     finish(&cluster);
 }
 
+TEST(test_a_host_on_an_older_copy_does_not_flood_the_log)
+{
+    HM_LOCAL(hm_buf, older);
+    struct cluster cluster;
+    begin(&cluster);
+    hm_buf_set(&older, hm_buf_view(&cluster.identities[HOST]));
+    for (int i = 0; i < 3; i++) {
+        if (i == 2) {
+            hm_buf_set(&cluster.identities[HOST], hm_buf_view(&older));
+        }
+        hm_node_free(cluster.nodes[HOST]);
+        boot(&cluster, HOST);
+        run_for(&cluster, 2000);
+    }
+    uint64_t before = hm_raft_last_index(cluster.nodes[0]->control.raft);
+    run_for(&cluster, 5000);
+    assert_in_range(hm_raft_last_index(cluster.nodes[0]->control.raft) - before, 1, 50);
+    finish(&cluster);
+}
+
 TEST(test_a_host_lends_nobody_its_membership)
 {
     struct cluster cluster;
@@ -751,6 +771,21 @@ TEST(test_no_quorum_waits_for_a_revoked_voter)
     run_for(&cluster, 15000);
     assert_int_equal(members(&cluster, leader_of(&cluster)), 6);
     assert_non_null(member_with(&cluster, id_of(&cluster, failed)));
+    finish(&cluster);
+}
+
+TEST(test_a_revoked_voter_that_has_failed_keeps_no_other_from_leaving)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t leader = leader_of(&cluster);
+    cluster.dead[(leader + 1) % 3] = true;
+    run_for(&cluster, 10000);
+    revoke_node(&cluster, (leader + 1) % 3);
+    run_for(&cluster, 1000);
+    do_on(&cluster, (leader + 2) % 3, &HM_MSG(leave));
+    run_for(&cluster, 5000);
+    do_on(&cluster, OTHER, &HM_MSG(emit, .name = hm_bytes_of_text("on"), .timeout_ms = 1000));
     finish(&cluster);
 }
 

@@ -138,7 +138,8 @@ static struct removal *find_removal(struct hm_node *node, const struct hm_submit
     return found;
 }
 
-/* Is another voter than this one on its way out, and still counted by the log? */
+/* Is another voter than this one on its way out, and still counted by the log? One that had
+ * failed before it was revoked is not: it keeps its place until another machine joins. */
 static bool is_another_going(const struct hm_node *node, const struct hm_id *id)
 {
     const struct hm_proposals *proposals = node->proposals;
@@ -146,7 +147,9 @@ static bool is_another_going(const struct hm_node *node, const struct hm_id *id)
     const struct hm_voter *voters = hm_raft_voters(node->control.raft, &count);
     HM_EACH(voters, count, voter) {
         if (voter->voting && !hm_id_equal(&voter->id, id) &&
-            (hm_permits_is_revoked(node->view, &voter->id) ||
+            ((hm_permits_is_revoked(node->view, &voter->id) &&
+              hm_raft_answered_after(node->control.raft, &voter->id,
+                                     node->now - VOTERS_ANSWER_MS)) ||
              HM_FIND(proposals->removals, proposals->removal_count, one,
                      hm_id_equal(&one->passed, &voter->id)))) {
             return true;

@@ -15,6 +15,7 @@
  * once. */
 #define REFUSED_MS      5u
 #define HASTY_TRIES     20u
+#define RENUMBERS_MAX   4u /* no number helps a node that runs on an older copy of its disk */
 #define FORWARD_MS      5000u
 #define LEAVE_MS        5000u
 #define COMMAND_MS      5000u
@@ -236,7 +237,7 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_peer *from,
      * number. */
     uint32_t *refused = &((struct hm_node_call *)call)->refused;
     if (answer->status == HM_SESSION_EXPIRED && *refused + 1 == call->attempt) {
-        ++*refused;
+        *refused += call->attempt < RENUMBERS_MAX;
         renumber(node, call);
         hm_calls_try_sooner(&node->calls, call, node->now);
         return;
