@@ -339,7 +339,7 @@ static bool refuses_undo(const struct hm_name *word, const struct machine *machi
 }
 
 /* Takes back the last revocation alone: an nginx that was revoked before its machine stays out. So
- * does one that went along by its name, if who has let it in is revoked. */
+ * does one that went along by its name, if it came by a token, or by a machine that is revoked. */
 static void take_back(struct hm_state *state, const struct hm_name *word, struct machine *machine,
                       struct hm_buf *text, struct hm_outcome *out)
 {
@@ -352,9 +352,9 @@ static void take_back(struct hm_state *state, const struct hm_name *word, struct
     HM_EACH(machine->keys, machine->count, key) {
         if (!is_by_id && !hm_name_equal_nocase(&key->permit.name, word) &&
             !is_of(machine, &key->permit.by) &&
-            hm_permits_is_revoked(&state->view, &key->permit.by)) {
+            (key->permit.token || hm_permits_is_revoked(&state->view, &key->permit.by))) {
             hm_buf_printf(text,
-                          "%s at %s stays out, as a revoked machine has let it in; if it is yours: "
+                          "%s at %s stays out, as this machine has not let it in; if it is yours: "
                           "`hivemind revoke --undo %s`\n",
                           key->permit.name.text, HM_IP_TEXT(&key->permit.addr),
                           HM_ID_TEXT(&key->id));

@@ -551,6 +551,12 @@ TEST(test_no_name_takes_back_a_key_that_a_revoked_one_has_let_in)
     assert_true(is_permitted(state, key_id(2)) && !is_permitted(state, his));
     revoke_name(state, HM_ID_TEXT(&his), true);
     assert_true(is_permitted(state, his));
+    permit.by = key_id(1); /* he has kept a token of a control node */
+    permit.token = 7;
+    hm_permits_put(state, "key", &his, &permit, &(struct hm_outcome){0});
+    revoke_name(state, "h2", false);
+    revoke_name(state, "h2", true);
+    assert_false(is_permitted(state, his));
     free_state(state);
 }
 
