@@ -192,6 +192,13 @@ static int find_roles(struct hm_given *given, const char *name, struct hm_token_
     if (wish->nginx) {
         wish->roles[wish->role_count++].name = hm_name_of("nginx");
     }
+    HM_LOCAL(hm_buf, roles);
+    HM_EACH(wish->roles, wish->role_count, role) {
+        hm_buf_printf(&roles, "%s%s", roles.size ? "," : "", role->name.text);
+    }
+    if (code == EXIT_OK) { /* an nginx that is down is not found */
+        hm_complain("like %s means --roles %s", name, hm_buf_text(&roles));
+    }
     if (code == EXIT_OK && !hm_addr_is_none(&wish->other)) { /* anybody can take a free name */
         hm_complain("%s was at %s, and with another key before at %s; if the last one was not "
                     "yours, take nothing "

@@ -336,6 +336,26 @@ def test_only_voter_renamed():
         assert first.run("hivemind names check printer").stdout == "alice\n"
 
 
+def test_the_copy_of_a_machine_with_nginx():
+    """What doctor proposes gives both of its nodes keys of their own."""
+    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as copy:
+        for host in (first, copy):
+            install(host, "nginx")
+        with machine.Machine("m3", "10.9.0.3") as original:
+            install(original, "nginx")
+            first.run("hivemind init")
+            original.run("hivemind join " + first.run("hivemind token create").stdout)
+            files = subprocess.check_output(["tar", "c", "--numeric-owner", "-C", original.root, "etc/hivemind", "etc/nginx", "var/lib/hivemind",
+                                             "var/lib/nginx/hivemind", "etc/passwd", "etc/group"])
+            subprocess.run(["tar", "x", "--numeric-owner", "-C", copy.root], input=files, check=True)
+            copy.run("systemctl restart --no-block hivemind nginx")
+            proposed = "hivemind join --move --name m3-2 -"
+            until("doctor has the way out", lambda: proposed in copy.run("hivemind doctor", check=False).stdout)
+            copy.run(f"echo {first.run('hivemind token create').stdout.strip()} | {proposed}")
+            members = first.run("hivemind members --all").stdout
+            assert all(f"\n{name} " in members for name in ("m3", "m3-nginx", "m3-2", "m3-2-nginx")), members
+
+
 def test_nginx_comes_later():
     """On a machine whose roles were chosen, nginx becomes a member by the command that `join` prints."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:

@@ -102,6 +102,18 @@ static int find_master(void)
     return pid > 0 && access(path, F_OK) == 0 ? pid : 0;
 }
 
+bool hm_doctor_fix_copy(struct hm_doctor *doctor)
+{
+    bool has_two_nodes = strcmp(doctor->file, HM_SETUP_FILE) == 0 && hm_control_find_nginx(NULL);
+    if (has_two_nodes) {
+        hm_doctor_fix(doctor,
+                      "hivemind join --move --name %.50s-2 -  # on the copy, with a new token: its "
+                      "node and nginx get keys of their own; what was announced goes along",
+                      doctor->place.name.text);
+    }
+    return has_two_nodes;
+}
+
 /* Reports an nginx whose node stays outside the cluster, unless other findings may be the cause. */
 static void check_nginx_node(struct hm_doctor *doctor)
 {
@@ -114,7 +126,15 @@ static void check_nginx_node(struct hm_doctor *doctor)
         hm_doctor_fix(doctor, "grep hivemind: /var/log/nginx/error.log | tail -n 3  # says why");
     } else if (node.status.status != HM_OK) {
         hm_doctor_find(doctor, "the node of nginx: %s", node.verdict);
-        if (strncmp(node.verdict, "cut off", 7) == 0) {
+        const char *obstacle = hm_doctor_fact(&node, "joining.obstacle");
+        if (obstacle && strcmp(obstacle, "copy") == 0 && hm_doctor_fix_copy(doctor)) {
+            return;
+        }
+        if (obstacle && strcmp(obstacle, "allow") == 0) {
+            hm_doctor_fix(
+                doctor,
+                "# on a control node, the command above; `hivemind allow` there lists who waits");
+        } else if (strncmp(node.verdict, "cut off", 7) == 0) {
             hm_doctor_fix(doctor,
                           "hivemind doctor --socket /run/hivemind/%s.sock  # finds a firewall that "
                           "closes its port",

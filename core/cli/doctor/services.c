@@ -268,7 +268,9 @@ void hm_check_services(struct hm_doctor *doctor)
                 hm_doctor_fix(doctor, "hivemind withdraw %s %u", service, instance->addr.port);
             }
         } else if (is_own && hm_bytes_equal(instance->reason, hm_bytes_of_text("draining"))) {
-            hm_doctor_note(doctor, "%s gets no new requests until `hivemind undrain`", service);
+            if (!hm_doctor_has_found(doctor, "joined")) { /* else its checks may not have begun */
+                hm_doctor_note(doctor, "%s gets no new requests until `hivemind undrain`", service);
+            }
         } else if (is_own && instance->reason.size && instance->health != HM_HEALTH_PASSING) {
             hm_doctor_find(doctor, "service %s: %.*s", service, HM_TEXT(instance->reason));
             hm_doctor_fix(doctor, "hivemind services %s  # says what the check found", service);

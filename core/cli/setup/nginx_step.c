@@ -233,8 +233,12 @@ int hm_setup_step_nginx(struct hm_setup_steps *steps)
     code = start_nginx(steps, changed);
     if (code == EXIT_OK && !hm_setup_await_nginx(plan, edited, READY_MS)) {
         HM_LOCAL(hm_buf, why);
-        if (hm_setup_nginx_waits(plan, &why)) {
+        enum hm_status status = hm_setup_ask_nginx(plan, &why);
+        if (status == HM_DENIED) {
             hm_complain("%s", hm_buf_text(&why));
+        } else if (status == HM_NAME_TAKEN || status == HM_NOT_FOUND) {
+            hm_complain("the node of nginx is not let in: %s; `hivemind doctor` has the way out",
+                        hm_buf_text(&why));
         } else {
             hm_complain(
                 "nginx runs, but does not know the cluster's services after %d s; its error "

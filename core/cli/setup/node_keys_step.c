@@ -148,7 +148,7 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
 {
     const struct hm_setup *asked = plan->asked;
     bool is_alone = !hm_setup_has_daemon(plan);
-    bool is_refused = hm_setup_nginx_waits(plan, NULL);
+    bool is_refused = hm_setup_ask_nginx(plan, NULL) == HM_DENIED;
     bool forgets = (asked->key && !plan->votes) || (is_refused && (asked->token || asked->backup));
     HM_LOCAL(data, data);
     HM_LOCAL(data, daemon);

@@ -250,12 +250,12 @@ bool hm_setup_hides_records(const struct hm_setup_plan *plan, const struct hm_ad
 
 /* ---- nginx ---- */
 
-bool hm_setup_nginx_waits(const struct hm_setup_plan *plan, struct hm_buf *why)
+enum hm_status hm_setup_ask_nginx(const struct hm_setup_plan *plan, struct hm_buf *why)
 {
     HM_LOCAL(hm_buf, path);
     HM_LOCAL(hm_buf, verdict);
     hm_control_path(hm_setup_name_nginx(plan).text, &path);
-    return ask_verdict_at(hm_buf_text(&path), why ? why : &verdict) == HM_DENIED;
+    return ask_verdict_at(hm_buf_text(&path), why ? why : &verdict);
 }
 
 bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t timeout_ms)
@@ -265,9 +265,9 @@ bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t t
     hm_ms joins_until = hm_now_ms() + REFUSED_MS;
     struct hm_http_reply reply;
     do { /* a server block of another site may answer during the reload */
-        bool waits = hm_setup_nginx_waits(plan, NULL);
-        joins_until = waits ? joins_until : hm_now_ms() + REFUSED_MS;
-        if (!waits &&
+        enum hm_status status = hm_setup_ask_nginx(plan, NULL);
+        joins_until = status == HM_DENIED ? joins_until : hm_now_ms() + REFUSED_MS;
+        if (status != HM_DENIED && status != HM_NAME_TAKEN &&
             hm_http_get_status(&local, HM_SETUP_NGINX_STATUS, "/", ANSWER_MS, &reply) == HM_OK &&
             (any || (reply.code == HTTP_OK && reply.json))) {
             return true;
