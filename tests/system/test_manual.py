@@ -70,7 +70,7 @@ def test_limits():
     for folder in ("core", "dns_processor", "modules", "ngx_hivemind"):
         for path in (ROOT / folder).rglob("*.[ch]"):
             text = re.sub(r"/\*.*?\*/|\\\n", "", path.read_text(), flags=re.S)
-            defined.update(re.findall(r"^#define +(\w+_MAX) +(.+)", text, re.M))
+            defined.update(re.findall(r"^#define +(\w+_MAX|\w+_WINDOW) +(.+)", text, re.M))
     units = {"": 1, " KiB": 1 << 10, " MiB": 1 << 20}
     rows = re.findall(r"^\| .* \| ([\d,]+)( [KM]iB|) \| .* \| `(\w+)` \|$", (ROOT / "docs/LIMITS.md").read_text(), re.M)
     assert len(rows) > 40, rows
