@@ -338,8 +338,20 @@ static bool refuses_undo(const struct hm_name *word, const struct machine *machi
     return refuses;
 }
 
+/* Has a key of this name let the other one in, or a control node by `hivemind allow`? */
+static bool is_vouched_for(const struct hm_state *state, const struct machine *machine,
+                           const struct hm_name *name, const struct hm_permit *permit)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit by;
+    return hm_id_is_none(&permit->by) ||
+           (hm_permits_find(&state->view, "key", &permit->by, &arena, &by) && !permit->token &&
+            ((is_of(machine, &permit->by) && hm_name_equal_nocase(&by.name, name)) ||
+             (!by.revoked && hm_roles_have(by.roles, by.roles_count, "control"))));
+}
+
 /* Takes back the last revocation alone: an nginx that was revoked before its machine stays out. So
- * does one that went along by its name, if it came by a token, or by a machine that is revoked. */
+ * does one that went along by its name and address, which anybody can give a key. */
 static void take_back(struct hm_state *state, const struct hm_name *word, struct machine *machine,
                       struct hm_buf *text, struct hm_outcome *out)
 {
@@ -351,8 +363,7 @@ static void take_back(struct hm_state *state, const struct hm_name *word, struct
     }
     HM_EACH(machine->keys, machine->count, key) {
         if (!is_by_id && !hm_name_equal_nocase(&key->permit.name, word) &&
-            !is_of(machine, &key->permit.by) &&
-            (key->permit.token || hm_permits_is_revoked(&state->view, &key->permit.by))) {
+            !is_vouched_for(state, machine, word, &key->permit)) {
             hm_buf_printf(text,
                           "%s at %s stays out, as this machine has not let it in; if it is yours: "
                           "`hivemind revoke --undo %s`\n",

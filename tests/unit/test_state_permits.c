@@ -551,12 +551,15 @@ TEST(test_no_name_takes_back_a_key_that_a_revoked_one_has_let_in)
     assert_true(is_permitted(state, key_id(2)) && !is_permitted(state, his));
     revoke_name(state, HM_ID_TEXT(&his), true);
     assert_true(is_permitted(state, his));
+    struct hm_id second = key_id(104);
+    permit.by = his;
+    hm_permits_put(state, "key", &second, &permit, &(struct hm_outcome){0});
     permit.by = key_id(1); /* he has kept a token of a control node */
     permit.token = 7;
     hm_permits_put(state, "key", &his, &permit, &(struct hm_outcome){0});
     revoke_name(state, "h2", false);
     revoke_name(state, "h2", true);
-    assert_false(is_permitted(state, his));
+    assert_false(is_permitted(state, his) || is_permitted(state, second));
     free_state(state);
 }
 
