@@ -13,6 +13,8 @@
 
 #include <openssl/pem.h>
 
+#include <errno.h>
+#include <fcntl.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
@@ -434,8 +436,15 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
     struct hm_bytes site = hm_bytes_of_text(order->site);
     const struct hm_module_record *authority = hm_orders_authority(https, site);
     snprintf(order->directory, sizeof order->directory, "/dev/shm/hivemind-acme-XXXXXX");
-    if (answer->status != HM_OK || !authority || !read_account(https, &key) ||
-        !mkdtemp(order->directory)) {
+    if (answer->status != HM_OK || !authority || !read_account(https, &key)) {
+        order->directory[0] = 0;
+        return;
+    }
+    if (!mkdtemp(order->directory) ||
+        (order->opened = open(order->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
+        (void)write_order(https, "%llu %u %s: cannot make a directory in /dev/shm: %s",
+                          (unsigned long long)next_try(order, order->count), order->count,
+                          hm_module_name(https->ctx)->text, strerror(errno));
         order->directory[0] = 0;
         return;
     }
@@ -477,7 +486,7 @@ static bool show_proof(struct hm_https *https)
         hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(order->site));
     hm_ms now = hm_module_now(https->ctx);
     unsigned count;
-    if (!order->shown_at && record && hm_text_read_in(order->directory, "proof", &proof)) {
+    if (!order->shown_at && record && hm_text_read_at(order->opened, "proof", &proof)) {
         *strchrnul(hm_buf_text(&proof), ' ') = ':';
         hm_ms next = hm_orders_read(record->value, &count, &words);
         (void)write_order(https, "%llu %u %s%s", (unsigned long long)next, count,
@@ -490,12 +499,9 @@ static bool show_proof(struct hm_https *https)
 
 static void answer_uacme(struct hm_order *order, struct hm_bytes how)
 {
-    char path[sizeof order->directory + sizeof "/proved"];
-    snprintf(path, sizeof path, "%s/proved", order->directory);
-    FILE *file = fopen(path, "w");
-    if (file) {
-        fprintf(file, "%.*s\n", HM_TEXT(how));
-        fclose(file);
+    HM_AUTO_CLOSE int file =
+        openat(order->opened, "proved", O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
+    if (file >= 0 && dprintf(file, "%.*s\n", HM_TEXT(how)) > 0) {
         order->is_proved = true;
     }
 }
@@ -508,7 +514,7 @@ static void ask_dns(struct hm_https *https, bool is_over)
     struct hm_order *order = &https->order;
     struct hm_ask ask = {.role = "dns", .number = HM_ROLE_ASK_PROVE};
     hm_buf_append_text(&body, is_over ? "remove " : "add ");
-    bool is_wanted = hm_text_read_in(order->directory, "proof", &body);
+    bool is_wanted = hm_text_read_at(order->opened, "proof", &body);
     if (is_over && order->was_cut) { /* also what the last order has left */
         hm_buf_clear(&body);
         hm_buf_printf(&body, "remove %s", order->site + (*order->site == '*' ? 2 : 0));
@@ -554,8 +560,8 @@ static void end_order(struct hm_https *https)
     HM_LOCAL_KEY(result);
     struct hm_order *order = &https->order;
     hm_buf_reserve(&result, RESULT_BYTES); /* no copy is left */
-    bool is_silent = hm_text_read_in(order->directory, "silence", &result);
-    if (!is_silent && !hm_text_read_in(order->directory, "result", &result) &&
+    bool is_silent = hm_text_read_at(order->opened, "silence", &result);
+    if (!is_silent && !hm_text_read_at(order->opened, "result", &result) &&
         hm_module_now(https->ctx) < order->look_at) {
         bool is_shown = show_proof(https);
         if (order->is_by_dns) {
@@ -585,6 +591,7 @@ static void end_order(struct hm_https *https)
     if (order->is_by_dns) {
         ask_dns(https, true);
     }
+    close(order->opened);
     order->directory[0] = 0;
     order->published = order->shown_at = order->is_proved = 0;
 }
@@ -596,6 +603,9 @@ void hm_orders_stop(struct hm_https *https)
     pid_t pid;
     hm_module_runner_free(order->runner);
     order->runner = NULL;
+    if (order->directory[0]) {
+        close(order->opened);
+    }
     if (order->directory[0] && hm_start_program(*command, command, environ, -1, -1, &pid) == 0) {
         waitpid(pid, NULL, 0);
     }

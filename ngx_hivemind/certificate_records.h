@@ -16,6 +16,7 @@
 struct hm_order {
     struct hm_module_runner *runner;
     char directory[40]; /* of uacme, in memory; empty: nothing is ordered */
+    int opened; /* that directory: once the script has removed it, anybody can make its path anew */
     char site[HM_TABLE_VHOST_MAX + 1];
     hm_ms next;       /* Unix time at which the next one is due, unless records change before */
     hm_ms ticked_at;  /* Unix time of the last tick */

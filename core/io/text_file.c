@@ -19,32 +19,38 @@ static bool read_all(int fd, size_t most, struct hm_buf *out)
     return size >= 0;
 }
 
-static int open_file(const char *path, int flags)
+static int open_file(int directory, const char *path, int flags)
 {
-    return open(path, flags | O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
+    return openat(directory, path, flags | O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOCTTY);
 }
 
 bool hm_text_read(const char *path, struct hm_buf *out)
 {
-    return read_all(open_file(path, 0), HM_TEXT_FILE_BYTES_MAX, out);
+    return read_all(open_file(AT_FDCWD, path, 0), HM_TEXT_FILE_BYTES_MAX, out);
 }
 
 bool hm_text_read_in(const char *directory, const char *file, struct hm_buf *out)
 {
     HM_LOCAL(hm_buf, path);
     hm_buf_printf(&path, "%s/%s", directory, file);
-    return read_all(open_file(hm_buf_text(&path), O_NOFOLLOW), HM_TEXT_FILE_BYTES_MAX, out);
+    return read_all(open_file(AT_FDCWD, hm_buf_text(&path), O_NOFOLLOW), HM_TEXT_FILE_BYTES_MAX,
+                    out);
+}
+
+bool hm_text_read_at(int directory, const char *file, struct hm_buf *out)
+{
+    return read_all(open_file(directory, file, O_NOFOLLOW), HM_TEXT_FILE_BYTES_MAX, out);
 }
 
 bool hm_text_read_proc(int pid, const char *file, struct hm_buf *out)
 {
     char path[64];
     snprintf(path, sizeof path, "/proc/%d/%s", pid, file);
-    return read_all(open_file(path, 0), HM_TEXT_FILE_BYTES_MAX, out);
+    return read_all(open_file(AT_FDCWD, path, 0), HM_TEXT_FILE_BYTES_MAX, out);
 }
 
 bool hm_text_read_large(const char *path, size_t most, struct hm_buf *out)
 {
-    int fd = open_file(path, 0);
+    int fd = open_file(AT_FDCWD, path, 0);
     return fd >= 0 && fcntl(fd, F_SETFL, 0) == 0 && read_all(fd, most, out);
 }

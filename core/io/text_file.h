@@ -10,6 +10,8 @@
 bool hm_text_read(const char *path, struct hm_buf *out);
 /* The same for a file in a directory that may belong to another user: no link is followed. */
 bool hm_text_read_in(const char *directory, const char *file, struct hm_buf *out);
+/* The same in a directory that is open. */
+bool hm_text_read_at(int directory, const char *file, struct hm_buf *out);
 /* The same for /proc/PID/FILE. */
 bool hm_text_read_proc(int pid, const char *file, struct hm_buf *out);
 /* The same for up to a little more than `most` bytes. From a pipe it takes all that comes; one that

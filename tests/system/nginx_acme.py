@@ -183,6 +183,19 @@ def check_pauses(nginx, https, clock, pass_time):
     fails.unlink()
 
 
+def check_other_directory(nginx, other, cluster, ports, pages):
+    """Anybody can make the path of an order's directory anew, once that is gone."""
+    nginx.authority.processes[0].send_signal(signal.SIGSTOP)
+    cluster.publish(f"web {ports[0]} shop.example taken {ports[1]} taken.example")
+    place, = set(until("uacme runs", lambda: {**clients(nginx), **clients(other)}).values())
+    place.rename(place.with_name("moved"))
+    place.mkdir()
+    (place / "result").write_text("planted")
+    nginx.authority.processes[0].send_signal(signal.SIGCONT)
+    until("it is ordered", lambda: pages("taken.example") == [str(ports[1])] * 2)
+    assert "planted" not in events(nginx)
+
+
 def check_greedy(nginx, cluster, ports, https, pages):
     """The authority of one zone has no certificates for the sites of another one."""
     maker = nginx_https.Authority(nginx.dir / "greedy")
@@ -310,6 +323,8 @@ def test_orders(nginx, cluster, ports):
         other.inside = inside
         other.start()
 
+        check_other_directory(nginx, other, cluster, ports, pages)
+
         # Who interrupts the end of the account leaves no key behind.
         waits = nginx.dir / "waits"
         waits.mkdir()
@@ -321,6 +336,13 @@ def test_orders(nginx, cluster, ports):
             command.kill()
         (waits / "go").touch()
         until("the key is gone", lambda: not pathlib.Path((waits / "place").read_text().strip()).exists())
+
+        # Without a directory in memory the command touches no other one.
+        (waits / "full").mkdir()
+        (waits / "full/mktemp").symlink_to("/bin/false")
+        done = subprocess.run([HIVEMIND, "https", "account", "--new", "--socket", nginx.dir / "node.sock"], cwd=waits / "full",
+                              env={**os.environ, "PATH": f"{waits}/full:{os.environ['PATH']}"}, capture_output=True, text=True, check=False)
+        assert "the account stays" in done.stderr and os.listdir(waits / "full") == ["mktemp"], done
 
         # The account stays while it cannot be ended: its authority is busy, or none is switched on.
         (waits / "busy").mkdir()
