@@ -346,7 +346,8 @@ static bool is_vouched_for(const struct hm_state *state, const struct machine *m
     struct hm_permit by;
     return hm_id_is_none(&permit->by) ||
            (hm_permits_find(&state->view, "key", &permit->by, &arena, &by) && !permit->token &&
-            ((is_of(machine, &permit->by) && hm_name_equal_nocase(&by.name, name)) ||
+            (((is_of(machine, &permit->by) || !by.revoked) &&
+              hm_name_equal_nocase(&by.name, name)) ||
              (!by.revoked && hm_roles_have(by.roles, by.roles_count, "control"))));
 }
 
@@ -356,13 +357,17 @@ static void take_back(struct hm_state *state, const struct hm_name *word, struct
                       struct hm_buf *text, struct hm_outcome *out)
 {
     struct hm_id id;
-    bool is_by_id = hm_id_parse(word->text, word->size, &id);
+    HM_LOCAL(machine, others);
+    find_machine(state, word, false, &others);
+    /* A machine with nginx alone has one key, and that is meant. */
+    bool is_clear =
+        (machine->count == 1 && others.count == 0) || hm_id_parse(word->text, word->size, &id);
     uint64_t last_ms = 0;
     HM_EACH(machine->keys, machine->count, key) {
         last_ms = hm_max(last_ms, key->permit.away_ms);
     }
     HM_EACH(machine->keys, machine->count, key) {
-        if (!is_by_id && !hm_name_equal_nocase(&key->permit.name, word) &&
+        if (!is_clear && !hm_name_equal_nocase(&key->permit.name, word) &&
             !is_vouched_for(state, machine, word, &key->permit)) {
             hm_buf_printf(text,
                           "%s at %s stays out, as this machine has not let it in; if it is yours: "

@@ -604,6 +604,9 @@ def test_nginx_alone():
         got = fetch("web.home.arpa", proxy.address)
         assert got == (200, "served web.home.arpa\n"), got
         assert "nothing to change" in proxy.run(join).stdout
+        assert "nothing is wrong" in proxy.run("hivemind doctor").stdout
+        first.run("hivemind revoke m2")
+        assert "m2-nginx at 10.9.0.2 may join again" in first.run("hivemind revoke --undo m2").stdout
 
 
 if __name__ == "__main__":

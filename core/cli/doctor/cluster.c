@@ -193,7 +193,7 @@ void hm_check_joined(struct hm_doctor *doctor)
         snprintf(aside, sizeof aside, HM_PUT_ASIDE, doctor->data_word, doctor->data_word,
                  doctor->data_word);
         hm_doctor_fix_anew(doctor, aside);
-    } else if (!is_copy || !hm_doctor_fix_copy(doctor)) {
+    } else if (!is_copy || !hm_doctor_fix_copy(doctor, false)) {
         fix_name(doctor, is_copy);
     }
 }

@@ -102,14 +102,17 @@ static int find_master(void)
     return pid > 0 && access(path, F_OK) == 0 ? pid : 0;
 }
 
-bool hm_doctor_fix_copy(struct hm_doctor *doctor)
+bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool is_nginx_alone)
 {
     bool has_two_nodes = strcmp(doctor->file, HM_SETUP_FILE) == 0 && hm_control_find_nginx(NULL);
     if (has_two_nodes) {
+        const char *name = doctor->place.name.text;
         hm_doctor_fix(doctor,
-                      "hivemind join --move --name %.50s-2 -  # on the copy, with a new token: its "
-                      "node and nginx get keys of their own; what was announced goes along",
-                      doctor->place.name.text);
+                      "# On the copy, which may be the other machine, with a token of `hivemind "
+                      "token create --like %s`. What was announced goes along:",
+                      name);
+        hm_doctor_fix(doctor, "%shivemind join --move --name %.50s-2 -", is_nginx_alone ? "# " : "",
+                      name);
     }
     return has_two_nodes;
 }
@@ -127,7 +130,7 @@ static void check_nginx_node(struct hm_doctor *doctor)
     } else if (node.status.status != HM_OK) {
         hm_doctor_find(doctor, "the node of nginx: %s", node.verdict);
         const char *obstacle = hm_doctor_fact(&node, "joining.obstacle");
-        if (obstacle && strcmp(obstacle, "copy") == 0 && hm_doctor_fix_copy(doctor)) {
+        if (obstacle && strcmp(obstacle, "copy") == 0 && hm_doctor_fix_copy(doctor, true)) {
             return;
         }
         if (obstacle && strcmp(obstacle, "allow") == 0) {
