@@ -76,7 +76,8 @@ save_rows() {
         [ ! -e "$here/rows-of-$dataset" ] || { lost="$lost $dataset" && continue; }
         left=$(((end - $(date +%s)) / 2))
         [ "$left" -gt 0 ] || left=1 # `timeout 0` has no end
-        { timeout "$left" hivemind store export "$dataset" || touch "$here/failed.new"; } | gzip -1 | head -c "$(room)" >"$new"
+        touch "$here/failed.new" || fail "not saved: $dataset: $here takes no more files"
+        { timeout "$left" hivemind store export "$dataset" && rm "$here/failed.new"; } | gzip -1 | head -c "$(room)" >"$new"
         if [ ! -e "$here/failed.new" ] && gzip -t "$new" 2>/dev/null; then
             keep_larger "$here/store/$dataset.gz" "$new"
             mv "$new" "$here/store/$dataset.gz"
@@ -123,6 +124,7 @@ copy() {
     case $COPY_TO in *[!A-Za-z0-9@:._/-]*) fail "COPY_TO=$COPY_TO: a path of letters, digits and ._- only" ;; esac
     name=hivemind-$(about "$here/control.backup" | tac | xargs | tr ' ' -)
     seen=:
+    case $COPY_TO in *:*) move=mv ;; *) move='mv -T' ;; esac # root follows no link there; the mv of a server may lack the option
     if grep -qsxF "$COPY_TO" "$here/copied"; then
         seen="if [ ! -d $name ]; then echo 'the last copy is gone: is the place mounted? If somebody removed it: mkdir $name' >&2; exit 1; fi"
     fi
@@ -131,8 +133,8 @@ copy() {
     if ! why=$({ { tar -c --hard-dereference -C "$here" . || touch "$here/failed.new"; } |
         there "$seen; umask 077; rm -rf $name.new; mkdir $name.new && tar -x -o -C $name.new || { rm -rf $name.new; exit 1; }"; } 2>&1) ||
         [ -e "$here/failed.new" ] ||
-        ! why=$(there "[ ! -e $name ] || tail -n 1 $name/id | grep -qxFf - $name.new/id || mv $name before-$(date +%s)-$name
-            rm -rf $name.old; if [ -e $name ]; then mv $name $name.old; fi; mv $name.new $name && rm -rf $name.old" 2>&1); then
+        ! why=$(there "[ ! -e $name ] || tail -n 1 $name/id | grep -qxFf - $name.new/id || $move $name before-$(date +%s)-$name || exit
+            rm -rf $name.old; if [ -e $name ]; then $move $name $name.old || exit; fi; $move $name.new $name && rm -rf $name.old" 2>&1); then
         case $why in *"Host key"* | *"Permission denied ("*) why="$why; \`ssh ${COPY_TO%%:*}\` as root has to work without a question" ;; esac
         fail "the backup is not copied to $COPY_TO: ${why:-that takes too long}"
     fi

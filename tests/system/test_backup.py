@@ -10,6 +10,7 @@ import shutil
 import signal
 import stat
 import subprocess
+import time
 
 import dnsquery
 from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, main, until
@@ -537,6 +538,11 @@ def test_what_is_around_the_daily_backup():
         kept, *others = files("nas")
         assert len(others) == 2 and gzip.open(here / "nas" / kept / "store/blog.gz").read() == b"of yesterday\n", \
             "a machine that was set back to an image replaces the newer copy"
+        (here / "shared/elsewhere").mkdir(parents=True)
+        (here / "shared/hivemind-n1-b2").mkdir()
+        for second in range(int(time.time()), int(time.time()) + 60):
+            (here / f"shared/before-{second}-hivemind-n1-b2").symlink_to("elsewhere")
+        assert "is not copied" in save(f"{here}/shared", "b2") and not files("shared/elsewhere"), "root has followed a link"
         (here / "nas").rename(here / "disk")
         assert "is not copied" in save(far, "b2") and not (here / "nas").exists()
         (here / "nas").mkdir()

@@ -420,6 +420,7 @@ def test_interrupted_role():
         one.run("umask 077; hivemind init; hivemind role add vip")
         assert "vip" in one.run("hivemind role list").stdout, "the node's user cannot read what root has written"
         roles, rights = "/etc/hivemind/conf.d/roles.yaml", "/etc/systemd/system/hivemind.service.d/vip.conf"
+        one.run("ln -s gone /etc/hivemind/conf.d/a.yaml; ! hivemind role add names && rm /etc/hivemind/conf.d/a.yaml && grep vip /etc/hivemind/conf.d/roles.yaml")
         done = one.run("trap '' XFSZ; ulimit -f 0; hivemind role add names", check=False)
         assert done.returncode == 1 and f"nothing was changed: {roles} cannot be written" in done.stderr, done
         assert "[vip]" in one.read(roles)
