@@ -119,6 +119,10 @@ bool hm_setup_is_revoked(void);
 bool hm_setup_find_node_key(const struct hm_name *name, unsigned roles, struct hm_key *out);
 /* The same for a data directory. */
 bool hm_setup_read_node_key(const char *directory, struct hm_key *out);
+/* Gives the data directory of the node `name` to its user, and writes a file into it. Follows no
+ * link that this user may put in its place. Errors have a sentence in `error`. */
+enum hm_status hm_setup_write_data_file(const char *name, const char *file, struct hm_bytes content,
+                                        struct hm_buf *error);
 
 /* Removes this machine from its cluster: its nodes leave and stop, and their files are renamed to
  * *.old. Needs root. Returns the exit code, after printing the reason of a failure; it can be

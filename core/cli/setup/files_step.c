@@ -192,19 +192,6 @@ int hm_setup_step_key(struct hm_setup_steps *steps)
 
 /* ---- configuration ---- */
 
-static enum hm_status mark_founder(struct hm_setup_steps *steps, struct hm_buf *error)
-{
-    const struct hm_file_owner owner = {steps->uid, steps->gid, 0600};
-    HM_LOCAL(hm_buf, path);
-    hm_buf_printf(&path, "/var/lib/hivemind/%s", steps->plan->name.text);
-    enum hm_status status = hm_disk_give(hm_buf_text(&path), steps->uid, steps->gid, error);
-    if (status == HM_OK) {
-        hm_buf_append_text(&path, "/" HM_NODE_FOUNDER_FILE);
-        status = hm_file_write(hm_buf_text(&path), (struct hm_bytes){0}, &owner, true, error);
-    }
-    return status;
-}
-
 /* Writes the file of `hivemind role`, unless a person has put something else into it. */
 static int put_more_roles(struct hm_setup_steps *steps, const struct hm_buf *text)
 {
@@ -236,7 +223,10 @@ int hm_setup_step_configuration(struct hm_setup_steps *steps)
         return EXIT_OK;
     }
     if (hm_setup_founds(steps->plan)) {
-        int code = complain_of(mark_founder(steps, &error), &error);
+        int code =
+            complain_of(hm_setup_write_data_file(steps->plan->name.text, HM_NODE_FOUNDER_FILE,
+                                                 (struct hm_bytes){0}, &error),
+                        &error);
         if (code != EXIT_OK) {
             return code;
         }

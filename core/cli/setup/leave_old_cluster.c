@@ -187,16 +187,8 @@ int hm_setup_put_aside(const char *directory)
 /* Writes a file into the data directory that the node `name` will have. False after a complaint. */
 static bool hand_over(const char *name, const char *file, const struct hm_buf *content)
 {
-    struct hm_file_owner owner = {.mode = 0600};
     struct hm_buf error = {0};
-    char path[PATH_MAX];
-    int size = snprintf(path, sizeof path, DATA "/%s", name);
-    enum hm_status status = hm_process_find_user(HM_SETUP_USER, &owner.uid, &owner.gid, &error);
-    status = status == HM_OK ? hm_disk_give(path, owner.uid, owner.gid, &error) : status;
-    snprintf(path + size, sizeof path - (size_t)size, "/%s", file);
-    return hm_went_well(
-        status == HM_OK ? hm_file_write(path, hm_buf_view(content), &owner, true, &error) : status,
-        &error);
+    return hm_went_well(hm_setup_write_data_file(name, file, hm_buf_view(content), &error), &error);
 }
 
 int hm_setup_move_out(const char *new_name)

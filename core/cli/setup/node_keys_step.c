@@ -70,6 +70,23 @@ static enum hm_status write_file(const struct data *data, struct hm_disk_op op,
     return status;
 }
 
+enum hm_status hm_setup_write_data_file(const char *name, const char *file, struct hm_bytes content,
+                                        struct hm_buf *error)
+{
+    HM_LOCAL(hm_buf, path);
+    HM_LOCAL(data, data);
+    uid_t uid;
+    gid_t gid;
+    struct hm_disk_op op = {.bytes = content};
+    snprintf(op.file, sizeof op.file, "%s", file);
+    hm_buf_printf(&path, "/var/lib/hivemind/%s", name);
+    enum hm_status status = hm_process_find_user(HM_SETUP_USER, &uid, &gid, error);
+    status = status == HM_OK ? hm_disk_give(hm_buf_text(&path), uid, gid, error) : status;
+    status = status == HM_OK ? open_data(hm_buf_text(&path), &data, error) : status;
+    return status == HM_OK || (status == HM_NOT_FOUND && data.name) ? write_file(&data, op, error)
+                                                                    : status;
+}
+
 /* Opens the directory. A node without a key gets `seed`, or with NULL a random one. */
 static enum hm_status find_key(const char *name, const struct hm_key *seed, struct data *data,
                                struct hm_buf *error)
