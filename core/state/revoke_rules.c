@@ -357,23 +357,19 @@ static void take_back(struct hm_state *state, const struct hm_name *word, struct
                       struct hm_buf *text, struct hm_outcome *out)
 {
     struct hm_id id;
-    HM_LOCAL(machine, others);
-    find_machine(state, word, false, &others);
-    /* A machine with nginx alone has one key, and that is meant. */
-    bool is_clear =
-        (machine->count == 1 && others.count == 0) || hm_id_parse(word->text, word->size, &id);
+    bool is_by_id = hm_id_parse(word->text, word->size, &id);
     uint64_t last_ms = 0;
     HM_EACH(machine->keys, machine->count, key) {
         last_ms = hm_max(last_ms, key->permit.away_ms);
     }
     HM_EACH(machine->keys, machine->count, key) {
-        if (!is_clear && !hm_name_equal_nocase(&key->permit.name, word) &&
+        if (!is_by_id && !hm_name_equal_nocase(&key->permit.name, word) &&
             !is_vouched_for(state, machine, word, &key->permit)) {
-            hm_buf_printf(text,
-                          "%s at %s stays out, as this machine has not let it in; if it is yours: "
-                          "`hivemind revoke --undo %s`\n",
-                          key->permit.name.text, HM_IP_TEXT(&key->permit.addr),
-                          HM_ID_TEXT(&key->id));
+            hm_buf_printf(
+                text,
+                "%s at %s stays out, as no node of this name has let it in; if it is yours: "
+                "`hivemind revoke --undo %s`\n",
+                key->permit.name.text, HM_IP_TEXT(&key->permit.addr), HM_ID_TEXT(&key->id));
         } else if (key->permit.away_ms == last_ms) {
             key->permit.revoked = false;
             hm_permits_put(state, "key", &key->id, &key->permit, out);
