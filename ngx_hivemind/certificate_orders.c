@@ -442,9 +442,8 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
     }
     if (!mkdtemp(order->directory) ||
         (order->opened = open(order->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
-        (void)write_order(https, "%llu %u %s: cannot make a directory in /dev/shm: %s",
-                          (unsigned long long)next_try(order, order->count), order->count,
-                          hm_module_name(https->ctx)->text, strerror(errno));
+        hm_module_log(https->ctx, HM_LOG_WARN, "no order", "site=%s reason=\"/dev/shm: %s\"",
+                      order->site, strerror(errno));
         order->directory[0] = 0;
         return;
     }
