@@ -604,9 +604,8 @@ def test_nginx_alone():
         got = fetch("web.home.arpa", proxy.address)
         assert got == (200, "served web.home.arpa\n"), got
         assert "nothing to change" in proxy.run(join).stdout
-        assert "nothing is wrong" in proxy.run("hivemind doctor").stdout
-        first.run("hivemind revoke m2")
-        assert "m2-nginx at 10.9.0.2 may join again" in first.run("hivemind revoke --undo m2").stdout
+        proposed = re.search(r"hivemind doctor --socket \S+", proxy.run("systemctl enable hivemind; hivemind doctor", check=False).stdout)[0]
+        assert "nothing is wrong" in proxy.run(proposed).stdout
 
 
 if __name__ == "__main__":

@@ -183,6 +183,12 @@ void hm_check_joined(struct hm_doctor *doctor)
     bool is_copy = is_fact(doctor, "joining.obstacle", "copy");
     bool is_other = is_fact(doctor, "joining.obstacle", "cluster");
     bool is_named = is_fact(doctor, "joining.obstacle", "name");
+    if (is_copy && !*doctor->file) { /* the node of nginx */
+        hm_doctor_find(doctor, "%s", doctor->verdict);
+        hm_doctor_fix(doctor, "# on the copy: stop nginx, rename /var/lib/nginx/hivemind, then "
+                              "`hivemind join --role nginx --name NAME -`");
+        return;
+    }
     if (!doctor->has_settings || !(is_copy || is_other || is_named)) {
         tell_unanswered(doctor);
         return;

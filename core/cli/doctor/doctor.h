@@ -11,9 +11,6 @@
 #include <limits.h>
 
 #define HM_DOCTOR_FILE "/etc/hivemind/hivemind.yaml"
-/* For a machine without a node. */
-#define HM_DOCTOR_SET_UP \
-    "hivemind init  # or, if it is to join others: `hivemind join -`, with a token of theirs"
 
 struct hm_doctor;
 
@@ -158,6 +155,8 @@ void hm_doctor_fix_restart(struct hm_doctor *doctor);
 /* Restarts the node, with a command in between while it is stopped; NULL: none. */
 void hm_doctor_fix_anew(struct hm_doctor *doctor, const char *between);
 void hm_doctor_fix_reload(struct hm_doctor *doctor);
+/* For a machine without a configuration, which may have nginx alone. */
+void hm_doctor_fix_no_node(struct hm_doctor *doctor);
 /* For the copy of a machine that `init` or `join` has set up with nginx: both of its nodes have to
  * become others. False: it is no such machine, and nothing was proposed. Where nginx alone is
  * refused, this may be the original, and the command is a comment. */

@@ -42,7 +42,7 @@ static void tell_error(struct hm_doctor *doctor, const char *line)
     } else if (placed) {
         hm_doctor_fix(doctor, "${EDITOR:-vi} +%u %s", at.line, file);
     } else if (access(doctor->file, F_OK) != 0) {
-        hm_doctor_fix(doctor, HM_DOCTOR_SET_UP);
+        hm_doctor_fix_no_node(doctor);
     } else if (access(doctor->file, R_OK) != 0) {
         hm_doctor_fix(doctor, "chmod 0644 %s", doctor->file);
     } else {

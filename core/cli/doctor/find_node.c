@@ -170,16 +170,6 @@ static bool find_only_file(char out[PATH_MAX])
     return only;
 }
 
-/* Connects to the node of nginx, on a machine where no daemon has ever had data. */
-static bool connect_nginx_alone(struct hm_doctor *doctor)
-{
-    glob_t data = {0};
-    bool has_data = glob("/var/lib/hivemind/*/identity", 0, NULL, &data) == 0;
-    globfree(&data);
-    doctor->answers = !has_data && hm_control_find_nginx(&doctor->client);
-    return doctor->answers;
-}
-
 static bool choose_node(struct hm_doctor *doctor, const char *file)
 {
     const char *socket =
@@ -200,7 +190,7 @@ static bool choose_node(struct hm_doctor *doctor, const char *file)
         (void)find_file_of(doctor->pid, doctor->file);
     } else if (several.size) {
         hm_complain("several nodes run here; name one:%s", hm_buf_text(&several));
-    } else if (!find_only_file(doctor->file) && !connect_nginx_alone(doctor)) {
+    } else if (!find_only_file(doctor->file)) {
         struct hm_unit unit; /* enabled: its file was lost */
         hm_unit_look("hivemind.service", &unit);
         snprintf(doctor->file, sizeof doctor->file, "%s", unit.enabled ? HM_DOCTOR_FILE : "");

@@ -102,6 +102,23 @@ static int find_master(void)
     return pid > 0 && access(path, F_OK) == 0 ? pid : 0;
 }
 
+void hm_doctor_fix_no_node(struct hm_doctor *doctor)
+{
+    HM_AUTO(hm_doctor_fini) struct hm_doctor nginx = {.options = doctor->options};
+    nginx.answers = hm_control_find_nginx(&nginx.client);
+    hm_doctor_ask_status(&nginx);
+    const char *name = hm_doctor_fact(&nginx, "name");
+    if (name) {
+        hm_doctor_fix(doctor,
+                      "# if this machine is to have nginx alone, nothing is missing: hivemind "
+                      "doctor --socket /run/hivemind/%s.sock",
+                      name);
+    }
+    hm_doctor_fix(
+        doctor,
+        "hivemind init  # or, if it is to join others: `hivemind join -`, with a token of theirs");
+}
+
 bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool is_nginx_alone)
 {
     bool has_two_nodes = strcmp(doctor->file, HM_SETUP_FILE) == 0 && hm_control_find_nginx(NULL);
@@ -111,7 +128,9 @@ bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool is_nginx_alone)
                       "# On the copy, which may be the other machine, with a token of `hivemind "
                       "token create --like %s`. What was announced goes along:",
                       name);
-        hm_doctor_fix(doctor, "%shivemind join --move --name %.50s-2 -", is_nginx_alone ? "# " : "",
+        hm_doctor_fix(doctor,
+                      is_nginx_alone ? "# hivemind join --move --name %.50s-2 -"
+                                     : "hivemind join --move --name %.50s-2 -",
                       name);
     }
     return has_two_nodes;

@@ -54,7 +54,7 @@ void hm_check_running(struct hm_doctor *doctor)
             return; /* a machine may have that node alone */
         }
         hm_doctor_find(doctor, "no node is set up on this machine: " HM_DOCTOR_FILE " is missing");
-        hm_doctor_fix(doctor, HM_DOCTOR_SET_UP);
+        hm_doctor_fix_no_node(doctor);
     } else if (!doctor->pid && is_masked(doctor)) {
         hm_doctor_find(doctor, "the node does not run: %s is masked, so nothing can start it",
                        doctor->unit);
