@@ -167,8 +167,9 @@ def test_a_row_is_on_all():
         for node in both:
             until("it is healthy", node.is_healthy)
             run(a, "add", "far0", node.name)
-        for name in "s1", "s4":
-            until("others have all", lambda name=name: a.ask("store remove", "far0", name).returncode == 0)
+        for name in "s1", "s4":  # s1 may have removed s4 when it went on, as it had the request, and all rows
+            until("others have all", lambda name=name: a.ask("store remove", "far0", name).returncode == 0 or
+                  name not in (replica["node"] for replica in a.json("store status", "far0")[0]["replicas"]))
         until("both know that", lambda: all(str(node.json("store status", "far0")).count("ready'") == 2 for node in both))
         with ThreadPoolExecutor(2) as pool:
             left = list(pool.map(lambda node: node.ask("leave"), both))
