@@ -192,20 +192,20 @@ static int find_roles(struct hm_given *given, const char *name, struct hm_token_
     if (wish->nginx) {
         wish->roles[wish->role_count++].name = hm_name_of("nginx");
     }
-    HM_LOCAL(hm_buf, roles);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    HM_LOCAL(hm_buf, roles); /* they are shown, since an nginx that is down is not found */
     HM_EACH(wish->roles, wish->role_count, role) {
         hm_buf_printf(&roles, "%s%s", roles.size ? "," : "", role->name.text);
     }
-    if (code == EXIT_OK) { /* an nginx that is down is not found */
-        hm_complain("like %s means --roles %s", name, hm_buf_text(&roles));
-    }
-    if (code == EXIT_OK && !hm_addr_is_none(&wish->other)) { /* anybody can take a free name */
+    hm_complain("like %s means --roles %s", name, hm_buf_text(&roles));
+    if (!hm_addr_is_none(&wish->other)) { /* anybody can take a free name */
         hm_complain("%s was at %s, and with another key before at %s; if the last one was not "
-                    "yours, take nothing "
-                    "from here, and name the roles by --roles",
+                    "yours, take nothing from here, and name the roles by --roles",
                     name, HM_IP_TEXT(&wish->addr), HM_IP_TEXT(&wish->other));
     }
-    return code;
+    return EXIT_OK;
 }
 
 /* Appends the command that announces a service, for a root shell, although another host wrote the

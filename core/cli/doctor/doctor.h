@@ -158,9 +158,9 @@ void hm_doctor_fix_reload(struct hm_doctor *doctor);
 /* For a machine without a configuration, which may have nginx alone. */
 void hm_doctor_fix_no_node(struct hm_doctor *doctor);
 /* For the copy of a machine that `init` or `join` has set up with nginx: both of its nodes have to
- * become others. False: it is no such machine, and nothing was proposed. Where nginx alone is
- * refused, this may be the original, and the command is a comment. */
-bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool is_nginx_alone);
+ * become others. False: it is no such machine, and nothing was proposed. With `may_be_original`, as
+ * when only nginx is refused, the command is printed as a comment. */
+bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool may_be_original);
 /* Adds commands that open a port in this machine's firewall, for incoming or outgoing packets.
  * False: the firewall drops nothing, or this user cannot read its rules, which is noted. */
 bool hm_doctor_fix_firewall(struct hm_doctor *doctor, const char *protocol, uint16_t port,

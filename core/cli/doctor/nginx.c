@@ -119,7 +119,7 @@ void hm_doctor_fix_no_node(struct hm_doctor *doctor)
         "hivemind init  # or, if it is to join others: `hivemind join -`, with a token of theirs");
 }
 
-bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool is_nginx_alone)
+bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool may_be_original)
 {
     bool has_two_nodes = strcmp(doctor->file, HM_SETUP_FILE) == 0 && hm_control_find_nginx(NULL);
     if (has_two_nodes) {
@@ -129,8 +129,8 @@ bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool is_nginx_alone)
                       "token create --like %s`. What was announced goes along:",
                       name);
         hm_doctor_fix(doctor,
-                      is_nginx_alone ? "# hivemind join --move --name %.50s-2 -"
-                                     : "hivemind join --move --name %.50s-2 -",
+                      may_be_original ? "# hivemind join --move --name %.50s-2 -"
+                                      : "hivemind join --move --name %.50s-2 -",
                       name);
     }
     return has_two_nodes;

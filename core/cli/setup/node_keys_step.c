@@ -83,8 +83,8 @@ enum hm_status hm_setup_write_data_file(const char *name, const char *file, stru
     enum hm_status status = hm_process_find_user(HM_SETUP_USER, &uid, &gid, error);
     status = status == HM_OK ? hm_disk_give(hm_buf_text(&path), uid, gid, error) : status;
     status = status == HM_OK ? open_data(hm_buf_text(&path), &data, error) : status;
-    return status == HM_OK || (status == HM_NOT_FOUND && data.name) ? write_file(&data, op, error)
-                                                                    : status;
+    bool lacks_key = status == HM_NOT_FOUND && data.name; /* the directory is open all the same */
+    return status == HM_OK || lacks_key ? write_file(&data, op, error) : status;
 }
 
 /* Opens the directory. A node without a key gets `seed`, or with NULL a random one. */

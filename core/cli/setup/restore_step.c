@@ -43,12 +43,12 @@ static int restore(struct hm_setup_steps *steps, const char *directory)
     if (code == EXIT_OK) {
         code = hm_restore_into(&target, plan->asked->backup, NULL);
     }
-    char *replace = strstr(plan->asked->again, " --replace");
-    if (code == EXIT_OK && replace) { /* the command that goes on must not restore again */
-        const char *behind = replace + strlen(" --replace");
-        memmove(replace, behind, strlen(behind) + 1);
-    }
     if (code == EXIT_OK) {
+        char *replace = strstr(plan->asked->again, " --replace");
+        if (replace) { /* the command that goes on must not restore again */
+            const char *behind = replace + strlen(" --replace");
+            memmove(replace, behind, strlen(behind) + 1);
+        }
         hm_setup_say(steps, "restored the cluster into %s, as of event %llu", directory,
                      (unsigned long long)hm_state_view(plan->asked->backup->state)->index);
     }

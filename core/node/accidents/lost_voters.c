@@ -57,7 +57,7 @@ size_t hm_lost_voters_left_behind(const struct hm_node *node,
     uint64_t newest;
     uint64_t recovered_ms = 0; /* the recovery removed them in the same entry of the log */
     size_t count = 0;
-    bool is_first = false; /* a recovery that removes nobody leaves the list as it is */
+    bool begins_list = false; /* a recovery that removes nobody leaves the list as it is */
     HM_LOCAL(hm_arena, arena);
     hm_state_events_held(node->control.state, &oldest, &newest);
     for (uint64_t i = oldest; i <= newest; i++) {
@@ -66,13 +66,13 @@ size_t hm_lost_voters_left_behind(const struct hm_node *node,
         const struct hm_member *member = member_gone(event, &arena, &body);
         if (body.kind == HM_MSG_epoch_raised) {
             recovered_ms = event->time_ms;
-            is_first = true;
+            begins_list = true;
         } else if (member && event->time_ms == recovered_ms &&
-                   (is_first || count < HM_RAFT_VOTERS_MAX) &&
+                   (begins_list || count < HM_RAFT_VOTERS_MAX) &&
                    hm_member_has_role(member, "control") &&
                    !hm_addr_equal(&member->addr, &node->config.addr)) {
-            count = is_first ? 0 : count;
-            is_first = false;
+            count = begins_list ? 0 : count;
+            begins_list = false;
             out[count++] = (struct hm_left_behind){member->name, member->addr};
         }
     }

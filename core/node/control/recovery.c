@@ -42,8 +42,7 @@ struct hm_recovery {
     struct hm_generation_claim claim;
     struct hm_generation_claim stray; /* of a member that has not followed the restore */
     hm_ms claim_log_at;               /* the next claim is logged no earlier */
-    /* At the first start after a restore: the control nodes of before, which the backup may lack.
-     */
+    /* The control nodes from before a restore, which the backup may lack; until the next start. */
     struct hm_addr former[HM_NODE_KNOWN_MAX];
     size_t former_count;
 };

@@ -50,7 +50,7 @@ struct hm_node_call {
     struct hm_call call;
     struct hm_whom whom;
     hm_ms latest;     /* the deadline rises up to here while the peer is slow; 0: it does not */
-    uint32_t refused; /* tries of a submit that were answered with HM_BUSY */
+    uint32_t refused; /* tries of a submit that got HM_BUSY, or a new number after their refusal */
 };
 
 static inline const struct hm_whom *hm_call_whom(const struct hm_call *call)
