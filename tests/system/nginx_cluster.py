@@ -284,6 +284,8 @@ def test_leaves(nginx, cluster, ports):
 
 def test_goes_on_without(nginx, cluster, ports):
     """A reload that finds no `hivemind { }` and not even the module: nginx leaves the cluster."""
+    follows(nginx, cluster, ports[1])  # a node that is still joining cannot leave
+    follows(nginx, cluster, ports[0])
     before = len(cluster.log())
     nginx.write("pid %(dir)s/pid; error_log %(dir)s/error.log notice; events { }\n"
                 "http { access_log off; server { listen 127.0.0.1:%(http)d; } }")
