@@ -3,6 +3,7 @@
 #include "core/cli/cli.h"
 #include "core/cli/setup.h"
 #include "core/cli/setup/choose_settings.h"
+#include "core/cli/setup/node_and_nginx_config.h"
 #include "core/io/enroll.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/key_file.h"
@@ -130,7 +131,19 @@ enum standing {
     ANOTHERS /* the key belongs to another cluster */
 };
 
-static enum standing look_here(const struct hm_token *token, const struct hm_name *name)
+/* Has this machine nginx alone, and another name than `name`? */
+static bool is_nginx_renamed(const struct hm_name *name)
+{
+    HM_LOCAL(hm_buf, text);
+    HM_LOCAL(hm_buf, line);
+    hm_buf_printf(&line, " name %s;",
+                  hm_setup_name_nginx(&(struct hm_setup_plan){.name = *name}).text);
+    return access(HM_SETUP_FILE, F_OK) != 0 && hm_text_read(HM_SETUP_NGINX_NODE, &text) &&
+           !strcasestr(hm_buf_text(&text), hm_buf_text(&line));
+}
+
+/* Without `moves` an nginx alone takes another name in place, and keeps its key. */
+static enum standing look_here(const struct hm_token *token, const struct hm_name *name, bool moves)
 {
     struct hm_key key;
     HM_LOCAL(hm_buf, error);
@@ -144,8 +157,9 @@ static enum standing look_here(const struct hm_token *token, const struct hm_nam
                    : access(HM_SETUP_FILE, F_OK) == 0 && !hm_setup_is_outside() ? JOINED
                                                                                 : HALF;
     }
-    if ((standing == JOINED || standing == HALF) && name->size && hm_setup_is_member(&who) &&
-        strcasecmp(hm_buf_text(&who), name->text) != 0) {
+    if ((standing == JOINED || standing == HALF) && name->size &&
+        (hm_setup_is_member(&who) ? strcasecmp(hm_buf_text(&who), name->text) != 0
+                                  : moves && is_nginx_renamed(name))) {
         standing = RENAMED;
     }
     return standing != ANOTHERS && hm_setup_is_revoked() ? REVOKED : standing;
@@ -421,9 +435,10 @@ static int run_join(struct hm_given *given)
     } else if (!given->words[0]) {
         code = go_on();
     } else if (read_token(own, &token, &addresses)) {
-        enum standing standing = look_here(&token, &own->name);
+        bool may_move = hm_given_option(given, KEY_MOVE);
+        enum standing standing = look_here(&token, &own->name, may_move);
         bool other = standing == ANOTHERS || standing == RENAMED || standing == REVOKED;
-        bool moves = other && hm_given_option(given, KEY_MOVE);
+        bool moves = other && may_move;
         if (other && !moves) {
             complain_of_another(standing, &own->name);
         } else if (standing == JOINED && has_made(addresses)) {

@@ -606,6 +606,13 @@ def test_nginx_alone():
         assert "nothing to change" in proxy.run(join).stdout
         proposed = re.search(r"hivemind doctor --socket \S+", proxy.run("systemctl enable hivemind; hivemind doctor", check=False).stdout)[0]
         assert "nothing is wrong" in proxy.run(proposed).stdout
+        key = "/var/lib/nginx/hivemind/node/node.key"
+        before, move = proxy.read(key), f"hivemind join --move --role nginx --name edge {first.run('hivemind token create').stdout}"
+        proxy.run(move)
+        assert proxy.read(key) != before
+        assert "nothing to change" in proxy.run(move).stdout
+        assert [m["name"] for m in read(first, "members --all")["members"] if m["name"][:2] != "m1"] == ["edge-nginx"]
+        assert fetch("web.home.arpa", proxy.address)[0] == 200
 
 
 if __name__ == "__main__":
