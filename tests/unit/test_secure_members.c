@@ -537,6 +537,23 @@ TEST(test_the_log_decides_who_gets_a_secret)
     finish(&cluster);
 }
 
+/* Whoever may use the control socket would get it in the name of that node. */
+TEST(test_no_command_gets_a_secret)
+{
+    struct cluster cluster;
+    struct hm_message reply;
+    HM_LOCAL(hm_arena, arena);
+    begin(&cluster);
+    tell(&cluster, 0,
+         &HM_MSG(role_ask, .call = 1, .role = hm_name_of("dns"), .node = id_of(&cluster, OTHER_DNS),
+                 .number = HM_ROLE_ASK_DNS_SECRET));
+    run_for(&cluster, 100);
+    assert_int_equal(
+        hm_message_decode_only(hm_buf_view(&cluster.reply), HM_MSG_answer, &arena, &reply), HM_OK);
+    assert_int_equal(reply.answer.status, HM_DENIED);
+    finish(&cluster);
+}
+
 static size_t commands;
 
 static void run_command(struct hm_module_ctx *ctx, const struct hm_question *question)

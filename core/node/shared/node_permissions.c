@@ -275,8 +275,14 @@ enum hm_status hm_permissions_secret(struct hm_node *node, const struct hm_id *f
                                      const struct hm_message *message)
 {
     struct hm_role_ask ask;
-    if (!hm_trust_is_secure(node) || hm_id_is_none(from) || !hm_role_ask_unwrap(message, &ask) ||
-        !hm_role_ask_is_for_secret(&ask)) {
+    if (!hm_role_ask_unwrap(message, &ask) || !hm_role_ask_is_for_secret(&ask)) {
+        return HM_OK;
+    }
+    /* No command asks for it, and this node would pass the question on in its own name. */
+    if (hm_id_is_none(from)) {
+        return deny(node, from, message->kind);
+    }
+    if (!hm_trust_is_secure(node)) {
         return HM_OK;
     }
     const struct hm_member *asker = hm_members_find(&node->view->members, from);

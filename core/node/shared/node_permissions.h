@@ -22,7 +22,8 @@ HM_MUST_USE bool hm_permissions_command(const struct hm_node *node, const struct
                                         const char *role, struct hm_buf *why);
 HM_MUST_USE enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *from,
                                                const struct hm_join *join);
-/* HM_DENIED: the message asks for the secret of a role, and no control node vouches for that. */
+/* HM_DENIED: the message asks for the secret of a role, and comes from the control socket, or in a
+ * secure cluster no control node vouches for it. */
 HM_MUST_USE enum hm_status hm_permissions_secret(struct hm_node *node, const struct hm_id *from,
                                                  const struct hm_message *message);
 
