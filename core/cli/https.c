@@ -98,7 +98,7 @@ static int run_export(struct hm_cli *cli)
 static int run_account(struct hm_cli *cli)
 {
     static const char script[] =
-        "[ \"$ACCOUNT\" ] || exit 0; ended=\n"
+        "set -f; [ \"$ACCOUNT\" ] || exit 0; ended=\n"
         "urls=$(echo \"$ACCOUNT\" | sed -n 1p)\n"
         "[ \"$urls\" ] || { echo 'an authority: first name it by `hivemind https on`'; exit 1; }\n"
         "umask 077; dir=$(mktemp -d /dev/shm/hivemind-acme-XXXXXX) && cd \"$dir\" || exit 1\n"

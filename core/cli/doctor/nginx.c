@@ -220,14 +220,15 @@ void hm_check_nginx_loaded(struct hm_doctor *doctor)
 /* Asks all nginx at once for some of the sites, as their visitors do. */
 static void try_certificates(struct hm_doctor *doctor, const json_t *sites)
 {
-    /* Prints what is wrong: the host, its address, the site, and until when its certificate is. */
-    static const char script[] = "for at in $0; do for site; do\n"
-                                 "end=$(timeout 10 openssl s_client -connect ${at#*=} -servername "
-                                 "\"${site%% *}\" </dev/null "
-                                 "2>/dev/null | openssl x509 -noout -enddate 2>/dev/null)\n"
-                                 "[ \"${end#*=}\" = \"${site#* }\" ] ||\n"
-                                 "echo \"${at%%=*} ${at#*=} ${site%% *} ${end#*=}\"\n"
-                                 "[ \"$end\" ] || break; done & done; wait";
+    /* Prints what is wrong: the host, its address, the site, and until when its certificate is.
+     * Root runs this with names that the node's user has told: none may become an option. */
+    static const char script[] =
+        "set -f; for at in $0; do for site; do\n"
+        "end=$(timeout 10 openssl s_client -connect \"${at#*=}\" -servername \"${site%% *}\" "
+        "</dev/null 2>/dev/null | openssl x509 -noout -enddate 2>/dev/null)\n"
+        "[ \"${end#*=}\" = \"${site#* }\" ] ||\n"
+        "echo \"${at%%=*} ${at#*=} ${site%% *} ${end#*=}\"\n"
+        "[ \"$end\" ] || break; done & done; wait";
     const struct hm_message query = HM_MSG(services_query, .service = hm_name_of(HM_SITES_SERVICE));
     char path[HM_PROGRAM_PATH_BYTES], wanted[ASKED_MAX][350];
     const char *command[ASKED_MAX + 5] = {"sh", "-c", script};
