@@ -199,7 +199,8 @@ static int find_roles(struct hm_given *given, const char *name, struct hm_token_
     HM_EACH(wish->roles, wish->role_count, role) {
         hm_buf_printf(&roles, "%s%s", roles.size ? "," : "", role->name.text);
     }
-    hm_complain("like %s means --roles %s", name, hm_buf_text(&roles));
+    hm_complain("like %s at %s means --roles %s", name, HM_IP_TEXT(&wish->addr),
+                hm_buf_text(&roles));
     if (!hm_addr_is_none(&wish->other)) { /* anybody can take a free name */
         hm_complain("%s was at %s, and with another key before at %s; if the last one was not "
                     "yours, take nothing from here, and name the roles by --roles",

@@ -253,6 +253,7 @@ def test_like_tells_the_services():
         assert "announce" not in control.ask("token create", "--like", "h2").stderr, "it is known to have nothing"
         successor.ask(*shlex.split(lines[1])[1:])
         until("the successor has the same", lambda: lines[1] in control.ask("token create", "--like", "h2").stderr)
+        assert "like h2 at 127.0.0.1 means --roles host" in control.ask("token create", "--like", "h2").stderr
         assert "announce" not in control.ask("token create", "--like", "c1").stderr, "it has no role host"
         assert "another key" not in done.stderr
         dead.dir.rename(cluster.dir / "former")
