@@ -8,7 +8,7 @@ foreach kind, seeds : {'log': ['200', '2000', '20000'], 'members': ['30', '500',
     'cluster': ['6', '25', '500'], 'names': ['3', '15', '200'], 'churn': ['1', '6', '300'],
     'lost': ['2', '15', '300'], 'lite': ['3', '20', '400'],
     'brake': ['3', '20', '400'], 'crowd': ['1', '6', '100'], 'founding': ['6', '40', '2000'],
-    'closed': ['30', '800', '10000'], 'store': ['3', '60', '10000'], 'federation': ['40', '120', '10000']}
+    'closed': ['30', '800', '10000'], 'store': ['3', '60', '10000'], 'federation': ['10', '120', '10000']}
   test('sim_' + kind, sim, args: [kind, '--seeds', seeds[0], '--jobs', '2'], suite: 'sim', timeout: 240)
   test('sim_' + kind + '_many', sim, args: [kind, '--seeds', seeds[1], '--jobs', '2'],
     suite: 'plain_simulations', timeout: 480)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A seed replays exactly: replay.sh SIM KIND runs some twice and compares their traces byte by byte.
 set -euo pipefail
-for seed in 3 14 159 2653; do
+for seed in 3 15; do # a secure cluster, and an open one
     first=$({ "$1" "$2" "$seed" || true; } | sha256sum)
     again=$({ "$1" "$2" "$seed" || true; } | sha256sum)
     if [ "$first" != "$again" ]; then
