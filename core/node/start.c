@@ -184,6 +184,31 @@ static enum hm_status take_identity(struct hm_node *node, struct hm_bytes conten
     return HM_OK;
 }
 
+/* A node with a journal has lost its key. HM_STALE: it may go on without its control data.
+ * HM_DAMAGED: those may be the only copy, and stay for the day when the key is back. */
+static enum hm_status refuse_without_key(const struct hm_node *node, struct hm_buf *error)
+{
+    const struct hm_trust *trust = node->trust;
+    const struct hm_module *const *keeper =
+        HM_FIND(node->config.modules, node->config.module_count, one, (*one)->machine);
+    bool is_alone =
+        trust->count && !HM_FIND(trust->nodes, trust->count, one,
+                                 one->control && !hm_id_equal(&one->key, &trust->owner));
+    hm_buf_append_text(error, "file " HM_NODE_KEY_FILE " is gone, or has another key");
+    if (is_alone) {
+        hm_buf_append_text(error, ", and no other control node could let this one in");
+    } else if (keeper) {
+        hm_buf_printf(error, ", and role %s may have its only copy here", (*keeper)->name);
+    } else {
+        hm_buf_append_text(error, ": the node joins with a new one, without its control data");
+        return HM_STALE;
+    }
+    hm_buf_append_text(error, ": copy the file from the daily backup, /var/backups/hivemind, for "
+                              "the node's user; without a copy move the directory away, and see "
+                              "`hivemind help restore`");
+    return HM_DAMAGED;
+}
+
 static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file *files,
                                  size_t count, struct hm_buf *error)
 {
@@ -225,21 +250,8 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
     bool was_put_aside = rejoins && !identified;
     enum hm_status status = was_put_aside ? take_identity(node, rejoins->content, error) : HM_OK;
     if (status == HM_OK && (hm_trust_has_lost_key(node) || hm_id_is_none(&node->id))) {
-        const struct hm_trust *trust = node->trust;
-        if (journal && trust->count &&
-            !HM_FIND(trust->nodes, trust->count, one,
-                     one->control && !hm_id_equal(&one->key, &trust->owner))) {
-            hm_buf_printf(error, "file " HM_NODE_KEY_FILE " is gone, or has another key, and no "
-                                 "other control node could let this one in: copy the file from "
-                                 "the daily backup, /var/backups/hivemind, for the node's user; "
-                                 "without a copy move the directory away, and see `hivemind help "
-                                 "restore`");
-            return HM_DAMAGED;
-        }
         if (journal) {
-            hm_buf_printf(error, "file " HM_NODE_KEY_FILE " is gone, or has another key: the node "
-                                 "joins with a new one, without its control data");
-            return HM_STALE;
+            return refuse_without_key(node, error);
         }
         hm_act_log(node, HM_LOG_WARN, "key of the node is gone",
                    "file=" HM_NODE_KEY_FILE " next=\"joins under another id\"");

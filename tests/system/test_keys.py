@@ -278,6 +278,20 @@ def test_secure_after_one_that_was_interrupted():
         assert "with 2 of its 2 members" in done(c1, "control secure", "--now")
 
 
+def test_the_only_copy_of_the_names_outlasts_a_lost_key():
+    with Secure() as cluster:
+        c1, c2 = cluster.found(), cluster.admit("c2", "control, names")
+        until("it is registered", lambda: c1.ask("names register", "printer", "--owner", "alice").returncode == 0)
+        c2.stop()
+        saved = (c2.data / "node.key").rename(c2.data.parent / "saved")
+        c2.start()
+        until("it says so", lambda: c2.logged("node.key is gone"))
+        assert c2.logged("role names may have its only copy here") and c2.wait() != 0
+        saved.rename(c2.data / "node.key")
+        c2.start()
+        until("the name is there", lambda: "alice" in c1.ask("names check", "printer").stdout)
+
+
 def test_key_files():
     with Secure() as cluster:
         c1 = cluster.found()
