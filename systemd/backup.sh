@@ -23,7 +23,8 @@ room() { df --output=avail "$here" | awk -v kept=$reserve 'END { print ($1 > kep
 # What a backup says of itself: the cluster's id, and the node that made it. Both become part of commands, and the node is not root.
 about() { hivemind control backup --check "$1" 2>/dev/null | sed -n "s/^a whole backup of cluster \([0-9a-f]*\).*/\1/p; s/^  made .*, on \([A-Za-z0-9-]*\).*/\1/p"; }
 
-has_names() { hivemind control backup --check "$1" 2>/dev/null | grep -q '^role\.names '; }
+# A log that was begun anew has index 0.
+has_names() { hivemind control backup --check "$1" 2>/dev/null | grep -qE '^role\.names +[0-9]+ +[1-9]'; }
 
 # The backup of an earlier cluster of this machine stays, beside that of the present one.
 save_control() {

@@ -134,7 +134,7 @@ voters=$(voters) # if this machine is one, else empty
 echo "$voters" | grep -qxF "${own:-?}" || voters=
 before=$(added)
 # The roles are not all known if a file before this one cannot be read.
-[ -n "$before" ] || ! grep -qs '^roles: .*[a-z]' "$file" || fail "nothing was changed: $(hivemind check-config 2>&1)"
+[ -n "$before" ] || ! grep -qs '^roles: [^#]*[a-z]' "$file" || fail "nothing was changed: $(hivemind check-config 2>&1)"
 after=$before
 for role; do
     place=$(place "$role")

@@ -432,7 +432,7 @@ def test_a_host_brings_the_cluster_back():
 # Stands for a node: the file of a backup is the cluster's id.
 NODE = """#!/bin/sh
 case "$*" in
-"control backup --check "*) read -r id log <"$4" && printf 'a whole backup of cluster %s\n  made      today, on n1%s\n%s 9\n' "$id" "$ODD" "$log" ;;
+"control backup --check "*) read -r id log <"$4" && printf 'a whole backup of cluster %s\n  made      today, on n1%s\n%s\n' "$id" "$ODD" "$log" ;;
 "control backup "*) echo $CLUSTER $LOG >"$3" ;;
 "role list") [ -e "$GONE" ] || echo "store  n1" ;;
 "store create "*) touch "$GONE"; exit 4 ;;
@@ -495,10 +495,11 @@ def test_what_is_around_the_daily_backup():
         assert gzip.decompress((here / "nas/hivemind-n1-a1/store/before/blog.gz").read_bytes()).startswith(b"row "), \
             "a replica that has lost its disk takes the rows out of the backup, too"
         assert (here / "var/backups/hivemind/store/before/blog.gz").stat().st_mtime > 0, "its week is over before it has begun"
-        save(far, "a1", LOG="role.names")
+        save(far, "a1", LOG="role.names 9 1")
+        save(far, "a1", LOG="role.names 1 0")
         save(far, "a1")
         kept = (here / "nas/hivemind-n1-a1/control-names.backup").read_text()
-        assert kept == "a1 role.names\n", "when the machines with role names are gone, the last backup with the names goes, too"
+        assert kept == "a1 role.names 9 1\n", "when the machines with role names are gone, the last backup with the names goes, too"
         clock = here / "clock"
         clock.write_text("0")
         save(far, "a1", CLOCK=str(clock), ENDLESS=" ".join(f"endless{i}" for i in range(40)))
