@@ -37,8 +37,15 @@ static enum hm_status open_data(const char *name, struct data *data, struct hm_b
     HM_LOCAL(hm_buf, text);
     *data = (struct data){name, hm_disk_open(AT_FDCWD, name, true)};
     snprintf(data->path, sizeof data->path, "/proc/self/fd/%d", data->fd);
-    bool is_read = data->fd >= 0 && hm_text_read_in(data->path, HM_NODE_KEY_FILE, &text);
-    if (!is_read && data->fd >= 0 && errno == ENOENT) {
+    if (data->fd < 0) {
+        hm_buf_printf(error, "%s: %s%s", name, strerror(errno),
+                      errno == ELOOP
+                          ? "; root follows no link here: name the directory itself by `data:`"
+                          : "");
+        return HM_IO;
+    }
+    bool is_read = hm_text_read_in(data->path, HM_NODE_KEY_FILE, &text);
+    if (!is_read && errno == ENOENT) {
         return HM_NOT_FOUND;
     }
     data->had_key = is_read && hm_key_parse(hm_buf_view(&text), &data->seed) == HM_OK;
