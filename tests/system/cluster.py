@@ -36,7 +36,7 @@ def until(what, check, seconds=DEADLINE_S):
             return result
         waited = time.monotonic() - start
         assert waited < seconds, f"not within {seconds} s: {what} (last: {result!r})"
-        time.sleep(min(0.02 + waited / 10, 0.25))
+        time.sleep(0.02 + min(waited / 10, 0.25))
 
 
 PORTS = range(10000, 32768)  # below those that Linux gives to clients (ip_local_port_range)
