@@ -8,6 +8,7 @@
 #include "core/machine/generated_file.h"
 #include "core/wire/role_ask.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -230,7 +231,9 @@ static void write_zone(const char *zone, struct hm_buf *out)
 {
     hm_buf_append_text(out, " ~(^|\\.)\\K");
     for (; *zone; zone++) {
-        hm_buf_printf(out, "%s%c", *zone == '.' ? "\\" : "", *zone);
+        bool is_plain =
+            isalnum((unsigned char)*zone) || strchr(".-_", *zone); /* no syntax of nginx */
+        hm_buf_printf(out, "%s%c", *zone == '.' ? "\\" : "", is_plain ? *zone : '-');
     }
     hm_put_u8(out, '$');
 }

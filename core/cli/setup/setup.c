@@ -85,9 +85,11 @@ static void take_cluster_zones(struct hm_setup_plan *plan)
                         ? json_loads(hm_buf_text(&said.output), 0, NULL)
                         : NULL;
     for (size_t i = 0, count = 0; i < json_array_size(zones) && count < HM_SETUP_ZONES_MAX; i++) {
-        if (json_array_size(json_object_get(json_array_get(zones, i), "named_by"))) {
-            snprintf(plan->zone_names[count], sizeof *plan->zone_names, "%s",
-                     hm_json_text_at(json_array_get(zones, i), "zone"));
+        /* Another machine has chosen the name, and root writes it into nginx's configuration. */
+        const char *zone = hm_json_text_at(json_array_get(zones, i), "zone");
+        if (hm_name_is_domain(hm_bytes_of_text(zone)) &&
+            json_array_size(json_object_get(json_array_get(zones, i), "named_by"))) {
+            snprintf(plan->zone_names[count], sizeof *plan->zone_names, "%s", zone);
             plan->zones[count] = plan->zone_names[count];
             plan->zone_count = ++count;
         }
