@@ -382,7 +382,7 @@ static void handle_request(struct hm_node *node, const struct hm_request *reques
         !hm_incoming_may_command(node, request->token, &request->from, "control")) {
         return;
     }
-    enum hm_status status = hm_permissions_secret(node, &request->from, request->message);
+    enum hm_status status = hm_permissions_role_ask(node, &request->from, request->message);
     status = status == HM_OK ? hm_modules_run_chain(node, request) : status;
     if (status == HM_OK) {
         request_handler *handler = find_row(request->message->kind)->request;

@@ -31,6 +31,15 @@ bool hm_role_ask_is_for_secret(const struct hm_role_ask *ask)
            (hm_name_is(&ask->role, HM_NGINX_ROLE) && ask->number == HM_NGINX_ASK_SECRET);
 }
 
+bool hm_role_ask_is_between_nodes(const struct hm_role_ask *ask)
+{
+    uint32_t of_store =
+        hm_name_is(&ask->role, HM_STORE_ROLE) ? ask->number % HM_STORE_ASK_PASSED : 0;
+    return hm_role_ask_is_for_secret(ask) || hm_name_is(&ask->role, "host") ||
+           (hm_name_is(&ask->role, DNS) && ask->number == HM_ROLE_ASK_PROVE) ||
+           of_store == HM_STORE_ASK_PUSH || of_store == HM_STORE_ASK_PULL;
+}
+
 void hm_role_answer_wrap(enum hm_message_kind asked, const struct hm_answer *answer,
                          struct hm_message *out)
 {

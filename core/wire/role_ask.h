@@ -98,6 +98,10 @@ bool hm_role_ask_unwrap(const struct hm_message *message, struct hm_role_ask *ou
 /* Does it ask for the secret of role dns or nginx? */
 bool hm_role_ask_is_for_secret(const struct hm_role_ask *ask);
 
+/* Is it one that counts by the role of the asking node, and that no command sends? These ask for a
+ * secret, drain another host, prove a name to an authority, or speak as a replica. */
+bool hm_role_ask_is_between_nodes(const struct hm_role_ask *ask);
+
 /* Makes the answer to a request that came as a message of kind `asked`. */
 void hm_role_answer_wrap(enum hm_message_kind asked, const struct hm_answer *answer,
                          struct hm_message *out);

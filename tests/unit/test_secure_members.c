@@ -537,20 +537,30 @@ TEST(test_the_log_decides_who_gets_a_secret)
     finish(&cluster);
 }
 
-/* Whoever may use the control socket would get it in the name of that node. */
-TEST(test_no_command_gets_a_secret)
+/* Whoever may use the control socket would ask in the name of that node. */
+TEST(test_no_command_asks_what_nodes_ask_each_other)
 {
+    static const struct {
+        const char *role;
+        uint16_t number;
+    } questions[] = {
+        {"dns", HM_ROLE_ASK_DNS_SECRET}, {"nginx", HM_NGINX_ASK_SECRET},
+        {"dns", HM_ROLE_ASK_PROVE},      {"host", 2},
+        {"store", HM_STORE_ASK_PUSH},    {"store", HM_STORE_ASK_PULL + HM_STORE_ASK_PASSED}};
     struct cluster cluster;
     struct hm_message reply;
     HM_LOCAL(hm_arena, arena);
     begin(&cluster);
-    tell(&cluster, 0,
-         &HM_MSG(role_ask, .call = 1, .role = hm_name_of("dns"), .node = id_of(&cluster, OTHER_DNS),
-                 .number = HM_ROLE_ASK_DNS_SECRET));
-    run_for(&cluster, 100);
-    assert_int_equal(
-        hm_message_decode_only(hm_buf_view(&cluster.reply), HM_MSG_answer, &arena, &reply), HM_OK);
-    assert_int_equal(reply.answer.status, HM_DENIED);
+    HM_EACH(questions, HM_COUNT(questions), one) {
+        tell(&cluster, 0,
+             &HM_MSG(role_ask, .call = 1, .role = hm_name_of(one->role),
+                     .node = id_of(&cluster, OTHER_DNS), .number = one->number));
+        run_for(&cluster, 100);
+        assert_int_equal(
+            hm_message_decode_only(hm_buf_view(&cluster.reply), HM_MSG_answer, &arena, &reply),
+            HM_OK);
+        assert_int_equal(reply.answer.status, HM_DENIED);
+    }
     finish(&cluster);
 }
 

@@ -271,18 +271,18 @@ enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *fro
 
 /* A consumer that gives a DNS server or an nginx its members can tell it that it has their role. So
  * the question goes by way of a control node, which judges both ends by its log. */
-enum hm_status hm_permissions_secret(struct hm_node *node, const struct hm_id *from,
-                                     const struct hm_message *message)
+enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_id *from,
+                                       const struct hm_message *message)
 {
     struct hm_role_ask ask;
-    if (!hm_role_ask_unwrap(message, &ask) || !hm_role_ask_is_for_secret(&ask)) {
+    if (!hm_role_ask_unwrap(message, &ask) || !hm_role_ask_is_between_nodes(&ask)) {
         return HM_OK;
     }
-    /* No command asks for it, and this node would pass the question on in its own name. */
+    /* This node would pass the question on in its own name. */
     if (hm_id_is_none(from)) {
         return deny(node, from, message->kind);
     }
-    if (!hm_trust_is_secure(node)) {
+    if (!hm_trust_is_secure(node) || !hm_role_ask_is_for_secret(&ask)) {
         return HM_OK;
     }
     const struct hm_member *asker = hm_members_find(&node->view->members, from);

@@ -22,10 +22,10 @@ HM_MUST_USE bool hm_permissions_command(const struct hm_node *node, const struct
                                         const char *role, struct hm_buf *why);
 HM_MUST_USE enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *from,
                                                const struct hm_join *join);
-/* HM_DENIED: the message asks for the secret of a role, and comes from the control socket, or in a
- * secure cluster no control node vouches for it. */
-HM_MUST_USE enum hm_status hm_permissions_secret(struct hm_node *node, const struct hm_id *from,
-                                                 const struct hm_message *message);
+/* HM_DENIED: the control socket asks what only nodes ask each other, or in a secure cluster no
+ * control node vouches for a question for the secret of a role. */
+HM_MUST_USE enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_id *from,
+                                                   const struct hm_message *message);
 
 /* Who may send a message to this node, besides that it comes from a member: dispatch.c has it for
  * each. */
