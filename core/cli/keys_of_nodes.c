@@ -70,15 +70,12 @@ bool hm_role_is_known(const char *word, struct hm_buf *hint)
         HM_APPEND(known.items, known.count) = hm_copy_text(*name);
     }
     HM_EACH(known.items, known.count, name) {
-        if (strcmp(word, hm_role_word(*name)) == 0) {
-            return true;
-        }
         near = hm_conf_nearer(word, near, *name);
     }
     if (near) {
         hm_buf_printf(hint, "; did you mean '%s'?", near);
     }
-    return false;
+    return near && strcmp(word, near) == 0;
 }
 
 /* Refuses a role that is probably misspelt. */
