@@ -203,9 +203,12 @@ static enum hm_status refuse_without_key(const struct hm_node *node, struct hm_b
         hm_buf_append_text(error, ": the node joins with a new one, without its control data");
         return HM_STALE;
     }
-    hm_buf_append_text(error, ": copy the file from the daily backup, /var/backups/hivemind, for "
-                              "the node's user; without a copy move the directory away, and see "
-                              "`hivemind help restore`");
+    hm_buf_printf(
+        error,
+        ": copy the file from the daily backup, /var/backups/hivemind, for the node's user; %s",
+        is_alone ? "without a copy move the directory away, and see `hivemind help restore`"
+                 : "without a copy, or if that does not help, move journal-* and snapshot-* out of "
+                   "the data directory: that loses what no other node with the role has");
     return HM_DAMAGED;
 }
 

@@ -290,6 +290,14 @@ def test_the_only_copy_of_the_names_outlasts_a_lost_key():
         saved.rename(c2.data / "node.key")
         c2.start()
         until("the name is there", lambda: "alice" in c1.ask("names check", "printer").stdout)
+        cluster.admit("c3", "control")
+        until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
+        c2.stop()
+        assert c2.logged("move journal-* and snapshot-* out of the data directory")
+        for path in (c2.data / "node.key", *c2.data.glob("journal-*"), *c2.data.glob("snapshot-*")):
+            path.unlink()
+        allow_what_it_says(c1, c2.start())
+        until("it votes again", lambda: c2.is_healthy() and voters(c1) == ["c1", "c2", "c3"])
 
 
 def test_key_files():
