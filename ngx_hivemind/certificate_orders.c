@@ -13,6 +13,7 @@
 
 #include <openssl/pem.h>
 
+#include <ctype.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <sodium.h>
@@ -446,6 +447,10 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
                       order->site, strerror(errno));
         order->directory[0] = 0;
         return;
+    }
+    /* Any nginx may have written the account, and the shell reads it: PEM has no other signs. */
+    HM_EACH(key.data, key.size, sign) {
+        *sign = isalnum(*sign) || (*sign && strchr("+/=- \n", *sign)) ? *sign : '?';
     }
     hm_buf_reserve(&input, HM_MODULE_INPUT_BYTES_MAX); /* no copy is left */
     hm_buf_printf(&input, "KEY='%.*s'\neval \"$SCRIPT\"\n", HM_TEXT(key));
