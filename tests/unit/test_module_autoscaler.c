@@ -417,6 +417,19 @@ TEST(test_failed_stops)
     fixture_fini(&ctx);
 }
 
+/* Another autoscaler may write any order in the name of this one. */
+TEST(test_only_a_host_is_stopped)
+{
+    struct hm_module_ctx ctx;
+    set_up(&ctx, 3);
+    world.hosts[0].is_drained = true;
+    put_record(&ctx, hm_bytes_of_text("1 1 1 0 62000000000000000000000000000000 --help w0 "));
+    run_for(&ctx, 10, "");
+    put_record(&ctx, hm_bytes_of_text("2 1 1 0 62000000000000000000000000000000 w0 "));
+    run_for(&ctx, 10, "stop 2 w0,");
+    fixture_fini(&ctx);
+}
+
 /* A record that release 0.5 wrote as a text keeps its number, by which people name machines. */
 TEST(test_upgrade)
 {
