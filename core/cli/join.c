@@ -290,7 +290,10 @@ static void take_enrolled(struct join *own)
                                                     : hm_addr_format(addr, own->controls[i]);
     }
     for (size_t i = 0; i < told->zone_count && i < HM_SETUP_ZONES_MAX; i++) {
-        own->zones[own->setup.zone_count++] = told->zones[i];
+        /* A zone such as _msdcs.ZONE has no sites, and `doctor` names DNS servers that lack it. */
+        if (hm_name_is_domain(hm_bytes_of_text(told->zones[i]))) {
+            own->zones[own->setup.zone_count++] = told->zones[i];
+        }
     }
     own->setup.join = own->join;
     own->setup.join_count = told->control_count;

@@ -362,6 +362,8 @@ def test_nginx_comes_later():
         install(first)
         install(second, "nginx")
         first.run("hivemind init --zone corp.test")
+        first.run("sed -i 's/^    - name: corp.test/&\\n    - name: _msdcs.corp.test/' /etc/hivemind/hivemind.yaml; systemctl reload hivemind")
+        until("it has a zone that is no domain name", lambda: "_msdcs" in first.run("hivemind dns zones").stdout)
         second.run("hivemind join --role host " + first.run("hivemind token create").stdout)
         said = second.run("hivemind join").stdout
         assert "install nginx" not in said and "NAME.corp.test" in said, said

@@ -230,7 +230,7 @@ static void write_listen(uint16_t port, const char *tls, struct hm_buf *out)
 static void write_zone(const char *zone, struct hm_buf *out)
 {
     hm_buf_append_text(out, " ~(^|\\.)\\K");
-    for (; *zone; zone++) {
+    for (; *zone && strcmp(zone, ".") != 0; zone++) {
         bool is_plain =
             isalnum((unsigned char)*zone) || strchr(".-_", *zone); /* no syntax of nginx */
         hm_buf_printf(out, "%s%c", *zone == '.' ? "\\" : "", is_plain ? *zone : '-');
