@@ -28,15 +28,14 @@ ENVIRONMENT = {"UBSAN_OPTIONS": "halt_on_error=1", "ASAN_OPTIONS": "intercept_tl
 
 def until(what, check, seconds=DEADLINE_S):
     """Calls `check` until its result is true, and returns that result. `what` names the condition in the
-    failure after `seconds`. The pauses grow with the wait: a command under sanitizers takes 25 ms of a core."""
-    start = time.monotonic()
+    failure after `seconds`."""
+    end = time.monotonic() + seconds
     while True:
         result = check()
         if result:
             return result
-        waited = time.monotonic() - start
-        assert waited < seconds, f"not within {seconds} s: {what} (last: {result!r})"
-        time.sleep(0.02 + min(waited / 10, 0.25))
+        assert time.monotonic() < end, f"not within {seconds} s: {what} (last: {result!r})"
+        time.sleep(0.02)
 
 
 PORTS = range(10000, 32768)  # below those that Linux gives to clients (ip_local_port_range)
