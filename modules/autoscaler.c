@@ -166,7 +166,7 @@ static void carry_out(struct hm_module_ctx *ctx, struct pool *pool)
     const char *path = hm_conf_text(pool->settings, order->stop ? "stop" : "start");
     struct hm_bytes host = order->stop && order->hosts_count ? hm_name_bytes(&order->hosts->name)
                                                              : (struct hm_bytes){0};
-    if (host.size && !hm_name_is_label(&order->hosts->name)) {
+    if (order->stop && !(host.size && hm_name_is_label(&order->hosts->name))) {
         return; /* another autoscaler has written what is no host: the order fails by its time */
     }
     char number[16];
