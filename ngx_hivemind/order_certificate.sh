@@ -8,6 +8,8 @@
 # Behind the account's key, which takes five lines, KEY may have those of former accounts that a revoked machine knows. An order that replaces
 # an EXPOSED certificate ends them, as the authority would go on giving them certificates for names that they have proved.
 umask 077
+# Any nginx may have named the authority, which names further URLs: a proxy that fails keeps libcurl to HTTP, since gopher sends any bytes.
+for scheme in gopher gophers dict telnet ftp ftps tftp smtp smtps imap imaps pop3 pop3s ldap ldaps mqtt rtsp smb smbs scp sftp; do export "${scheme}_proxy=none://x"; done
 cd "$DIR" && mkdir private && printf '%s\n' "$KEY" | sed 5q >private/key.pem || exit 1
 find "${DIR%/*}" -maxdepth 1 -name 'hivemind-acme-*' -mmin +9 -exec rm -rf {} +
 

@@ -99,6 +99,9 @@ static int run_account(struct hm_cli *cli)
 {
     static const char script[] =
         "set -f; [ \"$ACCOUNT\" ] || exit 0; ended=\n"
+        /* HTTP alone, as in order_certificate.sh */
+        "for scheme in gopher gophers dict telnet ftp ftps tftp smtp smtps imap imaps pop3 pop3s "
+        "ldap ldaps mqtt rtsp smb smbs scp sftp; do export \"${scheme}_proxy=none://x\"; done\n"
         "urls=$(echo \"$ACCOUNT\" | sed -n 1p)\n"
         "[ \"$urls\" ] || { echo 'an authority: first name it by `hivemind https on`'; exit 1; }\n"
         "umask 077; dir=$(mktemp -d /dev/shm/hivemind-acme-XXXXXX) && cd \"$dir\" || exit 1\n"
