@@ -448,9 +448,10 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
         order->directory[0] = 0;
         return;
     }
-    /* Any nginx may have written the account, and the shell reads it: PEM has no other signs. */
-    HM_EACH(key.data, key.size, sign) {
-        *sign = isalnum(*sign) || (*sign && strchr("+/=- \n", *sign)) ? *sign : '?';
+    /* Any nginx may have written the account, and the shell reads it: only the characters of PEM
+     * stay. */
+    HM_EACH(key.data, key.size, byte) {
+        *byte = isalnum(*byte) || (*byte && strchr("+/=- \n", *byte)) ? *byte : '?';
     }
     hm_buf_reserve(&input, HM_MODULE_INPUT_BYTES_MAX); /* no copy is left */
     hm_buf_printf(&input, "KEY='%.*s'\neval \"$SCRIPT\"\n", HM_TEXT(key));

@@ -189,7 +189,7 @@ static enum hm_status take_identity(struct hm_node *node, struct hm_bytes conten
 static enum hm_status refuse_without_key(const struct hm_node *node, struct hm_buf *error)
 {
     const struct hm_trust *trust = node->trust;
-    const struct hm_module *const *keeper =
+    const struct hm_module *const *with_log =
         HM_FIND(node->config.modules, node->config.module_count, one, (*one)->machine);
     bool is_alone =
         trust->count && !HM_FIND(trust->nodes, trust->count, one,
@@ -197,8 +197,8 @@ static enum hm_status refuse_without_key(const struct hm_node *node, struct hm_b
     hm_buf_append_text(error, "file " HM_NODE_KEY_FILE " is gone, or has another key");
     if (is_alone) {
         hm_buf_append_text(error, ", and no other control node could let this one in");
-    } else if (keeper) {
-        hm_buf_printf(error, ", and role %s may have its only copy here", (*keeper)->name);
+    } else if (with_log) {
+        hm_buf_printf(error, ", and role %s may have its only copy here", (*with_log)->name);
     } else {
         hm_buf_append_text(error, ": the node joins with a new one, without its control data");
         return HM_STALE;

@@ -278,17 +278,22 @@ def test_secure_after_one_that_was_interrupted():
         assert "with 2 of its 2 members" in done(c1, "control secure", "--now")
 
 
+def refuses_to_start_without_key(node, reason):
+    """Afterwards the node has its key back, and runs."""
+    node.stop()
+    saved = (node.data / "node.key").rename(node.data.parent / "saved")
+    node.start()
+    until("it says so", lambda: node.logged("node.key is gone"))
+    assert node.logged(reason) and node.wait() != 0
+    saved.rename(node.data / "node.key")
+    node.start()
+
+
 def test_the_only_copy_of_the_names_outlasts_a_lost_key():
     with Secure() as cluster:
         c1, c2 = cluster.found(), cluster.admit("c2", "control, names")
         until("it is registered", lambda: c1.ask("names register", "printer", "--owner", "alice").returncode == 0)
-        c2.stop()
-        saved = (c2.data / "node.key").rename(c2.data.parent / "saved")
-        c2.start()
-        until("it says so", lambda: c2.logged("node.key is gone"))
-        assert c2.logged("role names may have its only copy here") and c2.wait() != 0
-        saved.rename(c2.data / "node.key")
-        c2.start()
+        refuses_to_start_without_key(c2, "role names may have its only copy here")
         until("the name is there", lambda: "alice" in c1.ask("names check", "printer").stdout)
         cluster.admit("c3", "control")
         until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
@@ -305,13 +310,8 @@ def test_key_files():
         c1 = cluster.found()
 
         # The only control node keeps its data for the day when the key is back.
-        c1.stop()
-        saved = (c1.data / "node.key").rename(c1.data.parent / "saved")
-        c1.start()
-        until("it says so", lambda: c1.logged("node.key is gone"))
-        assert c1.logged("copy the file from the daily backup") and c1.wait() != 0
-        saved.rename(c1.data / "node.key")
-        until("it is back", c1.start().is_healthy)
+        refuses_to_start_without_key(c1, "copy the file from the daily backup")
+        until("it is back", c1.is_healthy)
 
         c2, c3, host = (cluster.admit(*what) for what in (("c2", "control"), ("c3", "control"), ("h1", "host")))
         until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])

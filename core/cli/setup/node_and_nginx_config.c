@@ -231,8 +231,8 @@ static void write_zone(const char *zone, struct hm_buf *out)
 {
     hm_buf_append_text(out, " ~(^|\\.)\\K");
     for (; *zone && strcmp(zone, ".") != 0; zone++) {
-        bool is_plain =
-            isalnum((unsigned char)*zone) || strchr(".-_", *zone); /* no syntax of nginx */
+        /* Other characters could be syntax of nginx. */
+        bool is_plain = isalnum((unsigned char)*zone) || strchr(".-_", *zone);
         hm_buf_printf(out, "%s%c", *zone == '.' ? "\\" : "", is_plain ? *zone : '-');
     }
     hm_put_u8(out, '$');
