@@ -244,6 +244,8 @@ void hm_raft_note_current(struct hm_raft *raft);
 /* The caller found out that this node has lost durable data: the engine acts as after
  * HM_RAFT_FORGOTTEN. */
 void hm_raft_note_forgotten(struct hm_raft *raft);
+/* Is this node known to have lost durable data, so that it may not vote or lead yet? */
+bool hm_raft_abstains(const struct hm_raft *raft);
 /* Has the only voter, which otherwise leads at once, wait for three election timeouts from `now`.
  * If its disk is an older copy, the log has other voters, and their leader is heard by then. Does
  * nothing on a leader, or where there are several voters. */

@@ -92,7 +92,7 @@ void raft_note_commit(struct hm_raft *raft, uint64_t commit)
     }
 }
 
-bool raft_abstains(const struct hm_raft *raft)
+bool hm_raft_abstains(const struct hm_raft *raft)
 {
     return raft->forgot && (!raft->current || raft->now < raft->votes_at);
 }

@@ -97,7 +97,7 @@ struct hm_raft {
     size_t unwritten_bytes; /* of the entries taken since then */
 
     bool current;   /* see hm_raft_is_current */
-    bool forgot;    /* this node has lost votes or acknowledged entries; see raft_abstains */
+    bool forgot;    /* this node has lost votes or acknowledged entries; see hm_raft_abstains */
     hm_ms votes_at; /* after a restart this node answers no candidate before this time */
 
     struct raft_log log;
@@ -349,8 +349,6 @@ enum hm_status raft_on_forgotten(struct hm_raft *raft, const struct hm_peer *fro
                                  const struct hm_forgotten *message);
 /* After a restart, when the disk may be an older copy: this node does not vote at first. */
 void raft_restored(struct hm_raft *raft);
-/* Is this node known to have lost durable data, so that it may not vote or lead yet? */
-bool raft_abstains(const struct hm_raft *raft);
 /* The leader of this term, perhaps this node, has committed entries up to `commit`. */
 void raft_note_commit(struct hm_raft *raft, uint64_t commit);
 

@@ -184,8 +184,8 @@ static void count_votes(struct hm_raft *raft)
 void raft_campaign(struct hm_raft *raft, bool prevote)
 {
     uint64_t term;
-    if (!raft->campaigns || raft->failed || raft_abstains(raft) || raft->term >= RAFT_NUMBER_MAX ||
-        !raft_log_term(&raft->log, raft->durable_index, &term)) {
+    if (!raft->campaigns || raft->failed || hm_raft_abstains(raft) ||
+        raft->term >= RAFT_NUMBER_MAX || !raft_log_term(&raft->log, raft->durable_index, &term)) {
         raft_restart_timer(raft);
         return;
     }
@@ -326,7 +326,7 @@ enum hm_status raft_on_vote_request(struct hm_raft *raft, const struct hm_peer *
     if (!request->transfer && raft_lease_holds(raft)) {
         return HM_OK;
     }
-    if (raft_abstains(raft) || (!request->transfer && raft->now < raft->votes_at)) {
+    if (hm_raft_abstains(raft) || (!request->transfer && raft->now < raft->votes_at)) {
         answer_candidate(raft, from, raft->term, request->prevote, false);
         return HM_OK;
     }

@@ -85,7 +85,12 @@ static void control_facts(struct hm_node *node)
     HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
         char key[HM_NAME_MAX + 16];
         snprintf(key, sizeof key, "failing log %s", (*named)->name.text);
-        if (hm_generation_knows_log(node) && hm_named_logs_is_stuck(node, *named)) {
+        const struct hm_raft *log = (*named)->upkeep.raft;
+        if (hm_raft_abstains(log) && !hm_raft_has_quorum(log, node->now)) {
+            fact(node, key,
+                 "this machine's disk is an older copy, and no other node leads the log; # start "
+                 "its other voters. If it has none: docs/RECOVERY.md, \"A named log\"");
+        } else if (hm_generation_knows_log(node) && hm_named_logs_is_stuck(node, *named)) {
             fact(
                 node, key,
                 "it has no quorum, as its voters are away or no longer have its role; # start "

@@ -200,6 +200,32 @@ def test_an_image_from_when_it_alone_had_the_names():
         until("three vote again", lambda: voters(first) == ["c0", "c1", "c2"])
 
 
+def test_an_image_from_before_another_node_had_a_copy():
+    with Cluster() as cluster:
+        first, second, third, host = begin(cluster, 3, with_names=1)
+        good(host, "register", "early", "--owner", "alice")
+        first.stop()
+        shutil.copytree(first.data, cluster.dir / "image")
+        first.start()
+        until("the first one is back", first.is_healthy)
+        second.stop()
+        change(second, "roles: [control]", "roles: [control, names]")
+        second.start()
+        until("it is registered", lambda: names(host, "register", "late", "--owner", "alice").returncode == 0)
+        until("the copy has both", lambda: second.facts().get("names.count") == "2")
+        first.stop()
+        shutil.rmtree(first.data)
+        shutil.move(cluster.dir / "image", first.data)
+        first.start()
+        until("doctor is told", lambda: "failing log role.names" in first.facts())
+        assert names(first, "register", "late", "--owner", "bob").returncode != 0
+        # The way out of docs/RECOVERY.md.
+        first.stop()
+        third.stop()
+        until("recovered", lambda: second.ask("control recover", "--yes").returncode == 0)
+        until("no name is lost", lambda: names(second, "check", "late").stdout == "alice\n")
+
+
 def test_the_only_voter_is_gone():
     with Cluster() as cluster:
         first, second, third, host = begin(cluster, 3, with_names=2)

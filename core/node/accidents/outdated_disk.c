@@ -18,6 +18,7 @@
 struct hm_outdated_disk {
     bool told;     /* that the data directory is an older copy */
     bool asked;    /* the leader was asked whether the others are a quorum without this node */
+    bool checked;  /* its named logs were compared with the whole event log */
     hm_ms look_at; /* until when it may answer */
 };
 
@@ -41,6 +42,10 @@ void hm_outdated_disk_note_set_back(struct hm_node *node, const char *sign)
  * while the node was starting or joining. */
 static void pump_set_back(struct hm_node *node)
 {
+    if (node->outdated_disk->told && node->caught_up && !node->outdated_disk->checked) {
+        node->outdated_disk->checked = true;
+        hm_named_logs_note_forgotten(node);
+    }
     if (node->phase < HM_PHASE_MEMBER) {
         node->outdated_disk->asked = false;
     } else if (node->becomes_another && !node->outdated_disk->asked &&
@@ -62,19 +67,12 @@ void hm_outdated_disk_note_start(struct hm_node *node, const struct hm_id *id, u
 }
 
 /* Keeps the id. All logs of the node were in the outdated directory, so each of them must catch up
- * before the node votes: but for those that nobody else has. */
+ * before the node votes. */
 static void stay(struct hm_node *node)
 {
     node->becomes_another = false;
     hm_raft_note_forgotten(node->control.raft);
-    for (size_t i = 0; i < node->named_logs->named_count; i++) {
-        struct hm_raft *raft = node->named_logs->named[i]->upkeep.raft;
-        size_t carriers;
-        (void)hm_raft_voters(raft, &carriers);
-        if (carriers > 1) {
-            hm_raft_note_forgotten(raft);
-        }
-    }
+    hm_named_logs_note_forgotten(node);
     hm_act_log(node, HM_LOG_WARN, "keeps its id",
                "reason=\"the control plane cannot do without this node now\" next=\"catches up\"");
 }

@@ -352,6 +352,22 @@ void hm_named_logs_defer(struct hm_node *node)
     }
 }
 
+void hm_named_logs_note_forgotten(struct hm_node *node)
+{
+    HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
+        HM_LOCAL(hm_arena, arena);
+        struct hm_listed_log log;
+        struct hm_peer other;
+        size_t carriers;
+        (void)hm_raft_voters((*named)->upkeep.raft, &carriers);
+        if (carriers > 1 ||
+            (hm_log_records_of_id(&node->view->records, (*named)->id, &arena, &log) &&
+             hm_named_logs_carriers(node, &log, &other, 1))) {
+            hm_raft_note_forgotten((*named)->upkeep.raft);
+        }
+    }
+}
+
 bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named *named)
 {
     HM_LOCAL(hm_arena, arena);

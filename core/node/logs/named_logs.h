@@ -68,6 +68,10 @@ void hm_named_logs_hand_over(struct hm_node *node);
 /* Keeps a node that is the only voter of a named log from leading it until the node has caught up
  * with the event log: its disk may be an older copy, from before the log had other voters. */
 void hm_named_logs_defer(struct hm_node *node);
+/* This node's disk is an older copy: it neither votes in a named log nor leads it before it has
+ * caught up, unless no other node has that log. The members are asked beside the log's own
+ * configuration, which does not know those that have come since the copy was made. */
+void hm_named_logs_note_forgotten(struct hm_node *node);
 /* Has a log no quorum since half of its voters or more are gone, or no longer have its role? */
 bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named *named);
 /* This node is a voter of at least one log. */
