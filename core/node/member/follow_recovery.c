@@ -218,8 +218,9 @@ bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size
     snprintf(text, size,
              "stale: %s says that the control plane was restored there, and does not know the key "
              "of this node, or has none that this node knows; if you have restored it there: "
-             "`hivemind join TOKEN` here, with a token from there",
-             HM_ADDR_TEXT(&following->answered_by));
+             "`hivemind join TOKEN` here, with a token from there%s",
+             HM_ADDR_TEXT(&following->answered_by),
+             node->is_control ? ", after its control data is put aside: docs/RECOVERY.md" : "");
     return true;
 }
 
