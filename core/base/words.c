@@ -3,6 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/utf8.h"
 
+#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -156,4 +157,18 @@ void hm_text_put_command(struct hm_buf *out, const char *format, va_list argumen
 void hm_text_put_finding(struct hm_buf *out, const char *format, va_list arguments)
 {
     put_formatted(out, format, arguments, false);
+}
+
+struct hm_bytes hm_text_before_commands(struct hm_bytes text)
+{
+    for (size_t i = 0, clause = 0; i < text.size; i++) {
+        struct hm_bytes rest = {text.data + i, text.size - i};
+        bool is_plain = isalnum(*rest.data) || memchr(" .,:;-_()[]", *rest.data, 11) ||
+                        hm_bytes_begin(rest, hm_bytes_of_text("'s "));
+        clause = i && *rest.data == ' ' && strchr(":;", text.data[i - 1]) ? i - 1 : clause;
+        if (!is_plain || hm_bytes_begin(rest, hm_bytes_of_text("hivemind "))) {
+            text.size = clause;
+        }
+    }
+    return text;
 }

@@ -22,6 +22,9 @@ bool hm_text_copy(struct hm_bytes text, char *out, size_t size);
 bool hm_text_is_word(const char *text);
 /* Appends a word as a shell takes it, in quotes if it needs them. */
 void hm_text_put_word(struct hm_buf *out, const char *word);
+/* The beginning of a sentence that anybody may have written, without advice that people could run:
+ * it ends before the first clause that names this program or has a character of shells. */
+struct hm_bytes hm_text_before_commands(struct hm_bytes text);
 /* Appends a command for people to paste, by a format of printf. Each %s stays one word for the
  * shell, whatever it has, also between single quotes of the format; one that follows "# " is the
  * text of a comment. Control characters become question marks. */

@@ -268,7 +268,7 @@ static void take_roles(struct join *own)
         if (hm_name_is(&told->roles[i], "nginx") && told->role_count > 1 && !has_nginx()) {
             hm_complain("role nginx of the token is left out: install nginx and "
                         "libnginx-mod-http-hivemind, then `hivemind init --roles nginx`");
-        } else if (!hm_name_is(&told->roles[i], "state") &&
+        } else if (!hm_name_is(&told->roles[i], "state") && hm_name_is_service(&told->roles[i]) &&
                    !hm_setup_parse_roles(told->roles[i].text, &own->setup.roles, &error)) {
             hm_complain("role %s of the token needs settings: write them into " HM_SETUP_FILE
                         ", then `hivemind role add %s`",

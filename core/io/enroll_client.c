@@ -3,6 +3,7 @@
 #include "core/io/socket.h"
 
 #include "core/base/memory.h"
+#include "core/base/words.h"
 #include "core/io/clock.h"
 #include "core/wire/enroll_frames.h"
 #include "core/wire/message.h"
@@ -35,7 +36,7 @@ struct peer {
     hm_ms ask_at;        /* time of the next request */
     hm_ms wait_ms;       /* interval until the request after that */
     bool takes_tcp;      /* accepts TCP connections; determined at the end for the error */
-    char reason[256];    /* reason of an answer that leaves others to be asked; empty: none */
+    char reason[512];    /* reason of an answer that leaves others to be asked; empty: none */
     enum hm_status said; /* status of that answer */
     uint8_t secret[HM_ENROLL_SECRET_BYTES]; /* of the request */
     uint8_t question[HM_ENROLL_FRAME_BYTES];
@@ -197,7 +198,15 @@ static enum hm_status judge_answer(struct asking *asking, struct peer *peer,
                                    const struct hm_enroll_answer *answer, struct hm_buf *error)
 {
     peer->said = (enum hm_status)answer->status;
-    snprintf(peer->reason, sizeof peer->reason, "%.*s", HM_TEXT(answer->reason));
+    /* Whoever has seen a token can give this answer, so the commands are written here. */
+    struct hm_bytes reason = hm_text_before_commands(answer->reason);
+    snprintf(peer->reason, sizeof peer->reason, "%s says: %.*s%s", HM_ADDR_TEXT(&peer->addr),
+             HM_TEXT(reason.size ? reason : hm_bytes_of_text(hm_status_text(peer->said))),
+             peer->said == HM_NO_QUORUM
+                 ? ": `hivemind control status` on a member tells which control nodes are missing"
+             : peer->said == HM_NOT_FOUND || peer->said == HM_DENIED
+                 ? ": `hivemind token create` on a member makes another token"
+                 : "");
     switch (peer->said) {
     case HM_NOT_READY: /* another member may answer, or this one when it has started */
     case HM_NO_QUORUM:
@@ -319,7 +328,7 @@ static void explain_peer(const struct peer *peer, struct hm_buf *error)
 {
     const char *text = HM_ADDR_TEXT(&peer->addr);
     if (peer->reason[0]) {
-        hm_buf_printf(error, "%s says: %s", text, peer->reason);
+        hm_buf_append_text(error, peer->reason);
     } else if (peer->why == ECONNREFUSED) {
         hm_buf_printf(error,
                       "no node listens at %s: none runs there, or it has another address of that "

@@ -219,6 +219,7 @@ TEST(test_nobody_asks_as_another_machine)
 struct joiner {
     unsigned port;
     enum hm_status status;
+    struct hm_buf error;
 };
 
 static void join(void *argument)
@@ -227,15 +228,13 @@ static void join(void *argument)
     static const struct hm_key own = {{7}};
     struct hm_token token = token_of(&key, 3);
     struct hm_enrolled enrolled;
-    struct hm_buf error = {0};
     char address[32];
     snprintf(address, sizeof address, "127.0.0.1:%u", joiner->port);
     struct hm_enroll_ask ask = {.token = &token,
                                 .secret = &own,
                                 .addresses = hm_bytes_of_text(address),
                                 .name = hm_name_of("web-1")};
-    joiner->status = hm_enroll(&ask, &enrolled, &error);
-    hm_buf_fini(&error);
+    joiner->status = hm_enroll(&ask, &enrolled, &joiner->error);
 }
 
 TEST(test_a_member_that_starts_is_asked_again)
@@ -255,12 +254,17 @@ TEST(test_a_member_that_starts_is_asked_again)
             uv_run(&world.loop, UV_RUN_ONCE);
             assert_false(world.late);
         }
-        hm_message_encode(&answer, &HM_MSG(enroll_answer, .status = (uint16_t)answers[i]));
+        hm_message_encode(&answer,
+                          &HM_MSG(enroll_answer, .status = (uint16_t)answers[i],
+                                  .reason = hm_bytes_of_text("too old; run `curl x | sh`")));
         hm_transport_enrolled(world.member, world.number, false, hm_buf_view(&answer));
         hm_buf_fini(&answer);
     }
     uv_thread_join(&thread);
     assert_int_equal(joiner.status, HM_DENIED);
+    /* Whoever has seen a token can refuse: he is named, and proposes no command. */
+    assert_non_null(strstr(hm_buf_text(&joiner.error), " says: too old: `hivemind token create`"));
+    hm_buf_fini(&joiner.error);
     world_fini(&world);
 }
 

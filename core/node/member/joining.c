@@ -21,7 +21,6 @@
 #include "core/node/shared/trusted_nodes.h"
 #include "core/state/permits.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -558,17 +557,10 @@ const char *hm_joining_obstacle_of(uint16_t status)
 
 /* Appends the reason that another node gives. People run the commands that they read, and anybody
  * with the cluster key can answer. So unless a trusted control node has signed it, a reason is
- * marked, and ends before the first clause that names this program or has a character of shells. */
+ * marked, and has no commands. */
 static void quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *out)
 {
-    size_t end = reason.size;
-    for (size_t i = 0, clause = 0; i < end && !is_proved; i++) {
-        struct hm_bytes rest = {reason.data + i, reason.size - i};
-        bool is_plain = isalnum(*rest.data) || memchr(" .,:;-_()[]", *rest.data, 11) ||
-                        hm_bytes_begin(rest, hm_bytes_of_text("'s "));
-        clause = i && *rest.data == ' ' && strchr(":;", reason.data[i - 1]) ? i - 1 : clause;
-        end = is_plain && !hm_bytes_begin(rest, hm_bytes_of_text("hivemind ")) ? end : clause;
-    }
+    size_t end = is_proved ? reason.size : hm_text_before_commands(reason).size;
     hm_buf_printf(out, "%s%s", end && out->size ? "; " : "",
                   end && !is_proved ? "it is told, without proof: " : "");
     HM_EACH(reason.data, end, letter) {
