@@ -302,6 +302,10 @@ static int run_create(struct hm_given *given)
     struct hm_made_token made;
     const struct hm_token_wish *wish = given->own;
     const char *like = hm_given_option(given, 'l');
+    if (like && wish->role_count) {
+        hm_complain("--like and --roles both name the roles: leave one out");
+        return EXIT_USAGE;
+    }
     int code = like ? find_roles(given, like, given->own) : EXIT_OK;
     code = code ? code : hm_token_make(&given->client, given->own, &made);
     if (code != EXIT_OK) {

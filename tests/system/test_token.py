@@ -90,6 +90,7 @@ def test_any_member_gives_the_key():
         assert [(t["state"], t["used"], sorted(t["joined"])) for t in listed] == \
             [("used up", 2, ["new-1", "new-2"])], listed
 
+        assert "leave one out" in host.ask("token create", "--roles", "host", "--like", "c1").stderr
         token = create(host)
         refused(machine, token, "c1", "--name gives this machine another one")
         valid = [t["id"] for t in host.json("token list") if t["state"] == "valid"]
