@@ -259,6 +259,11 @@ static void expose_secrets(struct hm_state *state, const struct hm_name *name, u
         hm_buf_append_text(text, "It may have written DNS records, keys and more, which stay: "
                                  "`hivemind help cluster-key` says where to look\n");
     }
+    struct hm_lite device;
+    if (had & HM_HAD_STATE && hm_view_next_lite(&state->view, &(struct hm_name){0}, &device)) {
+        hm_buf_append_text(text, "Devices that it kept believe it as long as it answers: switch it "
+                                 "off, or restart hivemind-lite there, without it under --join\n");
+    }
     if (had & HM_HAD_NGINX) {
         hm_permits_put(state, "exposed/nginx", NULL, &exposure, out);
         tell_exposed(records, "https", "order", "",

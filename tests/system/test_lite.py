@@ -319,6 +319,7 @@ def test_a_secure_cluster_lets_devices_wait():
         with device("lamp", "3", "glow"), device("fan", "4", "wind") as fan:
             until("it has got a permit", lambda: is_served(dns, "glow"))
             waits(fan, "fan", "wind")
+            assert "Devices that it kept believe it" in secure.done(c1, "revoke", "d1")
 
 
 def test_names_are_looked_up():
