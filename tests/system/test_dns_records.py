@@ -447,6 +447,8 @@ def test_delegations_give_way():
             reply = dig(server[1], name, "A")
             return not reply[1] and not reply[2][0] and any(" ns ns.old.example." in line for line in reply[2][1])
 
+        longest = ".".join(["a" * 60] * 4)[:252 - len(ZONE)]
+        add(node, f"{longest} 60 NS ns.old.example.")  # which has no room for names below it
         for name in ("api", "shop", "a.b"):
             add(node, f"{name} 60 NS ns.old.example.")
             until("it is delegated", lambda n=name: is_referred(f"x.{n}"))

@@ -90,9 +90,15 @@ static bool has_name(const struct hm_dns_delegations *delegations, const char *n
                          strcmp(delegations->items[slot].name, name) == 0) != HM_INDEX_END;
 }
 
+/* The name is the key of a record, and becomes that of a zone: it needs room for host.NAME. */
 static void add_delegation(struct hm_dns_delegations *delegations,
                            const struct hm_dns_delegation *item)
 {
+    struct hm_dns_name name, hosts;
+    if (hm_dns_name_parse(item->name, &name) != HM_OK ||
+        hm_dns_name_prepend(hm_bytes_of_text("host"), &name, &hosts) != HM_OK) {
+        return;
+    }
     hm_index_add(&delegations->by_name, hm_hash(0, hm_bytes_of_text(item->name)),
                  (uint32_t)delegations->count);
     HM_APPEND(delegations->items, delegations->count) = *item;
@@ -213,7 +219,9 @@ static void add_own(const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
             continue;
         }
         while ((at = hm_dns_walk_next(&walk, &within))) {
-            if (has_cut(out, &own->items[i], ctx, hm_dns_own_tail(within, &file), at->value)) {
+            struct hm_bytes name = hm_dns_own_tail(within, &file);
+            bool is_gip = within.size - name.size == strlen(HM_DNS_OWN_GIP); /* addresses alone */
+            if (!is_gip && has_cut(out, &own->items[i], ctx, name, at->value)) {
                 add_cut(own, at->key, out);
             }
         }
