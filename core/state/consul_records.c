@@ -53,7 +53,8 @@ void hm_keys_end_session(const struct hm_records *records, const struct hm_recor
     size_t bytes = 0;
     (void)!hm_id_parse((const char *)session->key.data, session->key.size, &id);
     (void)!hm_message_decode_only(session->value, HM_MSG_key_session, arena, &ended);
-    for (size_t i = keys.first; i < keys.end; i++) {
+    /* A forged session without an id would seem to hold all keys that are not locked. */
+    for (size_t i = keys.first; i < keys.end && !hm_id_is_none(&id); i++) {
         const struct hm_record *record = records->items[i];
         if (hm_message_decode_only(record->value, HM_MSG_key_value, arena, &key) != HM_OK ||
             !hm_id_equal(&key.key_value.session, &id)) {

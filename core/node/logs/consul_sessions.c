@@ -5,6 +5,11 @@
 #include "core/state/consul_records.h"
 
 #define LOOK_MS 500u
+/* To end a session all keys are read, and only the writer of records checks how many there are. So
+ * one look reads about as many as take 20 ms, and the next one comes sooner. */
+#define LOOK_KEYS    200000u
+#define SESSION_KEYS 1000u /* what the proposal costs, in keys */
+#define AGAIN_MS     50u
 
 struct timer {
     struct hm_id session;
@@ -85,7 +90,8 @@ static void end_sessions(struct hm_node *node, uint64_t time_ms, hm_ms late)
     const struct hm_records *records = &node->view->records;
     struct hm_range range = hm_records_range(records, HM_SCOPE_KEY_SESSIONS);
     struct timer *timers = hm_resize(NULL, range.end - range.first, sizeof *timers);
-    size_t at = 0;
+    struct hm_range keys = hm_records_range(records, HM_SCOPE_KEYS);
+    size_t at = 0, keys_read = 0;
     for (size_t i = range.first; i < range.end; i++) {
         HM_LOCAL(hm_arena, arena);
         const struct hm_record *record = records->items[i];
@@ -100,8 +106,11 @@ static void end_sessions(struct hm_node *node, uint64_t time_ms, hm_ms late)
             timer.renewed_at += late;
         }
         timer.is_over = is_over(node, record, &timer, &arena);
-        if (timer.is_over) {
+        if (timer.is_over && keys_read >= LOOK_KEYS) {
+            sessions->look_at = node->now + AGAIN_MS;
+        } else if (timer.is_over) {
             struct hm_request_write write;
+            keys_read += keys.end - keys.first + SESSION_KEYS;
             hm_keys_begin(&write, &arena);
             hm_keys_end_session(records, record, time_ms, &arena, &write);
             propose(node, &write);
