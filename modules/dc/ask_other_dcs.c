@@ -64,11 +64,10 @@ void hm_dc_ask_site(struct hm_module_ctx *ctx, struct hm_dc_job *job,
                                    .change = own->change, .list = own->list);
     const struct hm_dc_site *added =
         what == HM_DC_PROMISE ? hm_dc_asked(own, own->list.sites_count) : NULL;
-    if (added) { /* the members have to reach the new DC, and that one has to reach the asker */
-        ask.dc_ask.reach =
-            (struct hm_dc_site *)(added == site
-                                      ? &own->list.sites[hm_dc_place(&own->list, &own->name)]
-                                      : added);
+    uint32_t place = hm_dc_place(&own->list, &own->name); /* a forged list may lack this DC */
+    /* The members have to reach the new DC, and that one has to reach the asker. */
+    if (added && place < own->list.sites_count) {
+        ask.dc_ask.reach = (struct hm_dc_site *)(added == site ? &own->list.sites[place] : added);
         ask.dc_ask.reach_count = 1;
     }
     if (what == HM_DC_OFFERS) {

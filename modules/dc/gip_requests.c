@@ -1,4 +1,5 @@
 /* `hivemind dc gip` and `dc drain`: what the node does for them, and what is wrong with GIPs. */
+#include "core/base/utf8.h"
 #include "core/base/words.h"
 #include "core/roles/records.h"
 #include "modules/dc/gips.h"
@@ -34,9 +35,13 @@ void hm_gips_tell(const struct hm_module_ctx *ctx, struct hm_buf *out)
         struct hm_bytes addrs = record->value;
         struct hm_bytes service = hm_text_word(&addrs);
         size_t gap = addrs.size > 0;
-        hm_buf_printf(out, "%s{\"name\":\"%.*s\",\"service\":\"%.*s\",\"addresses\":\"%.*s\"}",
-                      out->size > 1 ? "," : "", HM_TEXT(record->key), HM_TEXT(service),
-                      (int)(addrs.size - gap), (const char *)addrs.data + gap);
+        hm_buf_append_text(out, out->size > 1 ? ",{\"name\":" : "{\"name\":");
+        hm_utf8_put_json(out, record->key.data, record->key.size);
+        hm_buf_append_text(out, ",\"service\":");
+        hm_utf8_put_json(out, service.data, service.size);
+        hm_buf_append_text(out, ",\"addresses\":");
+        hm_utf8_put_json(out, addrs.data + gap, addrs.size - gap);
+        hm_buf_append_text(out, "}");
     }
     hm_buf_append_text(out, "]");
 }

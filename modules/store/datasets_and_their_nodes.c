@@ -3,6 +3,7 @@
 #include "core/base/hold.h"
 #include "core/base/location.h"
 #include "core/base/memory.h"
+#include "core/base/utf8.h"
 #include "core/conf/similar_words.h"
 #include "core/io/clock.h"
 #include "core/roles/records.h"
@@ -519,7 +520,8 @@ static void tell_replicas(const struct hm_name *name, const struct hm_dataset *d
 {
     hm_buf_printf(out, "{\"dataset\":\"%s\",\"replicas\":[", name->text);
     for (uint32_t i = 0; i < dataset->replicas_count; i++) {
-        hm_buf_printf(out, "%s\"%s\"", i ? "," : "", dataset->replicas[i].name.text);
+        hm_buf_append_text(out, i ? "," : "");
+        hm_utf8_put_json(out, dataset->replicas[i].name.text, dataset->replicas[i].name.size);
     }
     hm_buf_append_text(out, "]}");
 }
@@ -764,7 +766,9 @@ static void tell_replica(const struct hm_module_ctx *ctx, const struct hm_store_
     struct hm_location location;
     uint64_t now = hm_wall_ms();
     bool is_own = dataset->files && place == dataset->own;
-    hm_buf_printf(out, "{\"node\":\"%s\",\"state\":\"%s\"", replica->name.text,
+    hm_buf_append_text(out, "{\"node\":");
+    hm_utf8_put_json(out, replica->name.text, replica->name.size);
+    hm_buf_printf(out, ",\"state\":\"%s\"",
                   is_own                              ? hm_store_state(dataset)
                   : !is_there(ctx, replica)           ? "gone"
                   : peer->is_away                     ? "silent"
