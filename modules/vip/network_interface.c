@@ -36,6 +36,30 @@ bool hm_vip_read_link(struct hm_vip_link *link)
     return runs;
 }
 
+/* Has hm_vip_set made this address? Those of IPv6 have no label, and are deprecated. */
+static bool is_marked(const struct ifaddrs *at, const struct hm_addr *addr)
+{
+    if (addr->family == 4) {
+        return strstr(at->ifa_name, LABEL) != NULL;
+    }
+    char ip[33], line[128];
+    unsigned flags = 0;
+    for (size_t i = 0; i < 16; i++) {
+        snprintf(ip + 2 * i, 3, "%02x", addr->ip[i]);
+    }
+    FILE *list = fopen("/proc/net/if_inet6", "re");
+    if (!list) {
+        return true;
+    }
+    while (fgets(line, sizeof line, list)) {
+        if (strncmp(line, ip, 32) == 0) {
+            (void)!sscanf(line, "%*s %*x 80 %*x %x", &flags); /* with a prefix of 128 bits */
+        }
+    }
+    fclose(list);
+    return flags & IFA_F_DEPRECATED;
+}
+
 bool hm_vip_find_link(const struct hm_addr *vip, bool anywhere, struct hm_vip_link *out)
 {
     struct ifaddrs *all = NULL;
@@ -65,6 +89,7 @@ bool hm_vip_find_link(const struct hm_addr *vip, bool anywhere, struct hm_vip_li
             snprintf(name, sizeof name, "%.*s", (int)strcspn(at->ifa_name, ":"), at->ifa_name);
             unsigned index = if_nametoindex(name);
             out->has_it = has_it ? index : out->has_it;
+            out->is_own |= has_it && !is_marked(at, vip);
             out->is_tied |= is_inside && bits == out->bits && index != out->index;
             out->is_tied &= !fits;
             out->index = fits ? index : out->index;
@@ -76,7 +101,7 @@ bool hm_vip_find_link(const struct hm_addr *vip, bool anywhere, struct hm_vip_li
         }
     }
     freeifaddrs(all);
-    return out->index && hm_vip_read_link(out);
+    return out->index && (anywhere || !out->is_own) && hm_vip_read_link(out);
 }
 
 /* ---- the address ---- */
@@ -133,6 +158,9 @@ void hm_vip_remove_address(const struct hm_addr *vip)
 {
     struct hm_vip_link link;
     (void)hm_vip_find_link(vip, false, &link);
+    if (link.is_own) {
+        return;
+    }
     hm_vip_end_connections(vip); /* first: the other ends hear of it while the address is here */
     if (link.has_it) {
         (void)hm_vip_set(link.has_it, vip, 0);

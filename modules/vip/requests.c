@@ -1,4 +1,5 @@
 /* Requests: VIPs are added, removed, moved and listed. */
+#include "core/base/utf8.h"
 #include "core/roles/records.h"
 #include "modules/vip/vip.h"
 
@@ -83,7 +84,7 @@ static void take_vip(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
     char right[8];
     bool is_found = hm_vip_find_link(addr, vips->command, &link);
     snprintf(right, sizeof right, "/%u", link.bits);
-    if (link.has_it && !vip->index) {
+    if (vip->index ? link.is_own && !is_found : link.has_it != 0) {
         hm_vip_tell(ctx, &token, HM_EXISTS, "", "%s is the own address of %s", vip->text, own);
     } else if (!is_found) {
         hm_vip_tell(ctx, &token, HM_DENIED, "",
@@ -142,8 +143,12 @@ static void tell_list(struct hm_module_ctx *ctx, uint64_t token)
     HM_LOCAL(hm_buf, body);
     HM_EACH(vips->items, vips->count, vip) {
         if (vip->index) {
-            hm_buf_printf(&body, "%s{\"address\":\"%s\",\"service\":\"%s\",\"host\":\"%s\"}",
-                          body.size ? "," : "[", vip->text, vip->service.text, vip->holder.text);
+            hm_buf_printf(&body, "%s{\"address\":\"%s\",\"service\":", body.size ? "," : "[",
+                          vip->text);
+            hm_utf8_put_json(&body, vip->service.text, vip->service.size);
+            hm_buf_append_text(&body, ",\"host\":");
+            hm_utf8_put_json(&body, vip->holder.text, vip->holder.size);
+            hm_buf_append_text(&body, "}");
         }
     }
     hm_buf_append_text(&body, body.size ? "]" : "[]");
@@ -201,6 +206,8 @@ void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
         lead_sites(ctx, token, &addr, zone ? zone + 1 : "");
     } else if (vip && vip->token) {
         hm_vip_tell(ctx, &token, HM_BUSY, "", "%s is being changed: try again", vip->text);
+    } else if (!vip && question->number != HM_VIP_REMOVE && vips->count >= HM_VIPS_MAX) {
+        hm_vip_tell(ctx, &token, HM_FULL, "", "there are %u VIPs, which is the limit", HM_VIPS_MAX);
     } else if (question->number == HM_VIP_TAKE) {
         take_vip(ctx, token, &addr, length, &service);
     } else if (question->number == HM_VIP_ADD && vip) {

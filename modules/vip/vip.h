@@ -29,13 +29,15 @@ struct hm_vip_link {
     char name[IF_NAMESIZE];
     uint8_t mac[6];
     unsigned has_it; /* index of the interface that has the VIP as an address now; 0: none */
+    bool is_own;     /* the machine has that address, and not as a VIP: it is left alone */
     unsigned bits;   /* length of its network's prefix; 0: the VIP may be in another one */
     bool is_edge;    /* the VIP is the first or last address of that network: no machine's */
     bool is_tied;    /* another interface is in that network, too */
 };
 
 /* Finds the interface in whose network `vip` is; with `anywhere` any, if there is none. One
- * without a carrier, such as a card without its cable, does not count. */
+ * without a carrier, such as a card without its cable, does not count. Without `anywhere` there is
+ * none for an own address of the machine. */
 bool hm_vip_find_link(const struct hm_addr *vip, bool anywhere, struct hm_vip_link *out);
 /* Reads name and Ethernet address of the interface anew. False: it is gone, or has no carrier. */
 bool hm_vip_read_link(struct hm_vip_link *link);
@@ -43,7 +45,8 @@ bool hm_vip_read_link(struct hm_vip_link *link);
  * number: EPERM without CAP_NET_ADMIN. */
 int hm_vip_set(unsigned interface, const struct hm_addr *vip, uint32_t seconds);
 /* Takes the address away from this machine, and ends the TCP connections that use it here: no
- * packet reaches them any more, and their programs would wait for up to 15 minutes. */
+ * packet reaches them any more, and their programs would wait for up to 15 minutes. Does nothing
+ * to an own address of the machine, which a forged record may name. */
 void hm_vip_remove_address(const struct hm_addr *vip);
 /* Ends this machine's TCP connections whose own address is the VIP. */
 void hm_vip_end_connections(const struct hm_addr *vip);
@@ -76,6 +79,7 @@ bool hm_vip_hear(const int fds[2], struct hm_vip_heard *out);
 
 /* ---- vip_records.c ---- */
 
+#define HM_VIPS_MAX 1024u
 #define HM_VIP_HELD "held"     /* a file with the addresses that this machine has */
 #define HM_VIP_KEPT UINT64_MAX /* as the index of one of these, until its record is known */
 

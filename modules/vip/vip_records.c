@@ -52,6 +52,19 @@ void hm_vip_write_record(struct hm_module_ctx *ctx, struct hm_vip *vip, const ch
         hm_module_write(ctx, &write, hm_module_now(ctx) + (holder ? WRITE_MS : CONFIRM_MS));
 }
 
+/* Another node with the role has written the record. A host that took the address of a control node
+ * would never hear that it is to give it back. */
+static bool may_be_vip(struct hm_module_ctx *ctx, const struct hm_addr *addr)
+{
+    const struct hm_vips *vips = hm_module_state(ctx);
+    const struct hm_module_member *member;
+    bool may = vips->count < HM_VIPS_MAX && hm_addr_reach(addr) == HM_REACH_ROUTED;
+    for (size_t cursor = 0; may && (member = hm_module_next_member(ctx, &cursor));) {
+        may = !hm_addr_same_ip(&member->addr, addr) || !hm_module_member_has(member, "control");
+    }
+    return may;
+}
+
 static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record *record)
 {
     struct hm_vips *vips = hm_module_state(ctx);
@@ -61,6 +74,10 @@ static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record
     if (!hm_vip_record_read(record->value, &now) || !hm_text_copy(record->key, key, sizeof key) ||
         !hm_addr_parse(key, 0, &addr)) {
         return; /* written by a later release */
+    }
+    if (!hm_text_is(record->key, HM_IP_TEXT(&addr)) ||
+        (!hm_vip_find(vips, &addr) && !may_be_vip(ctx, &addr))) {
+        return;
     }
     struct hm_vip *vip = hm_vip_find_or_add(vips, &addr);
     vip->is_there = true;

@@ -1,8 +1,12 @@
 /* For test_modules.py: a machine that was broken into writes records with names that no command
  * takes. It begins when there is a dataset `first`, and goes on when there is one called `second`.
  * On node vip-1 it leads all sites to an address that is no VIP, and leaves records of role dc.
+ * On node `sessions` it writes more keys and ended sessions than Consul's API takes.
+ * For test_vip.py, on node `evil`: it makes VIPs of addresses that machines have.
  * For test_new_secrets.py, on node `junk`: it writes what no DNS server can read. */
 #include "core/roles/records.h"
+
+#include <stdio.h>
 
 static void put_record(struct hm_module_ctx *ctx, const char *scope, const char *key,
                        struct hm_bytes value)
@@ -20,6 +24,27 @@ static void put_federation(struct hm_module_ctx *ctx, const char *other)
     put_record(ctx, "dc", "state", hm_buf_view(&value));
 }
 
+static void put_vip(struct hm_module_ctx *ctx, const char *key, const char *holder)
+{
+    HM_LOCAL(hm_buf, value);
+    hm_message_encode(
+        &value, &HM_MSG(vip_record, .service = hm_name_of("web"), .holder = hm_name_of(holder)));
+    put_record(ctx, "vips", key, hm_buf_view(&value));
+}
+
+/* Writes 200 records, whose keys are ids from that of `step` on. */
+static void put_many(struct hm_module_ctx *ctx, const char *scope, int step, struct hm_bytes value)
+{
+    char keys[200][33];
+    struct hm_module_change changes[200];
+    for (int i = 0; i < 200; i++) {
+        snprintf(keys[i], sizeof keys[i], "%032x", step * 200 + i);
+        changes[i] =
+            (struct hm_module_change){hm_name_of(scope), hm_bytes_of_text(keys[i]), true, value};
+    }
+    (void)!hm_module_write(ctx, &(struct hm_module_write){NULL, 0, changes, 200}, HM_NEVER);
+}
+
 static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     int *step = hm_module_state(ctx);
@@ -33,9 +58,28 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         put_record(ctx, "zone_records", "example plain gip", sets);
         put_record(ctx, "zone_records", "example a+b gip", sets);
         put_record(ctx, "zone_records", "example p\\.q gip", sets);
-        put_record(ctx, "gips", "a+b.example", hm_bytes_of_text("web"));
+        put_record(ctx, "gips", "a+b.example", hm_bytes_of_text("w\"eb"));
         put_record(ctx, "zone_options", " 10.9.0.100", (struct hm_bytes){0});
         return;
+    }
+    if (hm_name_is(hm_module_name(ctx), "evil") && hm_module_has_state(ctx)) {
+        put_vip(ctx, "10.9.0.1", "w1");
+        put_vip(ctx, "10.9.0.100:1", "-");
+        put_vip(ctx, "10.9.0.77", "w1");
+        put_vip(ctx, "2001:db8::7", "\"");
+        put_vip(ctx, "10.9.0.101", "-");
+        return;
+    }
+    if (hm_name_is(hm_module_name(ctx), "sessions") && hm_module_has_state(ctx)) {
+        HM_LOCAL(hm_buf, value);
+        struct hm_id self = hm_module_node_id(ctx);
+        hm_message_encode(&value,
+                          *step < 50 ? &HM_MSG(key_value) : &HM_MSG(key_session, .node = self));
+        put_many(ctx, *step < 50 ? "keys" : "key_sessions", *step % 50, hm_buf_view(&value));
+        if (++*step == 100) {
+            put_record(ctx, "gips", "last.done", hm_bytes_of_text("web"));
+            return;
+        }
     }
     if (hm_name_is(hm_module_name(ctx), "junk") && hm_module_has_state(ctx)) {
         put_record(ctx, "dns_keys", "secret", hm_bytes_of_text("the fingerprint of no secret"));

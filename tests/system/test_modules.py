@@ -355,6 +355,8 @@ def test_a_role_that_forges_records():
         assert "no longer" in until("it is removed", lambda: alone.ask("vip remove", "10.9.0.100").stdout)
         assert "is no VIP" in alone.ask("vip remove", "10.9.0.100").stderr
 
+        until("a quote hides no GIP", lambda: "a+b.example" in alone.ask("dc gip list").stdout)
+
         # Of role dc's records only addresses count, and those without a GIP can be removed.
         for name in "plain.example", "a+b.example", r"p\.q.example":
             until("it is served", lambda: "6.6.6.6" in alone.ask("dns query", name, "A").stdout)
@@ -363,6 +365,23 @@ def test_a_role_that_forges_records():
             assert "answers of its zone again" in alone.ask("dc gip remove", name).stdout
             until("it is gone", lambda: "6.6.6.6" not in alone.ask("dns query", name, "A").stdout)
         until("no GIP is left", lambda: "example" not in alone.ask("dc gip list").stdout)
+
+
+def test_forged_sessions_leave_the_leader_time():
+    """10,000 sessions end at once, and for each one 10,000 keys are read."""
+    with Cluster() as cluster:
+        build_forger(cluster)
+        ports = free_ports(2)
+        dc = f"dc: {{key: {cluster.dir}/federation.key}}\n"
+        assert hivemind("keygen", "-o", cluster.dir / "federation.key").returncode == 0
+        node = cluster.add("n1", ports[0], "control, dc", "control: {bootstrap: true}\n" + dc).start()
+        thief = cluster.add("sessions", ports[1], "control, forger",
+                            f"join: [127.0.0.1:{ports[0]}]\nmodules: [{cluster.dir}/forger.so]\n").start()
+        until("the records are there", lambda: "failing gip last.done" in node.facts(), 60)
+        assert thief.ask("leave").returncode == 0
+        first = int(node.facts()["control.commit"])
+        until("sessions end", lambda: int(node.facts().get("control.commit", 0)) > first + 200, 60)
+        assert all(int(ms) < 3000 for ms in re.findall(r"node was busy.* ms=(\d+)", node.log.read_text()))
 
 
 def test_a_dns_filter():

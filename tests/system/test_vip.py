@@ -16,6 +16,7 @@ import time
 import metrics_table
 import places
 from cluster import HIVEMIND, Cluster, main, until
+from test_modules import build_forger
 
 VIP = "10.9.0.100"
 PORT = 9610
@@ -538,6 +539,22 @@ def test_nobody_is_left():
         until("it is told", lambda: "no host of web has role vip" in told())
         found = control.ask("doctor", "-c", control.file).stdout
         assert f"vip {VIP}: nobody has it" in found and "hivemind role add vip" in found, found
+
+
+def test_forged_records():
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        net, control, (host,) = begin(cluster, stack, 1)
+        assert control.ask("vip add", VIP, "--service", "web").returncode == 0
+        for own in "10.9.0.77/32", "2001:db8::7/128":
+            subprocess.run([*host.inside, "ip", "address", "add", own, "dev", "eth0"], check=True)
+        build_forger(cluster)
+        cluster.add("evil", PORT, "vip, forger", f"join: [{net.places[0].address}]\nmodules: [{cluster.dir}/forger.so]\n",
+                    host="10.9.0.254").start()
+        until("the last one is taken", lambda: "10.9.0.101/32" in addresses(host))
+        has = addresses(host)
+        assert "10.9.0.1/" not in has and f"{VIP}/32" in has and listed(host)[VIP] == "w1", has
+        assert re.search(r"10.9.0.77/32.*\n *valid_lft forever", has) and "2001:db8::7/128" in has, has
 
 
 def test_name_server_is_not_at_a_vip():
