@@ -103,13 +103,13 @@ void hm_state_tell_outside(const struct hm_allowed *allowed, struct hm_bytes key
     }
     size_t used = (size_t)snprintf(reason, size, "%.*s is outside vhosts_allow (",
                                    hm_state_shown(key), (const char *)key.data);
+    struct hm_bytes told[HM_REASON_BYTES / 2]; /* each takes two bytes of the reason at least */
+    size_t told_count = 0;
     for (size_t i = allowed->first; i < allowed->end && used < size; i++) {
         struct hm_bytes suffix = allowed->records->items[i]->value;
-        bool told = false; /* several zones may have allowed it */
-        for (size_t j = allowed->first; j < i && !told; j++) {
-            told = hm_bytes_equal(allowed->records->items[j]->value, suffix);
-        }
-        if (!told) {
+        /* Several zones may have allowed it. */
+        if (!HM_FIND(told, told_count, one, hm_bytes_equal(*one, suffix))) {
+            told[told_count++] = suffix;
             used += (size_t)snprintf(reason + used, size - used, "%s%.*s",
                                      i > allowed->first ? ", " : "", hm_state_shown(suffix),
                                      (const char *)suffix.data);

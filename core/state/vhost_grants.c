@@ -354,20 +354,24 @@ static const struct hm_claim *find_claim(const struct hm_claim *claims, uint32_t
     return HM_FIND(claims, count, claim, hm_bytes_equal(claim->key, key));
 }
 
+static bool is_same_instance(const struct hm_service *a, const struct hm_service *b)
+{
+    if (a->port != b->port || !hm_name_equal(&a->name, &b->name)) {
+        return false;
+    }
+    struct hm_addr first = hm_tags_address(a->tags, a->tags_count);
+    struct hm_addr second = hm_tags_address(b->tags, b->tags_count);
+    return hm_addr_equal(&first, &second);
+}
+
 /* Does the host still have all instances that it had of a service? Then it has taken a site out,
  * and is not restarting an instance. */
 static bool goes_on(const struct hm_host_config *before, const struct hm_host_config *after,
                     const struct hm_name *service)
 {
     HM_EACH(before->services, before->services_count, old) {
-        struct hm_addr at = hm_tags_address(old->tags, old->tags_count);
-        bool is_there = false;
-        HM_EACH(after->services, after->services_count, one) {
-            struct hm_addr addr = hm_tags_address(one->tags, one->tags_count);
-            is_there = is_there || (hm_name_equal(&one->name, service) && one->port == old->port &&
-                                    hm_addr_equal(&addr, &at));
-        }
-        if (hm_name_equal(&old->name, service) && !is_there) {
+        if (hm_name_equal(&old->name, service) &&
+            !HM_FIND(after->services, after->services_count, one, is_same_instance(old, one))) {
             return false;
         }
     }
@@ -389,6 +393,13 @@ static void reserve_claims(struct hm_state *state, const struct hm_claims_change
     if (going) {
         hm_state_make_room_reserved(state, going, out);
     }
+    bool *stays = hm_arena_alloc(&arena, change->old_count, sizeof *stays);
+    for (uint32_t i = 0; i < change->old_count && is_own; i++) { /* once for each service */
+        const struct hm_name *owner = &change->old[i].owner;
+        const struct hm_claim *same =
+            HM_FIND(change->old, i, one, hm_name_equal(&one->owner, owner));
+        stays[i] = same ? stays[same - change->old] : goes_on(&before, &after, owner);
+    }
     for (uint32_t i = 0; i < change->old_count && going; i++) {
         const struct hm_claim *old = &change->old[i];
         if (!is_left(state, old)) {
@@ -399,7 +410,7 @@ static void reserve_claims(struct hm_state *state, const struct hm_claims_change
         if (heir && hm_state_allows(&allowed, old->key)) {
             struct hm_bytes owner = hm_name_bytes(&heir->owner);
             hm_state_emit_record(state, HM_SCOPE_VHOSTS, old->key, &owner, out);
-        } else if (is_own && goes_on(&before, &after, &old->owner)) {
+        } else if (is_own && stays[i]) {
             hm_state_free_vhost(state, old->key, out);
         } else {
             hm_state_reserve(state, change->host, old, change->failed, out);
