@@ -140,7 +140,9 @@ const char *hm_dns_name_format(const struct hm_dns_name *name, char text[HM_DNS_
 enum hm_status hm_dns_name_prepend(struct hm_bytes label, const struct hm_dns_name *base,
                                    struct hm_dns_name *out)
 {
-    HM_ASSERT(label.size > 0);
+    if (label.size == 0) {
+        return HM_BAD_ARGUMENT;
+    }
     if (label.size > HM_DNS_LABEL_MAX || label.size + 1 + base->size > HM_DNS_NAME_MAX) {
         return HM_TOO_LARGE;
     }

@@ -40,7 +40,7 @@ const char *hm_dns_name_format(const struct hm_dns_name *name, char text[HM_DNS_
 #define HM_DNS_NAME_TEXT(name) hm_dns_name_format(name, (char[HM_DNS_NAME_TEXT_BYTES]){0})
 
 /* Puts a label before `base`, in lower case. HM_TOO_LARGE, with `out` unchanged: the name exceeds
- * 255 bytes. */
+ * 255 bytes. HM_BAD_ARGUMENT: the label is empty, as the name of a forged service may be. */
 HM_MUST_USE enum hm_status
 hm_dns_name_prepend(struct hm_bytes label, const struct hm_dns_name *base, struct hm_dns_name *out);
 

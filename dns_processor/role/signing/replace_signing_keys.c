@@ -64,7 +64,7 @@ static bool read_key(const struct hm_dns *dns, const char *zone, struct hm_bytes
     const struct hm_module_record *record =
         hm_dns_keys_find(dns, HM_DNS_KEY_KIND_DNSSEC, name_key(&arena, zone, public_key));
     size_t size = dns->sealed_keys && record ? hm_dns_keys_open(dns, record, secret) : 0;
-    bool found = hm_dnssec_key_read((struct hm_bytes){secret, size}, out) &&
+    bool found = hm_dnssec_key_take((struct hm_bytes){secret, size}, out) &&
                  hm_bytes_equal(public_of(out), public_key);
     hm_wipe(secret, sizeof secret);
     return found;
