@@ -196,15 +196,16 @@ static bool has_zone(const struct hm_https *https, struct hm_bytes site)
 const struct hm_module_record *hm_orders_authority(const struct hm_https *https,
                                                    struct hm_bytes site)
 {
-    const struct hm_module_record *found = NULL;
-    const struct hm_module_record *record;
-    struct hm_bytes zone;
-    for (size_t place = 0; (record = hm_https_next(https, ON, &place, &zone));) {
-        if (is_for(zone, site) && (!found || record->key.size > found->key.size)) {
-            found = record;
-        }
+    if (!hm_name_is_vhost(site)) {
+        return NULL;
     }
-    return found;
+    /* By key, the longest first, since nobody limits how many authorities there are. */
+    const struct hm_module_record *found =
+        is_wildcard(site) ? NULL : hm_https_find(https, ON "*.", site);
+    for (struct hm_bytes zone = site; !found && zone.size; zone = parent_of(zone)) {
+        found = hm_https_find(https, ON, zone);
+    }
+    return found || !is_public(site) ? found : hm_https_find(https, ON, (struct hm_bytes){0});
 }
 
 bool hm_orders_miss_program(const struct hm_https *https, struct hm_bytes site)
