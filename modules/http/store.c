@@ -203,7 +203,7 @@ static bool take_changes(struct hm_http_feed *feed, enum hm_status status, struc
     json_t *item;
     size_t i;
     feed->lost = status == HM_COMPACTED ? ++feed->round : feed->lost; /* the streams end */
-    if (status != HM_OK || !version) {
+    if (status != HM_OK || !version || strlen(version) > HM_WIRE_TEXT_BYTES_MAX) {
         return false;
     }
     json_array_foreach(rows, i, item) {
@@ -250,6 +250,10 @@ static void ask_to_follow(struct hm_http_call *call, const char *since)
 static void begin_stream(struct hm_http_call *call)
 {
     const char *last = hm_http_header(call->request, "Last-Event-ID");
+    if (last && strlen(last) > HM_WIRE_TEXT_BYTES_MAX) {
+        hm_http_refuse(call, 400, "Last-Event-ID is no id of an event");
+        return;
+    }
     const struct hm_http_feed *feed = find_feed(call);
     struct beginning *beginning = hm_arena_alloc(&call->arena, 1, sizeof *beginning);
     beginning->next = feed ? feed->next : 0;
@@ -296,7 +300,7 @@ static void go_on_streaming(struct hm_http_call *call, const struct hm_message *
             text.size = before;
         }
     }
-    if (!*version) {
+    if (!*version || strlen(version) > HM_WIRE_TEXT_BYTES_MAX) {
         hm_http_refuse(call, 500, "the store's answer cannot be read");
     } else if (json_is_true(json_object_get(json, "more"))) {
         hm_http_refuse(call, 413,

@@ -420,6 +420,10 @@ def test_following():
         ask(one, "DELETE", "/blog/inbox:bob:1")
         ask(one, "PUT", "/blog/inbox:bob:3", {"x": 3})
         assert row_of_bob.next() == ("inbox:bob:1", None)
+        try:
+            assert not Stream(one, "/blog", "x" * 4100), "no message has room for such an id"
+        except urllib.error.HTTPError as error:
+            assert error.code == 400
         again = Stream(one, "/blog?prefix=inbox:bob:", last)
         seen = {}
         while (event := again.next()) != "live":
