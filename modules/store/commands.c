@@ -461,6 +461,7 @@ static int run_query(struct hm_cli *cli)
             headings[i] = json_string_value(item);
         }
     }
+    headings[0] = headings[0] ? headings[0] : "?"; /* a forged answer has none */
     hm_cli_table(cli, headings);
     json_array_foreach(json_object_get(json, "rows"), i, item) {
         json_array_foreach(item, j, value) {

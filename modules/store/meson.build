@@ -1,7 +1,7 @@
 # Role store. What is below its module glue is one static library, for its tests, too.
 sqlite = dependency('sqlite3')
 store_deps = [sqlite, jansson, sodium, threads]
-store_sources = files('sqlite_file.c', 'read_rows.c', 'order_in_list.c', 'replica.c', 'merge_rows.c', 'read_client_row.c', 'version_vector.c')
+store_sources = files('sqlite_file.c', 'read_rows.c', 'order_in_list.c', 'replica.c', 'save_before_copy.c', 'merge_rows.c', 'read_client_row.c', 'version_vector.c')
 store_lib = static_library('hm_store', store_sources, include_directories: [root, public_headers],
   dependencies: module_headers + store_deps)
 store_so = shared_module('store', 'commands.c', 'datasets_and_their_nodes.c', 'exchange.c', 'query_process.c', 'store_role.c', 'requests.c', 'worker.c',

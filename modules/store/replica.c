@@ -4,13 +4,10 @@
 #include "core/base/memory.h"
 #include "core/base/utf8.h"
 #include "modules/store/merge_rows.h"
+#include "modules/store/save_before_copy.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/stat.h>
-#include <sys/statvfs.h>
-#include <unistd.h>
 
 /* A replica whose clock is further ahead than this is refused: its writes would win for ever. */
 #define AHEAD_MS 300000u
@@ -19,11 +16,13 @@
 /* Larger changes are not pushed: the others hear of them, and ask, one page after the other. They
  * ask each second, so a push that takes longer would come twice. */
 #define PUSH_BYTES    (128u << 10)
-#define SPARE_BYTES   (64u << 20) /* of the disk, which PATH.before leaves free */
-#define PAGE_ROWS     8192u       /* that are looked at for an answer */
-#define HEARD_MS      10000u      /* a replica that was not heard for so long is away */
-#define NAMED_BYTES   200u        /* of a key, in a refusal */
-#define ENDED_AT_ONCE 1000        /* rows that are deleted in one round, because they have ended */
+#define PAGE_ROWS     8192u  /* that are looked at for an answer */
+#define HEARD_MS      10000u /* a replica that was not heard for so long is away */
+#define NAMED_BYTES   200u   /* of a key, in a refusal */
+#define ENDED_AT_ONCE 1000   /* rows that are deleted in one round, because they have ended */
+/* What message store_row takes: all replicas may have set other fields. Only forged changes make
+ * more. */
+#define ROW_CELLS_MAX (HM_STORE_REPLICAS_MAX * (HM_ROW_FIELDS_MAX + 6))
 #define ROW_HAS_ENDED 0 /* besides enum hm_store_what: a deletion that ends no later row */
 
 /* ---- time ---- */
@@ -196,27 +195,15 @@ void hm_store_replica_set_list(struct hm_store_replica *replica, uint64_t list,
     }
 }
 
-/* The row that a statement has found, with its cells in the first column. */
-static struct hm_store_row read_cells(struct hm_store_replica *replica, sqlite3_stmt *statement)
-{
-    struct hm_message message;
-    struct hm_bytes cells = hm_arena_keep(&replica->arena, hm_store_column(statement, 0));
-    if (hm_message_decode_only(cells, HM_MSG_store_row, &replica->arena, &message) == HM_OK) {
-        return message.store_row;
-    }
-    replica->file.error = SQLITE_CORRUPT;
-    return (struct hm_store_row){0};
-}
-
 /* Reads a row, with the time of its latest change ever. */
 static struct hm_store_row load_row(struct hm_store_replica *replica, struct hm_bytes key,
-                                    uint64_t *time)
+                                    uint64_t *time, struct hm_arena *arena)
 {
     struct hm_store_row row = {0};
     sqlite3_stmt *statement =
         hm_store_sql(&replica->file, "SELECT cells, time FROM kept WHERE key = ?", "t", key);
     if (hm_store_step(&replica->file, statement)) {
-        row = read_cells(replica, statement);
+        row = hm_store_read_row(&replica->file, statement, arena);
         *time = (uint64_t)sqlite3_column_int64(statement, 1);
         sqlite3_reset(statement);
     }
@@ -230,11 +217,15 @@ static bool merge_row(struct hm_store_replica *replica, const struct hm_store_ro
 {
     uint64_t time = 0;
     HM_LOCAL(hm_buf, cells);
+    HM_LOCAL(hm_arena, arena); /* a write may change one large row a thousand times */
     open_transaction(replica);
-    struct hm_store_row row = load_row(replica, changes->key, &time);
+    struct hm_store_row row = load_row(replica, changes->key, &time, &arena);
     uint64_t sum = hm_row_sum(&row, changes->key);
-    if (!hm_row_merge(&row, changes, replica->has.forgotten, &replica->arena)) {
+    if (!hm_row_merge(&row, changes, replica->has.forgotten, &arena)) {
         return true;
+    }
+    if (row.cells_count > ROW_CELLS_MAX) {
+        return false;
     }
     /* The time of a row never falls, so that answers in the order of times skip none. */
     time = hm_max(time, hm_row_time(&row));
@@ -324,7 +315,8 @@ static bool write_row(struct hm_store_replica *replica, uint64_t now_ms,
     uint64_t time = give_time(replica, now_ms);
     uint64_t row_time = time;
     if (change->what == HM_STORE_PATCH || change->what == ROW_HAS_ENDED) {
-        struct hm_store_row row = load_row(replica, changes->key, &unused);
+        HM_LOCAL(hm_arena, arena);
+        struct hm_store_row row = load_row(replica, changes->key, &unused, &arena);
         if (hm_row_ends_ms(&row) > (int64_t)now_ms) {
             row_time = row.cells[0].row;
             changes->cells++; /* without the head */
@@ -464,8 +456,9 @@ static void take_row(struct hm_store_replica *replica, uint64_t now_ms,
     if (new.cells_count == 0 || !hm_row_is_valid(&new)) {
         return;
     }
-    if (new.cells[0].name.size == 0 && new.cells[0].row % step == 1) { /* a patch has begun it */
-        own = load_row(replica, new.key, &unused);
+    /* A patch has begun it. During a copy no client has set anything here. */
+    if (replica->has.writer && new.cells[0].name.size == 0 && new.cells[0].row % step == 1) {
+        own = load_row(replica, new.key, &unused, &replica->arena);
     }
     (void)merge_row(replica, &new, false);
     if (own.cells_count && own.cells[0].row + step == new.cells[0].row) {
@@ -486,6 +479,11 @@ enum hm_status hm_store_replica_take_push(struct hm_store_replica *replica, uint
 {
     if (push->dataset != replica->dataset || push->list != replica->list) {
         return HM_STALE_EPOCH;
+    }
+    struct hm_store_vector writer = {.writers = &(struct hm_store_known){.writer = push->writer},
+                                     .writers_count = 1};
+    if (!hm_vector_has_room(&replica->has, &writer)) {
+        return HM_TOO_LARGE;
     }
     if (is_ahead(replica, push->time, now_ms)) {
         return HM_STALE;
@@ -556,7 +554,7 @@ static void add_rows(struct hm_store_replica *replica, const struct hm_store_pul
         time, pull->next_key);
     out->rows = hm_arena_alloc(&replica->arena, PAGE_ROWS, sizeof *out->rows);
     for (uint32_t seen = 0; hm_store_step(&replica->file, statement); seen++) {
-        struct hm_store_row row = read_cells(replica, statement);
+        struct hm_store_row row = hm_store_read_row(&replica->file, statement, &replica->arena);
         uint64_t row_time = (uint64_t)sqlite3_column_int64(statement, 2);
         row.key = hm_arena_keep(&replica->arena, hm_store_column(statement, 1));
         bool goes_on = row_time == pull->next_time && hm_bytes_equal(row.key, pull->next_key);
@@ -594,6 +592,9 @@ enum hm_status hm_store_replica_answer(struct hm_store_replica *replica, uint64_
     if (pull->dataset != replica->dataset || pull->list != replica->list) {
         return HM_STALE_EPOCH;
     }
+    if (!hm_vector_has_room(&replica->has, &pull->has)) {
+        return HM_TOO_LARGE;
+    }
     if (is_ahead(replica, hm_vector_known(&pull->has, pull->has.writer), now_ms)) {
         return HM_STALE;
     }
@@ -616,98 +617,16 @@ enum hm_status hm_store_replica_answer(struct hm_store_replica *replica, uint64_
 
 /* ---- a fresh copy ---- */
 
-/* Prints the changes of a row that `has` lacks, as a line for `hivemind store import`. */
-static void print_later(struct hm_store_replica *replica, const struct hm_store_row *row,
-                        struct hm_bytes key, const struct hm_store_vector *has, struct hm_buf *out)
-{
-    struct hm_store_row later = hm_row_lacked(row, has, &replica->arena);
-    bool has_head = later.cells_count && later.cells[0].name.size == 0;
-    bool is_put = has_head && later.cells[0].row == later.cells[0].time; /* else a patch began it */
-    bool is_there = hm_row_is_there(row);
-    if (later.cells_count) {
-        hm_buf_append_text(out, !is_there ? "{\"delete\":" : is_put ? "{\"put\":" : "{\"patch\":");
-        hm_row_quote(key, out);
-        if (is_there && !has_head) { /* the head was not lacked, so there is room for it */
-            memmove(&later.cells[1], later.cells, later.cells_count++ * sizeof *later.cells);
-            later.cells[0] = row->cells[0];
-        }
-        if (is_there) {
-            hm_buf_append_text(out, ",\"row\":");
-            hm_row_print(is_put ? row : &later, out);
-        }
-        hm_buf_append_text(out, "}\n");
-    }
-}
-
-/* Writes what no other replica has to a file, as lines for `hivemind store import`. `stable` of the
- * other one does not count: it was agreed on without this one, if that was off the list, and the
- * other one may have begun empty. What it really got is with its writers, or up to `ended`. False:
- * there is no room for it. */
-static bool put_aside(struct hm_store_replica *replica, struct hm_store_vector has)
-{
-    has.stable = hm_min(has.ended, replica->has.stable);
-    HM_LOCAL(hm_buf, name);
-    HM_LOCAL(hm_buf, line);
-    FILE *file = NULL;
-    bool is_saved = true;
-    sqlite3_stmt *statement = hm_store_sql(
-        &replica->file, "SELECT cells, key FROM kept WHERE time > ?", "i", (int64_t)has.stable);
-    hm_buf_printf(&name, "%s.%s", replica->path, HM_STORE_ASIDE);
-    while (hm_store_step(&replica->file, statement)) {
-        struct hm_store_row row = read_cells(replica, statement);
-        print_later(replica, &row, hm_store_column(statement, 1), &has, &line);
-        if (line.size) {
-            file = file ? file : fopen((const char *)name.data, "ae");
-            is_saved &= file ? fwrite(line.data, 1, line.size, file) == line.size : errno != ENOSPC;
-        }
-        hm_buf_clear(&line);
-        hm_arena_clear(&replica->arena);
-    }
-    return (!file || fclose(file) == 0) && is_saved;
-}
-
-/* Writes all rows to a file, as lines for `hivemind store import`, where the disk has room to
- * spare. Version vectors cannot tell a row that the others have deleted from one that they have
- * lost, as by an older image or a restore, so put_aside may leave out the last copy of a row. */
-static void keep_rows(struct hm_store_replica *replica)
-{
-    HM_LOCAL(hm_buf, name);
-    HM_LOCAL(hm_buf, line);
-    struct stat about;
-    struct statvfs disk;
-    hm_buf_printf(&name, "%s.%s", replica->path, HM_STORE_BEFORE);
-    bool has_room =
-        stat(replica->path, &about) == 0 && statvfs(replica->path, &disk) == 0 &&
-        (uint64_t)disk.f_bavail * disk.f_frsize > 2 * (uint64_t)about.st_size + SPARE_BYTES;
-    FILE *file = NULL; /* without a row the last such file stays */
-    sqlite3_stmt *statement =
-        hm_store_sql(&replica->file, "SELECT cells, key FROM kept WHERE " HM_STORE_IS_THERE, "");
-    while (has_room && hm_store_step(&replica->file, statement)) {
-        struct hm_store_row row = read_cells(replica, statement);
-        print_later(replica, &row, hm_store_column(statement, 1), &(struct hm_store_vector){0},
-                    &line);
-        if (file || (file = fopen(hm_buf_text(&name), "we"))) {
-            fputs(hm_buf_text(&line), file);
-        }
-        hm_buf_clear(&line);
-        hm_arena_clear(&replica->arena);
-    }
-    if (file) {
-        (void)!(fflush(file) || fsync(fileno(file)));
-        fclose(file);
-    }
-}
-
 /* Begins to copy another replica, which has this. If this one's clock was ahead, its times are
  * forgotten. */
 static bool begin_copy(struct hm_store_replica *replica, uint64_t now_ms,
                        const struct hm_store_vector *has)
 {
-    if (!put_aside(replica, *has)) {
+    if (!hm_store_put_aside(replica, *has)) {
         return false;
     }
     if (replica->has.writer) { /* else it is new, or has only a part of a copy */
-        keep_rows(replica);
+        hm_store_keep_rows(replica);
     }
     open_transaction(replica);
     hm_store_run(&replica->file, "DELETE FROM kept");
@@ -724,7 +643,8 @@ bool hm_store_replica_take(struct hm_store_replica *replica, uint64_t list, uint
         return true;
     }
     replica->is_asking = false;
-    if (is_ahead(replica, hm_vector_known(&pulled->has, pulled->has.writer), now_ms) ||
+    if (!hm_vector_has_room(&replica->has, &pulled->has) ||
+        is_ahead(replica, hm_vector_known(&pulled->has, pulled->has.writer), now_ms) ||
         (!replica->must_copy && hm_vector_needs_copy(&replica->has, &pulled->has))) {
         hm_store_replica_unanswered(replica); /* the other one has to copy this one */
         return false;

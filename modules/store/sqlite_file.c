@@ -220,3 +220,15 @@ enum hm_status hm_store_file_error(struct hm_store_file *file)
     file->error = SQLITE_OK;
     return status;
 }
+
+struct hm_store_row hm_store_read_row(struct hm_store_file *file, sqlite3_stmt *statement,
+                                      struct hm_arena *arena)
+{
+    struct hm_message message;
+    struct hm_bytes cells = hm_arena_keep(arena, hm_store_column(statement, 0));
+    if (hm_message_decode_only(cells, HM_MSG_store_row, arena, &message) == HM_OK) {
+        return message.store_row;
+    }
+    file->error = SQLITE_CORRUPT;
+    return (struct hm_store_row){0};
+}

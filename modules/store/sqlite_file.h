@@ -50,3 +50,7 @@ struct hm_bytes hm_store_column(sqlite3_stmt *statement, int column);
 /* The outcome of all statements since the last call: HM_OK, HM_NO_SPACE, HM_DAMAGED,
  * HM_TIMEOUT or HM_IO. */
 HM_MUST_USE enum hm_status hm_store_file_error(struct hm_store_file *file);
+/* The row that a statement has found, with its cells in the first column; it lives in `arena`. One
+ * that cannot be read is empty, and an error of the file. */
+struct hm_store_row hm_store_read_row(struct hm_store_file *file, sqlite3_stmt *statement,
+                                      struct hm_arena *arena);

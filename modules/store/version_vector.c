@@ -7,7 +7,10 @@
 
 #define TEXT_BYTES_MAX 4000u
 #define ENDED_MAX      50u /* more writers do not fit into the version of an answer */
-#define BASE64         sodium_base64_VARIANT_URLSAFE_NO_PADDING
+/* A quarter of what message store_vector takes. Writers stay while a replica is away, and each
+ * start adds one. */
+#define WRITERS_MAX 16384u
+#define BASE64      sodium_base64_VARIANT_URLSAFE_NO_PADDING
 /* No replica has a number with this bit. The only replica of a dataset sets it in `stable`. */
 #define ALONE_BIT 0x80u
 
@@ -148,6 +151,16 @@ void hm_vector_raise(struct hm_store_vector *vector, uint64_t writer, uint64_t k
     }
     entry->known = hm_max(entry->known, known);
     entry->wrote = hm_max(entry->wrote, wrote);
+}
+
+bool hm_vector_has_room(const struct hm_store_vector *vector, const struct hm_store_vector *other)
+{
+    if (other->writers_count > WRITERS_MAX) {
+        return false;
+    }
+    size_t more =
+        HM_SUM(other->writers, other->writers_count, known, !hm_vector_find(vector, known->writer));
+    return more == 0 || vector->writers_count + more <= WRITERS_MAX;
 }
 
 void hm_vector_merge(struct hm_store_vector *vector, const struct hm_store_vector *other)

@@ -16,6 +16,8 @@
 struct hm_store_known *hm_vector_find(const struct hm_store_vector *vector, uint64_t writer);
 /* The time up to which a vector has all changes of a writer. */
 uint64_t hm_vector_known(const struct hm_store_vector *vector, uint64_t writer);
+/* May the writers of `other` be added? Only a forged vector has so many that they may not. */
+bool hm_vector_has_room(const struct hm_store_vector *vector, const struct hm_store_vector *other);
 /* Has it every change that is known to be written in `other`? */
 bool hm_vector_covers(const struct hm_store_vector *vector, const struct hm_store_vector *other);
 /* The changes that `asker` lacks are later than this; UINT64_MAX: it lacks none. */

@@ -189,6 +189,47 @@ TEST(test_both_begin_a_row)
 
 /* One site prolongs a row that ends. The other one, which has not heard of that, does not delete
  * it. */
+/* Messages take only so many writers and cells, and what is saved has to be read again. */
+TEST(test_forged_changes_are_bounded)
+{
+    struct pair pair;
+    HM_LOCAL(hm_arena, arena);
+    begin_pair(&pair);
+    struct hm_store_replica *replica = &pair.replicas[0];
+    uint64_t writer = pair.replicas[1].has.writer;
+    struct hm_store_pulled pulled = {.has = {.writer = writer, .writers_count = 65536}};
+    pulled.has.writers = hm_arena_alloc(&arena, 65536, sizeof *pulled.has.writers);
+    for (uint64_t i = 0; i < 65536; i++) {
+        pulled.has.writers[i].writer = writer + (i << 8);
+    }
+    hm_store_replica_ask(replica, pair.now_ms, &pair.pushes[0]);
+    assert_false(hm_store_replica_take(replica, 1, pair.now_ms, &pulled));
+    assert_int_equal(replica->has.writers_count, 1);
+
+    struct hm_store_row row = {.key = hm_bytes_of_text("row"), .cells_count = 33000};
+    row.cells = hm_arena_alloc(&arena, row.cells_count, sizeof *row.cells);
+    for (uint64_t round = 1; round <= 2; round++) {
+        struct hm_store_push push = {.dataset = 1,
+                                     .list = 1,
+                                     .writer = writer,
+                                     .time = writer + (round << 8),
+                                     .rows = &row,
+                                     .rows_count = 1};
+        for (uint32_t i = 0; i < row.cells_count; i++) {
+            char *name = hm_arena_alloc(&arena, 16, 1);
+            snprintf(name, 16, i ? "\"%u%05u\"" : "", (unsigned)round, i);
+            row.cells[i] = (struct hm_store_cell){.name = hm_bytes_of_text(name),
+                                                  .value = hm_bytes_of_text("1"),
+                                                  .row = 2,
+                                                  .time = push.time,
+                                                  .writer = writer};
+        }
+        assert_int_equal(hm_store_replica_take_push(replica, pair.now_ms, &push), HM_OK);
+        assert_int_equal(hm_store_replica_commit(replica, pair.now_ms), HM_OK);
+    }
+    end_pair(&pair);
+}
+
 TEST(test_a_prolonged_row_stays)
 {
     struct pair pair;
