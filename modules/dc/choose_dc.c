@@ -106,6 +106,22 @@ static bool answer_nearer(struct hm_module_ctx *ctx, const char *name,
     return writes;
 }
 
+/* Deletes the offers of DCs that are not in `sites`. answer_nearer() finds its records by them, so
+ * it has to be done. */
+static void forget_offers(struct hm_module_ctx *ctx, const struct hm_gip_site *sites, size_t count)
+{
+    char key[HM_GIP_NAME_MAX + 1];
+    const struct hm_module_record *record;
+    for (size_t place = 0;
+         place <= HM_DC_SEEN_MAX && (record = hm_role_next_record(ctx, HM_DC_SCOPE, &place));) {
+        if (hm_bytes_begin(record->key, hm_bytes_of_text(HM_GIP_OFFERS)) &&
+            hm_text_copy(record->key, key, sizeof key) &&
+            !HM_FIND(sites, count, site, hm_name_is(site->name, key + strlen(HM_GIP_OFFERS)))) {
+            (void)hm_gip_put_record(ctx, HM_DC_SCOPE, key, (struct hm_bytes){0});
+        }
+    }
+}
+
 /* Do the records with this key lead to an address? MX or TXT records alone do not. */
 static bool has_address(const struct hm_module_ctx *ctx, const char *key)
 {
@@ -175,6 +191,7 @@ static bool choose_sites(struct hm_module_ctx *ctx, struct hm_gips *gips,
     hm_buf_printf(&offers, "%s ", self->text);
     hm_gip_offer_proofs(ctx, &offers);
     gips->is_full = false;
+    bool is_written = acts; /* all records are as they should be */
     for (size_t place = 0; hm_gip_next(ctx, &place, name, &gip);) {
         struct hm_gip_addrs own = hm_gip_own_addrs(ctx, name, &gip, false);
         struct hm_gip_addrs other = {.count = 0};
@@ -213,9 +230,13 @@ static bool choose_sites(struct hm_module_ctx *ctx, struct hm_gips *gips,
         }
         bool differs = acts && answer_nearer(ctx, name, sites, all);
         differs |= acts && answer_with(ctx, name, name, other.count ? &other : &own);
+        is_written &= !differs;
         if (acts && is_ended && !differs) {
             (void)hm_gip_put_record(ctx, HM_GIP_SCOPE, name, (struct hm_bytes){0});
         }
+    }
+    if (is_written) {
+        forget_offers(ctx, sites, count);
     }
     bool differs = !hm_bytes_equal(hm_buf_view(&offers), hm_buf_view(&gips->offers));
     hm_buf_fini(&gips->offers);

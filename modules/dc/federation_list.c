@@ -19,7 +19,9 @@ uint32_t hm_dc_place(const struct hm_dc_list *list, const struct hm_name *name)
 
 bool hm_dc_is_forged(const struct hm_dc_list *list)
 {
-    return HM_FIND(list->sites, list->sites_count, site, !hm_name_is_label(&site->name)) != NULL;
+    return HM_FIND(list->sites, list->sites_count, site,
+                   !hm_name_is_label(&site->name) ||
+                       &list->sites[hm_dc_place(list, &site->name)] != site) != NULL;
 }
 
 static bool has(const struct hm_dc_list *list, const struct hm_name *name)
@@ -147,7 +149,10 @@ static enum hm_status promise(struct hm_dc_record *own, const struct hm_dc_ask *
     bool is_member = has(&ask->list, &ask->to);
     /* A later plan of the same DC replaces the one before. */
     bool is_same = is_asker(own, ask) && ask->change >= own->change;
-    if (hm_name_equal(&own->name, &ask->from) && own->list.federation == ask->list.federation) {
+    if (!hm_name_is_label(&ask->from)) { /* a promise to nobody would never end */
+        hm_buf_append_text(why, "the asker has no name");
+    } else if (hm_name_equal(&own->name, &ask->from) &&
+               own->list.federation == ask->list.federation) {
         hm_buf_printf(why, "%s is this cluster itself", ask->to.text);
     } else if (!is_member && has(&own->list, &ask->from) &&
                own->list.federation != ask->list.federation) {

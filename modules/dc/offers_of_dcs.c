@@ -232,7 +232,7 @@ struct hm_gip_addrs hm_gip_offered_addrs(const struct hm_module_ctx *ctx,
     struct hm_addr addr;
     snprintf(gip, sizeof gip, "%s%s", mark, name);
     (void)find_offer(offers_of(ctx, site), gip, &text);
-    while (text.size) {
+    for (size_t i = 0; i < HM_GIP_ADDRS_MAX && text.size; i++) {
         if (hm_text_copy(hm_text_word(&text), word, sizeof word) && hm_addr_parse(word, 0, &addr) &&
             is_elsewhere(ctx, &addr)) {
             add_addr(&addrs, addr);
@@ -313,6 +313,8 @@ static void prove(struct hm_module_ctx *ctx, const char *what, struct hm_bytes o
     const struct hm_dc *dc = hm_module_state(ctx);
     struct hm_bytes word, unused;
     uint64_t number;
+    offers.size = hm_min(offers.size, 2 * HM_GIP_OFFER_MAX); /* no DC has proofs behind that */
+    others.size = hm_min(others.size, 2 * HM_GIP_OFFER_MAX);
     (void)hm_text_word(&offers);
     while ((word = hm_text_word(&offers)).size && !strchr("=*@", word.data[0])) {
         char within[HM_GIP_NAME_MAX + 1], zone[HM_GIP_NAME_MAX + 2];
@@ -340,7 +342,10 @@ void hm_gips_take(struct hm_module_ctx *ctx, const struct hm_dc_list *list, stru
         const struct hm_name *name = &list->sites[i].name;
         snprintf(key, sizeof key, HM_GIP_OFFERS "%s", name->text);
         struct hm_bytes old = hm_gip_record(ctx, HM_DC_SCOPE, key);
-        if (text.size > name->size && text.data[name->size] == ' ' &&
+        /* Forged lists could bring new names faster than the offers of former ones are deleted. */
+        bool has_room =
+            old.size || !hm_role_next_record(ctx, HM_DC_SCOPE, &(size_t){HM_DC_SEEN_MAX});
+        if (has_room && text.size > name->size && text.data[name->size] == ' ' &&
             text.size <= HM_GIP_OFFERS_MAX && hm_bytes_begin(text, hm_name_bytes(name)) &&
             hm_gip_is_plain(text, OFFER_MARKS) && !hm_bytes_equal(old, text)) {
             prove(ctx, "add", text, old);
@@ -366,7 +371,8 @@ void hm_gips_status(struct hm_module_ctx *ctx, const struct hm_gips *gips,
     struct hm_addr addr;
     struct hm_bytes offers = offers_of(ctx, site);
     struct hm_bytes own, theirs;
-    for (struct hm_bytes rest = offers; rest.size;) {
+    size_t unused = 0; /* addresses that were reported */
+    for (struct hm_bytes rest = offers; rest.size && unused < HM_GIP_ADDRS_MAX;) {
         (void)!hm_text_copy(hm_text_word(&rest), word, sizeof word);
         const char *gip = strchr(word, '=');
         if (gip) {
@@ -380,6 +386,7 @@ void hm_gips_status(struct hm_module_ctx *ctx, const struct hm_gips *gips,
                            "write `nameservers` of several DCs, the same in all",
                            site->text);
         } else if (hm_addr_parse(word, 0, &addr) && !is_elsewhere(ctx, &addr)) {
+            unused++;
             snprintf(key, sizeof key, "failing gip %s", what);
             hm_module_fact(ctx, key,
                            "%s offers %s, which a node here has, too, so it is not used; hivemind "

@@ -28,6 +28,10 @@ TEST(test_a_forged_list_is_longer)
     hm_dc_hear_answer(&own, &sites[1].name, &list, &arena);
     assert_int_equal(own.list.number, 2);
 
+    /* Nor a name twice, which no command would remove. */
+    forged[0].name = forged[1].name;
+    assert_true(hm_dc_is_forged(&list));
+
     /* Nor one after which no other would ever count. */
     own.name = sites[0].name;
     list = (struct hm_dc_list){1, HM_DC_NO_LIST - 1, sites[1].name, sites, 2};
