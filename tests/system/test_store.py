@@ -177,7 +177,7 @@ def test_a_row_is_on_all():
         stays = next(node for node, done in zip(both, left) if done.returncode)
         run(stays, "add", "far0", "s4")
         passes_on.kill()
-        until("it is found gone", lambda: "s4" not in a.members())
+        until("it is found gone", lambda: "s4" not in a.members() and "s4" not in stays.members())
         assert "`hivemind store add far0 NODE`" in stays.ask("leave").stderr, "nobody has to wait for a machine that is gone"
         assert [node.stop() for node in (a, b, c)] == [0] * 3
 
