@@ -10,11 +10,11 @@
 #include <sodium.h>
 #include <sys/resource.h>
 
-#define PAYLOAD_BYTES_MAX (HM_WIRE_MESSAGE_BYTES_MAX + 16u)
+#define PAYLOAD_BYTES_MAX (HM_STREAM_PAYLOAD_BYTES_MAX - HM_STREAM_CLUSTER_BYTES)
 #define TURN_SIGNATURES   100u   /* with their X25519 keys some 10 ms of work */
 #define RESTORED_MS       10000u /* a clock that leaps so far may belong to a restored machine */
 
-_Static_assert(PAYLOAD_BYTES_MAX + HM_STREAM_CLUSTER_BYTES <= HM_STREAM_PAYLOAD_BYTES_MAX, "");
+_Static_assert(PAYLOAD_BYTES_MAX >= HM_WIRE_MESSAGE_BYTES_MAX + 36, "room for an envelope");
 
 hm_ms hm_transport_now(const struct hm_transport *transport)
 {
@@ -218,7 +218,9 @@ struct hm_id hm_transport_signer(const struct hm_transport *transport)
 void hm_transport_send_to(struct hm_transport *transport, const struct hm_receiver *to, bool stream,
                           bool brief, struct hm_bytes payload)
 {
-    HM_ASSERT(payload.size <= PAYLOAD_BYTES_MAX);
+    if (payload.size > PAYLOAD_BYTES_MAX) {
+        return; /* another node may have chosen its size: it is lost, as any message can be */
+    }
     if (!stream && payload.size <= HM_WIRE_DATAGRAM_BYTES_MAX) {
         hm_starts_send(transport, to, brief, payload);
     } else {

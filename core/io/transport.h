@@ -125,8 +125,8 @@ struct hm_id hm_transport_signer(const struct hm_transport *transport);
 /* Queues a copy of a payload for a node; without an id in `to`, for any node at that address. It
  * goes as a datagram if `stream` is false and it has at most HM_WIRE_DATAGRAM_BYTES_MAX bytes, else
  * over the stream to this address, which is connected on demand. Datagrams may be lost. Payloads on
- * a stream arrive in order, or stream_down is called. At most HM_WIRE_MESSAGE_BYTES_MAX + 16 bytes
- * (asserted).
+ * a stream arrive in order, or stream_down is called. One with more than the longest message and
+ * its envelope is dropped.
  *
  * A `brief` datagram (seal.h) can only be opened by a peer that has received a full one from this
  * process, since the peer started and since our cluster id last changed. A peer that cannot open it

@@ -143,12 +143,16 @@ TEST(test_ten_megabytes_in_order)
     assert_int_equal(world.b.crc, crc);
     assert_int_equal(world.a.ups, 1);
     assert_int_equal(world.a.downs, 0);
-    /* The longest message there may be. */
+    /* One that is too long is dropped. The longest message there may be arrives, with its envelope.
+     */
     hm_buf_clear(&payload);
-    memset(hm_buf_extend(&payload, HM_WIRE_MESSAGE_BYTES_MAX + 16), 'm', payload.size);
+    memset(hm_buf_extend(&payload, HM_WIRE_MESSAGE_BYTES_MAX + 100), 'm',
+           HM_WIRE_MESSAGE_BYTES_MAX + 100);
+    send_bytes(world.a.transport, &world.b.addr, true, hm_buf_view(&payload));
+    payload.size = HM_WIRE_MESSAGE_BYTES_MAX + 36;
     send_bytes(world.a.transport, &world.b.addr, true, hm_buf_view(&payload));
     UNTIL(&world, world.b.payloads == sent + 1);
-    assert_int_equal(world.b.bytes, bytes + HM_WIRE_MESSAGE_BYTES_MAX + 16);
+    assert_int_equal(world.b.bytes, bytes + HM_WIRE_MESSAGE_BYTES_MAX + 36);
     hm_buf_fini(&payload);
     world_fini(&world);
 }
