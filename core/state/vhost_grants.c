@@ -16,6 +16,8 @@
  *     a, and its service new claims b, now or later  b is new's at once: the same host gave it over
  *
  * A change of claims costs one event for each virtual host that changes its owner. */
+#include "core/base/memory.h"
+#include "core/base/search.h"
 #include "core/state/state_internal.h"
 #include "core/wire/role_records.h"
 #include "core/wire/tags.h"
@@ -70,39 +72,78 @@ static bool tell_reserved(const struct hm_state *state, const struct hm_allowed 
     return true;
 }
 
-/* For whom the instances of a config say that a claimed site is; `list` gets their networks. */
-static enum hm_audience audience_of(const struct hm_host_config *config,
-                                    const struct hm_claim *claim, struct hm_buf *list)
+/* For whom the instances of a config are, site by site. Read once for all claims. */
+struct site {
+    struct hm_bytes key;
+    const struct hm_service *service;
+    enum hm_audience audience;
+};
+
+struct sites {
+    bool is_read;
+    struct hm_host_config config;
+    struct site *items; /* by key, then in the order of the config */
+    size_t count;
+};
+
+static int compare_sites(const void *left, const void *right)
+{
+    const struct site *a = left, *b = right;
+    int order = hm_bytes_compare(a->key, b->key);
+    return order ? order : (a->service > b->service) - (a->service < b->service);
+}
+
+static struct sites read_sites(const struct hm_state *state, const struct hm_id *host,
+                               struct hm_arena *arena)
+{
+    HM_LOCAL(hm_buf, list);
+    struct hm_host_state known;
+    struct sites sites = {0};
+    sites.is_read = hm_view_host(&state->view, host, arena, &known) &&
+                    hm_shares_read_config(known.config, arena, &sites.config);
+    const struct hm_host_config *config = &sites.config;
+    sites.items = hm_arena_alloc(
+        arena, HM_SUM(config->services, config->services_count, one, one->vhosts_count) + 1,
+        sizeof *sites.items);
+    HM_EACH(config->services, config->services_count, one) {
+        enum hm_audience audience = hm_tags_only(one->tags, one->tags_count, &list);
+        for (uint32_t i = 0; i < one->vhosts_count && audience != HM_FOR_UNSAID; i++) {
+            struct hm_bytes key = one->vhosts[i].name;
+            if (!HM_FIND(one->vhosts, i, earlier, hm_bytes_equal(earlier->name, key))) {
+                sites.items[sites.count++] = (struct site){key, one, audience};
+            }
+        }
+    }
+    HM_SORT(sites.items, sites.count, compare_sites);
+    return sites;
+}
+
+/* For whom the instances say that a claimed site is; `list` gets the networks of HM_FOR_LISTED. */
+static enum hm_audience audience_of(const struct sites *sites, const struct hm_claim *claim,
+                                    struct hm_buf *list)
 {
     enum hm_audience most = HM_FOR_UNSAID;
-    HM_EACH(config->services, config->services_count, one) {
-        if (most != HM_FOR_LISTED && hm_name_equal_nocase(&one->name, &claim->owner) &&
-            HM_FIND(one->vhosts, one->vhosts_count, site, hm_bytes_equal(site->name, claim->key))) {
-            enum hm_audience its = hm_tags_only(one->tags, one->tags_count, list);
-            most = its > most ? its : most;
+    size_t i = HM_SEARCH(sites->count, at, hm_bytes_compare(sites->items[at].key, claim->key) < 0);
+    for (; i < sites->count && hm_bytes_equal(sites->items[i].key, claim->key); i++) {
+        const struct hm_service *one = sites->items[i].service;
+        if (!hm_name_equal_nocase(&one->name, &claim->owner)) {
+            continue;
         }
+        if (sites->items[i].audience == HM_FOR_LISTED) {
+            return hm_tags_only(one->tags, one->tags_count, list);
+        }
+        most = HM_FOR_ANYBODY;
     }
     return most;
 }
 
-static bool read_config(const struct hm_state *state, const struct hm_id *host,
-                        struct hm_arena *arena, struct hm_host_config *out)
-{
-    struct hm_host_state known;
-    return hm_view_host(&state->view, host, arena, &known) &&
-           hm_shares_read_config(known.config, arena, out);
-}
-
 /* Is the site closed by a rule of which the host says nothing? */
-static bool tell_closed(const struct hm_state *state, const struct hm_id *host,
+static bool tell_closed(const struct hm_state *state, const struct sites *sites,
                         const struct hm_claim *claim, char *reason)
 {
-    HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, list);
-    struct hm_host_config config;
-    if (!hm_records_of(&state->view.records, HM_SCOPE_CLOSED, claim->key) ||
-        !read_config(state, host, &arena, &config) ||
-        audience_of(&config, claim, &list) != HM_FOR_UNSAID) {
+    if (!hm_records_of(&state->view.records, HM_SCOPE_CLOSED, claim->key) || !sites->is_read ||
+        audience_of(sites, claim, &list) != HM_FOR_UNSAID) {
         return false;
     }
     snprintf(reason, HM_REASON_BYTES,
@@ -143,8 +184,8 @@ static bool tell_why(const struct hm_state *state, const struct hm_allowed *allo
 /* Appends to the reason for the first of `claims` the names of the other virtual hosts that the
  * same service is refused, as far as there is room. */
 static void name_others(const struct hm_state *state, const struct hm_allowed *allowed,
-                        const struct hm_id *host, const struct hm_claim *claims, uint32_t count,
-                        char *reason)
+                        const struct hm_id *host, const struct sites *sites,
+                        const struct hm_claim *claims, uint32_t count, char *reason)
 {
     char why[HM_REASON_BYTES];
     size_t used = strlen(reason);
@@ -154,7 +195,7 @@ static void name_others(const struct hm_state *state, const struct hm_allowed *a
         struct hm_bytes key = claims[i].key;
         if (!hm_name_equal(&claims[i].owner, &claims->owner) ||
             !(tell_why(state, allowed, host, &claims[i], why) ||
-              tell_closed(state, host, &claims[i], why))) {
+              tell_closed(state, sites, &claims[i], why))) {
             continue;
         }
         if (more || used + key.size + REST_BYTES > HM_REASON_BYTES) {
@@ -171,26 +212,22 @@ static void name_others(const struct hm_state *state, const struct hm_allowed *a
 }
 
 /* Has the service the tag only=anybody on this host? */
-static bool has_public_tag(const struct hm_state *state, const struct hm_id *host,
-                           const struct hm_name *service)
+static bool has_public_tag(const struct hm_host_config *config, const struct hm_name *service)
 {
-    HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, list);
-    struct hm_host_config config;
-    return read_config(state, host, &arena, &config) &&
-           HM_FIND(config.services, config.services_count, one,
+    return HM_FIND(config->services, config->services_count, one,
                    hm_name_equal_nocase(&one->name, service) &&
                        hm_tags_only(one->tags, one->tags_count, &list) == HM_FOR_ANYBODY);
 }
 
 /* Lists the virtual hosts in `kept` that belong to the refused service. Its host announces them
  * again, with the service's tags: so closed ones are left out if those would open them. */
-static void list_kept(const struct hm_state *state, const struct hm_id *host,
+static void list_kept(const struct hm_state *state, const struct hm_host_config *config,
                       const struct hm_claim *kept, uint32_t count, struct hm_claim_refusal *refusal,
                       struct hm_arena *arena)
 {
     refusal->kept = hm_arena_alloc(arena, count, sizeof *refusal->kept);
-    bool would_open = count && has_public_tag(state, host, &refusal->service);
+    bool would_open = count && has_public_tag(config, &refusal->service);
     for (uint32_t i = 0; i < count; i++) {
         if (hm_name_equal(&kept[i].owner, &refusal->service) &&
             !(would_open && hm_records_of(&state->view.records, HM_SCOPE_CLOSED, kept[i].key))) {
@@ -228,6 +265,7 @@ void hm_state_tell_refused(struct hm_state *state, const struct hm_id *host,
     uint32_t kept_count = held_count > count ? held_count - count : 0;
     struct hm_allowed allowed = hm_state_allowed(&state->view.records, state->feature);
     char reason[HM_REASON_BYTES];
+    struct sites sites = count ? read_sites(state, host, &arena) : (struct sites){0};
     struct hm_message message = HM_MSG(refusals);
     struct hm_refusals *refusals = &message.refusals;
     size_t most = count < REFUSALS_MAX ? count + 1 : REFUSALS_MAX;
@@ -238,12 +276,13 @@ void hm_state_tell_refused(struct hm_state *state, const struct hm_id *host,
     for (uint32_t i = 0; i < count; i++) {
         if (is_told(refusals, &claims[i].owner) ||
             !(tell_why(state, &allowed, host, &claims[i], reason) ||
-              tell_closed(state, host, &claims[i], reason))) {
+              tell_closed(state, &sites, &claims[i], reason))) {
             continue;
         }
-        name_others(state, &allowed, host, claims + i, count - i, reason);
+        name_others(state, &allowed, host, &sites, claims + i, count - i, reason);
         struct hm_claim_refusal refusal = {.service = claims[i].owner};
-        list_kept(state, host, kept_count ? held + count : NULL, kept_count, &refusal, &arena);
+        list_kept(state, &sites.config, kept_count ? held + count : NULL, kept_count, &refusal,
+                  &arena);
         if (refusal.kept_count) {
             size_t used = strlen(reason);
             snprintf(reason + used, sizeof reason - used, "; what was granted before stays");
@@ -526,11 +565,11 @@ static void recall_claims(const struct hm_state *state, struct hm_claims_change 
  * the rule of the last instance stays. The record is made when the site is announced, and none
  * gives way to another: so a lack of room is told at once, and never opens a site later. */
 
-static bool keep_rule(struct hm_state *state, const struct hm_host_config *config,
+static bool keep_rule(struct hm_state *state, const struct sites *sites,
                       const struct hm_claim *claim, struct hm_outcome *out)
 {
     HM_LOCAL(hm_buf, list);
-    enum hm_audience audience = audience_of(config, claim, &list);
+    enum hm_audience audience = audience_of(sites, claim, &list);
     struct hm_bytes networks = hm_buf_view(&list);
     const struct hm_record *kept = hm_records_of(&state->view.records, HM_SCOPE_CLOSED, claim->key);
     bool has_room = kept || has_room_for_rule(state);
@@ -546,14 +585,13 @@ static bool keep_rule(struct hm_state *state, const struct hm_host_config *confi
 bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_host_config config;
     uint32_t count;
     const struct hm_claim *held = hm_claims_of(&state->claims, host, &count);
     bool fit = true;
-    if (count && state->feature >= HM_FEATURE_INSIDE_SITES &&
-        read_config(state, host, &arena, &config)) {
+    if (count && state->feature >= HM_FEATURE_INSIDE_SITES) {
+        struct sites sites = read_sites(state, host, &arena);
         HM_EACH(held, count, claim) {
-            fit &= !is_granted(state, claim) || keep_rule(state, &config, claim, out);
+            fit &= !is_granted(state, claim) || keep_rule(state, &sites, claim, out);
         }
     }
     return fit;
