@@ -229,16 +229,6 @@ static void get_instances(struct hm_http_call *call, const struct hm_message *re
     }
 }
 
-static bool has_item(const json_t *list, const json_t *item)
-{
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        if (json_equal(json_array_get(list, i), item)) {
-            return true;
-        }
-    }
-    return false;
-}
-
 /* Answers {"web": ["v1", "v2"]}: each service with the tags of all its instances. */
 static void get_services(struct hm_http_call *call, const struct hm_message *reply)
 {
@@ -246,6 +236,8 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
         struct hm_http_consul_walk walk = {.reply = &reply->instances_reply};
         struct hm_http_consul_service service;
         json_t *services = json_object();
+        json_auto_t *seen = json_object(); /* its keys are a service, a new line and a tag */
+        HM_LOCAL(hm_buf, key);
         while (hm_http_consul_next(&walk, &service)) {
             const char *name = service.instance->service.text;
             json_t *all = json_object_get(services, name);
@@ -255,7 +247,10 @@ static void get_services(struct hm_http_call *call, const struct hm_message *rep
                 json_object_set_new(services, name, all);
             }
             for (size_t i = 0; i < json_array_size(tags); i++) {
-                if (!has_item(all, json_array_get(tags, i))) {
+                hm_buf_clear(&key);
+                hm_buf_printf(&key, "%s\n%s", name, json_string_value(json_array_get(tags, i)));
+                if (!json_object_get(seen, hm_buf_text(&key))) {
+                    json_object_set_new_nocheck(seen, hm_buf_text(&key), json_true());
                     json_array_append(all, json_array_get(tags, i));
                 }
             }
