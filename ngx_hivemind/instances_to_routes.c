@@ -134,6 +134,7 @@ struct service {
     struct hm_rules_draft rules;
     struct hm_name name; /* spelled as its first host does */
     struct hm_arena arena;
+    struct hm_index seen; /* routes of sites whose rules are added, by their offsets in the table */
 };
 
 /* Adds the rules that the instance's sites have in the table, which need not be in any tag. */
@@ -148,6 +149,12 @@ static void add_site_rules(struct service *service, const struct hm_service *ins
         struct hm_route route;
         if (hm_route_key_set(&key, HM_ROUTE_VHOST, site->name) &&
             hm_table_find(&reading, &key, &route)) {
+            uint32_t offset =
+                (uint32_t)((size_t)(route.data - service->table->map) / sizeof offset);
+            if (HM_INDEX_FIND(&service->seen, key.hash, at, at == offset) != HM_INDEX_END) {
+                continue;
+            }
+            hm_index_add(&service->seen, key.hash, offset);
             struct hm_name owner = hm_route_service(&route);
             struct hm_vacant_vhost reserved;
             if (owner.size == 0 && hm_view_reserved(service->view, site->name, &reserved)) {
@@ -189,8 +196,10 @@ static void add_instance(void *context, const struct hm_catalog_instance *instan
         service->name = instance->service->name;
     }
     hm_draft_add(&service->draft, &endpoint);
-    hm_rules_draft_add(&service->rules, instance->service, instance->served);
-    add_site_rules(service, instance->service);
+    if (instance->service != service->rules.last) {
+        hm_rules_draft_add(&service->rules, instance->service, instance->served);
+        add_site_rules(service, instance->service);
+    }
 }
 
 static void add_rules(void *context, const struct hm_catalog_instance *instance)
@@ -210,7 +219,7 @@ static void make_site(const struct hm_follow *follow, struct hm_bytes site,
     struct hm_bytes had = before->data ? hm_route_rules(before) : (struct hm_bytes){0};
     const struct hm_record *closed = hm_records_of(&view->records, HM_SCOPE_CLOSED, site);
     if (hm_catalog_vhost(catalog, site, &service)) {
-        hm_catalog_instances(catalog, &service, add_rules, &draft);
+        hm_catalog_site_instances(catalog, &service, site, add_rules, &draft);
     }
     uint64_t then = follow->history;
     struct hm_bytes old = hm_rules_before_recovery(had, &then);
@@ -247,6 +256,7 @@ static void make_route(struct hm_follow *follow, const struct hm_table *table,
         }
         hm_draft_fini(&service.draft);
         hm_buf_fini(&service.rules.text);
+        hm_index_fini(&service.seen);
         hm_arena_fini(&service.arena);
     }
 }

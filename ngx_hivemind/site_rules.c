@@ -51,6 +51,10 @@ void hm_rules_draft_add(struct hm_rules_draft *draft, const struct hm_service *i
     const struct hm_domain *first = instance->vhosts;
     const struct hm_domain *claim =
         HM_FIND(first, instance->vhosts_count, one, hm_bytes_equal(one->name, draft->site));
+    if (instance == draft->last) {
+        return;
+    }
+    draft->last = instance;
     HM_LOCAL(hm_buf, list);
     enum hm_audience audience = hm_tags_only(instance->tags, instance->tags_count, &list);
     if ((claim || (draft->site.size == 0 && instance->vhosts_count)) && audience == HM_FOR_LISTED) {

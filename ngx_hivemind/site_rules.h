@@ -13,10 +13,11 @@
 
 /* What the instances of a service say of one site. All zero but for `site`: nothing yet. */
 struct hm_rules_draft {
-    struct hm_bytes site;   /* empty: all of the service */
-    bool is_claimed;        /* by an instance */
-    bool has_audience;      /* such an instance has a tag only= */
-    bool is_opened;         /* such a tag is only=anybody */
+    const struct hm_service *last; /* was added last: its further addresses add nothing */
+    struct hm_bytes site;          /* empty: all of the service */
+    bool is_claimed;               /* by an instance */
+    bool has_audience;             /* such an instance has a tag only= */
+    bool is_opened;                /* such a tag is only=anybody */
     bool is_served;         /* an instance has it as a site of its own, so it leads nowhere else */
     struct hm_bytes target; /* where the first instance that redirects it leads; borrowed */
     bool target_works;      /* that instance gets requests; such a one comes before all others */

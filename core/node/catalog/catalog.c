@@ -612,7 +612,13 @@ const struct hm_name *hm_catalog_next_lost_service(const struct hm_catalog *cata
 void hm_catalog_instances(const struct hm_catalog *catalog, const struct hm_name *service,
                           hm_catalog_see_instance *each, void *context)
 {
-    hm_host_table_instances(&catalog->entries, service, catalog->own, each, context);
+    hm_catalog_site_instances(catalog, service, (struct hm_bytes){0}, each, context);
+}
+
+void hm_catalog_site_instances(const struct hm_catalog *catalog, const struct hm_name *service,
+                               struct hm_bytes site, hm_catalog_see_instance *each, void *context)
+{
+    hm_host_table_instances(&catalog->entries, service, site, catalog->own, each, context);
 }
 
 void hm_catalog_host_instances(const struct hm_catalog *catalog, const struct hm_name *name,

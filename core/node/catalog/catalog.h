@@ -107,6 +107,9 @@ void hm_catalog_forget_lost(struct hm_catalog *catalog, const struct hm_name *ho
  * names. Valid during the call. */
 void hm_catalog_instances(const struct hm_catalog *catalog, const struct hm_name *service,
                           hm_catalog_see_instance *each, void *context);
+/* The same for those of its instances that name a site; empty: for all. */
+void hm_catalog_site_instances(const struct hm_catalog *catalog, const struct hm_name *service,
+                               struct hm_bytes site, hm_catalog_see_instance *each, void *context);
 /* The same for the instances of the host that hm_catalog_host_named finds, in the order of its
  * config. */
 void hm_catalog_host_instances(const struct hm_catalog *catalog, const struct hm_name *name,

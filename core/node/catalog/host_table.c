@@ -114,16 +114,19 @@ void hm_host_table_unfile(struct hm_catalog_entries *entries, struct hm_catalog_
 }
 
 void hm_host_table_instances(const struct hm_catalog_entries *entries,
-                             const struct hm_name *service, const struct hm_addr *own,
-                             hm_catalog_see_instance *each, void *context)
+                             const struct hm_name *service, struct hm_bytes site,
+                             const struct hm_addr *own, hm_catalog_see_instance *each,
+                             void *context)
 {
     const struct hm_offer *offer = hm_service_index_find(&entries->offers, service);
     for (size_t i = 0; offer && i < offer->count; i++) {
         const struct hm_catalog_host *host = offer->hosts[i];
         const struct hm_host_config *config = host->config;
-        for (uint32_t s = 0; s < config->services_count; s++) {
-            if (hm_name_equal_nocase(&config->services[s].name, service)) {
-                hm_catalog_instances_of(host, &config->services[s], own, each, context);
+        HM_EACH(config->services, config->services_count, one) {
+            if (hm_name_equal_nocase(&one->name, service) &&
+                (!site.size ||
+                 HM_FIND(one->vhosts, one->vhosts_count, its, hm_bytes_equal(its->name, site)))) {
+                hm_catalog_instances_of(host, one, own, each, context);
             }
         }
     }

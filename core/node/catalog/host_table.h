@@ -60,10 +60,12 @@ void hm_host_table_remove(struct hm_catalog_entries *entries, struct hm_catalog_
  * happens. */
 void hm_host_table_file(struct hm_catalog_entries *entries, struct hm_catalog_entry *entry);
 void hm_host_table_unfile(struct hm_catalog_entries *entries, struct hm_catalog_entry *entry);
-/* Calls `each` for every instance of a service, as hm_catalog_instances_of. */
+/* Calls `each` for every instance of a service that names `site` (empty: for all), as
+ * hm_catalog_instances_of. */
 void hm_host_table_instances(const struct hm_catalog_entries *entries,
-                             const struct hm_name *service, const struct hm_addr *own,
-                             hm_catalog_see_instance *each, void *context);
+                             const struct hm_name *service, struct hm_bytes site,
+                             const struct hm_addr *own, hm_catalog_see_instance *each,
+                             void *context);
 /* The same for the host with this name. */
 void hm_host_table_instances_of(const struct hm_catalog_entries *entries,
                                 const struct hm_name *host, const struct hm_addr *own,
