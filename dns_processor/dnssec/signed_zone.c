@@ -56,20 +56,24 @@ static bool is_below_cut(const struct signing *signing, const struct hm_dns_imag
     return false;
 }
 
-/* Finds the previous name with an NSEC record. */
+/* Finds the previous name with an NSEC record. Before glue that is its topmost delegation. */
 static struct hm_bytes name_before(const struct signing *signing, struct hm_bytes name)
 {
     const struct hm_dns_image_name *at = hm_dns_image_previous(signing->plain, name);
-    while (at && is_below_cut(signing, signing->plain, at->name)) {
-        at = hm_dns_image_previous(signing->plain, at->name);
+    struct hm_bytes before = at ? at->name : hm_dns_name_bytes(signing->apex);
+    for (struct hm_bytes above = before; above.size > signing->apex->size;) {
+        above = hm_dns_name_parent(above);
+        before = is_cut(signing, hm_dns_image_find(signing->plain, above)) ? above : before;
     }
-    return at ? at->name : hm_dns_name_bytes(signing->apex);
+    return before;
 }
 
 static struct hm_bytes name_behind(const struct signing *signing, struct hm_bytes name)
 {
     const struct hm_dns_image_name *at = hm_dns_image_next(signing->plain, name);
-    while (at && is_below_cut(signing, signing->plain, at->name)) {
+    bool has_glue = is_cut(signing, hm_dns_image_find(signing->plain, name));
+    while (at && ((has_glue && hm_dns_name_is_within(at->name, name)) ||
+                  is_below_cut(signing, signing->plain, at->name))) {
         at = hm_dns_image_next(signing->plain, at->name);
     }
     return at ? at->name : hm_dns_name_bytes(signing->apex);
