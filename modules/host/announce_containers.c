@@ -11,6 +11,8 @@
 #include <stdio.h>
 #include <string.h>
 
+#define PROBLEMS_BYTES_MAX (1u << 20) /* then those of other engines are found anew */
+
 const char *hm_host_container(const struct hm_host_service *own)
 {
     const char *id = own->plan.told ? own->plan.id : NULL;
@@ -91,7 +93,7 @@ static bool take_service(struct hm_host *host, const struct hm_container_service
     if (own) {
         hm_buf_append(why, outside.data, outside.size);
         own->service.draining = own->service.draining || item->service.draining;
-        hm_check_tell(own->check, own->plan.id, item->service.health, text);
+        hm_check_tell(own->check, own->plan.id ? own->plan.id : "", item->service.health, text);
     }
     return own;
 }
@@ -100,7 +102,8 @@ static bool take_service(struct hm_host *host, const struct hm_container_service
 static void keep_others(struct hm_host *host, struct hm_bytes before, struct hm_bytes engine)
 {
     struct hm_bytes line;
-    while (hm_text_line(&before, &line)) {
+    bool fits = before.size <= PROBLEMS_BYTES_MAX;
+    while (fits && hm_text_line(&before, &line)) {
         struct hm_bytes words = line;
         if (!hm_bytes_equal(hm_text_word(&words), engine)) {
             hm_buf_append(&host->container_problems, line.data, line.size + 1);
