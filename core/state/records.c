@@ -1,5 +1,6 @@
 #include "core/state/records.h"
 
+#include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/base/search.h"
 
@@ -123,6 +124,7 @@ static bool put_record(struct hm_records *records, const struct hm_name *scope, 
 bool hm_records_put(struct hm_records *records, const struct hm_name *scope, struct hm_bytes key,
                     struct hm_bytes value, uint64_t index)
 {
+    HM_ASSERT(key.size <= HM_WIRE_TEXT_BYTES_MAX); /* or no snapshot could be read again */
     count_change(records, scope);
     return put_record(records, scope, key, value, index);
 }

@@ -60,8 +60,7 @@ static inline void hm_wire_put_bytes(struct hm_buf *out, struct hm_bytes bytes)
 
 static inline void hm_wire_put_text(struct hm_buf *out, struct hm_bytes text)
 {
-    HM_ASSERT(text.size <= HM_WIRE_TEXT_BYTES_MAX);
-    hm_wire_put_bytes(out, text);
+    hm_wire_put_bytes(out, text); /* one that is too long is refused by the reader */
 }
 
 static inline void hm_wire_put_rest(struct hm_buf *out, struct hm_bytes rest)

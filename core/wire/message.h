@@ -90,8 +90,10 @@ enum hm_message_class {
 const char *hm_message_name(enum hm_message_kind kind);
 enum hm_message_class hm_message_class(enum hm_message_kind kind);
 
-/* Appends the kind, length and body of a message. The caller has to keep texts and lists within the
- * table's limits (asserted): check them where they enter the process. */
+/* Appends the kind, length and body of a message. The caller has to keep lists within the table's
+ * limits (asserted). With a text that is too long the message is made, and nobody can read it:
+ * check texts where they enter the process, for a better error, and before they are written to
+ * disk. */
 void hm_message_encode(struct hm_buf *out, const struct hm_message *message);
 /* Completes a message whose last field is too large to be copied. `encoded`: the message with that
  * field empty; `last`: the bytes of the field, which become the whole message. */

@@ -29,8 +29,15 @@ static int ask_store(struct hm_cli *cli, uint32_t number, const struct hm_messag
 {
     struct hm_cli_answer answer;
     HM_LOCAL(hm_buf, body);
+    HM_LOCAL(hm_arena, arena);
     if (message) {
         hm_message_encode(&body, message);
+        if (hm_message_decode_only(hm_buf_view(&body), message->kind, &arena,
+                                   &(struct hm_message){0}) != HM_OK) {
+            return hm_cli_failed(cli, HM_TOO_LARGE,
+                                 "a key has at most %u bytes and no byte 0, another text %u",
+                                 HM_ROW_KEY_BYTES_MAX, HM_WIRE_TEXT_BYTES_MAX);
+        }
     }
     int code = hm_cli_ask(cli, number, body.data, body.size, wait_ms, &answer);
     if (code == 0 && (!(*json = json_loadb((const char *)answer.body, answer.size, 0, NULL)) ||

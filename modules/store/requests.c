@@ -190,7 +190,8 @@ static bool make_keys(struct hm_store_write *write, uint64_t seen, struct hm_are
     static uint64_t last;
     bool made = false;
     HM_EACH(write->changes, write->changes_count, change) {
-        if (change->what == HM_STORE_APPEND) {
+        /* A longer key is refused by the replica, and might no longer fit a message. */
+        if (change->what == HM_STORE_APPEND && change->key.size <= HM_ROW_KEY_BYTES_MAX) {
             uint64_t random;
             randombytes_buf(&random, sizeof random);
             uint64_t time =

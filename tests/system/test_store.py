@@ -274,6 +274,7 @@ def test_over_http():
         assert changed == [{"key": posts[0], "row": None}], changed
         ask(one, "PUT", "/blog/photo", {"jpg": {"base64": "AAEC/w=="}})
         assert ask(one, "GET", "/blog/photo?field=jpg")[1] == b"\x00\x01\x02\xff"
+        assert all(ask(one, "POST", "/blog", [{how: "k" * size, "row": {}}])[0] == 400 for how, size in (("append", 4090), ("put", 4097)))
         assert ask(one, "POST", "/blog", [{"put": "a", "row": {"x": 1}}, {"delete": "photo"}])[0] == 200
         assert ask(one, "GET", "/blog/photo")[0] == 404 and ask(one, "GET", "/blog/a")[1]["row"] == {"x": 1}
         for key, behind in ("b", ""), ("d", "todo:b"), ("c", "todo:b"), ("a", ""):

@@ -178,6 +178,19 @@ TEST(test_a_list_longer_than_its_bytes_takes_no_memory)
     hm_arena_fini(&arena);
 }
 
+/* Texts of clients reach the encoder in many places, and some grow on their way. */
+TEST(test_a_text_that_is_too_long_ends_no_process)
+{
+    static uint8_t key[HM_WIRE_TEXT_BYTES_MAX + 1];
+    HM_LOCAL(hm_buf, bytes);
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message read;
+    memset(key, 'k', sizeof key);
+    hm_message_encode(&bytes, &HM_MSG(store_row, .key = {key, sizeof key}));
+    assert_int_equal(hm_message_decode_only(hm_buf_view(&bytes), HM_MSG_store_row, &arena, &read),
+                     HM_BAD_BYTES);
+}
+
 TEST(test_print_reads_like_the_table)
 {
     struct hm_message ping = {.kind = HM_MSG_ping,

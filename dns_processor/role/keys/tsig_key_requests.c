@@ -227,7 +227,8 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
         return false;
     }
     if (!hm_dns_key_ask_read(question->body, NULL, &ask) || ask.action > HM_DNS_KEY_SHOW ||
-        ask.algorithm > HM_DNS_TSIG_SHA512 || ask.secret.size > HM_DNS_TSIG_SECRET_MAX) {
+        ask.algorithm > HM_DNS_TSIG_SHA512 || ask.secret.size > HM_DNS_TSIG_SECRET_MAX ||
+        ask.name.size >= HM_DNS_NAME_TEXT_BYTES) {
         hm_dns_reply(dns, question->token, HM_BAD_BYTES, "that asks for no key");
     } else if (ask.action == HM_DNS_KEY_ADD || ask.action == HM_DNS_KEY_REMOVE) {
         if (hm_module_may_command(dns->ctx, question)) {
