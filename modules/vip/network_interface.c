@@ -13,6 +13,7 @@
 #include <netinet/if_ether.h>
 #include <netpacket/packet.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
@@ -88,6 +89,7 @@ bool hm_vip_find_link(const struct hm_addr *vip, bool anywhere, struct hm_vip_li
             char name[IF_NAMESIZE];
             snprintf(name, sizeof name, "%.*s", (int)strcspn(at->ifa_name, ":"), at->ifa_name);
             unsigned index = if_nametoindex(name);
+            index = index ? index : (unsigned)strtoul(name, NULL, 10); /* see hm_vip_set */
             out->has_it = has_it ? index : out->has_it;
             out->is_own |= has_it && !is_marked(at, vip);
             out->is_tied |= is_inside && bits == out->bits && index != out->index;
@@ -141,9 +143,12 @@ int hm_vip_set(unsigned interface, const struct hm_addr *vip, uint32_t seconds)
     if (vip->family == 4) {
         char name[IF_NAMESIZE] = "";
         char label[IF_NAMESIZE];
-        int room = IF_NAMESIZE - (int)sizeof LABEL;
-        (void)if_indextoname(interface, name);
-        int length = snprintf(label, sizeof label, "%.*s" LABEL, room, name);
+        /* getifaddrs() has only the label. If the name does not fit, the index tells the interface.
+         */
+        if (!if_indextoname(interface, name) || strlen(name) > IF_NAMESIZE - sizeof LABEL) {
+            snprintf(name, sizeof name, "%u", interface);
+        }
+        int length = snprintf(label, sizeof label, "%.11s" LABEL, name);
         put_attribute(&message.head, IFA_LABEL, label, (size_t)length + 1);
     }
     HM_AUTO_CLOSE int fd = socket(AF_NETLINK, SOCK_RAW | SOCK_CLOEXEC, NETLINK_ROUTE);

@@ -206,8 +206,13 @@ void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
         lead_sites(ctx, token, &addr, zone ? zone + 1 : "");
     } else if (vip && vip->token) {
         hm_vip_tell(ctx, &token, HM_BUSY, "", "%s is being changed: try again", vip->text);
-    } else if (!vip && question->number != HM_VIP_REMOVE && vips->count >= HM_VIPS_MAX) {
-        hm_vip_tell(ctx, &token, HM_FULL, "", "there are %u VIPs, which is the limit", HM_VIPS_MAX);
+    } else if (!vip && (question->number == HM_VIP_ADD || question->number == HM_VIP_TAKE) &&
+               !hm_vip_may_add(ctx, &addr)) {
+        hm_vip_tell(ctx, &token, vips->count < HM_VIPS_MAX ? HM_EXISTS : HM_FULL, "",
+                    vips->count < HM_VIPS_MAX
+                        ? "%s is in use: it is the own address of a control node"
+                        : "%s is refused: there are too many VIPs (docs/LIMITS.md)",
+                    text);
     } else if (question->number == HM_VIP_TAKE) {
         take_vip(ctx, token, &addr, length, &service);
     } else if (question->number == HM_VIP_ADD && vip) {

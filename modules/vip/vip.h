@@ -146,6 +146,9 @@ __attribute__((format(printf, 5, 6))) void hm_vip_tell(struct hm_module_ctx *ctx
 /* Finds a VIP; NULL: there is none. */
 struct hm_vip *hm_vip_find(const struct hm_vips *vips, const struct hm_addr *addr);
 struct hm_vip *hm_vip_find_or_add(struct hm_vips *vips, const struct hm_addr *addr);
+/* May the address become a VIP, by a request or by another node's record? Not beyond HM_VIPS_MAX,
+ * nor that of a control node: its holder would never hear that it is to give it back. */
+bool hm_vip_may_add(struct hm_module_ctx *ctx, const struct hm_addr *addr);
 /* Writes a holder into the record, if nobody has changed it. Without a holder only that condition
  * is sent, and with an empty one the record is deleted, whoever has the VIP by then. */
 void hm_vip_write_record(struct hm_module_ctx *ctx, struct hm_vip *vip, const char *holder);

@@ -52,9 +52,7 @@ void hm_vip_write_record(struct hm_module_ctx *ctx, struct hm_vip *vip, const ch
         hm_module_write(ctx, &write, hm_module_now(ctx) + (holder ? WRITE_MS : CONFIRM_MS));
 }
 
-/* Another node with the role has written the record. A host that took the address of a control node
- * would never hear that it is to give it back. */
-static bool may_be_vip(struct hm_module_ctx *ctx, const struct hm_addr *addr)
+bool hm_vip_may_add(struct hm_module_ctx *ctx, const struct hm_addr *addr)
 {
     const struct hm_vips *vips = hm_module_state(ctx);
     const struct hm_module_member *member;
@@ -76,7 +74,7 @@ static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record
         return; /* written by a later release */
     }
     if (!hm_text_is(record->key, HM_IP_TEXT(&addr)) ||
-        (!hm_vip_find(vips, &addr) && !may_be_vip(ctx, &addr))) {
+        (!hm_vip_find(vips, &addr) && !hm_vip_may_add(ctx, &addr))) {
         return;
     }
     struct hm_vip *vip = hm_vip_find_or_add(vips, &addr);

@@ -387,7 +387,7 @@ def test_requests():
         refused("add fd09:: --service web", "first or last address of its network \\(/64\\)", 2)
         refused("add 10.9.0.100/16 --service web", "write 10.9.0.100/24", 2)
         refused("add fd09::100/24 --service web", "write fd09::100/64", 2)
-        refused("add 10.9.0.1 --service web", f"in use: .* {other}")
+        refused("add 10.9.0.254 --service web", "in use: the machine with the MAC address")
         refused("add fd09::1 --service web", f"in use: .* {other}")
         refused("remove 10.9.0.100", "is no VIP", 3)
         assert one.json("vip list") == []
@@ -539,6 +539,22 @@ def test_nobody_is_left():
         until("it is told", lambda: "no host of web has role vip" in told())
         found = control.ask("doctor", "-c", control.file).stdout
         assert f"vip {VIP}: nobody has it" in found and "hivemind role add vip" in found, found
+
+
+def test_a_long_name_of_the_interface():
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        _, control, (host,) = begin(cluster, stack, 1)
+
+        def ip(*words):
+            return subprocess.run([*host.inside, "ip", *words], capture_output=True, text=True, check=True).stdout
+        ip("link", "add", "enx00e04c680001", "up", "type", "veth", "peer", "name", "other")
+        ip("link", "set", "other", "up")
+        ip("address", "add", "10.8.0.2/24", "dev", "enx00e04c680001")
+        until("it is added", lambda: host.ask("vip add", "10.8.0.100", "--service", "web").returncode == 0)
+        assert "10.8.0.100" in ip("address") and host.ask("vip remove", "10.8.0.100").returncode == 0
+        assert "10.8.0.100" not in ip("address"), "it does not stay until its lifetime ends"
+        assert "of a control node" in host.ask("vip add", "10.9.0.1", "--service", "web").stderr
 
 
 def test_forged_records():
