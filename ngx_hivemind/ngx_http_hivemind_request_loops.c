@@ -55,7 +55,9 @@ static ngx_int_t mark_request(ngx_http_request_t *r, char *mark)
     static u_char name[] = "cdn-loop";
     ngx_http_upstream_t *u = r->upstream;
     bool is_proxy = u->conf->module.len == 5 && memcmp(u->conf->module.data, "proxy", 5) == 0;
-    if (!is_proxy && ngx_strcmp(u->conf->module.data, "grpc") != 0) {
+    /* memcached has no name there. */
+    bool is_grpc = u->conf->module.len == 4 && memcmp(u->conf->module.data, "grpc", 4) == 0;
+    if (!is_proxy && !is_grpc) {
         return NGX_OK; /* nginx is no server of other protocols */
     }
     ngx_buf_t *head = u->request_bufs->buf;
@@ -68,7 +70,8 @@ static ngx_int_t mark_request(ngx_http_request_t *r, char *mark)
                               .value = {ngx_strlen(mark), (u_char *)mark},
                               .lowcase_key = name};
     ngx_list_part_t *first = &r->headers_in.headers.part, others = *first;
-    *first = (ngx_list_part_t){&header, 1, &others};
+    /* nginx takes each part but the first one to have a header. */
+    *first = (ngx_list_part_t){&header, 1, others.nelts ? &others : NULL};
     u->request_bufs = r->request_body ? r->request_body->bufs : NULL;
     ngx_int_t built = u->create_request(r);
     *first = others;

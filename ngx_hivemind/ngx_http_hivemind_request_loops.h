@@ -25,7 +25,9 @@ bool ngx_http_hivemind_has_header(ngx_http_request_t *r, const char *name, const
 /* True if the visitor has asked by HTTPS, here or at a proxy that says so. */
 static inline bool ngx_http_hivemind_is_https(ngx_http_request_t *r)
 {
-    return r->http_connection->ssl || ngx_http_hivemind_has_header(r, "x-forwarded-proto", "https");
+    /* A subrequest has no `http_connection`. */
+    return r->main->http_connection->ssl ||
+           ngx_http_hivemind_has_header(r, "x-forwarded-proto", "https");
 }
 
 /* Adds a header to the answer; both texts have to last as long as the request. NULL: no memory. */

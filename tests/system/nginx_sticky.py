@@ -7,6 +7,7 @@ import http.client
 import os
 import re
 import signal
+import socket
 import ssl
 import sys
 import tempfile
@@ -20,6 +21,9 @@ STICKY = CONFIG.replace("service=web; keepalive", "service=web sticky=srv; keepa
     "vhost=$host;", "vhost=$host sticky=__site-1;").replace("client=$http_place", "client=$http_place sticky=near").replace(
     "proxy_http_version", """listen 127.0.0.1:%(https)d ssl; ssl_certificate tls.pem; ssl_certificate_key tls.pem;
         location /some { proxy_pass http://app; proxy_next_upstream http_404; }
+        location /guarded { auth_request /some; proxy_pass http://app; }
+        location /http2 { grpc_pass grpc://app; grpc_read_timeout 1s; }
+        location /memcached { set $memcached_key k; memcached_pass app; memcached_read_timeout 1s; }
         location /cached { proxy_pass http://app; proxy_cache pages; proxy_cache_valid 1m; }
         proxy_http_version""").replace("access_log off;", "access_log off; proxy_cache_path %(dir)s/cache keys_zone=pages:1m;")
 
@@ -78,6 +82,16 @@ def test_cookie(nginx, ports):
     for cookies in f"srv=old; {own}; a=b", f"SRV={'f' * 16};{own}", f"xsrv={'f' * 16}; srv={'f' * 17}; {own}":
         expect(Visitor(nginx, cookie=cookies).told, None, "cookies of others are passed over")
     expect([bool(Visitor(nginx, "/cached").told) for _ in range(2)], [True, False], "no cookie comes from the cache")
+
+
+def test_other_requests(nginx, ports):
+    """A subrequest, one without headers, and other protocols than HTTP: each has ended the worker."""
+    feed(nginx, ports)
+    assert Visitor(nginx, "/guarded").home in ports
+    for path in "/http2", "/memcached":
+        with socket.create_connection(("127.0.0.1", nginx.http), DEADLINE_S) as client:
+            client.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
+            assert client.recv(100).startswith(b"HTTP/1.1 50"), path  # the instances speak HTTP
 
 
 def test_states(nginx, ports):
@@ -200,7 +214,8 @@ def running():
 def main():
     ports = [start_backend() for _ in range(3)]
     with running() as nginx:
-        for test, *more in (test_cookie, ports), (test_states, ports), (test_failures,), (test_addresses,), (test_accidents, ports):
+        for test, *more in (test_cookie, ports), (test_states, ports), (test_failures,), (test_addresses,), (test_accidents, ports), \
+                (test_other_requests, ports):
             test(nginx, *more)
             print("ok", test.__name__[5:], flush=True)
 
