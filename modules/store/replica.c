@@ -432,8 +432,12 @@ uint64_t hm_store_replica_push(struct hm_store_replica *replica, struct hm_buf *
         return 0;
     }
     size_t before = out->size;
-    hm_message_encode(out, &message);
-    if (out->size - before > PUSH_BYTES) {
+    /* A row takes more than two bytes, and the message has no room for more rows. */
+    bool may_fit = replica->pushed_count <= PUSH_BYTES / 2;
+    if (may_fit) {
+        hm_message_encode(out, &message);
+    }
+    if (!may_fit || out->size - before > PUSH_BYTES) {
         out->size = before;
         message.store_push.after = message.store_push.time;
         message.store_push.rows_count = 0;

@@ -230,6 +230,24 @@ TEST(test_forged_changes_are_bounded)
     end_pair(&pair);
 }
 
+/* Writes that come at once share a round, and its push. */
+TEST(test_a_round_has_more_rows_than_a_push_takes)
+{
+    struct pair pair;
+    struct hm_buf why = {0};
+    struct hm_store_change change = {.what = HM_STORE_DELETE, .key = hm_bytes_of_text("row")};
+    struct hm_store_write write = {.changes = &change, .changes_count = 1};
+    begin_pair(&pair);
+    for (size_t i = 0; i <= 65536; i++) {
+        assert_int_equal(hm_store_replica_write(&pair.replicas[0], pair.now_ms, &write, &why),
+                         HM_OK);
+    }
+    assert_true(hm_store_replica_push(&pair.replicas[0], &pair.pushes[0]) &&
+                pair.pushes[0].size < 100);
+    assert_int_equal(hm_store_replica_commit(&pair.replicas[0], pair.now_ms), HM_OK);
+    end_pair(&pair);
+}
+
 TEST(test_a_prolonged_row_stays)
 {
     struct pair pair;
