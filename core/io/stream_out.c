@@ -10,6 +10,7 @@
 #include <netinet/tcp.h>
 #include <sodium.h>
 #include <string.h>
+#include <sys/resource.h>
 #include <unistd.h>
 
 #define WIRE_BYTES_AHEAD (256u << 10) /* sealed frames that may wait to be written */
@@ -399,6 +400,11 @@ int hm_out_connect(const struct hm_transport *transport, const struct hm_addr *t
     *fd = size ? socket(family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0) : -1;
     if (*fd < 0) {
         return size ? errno : EAFNOSUPPORT;
+    }
+    /* Others name the addresses. The last eighth of the descriptors is for files and askers. */
+    struct rlimit files;
+    if (getrlimit(RLIMIT_NOFILE, &files) == 0 && (rlim_t)*fd >= files.rlim_cur / 8 * 7) {
+        return EMFILE;
     }
     hm_stream_options(transport, *fd, IDLE_S);
     /* Others fill a modem's buffer, and the probes behind it come late or are lost. Where the
