@@ -37,6 +37,8 @@ const char *hm_lite_keepalive_read(const struct hm_keepalive *alive, const struc
         problem = "a host is named by a DNS label";
     } else if (alive->lease_ms < LEASE_MS_MIN || alive->lease_ms > HM_LEASE_MS_MAX) {
         problem = "a lease lasts from 1 s to 24 h";
+    } else if (alive->config.size > HM_WIRE_DATAGRAM_BYTES_MAX) {
+        problem = "the config of a lite host fits a datagram";
     } else if (hm_version_is_end(&alive->version) || alive->version.boot == 0) {
         problem = "the version of a living host is even";
     } else if (hm_message_decode_only(alive->config, HM_MSG_host_config, &arena, &message) !=
