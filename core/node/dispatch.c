@@ -46,6 +46,10 @@
 #include "core/state/permits.h"
 #include "core/wire/role_ask.h"
 
+#define FRAME_MESSAGES_MAX                                                \
+    512u /* more than fit a parcel; other frames have one, with its extra \
+          */
+
 typedef void message_handler(struct hm_node *node, const struct hm_peer *from,
                              const struct hm_message *message);
 typedef void request_handler(struct hm_node *node, const struct hm_request *request);
@@ -740,10 +744,12 @@ static void receive(struct hm_node *node, const struct hm_addr *from, bool strea
     if (bound && cluster && cluster == hm_generation_mark(node)) {
         hm_roll_call_answered(node, &peer.id);
     }
-    while (hm_reader_left(&in)) {
+    for (uint32_t count = 0; hm_reader_left(&in); count++) {
         struct hm_message message;
         struct hm_message extra;
-        if (hm_message_decode(&in, &node->arena, &message) != HM_OK) {
+        hm_arena_clear(&node->arena); /* a list takes far more memory than bytes of the frame */
+        if (count == FRAME_MESSAGES_MAX ||
+            hm_message_decode(&in, &node->arena, &message) != HM_OK) {
             node->dropped++;
             break;
         }

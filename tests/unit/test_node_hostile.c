@@ -334,6 +334,43 @@ static struct hm_message write_of(struct hm_change *change)
                                .request_write = {.changes = change, .changes_count = 1}};
 }
 
+/* What a node sends waits until it has read the frame, so a few bytes must not make it gigabytes.
+ */
+TEST(test_a_frame_of_pulls_takes_little_memory)
+{
+    static const uint8_t data[512];
+    struct victim victim;
+    struct hm_act act;
+    HM_LOCAL(hm_buf, payload);
+    struct hm_member host = friend_of(6);
+    size_t sent = 0;
+    start(&victim, &control_module, 1, 0);
+    add_host(&victim);
+    hm_message_encode(&payload, &HM_MSG(request_emit, .name = hm_bytes_of_text("e"),
+                                        .data = {data, sizeof data}));
+    for (uint64_t seq = 1; seq <= 300; seq++) {
+        say(&victim, 6,
+            &HM_MSG(submit, .call = seq, .session = host.id, .seq = seq,
+                    .request = hm_buf_view(&payload)));
+    }
+    pass(&victim, 50);
+    hm_buf_clear(&payload);
+    hm_buf_append(&payload, host.id.bytes, sizeof host.id.bytes);
+    hm_put_u8(&payload, 4);
+    hm_buf_append(&payload, host.addr.ip, 4);
+    hm_put_varint(&payload, host.addr.port);
+    for (size_t i = 0; i < 2000; i++) {
+        hm_message_encode(&payload, &HM_MSG(feed_pull, .after = {.epoch = 1, .position = 1}));
+    }
+    hm_node_receive(victim.node, victim.now, &host.addr, true, victim.cluster,
+                    hm_buf_view(&payload));
+    while (hm_node_output(victim.node, &act)) {
+        sent += act.bytes.size;
+    }
+    assert_in_range(sent, 1u << 20, 32u << 20);
+    hm_node_free(victim.node);
+}
+
 TEST(test_a_member_speaks_for_itself)
 {
     struct victim victim;
