@@ -60,7 +60,7 @@ static ngx_int_t get_https(ngx_http_request_t *r, ngx_http_variable_value_t *v, 
     for (size_t i = 0; has && i < HM_COUNT(names); i++) {
         const ngx_http_variable_value_t *scheme =
             ngx_http_get_variable(r, &names[i], ngx_hash_key(names[i].data, names[i].len));
-        has = scheme && scheme->len != strlen("https");
+        has = scheme && (scheme->not_found || scheme->len != strlen("https"));
     }
     *v = (ngx_http_variable_value_t){.len = has, .valid = 1, .data = (u_char *)"1"};
     return NGX_OK;
