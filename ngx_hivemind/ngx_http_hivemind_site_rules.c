@@ -64,6 +64,14 @@ static bool admits_connection(const ngx_connection_t *c, const struct hm_site *s
            (!c->proxy_protocol || allows_all(c, site, c->proxy_protocol->src_addr));
 }
 
+/* True if nginx has refused the request before its last header, and `error_page` goes on with it.
+ * With HTTP/0.9 and HTTP/3 the state does not tell. */
+static bool lacks_headers(const ngx_http_request_t *r)
+{
+    return r->main->http_state == NGX_HTTP_READING_REQUEST_STATE &&
+           r->http_version >= NGX_HTTP_VERSION_10 && r->http_version <= NGX_HTTP_VERSION_20;
+}
+
 /* True if the site allows the client, and each visitor for whom a proxy says that it asks. Who
  * forges such a header only shuts himself out. */
 static bool admits(ngx_http_request_t *r, const struct hm_site *site)
@@ -71,7 +79,7 @@ static bool admits(ngx_http_request_t *r, const struct hm_site *site)
     if (!hm_site_is_closed(site)) {
         return true;
     }
-    bool admitted = admits_connection(r->connection, site);
+    bool admitted = !lacks_headers(r) && admits_connection(r->connection, site);
     for (ngx_list_part_t *part = &r->headers_in.headers.part; part; part = part->next) {
         HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
             struct hm_bytes key = {header->lowcase_key, header->key.len};
@@ -122,6 +130,22 @@ static const struct hm_site *site_of_server(ngx_http_request_t *r, const struct 
     return name.size ? hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &of_server) : site;
 }
 
+/* True if the site of the header Host allows the visitor. nginx goes by a host in the request's
+ * line, but `$http_host`, FastCGI, uwsgi and SCGI hand the header on. */
+static bool admits_by_header(ngx_http_request_t *r)
+{
+    if (r->headers_in.host == NULL) {
+        return true;
+    }
+    ngx_str_t host = r->headers_in.host->value;
+    const u_char *port = ngx_strlchr(host.data, host.data + host.len, ':');
+    struct hm_bytes name = {host.data, port ? (size_t)(port - host.data) : host.len};
+    name.size -= name.size && name.data[name.size - 1] == '.';
+    return hm_bytes_equal(name,
+                          (struct hm_bytes){r->headers_in.server.data, r->headers_in.server.len}) ||
+           admits(r, hm_site_find(&ngx_hivemind_table, HM_ROUTE_VHOST, name, &other));
+}
+
 /* Leads a visitor to another site, with the scheme, port and path that he has asked for. Browsers
  * would keep that for ever, and go in a circle when the redirect is turned round. */
 static ngx_int_t redirect(ngx_http_request_t *r, struct hm_bytes target)
@@ -148,7 +172,7 @@ static ngx_int_t apply_rules(ngx_http_request_t *r)
         return NGX_DECLINED;
     }
     const struct hm_site *site = ngx_hivemind_find_site(r->headers_in.server);
-    if (!admits(r, site) || !admits(r, site_of_server(r, site))) {
+    if (!admits(r, site) || !admits(r, site_of_server(r, site)) || !admits_by_header(r)) {
         return NGX_HTTP_FORBIDDEN;
     }
     struct hm_bytes target = hm_site_target(&ngx_hivemind_table, site, &other);

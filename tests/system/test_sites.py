@@ -36,6 +36,7 @@ http {
         location /status { hivemind_status; }
         location /any { satisfy any; allow all; proxy_pass http://sites; }
         location /error { error_page 403 404 = @again; return 404; }
+        error_page 400 = @again;
         location @again { proxy_pass http://sites; }
         location /cached { proxy_cache pages; proxy_cache_key $host; proxy_cache_valid 1h; proxy_pass http://sites; }
         location /real { set_real_ip_from 0.0.0.0/0; real_ip_header Client; proxy_pass http://sites; }
@@ -310,6 +311,11 @@ def test_no_way_around():
             sites.answer("200 intra", INTRA, path)
             assert proxy.get(INTRA, path, VISITOR) == "403", path
         assert code_of(proxy.send(f"GET http://{INTRA}/ HTTP/1.1\r\nHost: {SHOP}\r\n\r\n")) == 403
+        for name in INTRA, f"{INTRA.upper()}.:80":  # which $http_host and FastCGI hand on
+            assert code_of(proxy.send(f"GET http://{SHOP}/ HTTP/1.1\r\nHost: {name}\r\n\r\n")) == 403
+        # nginx reads no header behind a bad one, so a proxy's X-Forwarded-For would be missed.
+        bad = f"GET / HTTP/1.1\r\nHost: {INTRA}\r\nIf-Range: a\r\nIf-Range: b\r\nX-Forwarded-For: {VISITOR}\r\n\r\n"
+        assert code_of(proxy.send(bad, source="127.0.0.1")) == 403
 
         # A server of one's own, by all that leads there.
         for name in "own.example", "alias":
