@@ -152,6 +152,7 @@ static ngx_int_t get_peer(ngx_peer_connection_t *pc, void *data)
     }
     if (!ngx_http_hivemind_may_reach(request->r, &peer->target, peer->value)) {
         end_try(request, HM_BALANCE_UNTRIED);
+        request->r->upstream->cacheable = 0; /* the 502 is for this visitor alone */
         pc->name = peer->group;
         return NGX_BUSY;
     }
@@ -348,7 +349,7 @@ static void keep_sites_apart(ngx_http_request_t *r, const struct upstream_conf *
             ngx_log_error(
                 NGX_LOG_ERR, r->connection->log, 0,
                 "hivemind: no answer is kept in the cache, as its key is the same for all "
-                "sites: write \"proxy_cache_key $scheme$host$request_uri;\"");
+                "sites: write \"proxy_cache_key $scheme://$host$request_uri;\"");
         }
         told = true;
     }

@@ -40,7 +40,7 @@ SERVERS = """
         proxy_set_header Host $host;
         location / { proxy_pass http://sites; }
         location /cached { proxy_pass http://app; proxy_cache_key $request_uri; }
-        location /site-key { proxy_pass http://sites; proxy_cache_key $scheme$host$request_uri; }
+        location /site-key { proxy_pass http://sites; proxy_cache_key $scheme://$host$request_uri; }
     }
 """
 

@@ -298,7 +298,7 @@ void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf 
         "    request_pool_size 12k;  # all that a usual request needs, in one block of memory\n"
         "    proxy_connect_timeout 3s;  # a machine that is silent\n"
         "    proxy_http_version 1.1;\n"
-        "    proxy_cache_key $hivemind_scheme$host$request_uri;  # where you add proxy_cache\n"
+        "    proxy_cache_key $hivemind_scheme://$host$request_uri;  # where you add proxy_cache\n"
         "    proxy_set_header Host $host;\n"
         "    proxy_set_header Upgrade $http_upgrade;\n"
         "    proxy_set_header Connection $hivemind_connection;\n"
