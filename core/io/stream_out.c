@@ -14,6 +14,8 @@
 #include <unistd.h>
 
 #define WIRE_BYTES_AHEAD (256u << 10) /* sealed frames that may wait to be written */
+#define QUEUES_BYTES_MAX (256u << 20) /* of all links together */
+#define RECOUNT_BYTES    (8u << 20)
 #define RESTART_TRIES    20u          /* attempts before the backoff doubles */
 #define KEEP_BYTES       (256u << 10) /* buffers larger than this are freed when empty */
 #define FORGET_MS        10000        /* how long the backoff of an unused link is remembered */
@@ -477,6 +479,29 @@ static void forget_link(struct hm_transport *transport, size_t at)
     free_link(link);
 }
 
+/* Others name the addresses, and need not read there. The longest queues give way. */
+static void limit_queues(struct hm_transport *transport)
+{
+    transport->out_uncounted = 0;
+    for (;;) {
+        struct hm_out_link *longest = NULL;
+        size_t total = 0;
+        size_t most = 0;
+        for (size_t i = 0; i < transport->out_count; i++) {
+            size_t size = transport->out[i]->queue.size + transport->out[i]->wire.size;
+            total += size;
+            longest = size > most ? transport->out[i] : longest;
+            most = hm_max(size, most);
+        }
+        if (total <= QUEUES_BYTES_MAX) {
+            return;
+        }
+        drop_queue(longest);
+        longest->failed = HM_FULL;
+        mark_dirty(longest);
+    }
+}
+
 void hm_out_send(struct hm_transport *transport, const struct hm_receiver *to,
                  struct hm_bytes payload)
 {
@@ -495,6 +520,10 @@ void hm_out_send(struct hm_transport *transport, const struct hm_receiver *to,
     hm_put_u64(&link->queue, transport->cluster);
     hm_buf_append(&link->queue, payload.data, payload.size);
     link->used = hm_transport_now(transport);
+    transport->out_uncounted += payload.size;
+    if (transport->out_uncounted > RECOUNT_BYTES) {
+        limit_queues(transport);
+    }
 }
 
 void hm_transport_hold(struct hm_transport *transport, const struct hm_addr *to, bool hold)

@@ -118,6 +118,8 @@ struct hm_transport {
     size_t unproved;
     uint64_t last_in;   /* number of the link that was accepted last */
     bool accept_paused; /* the process was out of descriptors */
+
+    size_t out_uncounted; /* bytes queued since all outgoing queues were counted */
 };
 
 hm_ms hm_transport_now(const struct hm_transport *transport);
