@@ -77,6 +77,8 @@ void hm_feed_start(struct hm_feed *feed, struct hm_place place)
     hm_outbox_drop(&feed->outbox, HM_EFFECT_APPLY); /* events before this place */
     feed->started = true;
     feed->gave_up = false;
+    /* A borrowed place may be false. No true one is near the end of the numbers. */
+    place.position = hm_min(place.position, (uint64_t)INT64_MAX);
     feed->place = place;
     feed->first_held = place.position + 1;
     feed->base_epoch = place.epoch;

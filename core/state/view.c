@@ -102,7 +102,7 @@ bool hm_view_next_braked(const struct hm_view *view, struct hm_id *host, struct 
             return false;
         }
         if (hm_id_parse((const char *)record->key.data, record->key.size, host) &&
-            READ(record, braked, out)) {
+            !hm_id_is_none(host) && READ(record, braked, out)) { /* none would begin anew */
             return true;
         }
     }

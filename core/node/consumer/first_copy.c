@@ -431,6 +431,17 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     for (uint32_t i = 0; i < page->records_count; i++) {
         hm_records_load(&bootstrap->loaded.records, &page->records[i]);
     }
+    struct hm_records *loaded = &bootstrap->loaded.records;
+    if (is_borrowed &&
+        (loaded->bytes > HM_WIRE_STORED_BYTES_MAX || loaded->count > HM_RECORDS_MAX)) {
+        /* No cluster has so much: begins again, with the next source. */
+        hm_records_fini(loaded);
+        bootstrap->after_scope = (struct hm_name){0};
+        hm_buf_clear(&bootstrap->after_key);
+        choose_source(node);
+        pull_next(node);
+        return;
+    }
     if (!page->last && page->records_count) {
         const struct hm_record *last = &page->records[page->records_count - 1];
         bootstrap->after_scope = last->scope;
