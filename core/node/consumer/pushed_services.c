@@ -8,9 +8,18 @@
 #include "core/wire/host_config.h"
 #include "core/wire/signatures.h"
 
+#define WAITING_BYTES (16u << 20) /* unsent answers, beyond which questions get none */
+
 void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_peer *from,
                                   const struct hm_message *message)
 {
+    const struct hm_outbox *unsent = &node->reconcile.outbox;
+    bool asks =
+        message->kind == HM_MSG_reconcile_summary || message->kind == HM_MSG_reconcile_versions;
+    if (asks && !hm_outbox_is_empty(unsent) && unsent->bytes.size > WAITING_BYTES) {
+        node->dropped++; /* the next round compares again */
+        return;
+    }
     /* A node that joins has the members of its disk, of which some may be revoked by now. */
     bool is_own = message->kind == HM_MSG_push && hm_id_equal(&from->id, &message->push.state.host);
     if (node->consumes && (is_own || node->phase == HM_PHASE_MEMBER || !hm_trust_is_secure(node))) {

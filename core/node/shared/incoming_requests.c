@@ -138,12 +138,14 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_origin *origin)
         is_counted && !hm_id_is_none(&node->signer)
             ? &requests->of_key[hm_hash_id(node->config.secret, &node->signer) % ADDRESSES]
             : NULL;
-    bool is_greedy =
-        *of_address >= REQUESTS_OF_ADDRESS || (of_key && *of_key >= REQUESTS_OF_ADDRESS) ||
-        requests->count >= REQUESTS_OF_HOSTS ||
-        (node->acts.first < node->acts.count && node->acts.bytes.size > 2 * WAITING_BYTES) ||
-        (node->now < requests->second_ends && requests->took_us[place] > SHARE_US);
-    if (requests->count >= REQUESTS_MAX || (is_counted && is_greedy)) {
+    bool is_greedy = *of_address >= REQUESTS_OF_ADDRESS ||
+                     (of_key && *of_key >= REQUESTS_OF_ADDRESS) ||
+                     requests->count >= REQUESTS_OF_HOSTS ||
+                     (node->now < requests->second_ends && requests->took_us[place] > SHARE_US);
+    bool floods = node->acts.first < node->acts.count &&
+                  node->acts.bytes.size > 2 * WAITING_BYTES && !hm_addr_is_none(&node->source) &&
+                  !hm_permissions_is_control(node, &origin->peer.id);
+    if (requests->count >= REQUESTS_MAX || (is_counted && is_greedy) || floods) {
         return 0;
     }
     *of_address += is_counted;
