@@ -199,7 +199,9 @@ static int open_temporary(const struct hm_disk *disk, const char *name)
     }
     /* The file has a second link, under which its content is needed. */
     hm_close(fd);
-    unlinkat(disk->directory, name, 0);
+    if (unlinkat(disk->directory, name, 0) != 0 && errno != ENOENT) {
+        return -1;
+    }
     return openat(disk->directory, name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 }
 
