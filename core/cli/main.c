@@ -67,6 +67,10 @@ int main(int argc, char **argv)
 {
     char name[] = "hivemind";
     signal(SIGPIPE, SIG_IGN); /* what changes the machine ends its work also if nobody reads on */
+    signal(SIGCHLD, SIG_DFL); /* if it is inherited as ignored, each child seems to succeed */
+    sigset_t none;
+    sigemptyset(&none);
+    sigprocmask(SIG_SETMASK, &none, NULL); /* the mask is inherited, too */
     hm_process_hide_memory(); /* many commands read the cluster key, a token or a private key */
     fill_closed_streams();
     /* What root sets up is read by the user of the node. Secrets get a mode of their own. */

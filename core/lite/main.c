@@ -254,6 +254,8 @@ static int keep_lease(struct lite *lite)
     sigaddset(&blocked, SIGINT);
     sigprocmask(SIG_BLOCK, &blocked, &before); /* so that no signal arrives between the check and
                                                   the wait */
+    sigdelset(&before, SIGTERM);               /* they may be inherited as blocked */
+    sigdelset(&before, SIGINT);
     sigaction(SIGTERM, &action, NULL);
     sigaction(SIGINT, &action, NULL);
     for (;;) {
@@ -284,6 +286,7 @@ int main(int argc, char **argv)
     HM_LOCAL(hm_buf, error);
     uint64_t salt;
     int code;
+    signal(SIGPIPE, SIG_IGN); /* it goes on if nobody reads what it says */
     if (!lite_options_read(&lite.options, argc, argv, &code)) {
         return code;
     }

@@ -118,6 +118,17 @@ def test_command_of_a_node_without_its_unit():
         assert not node.json("services")
 
 
+def test_signals_that_are_inherited():
+    """With SIGCHLD ignored no exit status is kept, and each command would pass."""
+    with Cluster() as cluster:
+        node = cluster.add("a", free_ports(1)[0], "control, host",
+                           "control: {bootstrap: true}\nservices: [{name: web, port: 80, check: {command: exit 3}}]\n")
+        node.inside = ["env", "--ignore-signal=CHLD", "--block-signal=TERM"]
+        node.start()
+        until("the check fails", lambda: "exit status 3" in node.log.read_text())
+        assert node.stop() == 0
+
+
 def test_a_closed_port_that_the_probe_gets():
     """The kernel gives a connection the very port that it asks for, and so connects it to itself."""
     needs("networks")
