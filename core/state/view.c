@@ -102,7 +102,8 @@ bool hm_view_next_braked(const struct hm_view *view, struct hm_id *host, struct 
             return false;
         }
         if (hm_id_parse((const char *)record->key.data, record->key.size, host) &&
-            !hm_id_is_none(host) && READ(record, braked, out)) { /* none would begin anew */
+            !hm_id_is_none(host) &&
+            READ(record, braked, out)) { /* a zero id would restart the walk */
             return true;
         }
     }

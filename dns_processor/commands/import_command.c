@@ -560,7 +560,7 @@ static void take_any_name(void *context, const struct hm_dns_list_name *name)
     if (configured && last && hm_bytes_equal(last->name, within)) {
         add_replaced(import, last, name->records);
     }
-    if (name->name.size - within.size != strlen(HM_DNS_OWN_GIP)) {
+    if (!hm_dns_own_is_gip(name->name)) {
         add_name(&import->there, hm_arena_keep(&import->arena, within), name->index,
                  hm_arena_keep(&import->arena, name->records));
     }

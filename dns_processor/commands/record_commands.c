@@ -165,11 +165,6 @@ const struct hm_cli_command hm_dns_command_remove = {
 
 /* ---- list ---- */
 
-static bool is_of_federation(const struct hm_dns_list_name *name)
-{
-    return name->name.size - hm_dns_own_tail(name->name, &(bool){0}).size == strlen(HM_DNS_OWN_GIP);
-}
-
 static void put_record(struct hm_cli *cli, const struct hm_dns_list_name *name,
                        const struct hm_dns_own_set *set, struct hm_bytes rdata)
 {
@@ -182,9 +177,9 @@ static void put_record(struct hm_cli *cli, const struct hm_dns_list_name *name,
     hm_cli_cell(cli, "%u", set->ttl);
     hm_cli_cell(cli, "%s", type);
     hm_cli_cell(cli, "%s",
-                !file                    ? "added"
-                : is_of_federation(name) ? "federation"
-                                         : "configuration");
+                !file                           ? "added"
+                : hm_dns_own_is_gip(name->name) ? "federation"
+                                                : "configuration");
     hm_cli_cell(cli, "%.*s", HM_TEXT(data));
 
     hm_dns_command_json(cli, NULL,
@@ -199,7 +194,7 @@ static void put_name(void *cli, const struct hm_dns_list_name *name)
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_own own;
     bool read = hm_dns_own_read(name->records, &arena, &own);
-    if (read && is_of_federation(name)) {
+    if (read && hm_dns_own_is_gip(name->name)) {
         hm_dns_own_keep_addresses(&own);
     }
     for (uint32_t i = 0; read && i < own.count; i++) {

@@ -80,6 +80,11 @@ void hm_dns_own_keep_addresses(struct hm_dns_own *own);
 /* Removes HM_DNS_OWN_FILE or HM_DNS_OWN_GIP from the tail of a key, and sets `file` if one was
  * there: people do not change such records. */
 struct hm_bytes hm_dns_own_tail(struct hm_bytes tail, bool *file);
+/* Does the tail of a key end with HM_DNS_OWN_GIP? */
+static inline bool hm_dns_own_is_gip(struct hm_bytes tail)
+{
+    return tail.size - hm_dns_own_tail(tail, &(bool){0}).size == sizeof HM_DNS_OWN_GIP - 1;
+}
 /* Formats a name relative to its zone, as in the keys. */
 const char *hm_dns_own_name(const struct hm_dns_name *name, const struct hm_dns_name *zone,
                             char text[HM_DNS_NAME_TEXT_BYTES]);

@@ -107,7 +107,7 @@ static bool answer_nearer(struct hm_module_ctx *ctx, const char *name,
 }
 
 /* Deletes the offers of DCs that are not in `sites`. answer_nearer() finds its records by them, so
- * it has to be done. */
+ * this is called only when that has no more to delete. */
 static void forget_offers(struct hm_module_ctx *ctx, const struct hm_gip_site *sites, size_t count)
 {
     char key[HM_GIP_NAME_MAX + 1];

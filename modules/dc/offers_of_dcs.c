@@ -371,8 +371,8 @@ void hm_gips_status(struct hm_module_ctx *ctx, const struct hm_gips *gips,
     struct hm_addr addr;
     struct hm_bytes offers = offers_of(ctx, site);
     struct hm_bytes own, theirs;
-    size_t unused = 0; /* addresses that were reported */
-    for (struct hm_bytes rest = offers; rest.size && unused < HM_GIP_ADDRS_MAX;) {
+    size_t reported = 0; /* addresses */
+    for (struct hm_bytes rest = offers; rest.size && reported < HM_GIP_ADDRS_MAX;) {
         (void)!hm_text_copy(hm_text_word(&rest), word, sizeof word);
         const char *gip = strchr(word, '=');
         if (gip) {
@@ -386,7 +386,7 @@ void hm_gips_status(struct hm_module_ctx *ctx, const struct hm_gips *gips,
                            "write `nameservers` of several DCs, the same in all",
                            site->text);
         } else if (hm_addr_parse(word, 0, &addr) && !is_elsewhere(ctx, &addr)) {
-            unused++;
+            reported++;
             snprintf(key, sizeof key, "failing gip %s", what);
             hm_module_fact(ctx, key,
                            "%s offers %s, which a node here has, too, so it is not used; hivemind "

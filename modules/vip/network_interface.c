@@ -143,8 +143,7 @@ int hm_vip_set(unsigned interface, const struct hm_addr *vip, uint32_t seconds)
     if (vip->family == 4) {
         char name[IF_NAMESIZE] = "";
         char label[IF_NAMESIZE];
-        /* getifaddrs() has only the label. If the name does not fit, the index tells the interface.
-         */
+        /* getifaddrs() tells only the label, so a name that does not fit gives way to the index. */
         if (!if_indextoname(interface, name) || strlen(name) > IF_NAMESIZE - sizeof LABEL) {
             snprintf(name, sizeof name, "%u", interface);
         }

@@ -208,11 +208,10 @@ void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
         hm_vip_tell(ctx, &token, HM_BUSY, "", "%s is being changed: try again", vip->text);
     } else if (!vip && (question->number == HM_VIP_ADD || question->number == HM_VIP_TAKE) &&
                !hm_vip_may_add(ctx, &addr)) {
-        hm_vip_tell(ctx, &token, vips->count < HM_VIPS_MAX ? HM_EXISTS : HM_FULL, "",
-                    vips->count < HM_VIPS_MAX
-                        ? "%s is in use: it is the own address of a control node"
-                        : "%s is refused: there are too many VIPs (docs/LIMITS.md)",
-                    text);
+        bool is_full = vips->count >= HM_VIPS_MAX;
+        hm_vip_tell(ctx, &token, is_full ? HM_FULL : HM_EXISTS, "", "%s %s", text,
+                    is_full ? "is refused: there are too many VIPs (docs/LIMITS.md)"
+                            : "is in use: it is the own address of a control node");
     } else if (question->number == HM_VIP_TAKE) {
         take_vip(ctx, token, &addr, length, &service);
     } else if (question->number == HM_VIP_ADD && vip) {

@@ -8,15 +8,12 @@
 #include "core/wire/host_config.h"
 #include "core/wire/signatures.h"
 
-#define WAITING_BYTES (16u << 20) /* unsent answers, beyond which questions get none */
-
 void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_peer *from,
                                   const struct hm_message *message)
 {
-    const struct hm_outbox *unsent = &node->reconcile.outbox;
     bool asks =
         message->kind == HM_MSG_reconcile_summary || message->kind == HM_MSG_reconcile_versions;
-    if (asks && !hm_outbox_is_empty(unsent) && unsent->bytes.size > WAITING_BYTES) {
+    if (asks && hm_outbox_is_crowded(&node->reconcile.outbox)) {
         node->dropped++; /* the next round compares again */
         return;
     }

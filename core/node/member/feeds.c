@@ -10,11 +10,10 @@
 #include "core/node/shared/trusted_nodes.h"
 #include "core/wire/signatures.h"
 
-#define LEAP_EVENTS   1000u       /* who is further behind in member events fetches a fresh slice */
-#define ASK_MS        1000u       /* between two questions to control nodes for refused events */
-#define FORGERIES_MAX 100u        /* wrong signatures within that time; then no more are checked */
-#define WAITING_BYTES (16u << 20) /* unsent ranges, beyond which pulls get no answer */
-#define ASKS          2u          /* unanswered ones, until the feed is begun anew */
+#define LEAP_EVENTS   1000u /* who is further behind in member events fetches a fresh slice */
+#define ASK_MS        1000u /* between two questions to control nodes for refused events */
+#define FORGERIES_MAX 100u  /* wrong signatures within that time; then no more are checked */
+#define ASKS          2u    /* unanswered ones, until the feed is begun anew */
 
 /* Events that a secure cluster has refused. They may be true ones: of a control node that this node
  * has not heard of yet, or from before a restart of the control node that gave them to the feed. */
@@ -41,9 +40,7 @@ void hm_feeds_on_message(struct hm_node *node, const struct hm_peer *from,
         hm_feed_is_ahead(message->feed_pull.after, hm_feed_place(&node->feeds[number]))) {
         return;
     }
-    const struct hm_outbox *unsent = &node->feeds[number].outbox;
-    if (message->kind == HM_MSG_feed_pull && !hm_outbox_is_empty(unsent) &&
-        unsent->bytes.size > WAITING_BYTES) {
+    if (message->kind == HM_MSG_feed_pull && hm_outbox_is_crowded(&node->feeds[number].outbox)) {
         node->dropped++; /* the asker pulls again */
         return;
     }

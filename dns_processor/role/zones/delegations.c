@@ -219,9 +219,9 @@ static void add_own(const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
             continue;
         }
         while ((at = hm_dns_walk_next(&walk, &within))) {
-            struct hm_bytes name = hm_dns_own_tail(within, &file);
-            bool is_gip = within.size - name.size == strlen(HM_DNS_OWN_GIP); /* addresses alone */
-            if (!is_gip && has_cut(out, &own->items[i], ctx, name, at->value)) {
+            /* Of the records of role dc only addresses count. */
+            if (!hm_dns_own_is_gip(within) &&
+                has_cut(out, &own->items[i], ctx, hm_dns_own_tail(within, &file), at->value)) {
                 add_cut(own, at->key, out);
             }
         }
