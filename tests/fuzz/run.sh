@@ -22,4 +22,6 @@ fi
 # Less memory that was freed is kept from use: that costs as much as a short run itself.
 export ASAN_OPTIONS=${ASAN_OPTIONS:-quarantine_size_mb=16}
 export UBSAN_OPTIONS=${UBSAN_OPTIONS:-print_stacktrace=1}
-timeout -k 5 $((seconds + 60)) "build-fuzz/tests/fuzz/fuzz_$name" "${arguments[@]}" </dev/null
+# An input that hangs is found by -timeout. This deadline is for a fuzzer that hangs itself, so it is far away: beside other
+# tests the largest corpus takes ten times its 6 s.
+timeout -k 5 $((seconds + 900)) "build-fuzz/tests/fuzz/fuzz_$name" "${arguments[@]}" </dev/null

@@ -68,8 +68,8 @@ def test_each_side_posts():
         threading.Thread(target=lambda: live.extend(iter(stream.readline, b"")), daemon=True).start()
         assert ann.send(a, "post", title=f"Hello {EVIL}", text=EVIL) == (303, "/ann/hello-script-alert-1-script/")
         for path in "/", "/ann/", "/-/inbox/", "/ann/hello-script-alert-1-script/":
-            text = bob.get(c, path)[1]
-            assert ESCAPED in text and "<script>alert" not in text, text
+            until(f"the post is in {path} at another site", lambda: ESCAPED in bob.get(c, path)[1])
+            assert "<script>alert" not in bob.get(c, path)[1]
         check_wrong_input(b, ann)
 
         net.cut([(0, 2), (1, 2), (2, 0), (2, 1)])
