@@ -3,8 +3,10 @@
 
 import concurrent.futures
 import contextlib
+import os
 import re
 import shutil
+import signal
 import subprocess
 
 from cluster import BUILD, hivemind, main, until
@@ -136,6 +138,21 @@ def test_token_in_the_configuration():
         until("both are in", twin.start().is_healthy)
         told = hivemind("doctor", "-c", c1.file).stdout
         assert "box, twin have one key" in told or "twin, box have one key" in told, told
+
+
+def test_many_writes_of_a_host_at_once():
+    """The log remembers 64 requests of a node. Those that the leader puts off must not fall behind by more."""
+    with Secure() as cluster:
+        c1 = cluster.found()
+        host = cluster.admit("h1", "host")
+        c1.process.send_signal(signal.SIGSTOP)
+        commands = [subprocess.Popen([BUILD / "bin/hivemind", "emit", f"e{i}", "--timeout", "45s", "--socket", host.socket],
+                                     stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) for i in range(300)]
+        try:
+            until("all have asked", lambda: len(os.listdir(f"/proc/{host.process.pid}/fd")) > 300)
+        finally:
+            c1.process.send_signal(signal.SIGCONT)
+        assert {(command.communicate()[1], command.returncode) for command in commands} == {("", 0)}
 
 
 def test_nobody_reads_the_session_of_another():

@@ -23,7 +23,9 @@
 #define MOVES_MS        3000u  /* the same wait begins anew while a long message moves */
 
 struct hm_outgoing_requests {
-    uint64_t seq; /* number of the last request in the log session */
+    uint64_t seq;                         /* number of the last request in the log session */
+    uint64_t numbered[HM_SESSION_WINDOW]; /* ids of the latest calls, at seq % HM_SESSION_WINDOW */
+    bool holds;                           /* a submit may be waiting for room in that window */
 };
 
 static const struct hm_call_hooks *hooks_of(const struct hm_node *node, const struct hm_call *call)
@@ -79,16 +81,57 @@ static bool pick(struct hm_node *node, const struct hm_whom *whom, uint32_t atte
     return !whom->is_direct && hm_outgoing_pick_control(node, NULL, attempt, out);
 }
 
+/* `seq` also rises over restarts: the log takes a repeated one for a retry. */
+static uint64_t seq_of(const struct hm_node *node)
+{
+    return (node->boot << 32) + node->outgoing_requests->seq;
+}
+
+/* Would the next `seq` make the log forget one whose call is still open? The outcome of that call
+ * could then never be told. A control node does not wait for this: its `revoke` must not stand
+ * behind a flood of writes, and the leader takes its requests in their order. */
+static bool is_window_full(const struct hm_node *node)
+{
+    uint64_t next = seq_of(node) + 1;
+    const struct hm_call *oldest =
+        hm_calls_find(&node->calls, node->outgoing_requests->numbered[next % HM_SESSION_WINDOW]);
+    return oldest && oldest->request_id.seq + HM_SESSION_WINDOW == next && !node->control.raft;
+}
+
+/* Gives a submit the next `seq`. False: it has to wait. No request goes into the log before the
+ * number of this start, which is part of `seq`, is on disk: after a power cut the next start could
+ * use the same `seq` for another request. */
+static bool number_submit(struct hm_node *node, struct hm_call *call)
+{
+    struct hm_outgoing_requests *requests = node->outgoing_requests;
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, before);
+    struct hm_message message;
+    if (!node->boot_is_kept || is_window_full(node)) {
+        requests->holds = true;
+        return false;
+    }
+    hm_buf_append(&before, call->message.data, call->message.size);
+    enum hm_status status =
+        hm_message_decode_only(hm_buf_view(&before), HM_MSG_submit, &arena, &message);
+    HM_ASSERT(status == HM_OK);
+    requests->seq++;
+    call->request_id.seq = message.submit.seq = seq_of(node);
+    requests->numbered[seq_of(node) % HM_SESSION_WINDOW] = call->id;
+    hm_buf_clear(&call->message);
+    hm_message_encode(&call->message, &message);
+    return true;
+}
+
 /* Sends a call to a control node or a node with the wanted role, a different one at each try. A
- * control node handles its own submits itself, since it knows best whether there is a leader. No
- * request goes into the log before the number of this start, which is part of `seq`, is on disk:
- * after a power cut the next start could use the same `seq` for another request. */
+ * control node handles its own submits itself, since it knows best whether there is a leader. */
 static void send_call(struct hm_node *node, struct hm_call *call)
 {
     struct hm_peer to = {node->id, node->config.addr};
     /* A module may write in its `start` hook, and the log takes writes of members alone. */
     bool is_early = call->kind == HM_CALL_WRITE && node->phase < HM_PHASE_MEMBER;
-    if (is_submit(node, call) && (!node->boot_is_kept || is_early)) {
+    if (is_submit(node, call) &&
+        (is_early || (!call->request_id.seq && !number_submit(node, call)))) {
         hm_calls_try_at(&node->calls, call, node->now + HM_RETRY_STEP_MS);
         return;
     }
@@ -142,42 +185,26 @@ void hm_outgoing_stream_moves(struct hm_node *node, const struct hm_addr *addr)
 
 /* ---- our own requests ---- */
 
-/* `seq` also rises over restarts: the log takes a repeated one for a retry. */
-static uint64_t seq_of(const struct hm_node *node)
-{
-    return (node->boot << 32) + node->outgoing_requests->seq;
-}
-
-/* Gives a request that the log cannot have a number of the present session. */
-static void renumber(struct hm_node *node, struct hm_call *call)
-{
-    HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(hm_buf, before);
-    struct hm_message message;
-    hm_buf_append(&before, call->message.data, call->message.size);
-    enum hm_status status =
-        hm_message_decode_only(hm_buf_view(&before), HM_MSG_submit, &arena, &message);
-    HM_ASSERT(status == HM_OK);
-    node->outgoing_requests->seq++;
-    message.submit.seq = seq_of(node);
-    hm_buf_clear(&call->message);
-    hm_message_encode(&call->message, &message);
-}
-
 uint64_t hm_outgoing_begin_session(struct hm_node *node)
 {
     if (node->outgoing_requests->seq == 0) {
         return 0;
     }
     node->outgoing_requests->seq += HM_SESSION_WINDOW;
-    uint64_t begin = seq_of(node);
-    for (size_t i = 0; i < node->calls.count; i++) {
+    return seq_of(node);
+}
+
+/* Sends the submits that wait for room in the window, oldest first. */
+static void send_held(struct hm_node *node)
+{
+    bool held = node->outgoing_requests->holds;
+    node->outgoing_requests->holds = false;
+    for (size_t i = 0; held && !node->outgoing_requests->holds && i < node->calls.count; i++) {
         struct hm_call *call = hm_calls_at(&node->calls, i);
-        if (is_submit(node, call) && call->attempt == 0) {
-            renumber(node, call);
+        if (is_submit(node, call) && !call->request_id.seq) {
+            send_call(node, call);
         }
     }
-    return begin;
 }
 
 uint64_t hm_outgoing_submit(struct hm_node *node, const struct hm_message *request,
@@ -186,9 +213,8 @@ uint64_t hm_outgoing_submit(struct hm_node *node, const struct hm_message *reque
     HM_LOCAL(hm_buf, body);
     struct hm_call *call = hm_calls_add(&node->calls, kind, user, deadline);
     hm_message_encode(&body, request);
-    node->outgoing_requests->seq++;
     hm_message_encode(&call->message, &HM_MSG(submit, .call = call->id, .session = node->id,
-                                              .seq = seq_of(node), .request = hm_buf_view(&body)));
+                                              .request = hm_buf_view(&body)));
     uint64_t id = call->id;
     send_call(node, call);
     return id;
@@ -238,7 +264,7 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_peer *from,
     uint32_t *refused = &((struct hm_node_call *)call)->refused;
     if (answer->status == HM_SESSION_EXPIRED && *refused + 1 == call->attempt) {
         *refused += call->attempt < RENUMBERS_MAX;
-        renumber(node, call);
+        call->request_id.seq = 0;
         hm_calls_try_sooner(&node->calls, call, node->now);
         return;
     }
@@ -257,6 +283,7 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_peer *from,
             "is not known whether the change was made: look, and try again");
     }
     hm_calls_take(&node->calls, call);
+    send_held(node);
     hooks->submitted(node, call, &told);
     hm_call_free(call);
 }
