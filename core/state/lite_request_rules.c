@@ -92,8 +92,6 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
     struct hm_host_state committed = {0};
     const struct hm_claim *claims = request->claims;
     uint32_t count = hm_state_limit_claims(state, &claims, request->claims_count, &arena);
-    uint32_t held_count;
-    const struct hm_claim *held = hm_claims_of(&state->claims, &asker->id, &held_count);
     bool has_holder = hm_view_lite(&state->view, &asker->name, &known);
     bool upgrades = has_holder && state->feature >= HM_FEATURE_PERMITS &&
                     hm_lite_is_upgrade(asker, &known.id, &known.addr);
@@ -122,9 +120,8 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
         hm_state_forget_fallen(state, &asker->id); /* the keepalive shows that the host is alive */
         hm_state_unbrake_lite(state, &asker->id, out);
         out->index = state->view.index;
-    } else if (!hm_state_refuses_growth(
-                   state, request->state.config.size + hm_claims_bytes(claims, count),
-                   committed.config.size + hm_claims_bytes(held, held_count), out)) {
+    } else if (!hm_state_refuses_config(state, &request->state, committed.config, claims, count,
+                                        out)) {
         if (upgrades) {
             hm_state_remove_lite(state, &known, false, out);
         }

@@ -19,9 +19,13 @@
 /* Limit for the bytes of all records and claims in a secure cluster. The rest of a snapshot is for
  * members, events and sessions. */
 #define RECORDS_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 4 * 3)
+/* Limit for the decoded configs of all hosts, which each node with all records keeps in memory. */
+#define HOSTS_COST_BYTES_MAX (512u << 20)
 
-bool hm_state_refuses_growth(const struct hm_state *state, size_t added, size_t freed,
-                             struct hm_outcome *out)
+/* Would the records exceed their limit in a secure cluster if a request adds and frees so many
+ * bytes? Then `out` has the refusal. */
+static bool refuses_growth(const struct hm_state *state, size_t added, size_t freed,
+                           struct hm_outcome *out)
 {
     bool refuses =
         added > freed &&
@@ -37,6 +41,26 @@ bool hm_state_refuses_growth(const struct hm_state *state, size_t added, size_t 
     return refuses;
 }
 
+bool hm_state_refuses_config(const struct hm_state *state, const struct hm_host_state *next,
+                             struct hm_bytes committed, const struct hm_claim *claims,
+                             uint32_t count, struct hm_outcome *out)
+{
+    uint32_t held_count;
+    const struct hm_claim *held = hm_claims_of(&state->claims, &next->host, &held_count);
+    size_t added = hm_host_config_cost(next->config);
+    size_t freed = hm_host_config_cost(committed);
+    if (added > freed && state->view.records.hosts_cost + added - freed > HOSTS_COST_BYTES_MAX &&
+        hm_state_is_secure(state)) {
+        hm_state_refuse(out, HM_FULL,
+                        "the services of all hosts would take more than %u MiB of memory: "
+                        "`hivemind events` shows who announces them",
+                        HOSTS_COST_BYTES_MAX >> 20);
+        return true;
+    }
+    return refuses_growth(state, next->config.size + hm_claims_bytes(claims, count),
+                          committed.size + hm_claims_bytes(held, held_count), out);
+}
+
 void hm_decide_host(struct hm_state *state, const struct hm_request_host *request,
                     struct hm_outcome *out)
 {
@@ -44,8 +68,6 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
     struct hm_host_state known = {0};
     const struct hm_claim *claims = request->claims;
     uint32_t count = hm_state_limit_claims(state, &claims, request->claims_count, &arena);
-    uint32_t held_count;
-    const struct hm_claim *held = hm_claims_of(&state->claims, &request->state.host, &held_count);
     const char *key = HM_ID_TEXT(&request->state.host);
     if (count < request->claims_count) {
         snprintf(out->reason, sizeof out->reason,
@@ -60,9 +82,7 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
         out->index =
             hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &request->state.host)->index;
         hm_state_tell_refused(state, &request->state.host, claims, count, out);
-    } else if (!hm_state_refuses_growth(
-                   state, request->state.config.size + hm_claims_bytes(claims, count),
-                   known.config.size + hm_claims_bytes(held, held_count), out)) {
+    } else if (!hm_state_refuses_config(state, &request->state, known.config, claims, count, out)) {
         struct hm_bytes before = hm_arena_keep(&arena, known.config); /* the record changes */
         hm_state_keep_rules(state, &request->state.host, out);
         hm_state_emit(state, &HM_MSG(host_changed, .state = request->state), out);
@@ -153,6 +173,32 @@ static bool has_room_for(const struct hm_state *state, const struct hm_request_w
     return true;
 }
 
+/* Has each scope room for the records that the request adds to it? Their writers check that, too,
+ * but may have been broken into. */
+static bool has_room_in_scopes(const struct hm_state *state, const struct hm_request_write *request,
+                               struct hm_outcome *out)
+{
+    const struct hm_records *records = &state->view.records;
+    for (uint32_t i = 0; i < request->changes_count; i++) {
+        const struct hm_change *change = &request->changes[i];
+        size_t most = hm_scope_records_max(&change->scope);
+        if (!most || !change->present || hm_records_find(records, &change->scope, change->key)) {
+            continue;
+        }
+        struct hm_range range = hm_records_range(records, change->scope.text);
+        size_t written = HM_SUM(request->changes, i + 1, one,
+                                one->present && hm_name_equal(&one->scope, &change->scope));
+        if (range.end - range.first + written > most) {
+            hm_state_refuse(
+                out, HM_FULL,
+                "the cluster has room for %zu records of %s: docs/LIMITS.md says what counts", most,
+                change->scope.text);
+            return false;
+        }
+    }
+    return true;
+}
+
 static bool has_room_for_bytes(const struct hm_state *state, const struct hm_request_write *request,
                                struct hm_outcome *out)
 {
@@ -179,7 +225,7 @@ static bool has_room_for_bytes(const struct hm_state *state, const struct hm_req
                         ZONES_GROW_BYTES_MAX >> 20);
         return false;
     }
-    return !hm_state_refuses_growth(state, others.added, others.freed, out);
+    return !refuses_growth(state, others.added, others.freed, out);
 }
 
 /* Does the request write this record before its change `i`? */
@@ -215,7 +261,8 @@ void hm_decide_write(struct hm_state *state, const struct hm_request_write *requ
                      struct hm_outcome *out)
 {
     if (!conditions_hold(state, request, out) || !has_room_for(state, request, out) ||
-        (state->feature >= HM_FEATURE_ZONE_BYTES && !has_room_for_bytes(state, request, out))) {
+        (state->feature >= HM_FEATURE_ZONE_BYTES && !has_room_for_bytes(state, request, out)) ||
+        (hm_state_is_secure(state) && !has_room_in_scopes(state, request, out))) {
         return;
     }
     size_t scopes = state->view.records.scope_count;

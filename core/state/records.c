@@ -3,7 +3,9 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/base/search.h"
+#include "core/wire/host_config.h"
 
+#include <hivemind/module.h>
 #include <string.h>
 
 static int compare_record(const struct hm_record *record, const struct hm_name *scope,
@@ -99,6 +101,16 @@ static void clear_record(struct hm_record *record)
     hm_bytes_free(record->value);
 }
 
+static size_t cost_of(const struct hm_record *record)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message push;
+    return hm_name_is(&record->scope, HM_SCOPE_HOSTS) &&
+                   hm_message_decode_only(record->value, HM_MSG_push, &arena, &push) == HM_OK
+               ? hm_host_config_cost(push.push.state.config)
+               : 0;
+}
+
 static bool put_record(struct hm_records *records, const struct hm_name *scope, struct hm_bytes key,
                        struct hm_bytes value, uint64_t index)
 {
@@ -111,12 +123,14 @@ static bool put_record(struct hm_records *records, const struct hm_name *scope, 
         }
         set_record(records->items[at], scope, key, value, index);
         records->bytes = records->bytes + value.size - old.value.size;
+        records->hosts_cost += cost_of(records->items[at]) - cost_of(&old);
         clear_record(&old);
         return true;
     }
     struct hm_record *record = hm_alloc(1, sizeof *record);
     set_record(record, scope, key, value, index);
     records->bytes += key.size + value.size;
+    records->hosts_cost += cost_of(record);
     HM_INSERT(records->items, records->count, at) = record;
     return true;
 }
@@ -138,6 +152,7 @@ static bool delete_record(struct hm_records *records, const struct hm_name *scop
         return false;
     }
     records->bytes -= key.size + records->items[at]->value.size;
+    records->hosts_cost -= cost_of(records->items[at]);
     clear_record(records->items[at]);
     hm_free(records->items[at]);
     HM_TAKE_OUT(records->items, records->count, at, 1);

@@ -12,6 +12,7 @@ struct hm_records {
     struct hm_record **items; /* by rising (scope, key); each owns its key and value */
     size_t count;
     size_t bytes;            /* of all keys and values */
+    size_t hosts_cost;       /* hm_host_config_cost of all configs in HM_SCOPE_HOSTS */
     struct hm_scope *scopes; /* by first change */
     size_t scope_count;      /* <= HM_SCOPES_MAX */
 };

@@ -132,10 +132,11 @@ void hm_state_use_token(struct hm_state *state, const struct hm_request_admit *r
 
 /* ---- record_rules.c ---- */
 
-/* Would the records exceed their limit in a secure cluster if a request adds and frees so many
- * bytes? Then `out` has the refusal. */
-bool hm_state_refuses_growth(const struct hm_state *state, size_t added, size_t freed,
-                             struct hm_outcome *out);
+/* Has a secure cluster no room for a host's next config and its claims, in place of the `committed`
+ * one, which may be empty? Then `out` has the refusal. */
+bool hm_state_refuses_config(const struct hm_state *state, const struct hm_host_state *next,
+                             struct hm_bytes committed, const struct hm_claim *claims,
+                             uint32_t count, struct hm_outcome *out);
 
 /* ---- lite_request_rules.c ---- */
 

@@ -1,5 +1,18 @@
 #include "core/wire/host_config.h"
 
+size_t hm_host_config_cost(struct hm_bytes config)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message message;
+    if (hm_message_decode_only(config, HM_MSG_host_config, &arena, &message) != HM_OK) {
+        return 0;
+    }
+    const struct hm_host_config *host = &message.host_config;
+    return 64u * (host->addresses_count + host->tags_count) +
+           HM_SUM(host->services, host->services_count, service,
+                  128u + 64u * (service->tags_count + service->vhosts_count));
+}
+
 uint32_t hm_host_config_claims(struct hm_bytes config, uint32_t most, struct hm_arena *arena,
                                struct hm_claim **out)
 {

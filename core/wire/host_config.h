@@ -38,6 +38,10 @@ static inline bool hm_version_can_rise(const struct hm_version *version, uint64_
     return version->seq <= unix_ms + UINT32_MAX;
 }
 
+/* About how many bytes an encoded config takes once it is decoded, which can be 50 times its size.
+ * The log decides by this number, so it is the same on every platform. 0: it is no config. */
+size_t hm_host_config_cost(struct hm_bytes config);
+
 /* Writes the virtual hosts of an encoded config, each once with its service, at most `most`;
  * returns how many. The list is in `arena`, its texts point into `config`. 0: there are none, or it
  * is no config. */

@@ -3,24 +3,52 @@
 #include "core/base/search.h"
 #include "core/base/words.h"
 
-static const struct writer {
-    const char *scope;
-    const char *role;
-} writers[] = {
-    {"logs", "control"},     {"log.ids", "control"},  {"dc", "dc"},
-    {"gips", "dc"},          {"zones", "dns"},        {"zones_named", "dns"},
-    {"zones_consul", "dns"}, {"zone_options", "dns"}, {"zone_records", "dns"},
-    {"zone_files", "dns"},   {"zone_updates", "dns"}, {"dns_keys", "dns"},
-    {"vhosts_allow", "dns"}, {"datasets", "store"},   {"orders", "autoscaler"},
-    {HM_VIP_SCOPE, "vip"},   {"https", "nginx"},      {"key_sessions", "http"},
-    {"keys", "http"},        {"key_delays", "http"},  {HM_SCOPE_CLOSED, "nginx"},
+#define DATASETS_MAX 8192u /* the record of a dropped one stays */
+
+/* A scope has a limit where its readers go through all its records at each change. It is twice or
+ * more what writers keep to, so that a user gets the words of the command. */
+static const struct scope {
+    const char *name;
+    const char *writer;
+    size_t records_max;
+} scopes[] = {
+    {"logs", "control", 0},
+    {"log.ids", "control", 0},
+    {"dc", "dc", 512},
+    {HM_GIP_SCOPE, "dc", 512},
+    {"zones", "dns", 0},
+    {"zones_named", "dns", 0},
+    {"zones_consul", "dns", 0},
+    {"zone_options", "dns", 0},
+    {"zone_records", "dns", 0},
+    {"zone_files", "dns", 0},
+    {"zone_updates", "dns", 0},
+    {"dns_keys", "dns", 0},
+    {"vhosts_allow", "dns", 0},
+    {"datasets", "store", DATASETS_MAX},
+    {"orders", "autoscaler", 0},
+    {HM_VIP_SCOPE, "vip", 2048},
+    {HM_HTTPS_SCOPE, "nginx", 0},
+    {HM_SCOPE_CLOSED, "nginx", 0},
+    {"keys", "http", 8192},
+    {"key_sessions", "http", 2048},
+    {"key_delays", "http", 0},
 };
+
+static struct scope scope_of(const struct hm_name *name)
+{
+    const struct scope *found = HM_FIND(scopes, HM_COUNT(scopes), one, hm_name_is(name, one->name));
+    return found ? *found : (struct scope){0};
+}
 
 const char *hm_scope_writer(const struct hm_name *scope)
 {
-    const struct writer *found =
-        HM_FIND(writers, HM_COUNT(writers), writer, hm_name_is(scope, writer->scope));
-    return found ? found->role : NULL;
+    return scope_of(scope).writer;
+}
+
+size_t hm_scope_records_max(const struct hm_name *scope)
+{
+    return scope_of(scope).records_max;
 }
 
 bool hm_vip_record_read(struct hm_bytes value, struct hm_vip_record *out)

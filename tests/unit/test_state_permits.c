@@ -231,6 +231,61 @@ TEST(test_records_stay_smaller_than_a_snapshot)
     free_state(state);
 }
 
+TEST(test_a_role_cannot_write_more_records_than_their_readers_carry)
+{
+    struct hm_state *state = secured();
+    char key[12];
+    struct hm_change change = {hm_name_of("gips"), .present = true};
+    struct hm_message write = write_of(&change, NULL);
+    for (unsigned i = 0; i <= 512; i++) {
+        snprintf(key, sizeof key, "%u", i);
+        change.key = hm_bytes_of_text(key);
+        assert_int_equal(decide(state, &write).status, i < 512 ? HM_OK : HM_FULL);
+    }
+    change.key = hm_bytes_of_text("0");
+    assert_int_equal(decide(state, &write).status, HM_OK);
+    change.present = false;
+    assert_int_equal(decide(state, &write).status, HM_OK);
+    struct hm_change both[] = {{change.scope, hm_bytes_of_text("a"), .present = true},
+                               {change.scope, hm_bytes_of_text("b"), .present = true}};
+    write = HM_MSG(request_write, .changes = both, .changes_count = 2);
+    assert_int_equal(decide(state, &write).status, HM_FULL);
+    write.request_write.changes_count = 1;
+    assert_int_equal(decide(state, &write).status, HM_OK);
+    free_state(state);
+}
+
+TEST(test_configs_count_as_they_are_decoded)
+{
+    static struct hm_service services[1024];
+    struct hm_label tags[HM_TAGS_MAX];
+    HM_LOCAL(hm_buf, config);
+    HM_EACH(tags, HM_COUNT(tags), tag) {
+        tag->name = hm_name_of("t");
+    }
+    HM_EACH(services, HM_COUNT(services), service) {
+        *service =
+            (struct hm_service){hm_name_of("s"), 80, 1, .tags = tags, .tags_count = HM_TAGS_MAX};
+    }
+    hm_message_encode(&config, &HM_MSG(host_config, .services = services, .services_count = 1024));
+    struct hm_state *state = secured();
+    struct hm_message request =
+        HM_MSG(request_host, .state = {.version = {1, 1}, .config = hm_buf_view(&config)});
+    for (uint8_t i = 2; i <= 242; i++) { /* 240 of them take 510 MiB, and 17 MiB in the log */
+        char name[8];
+        snprintf(name, sizeof name, "h%u", i);
+        admit(state, i, i, name);
+        request.request_host.state.host = node_id(i, i);
+        assert_int_equal(decide(state, &request).status, i < 242 ? HM_OK : HM_FULL);
+    }
+    struct hm_message next = request;
+    next.request_host.state = (struct hm_host_state){node_id(2, 2), {1, 2}, hm_buf_view(&config)};
+    assert_int_equal(decide(state, &next).status, HM_OK);
+    assert_int_equal(revoke_name(state, "h2", false).status, HM_OK);
+    assert_int_equal(decide(state, &request).status, HM_OK);
+    free_state(state);
+}
+
 TEST(test_a_revocation_ends_all_ids_and_names_of_a_machine)
 {
     struct hm_state *state = secured();
