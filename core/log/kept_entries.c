@@ -49,7 +49,8 @@ void hm_kept_add(struct hm_kept *kept, const struct hm_log_entry *entry, uint64_
     kept->bytes += entry->request.size;
     if (kept->body) {
         HM_ENQUEUE(kept->places, kept->place_first, kept->place_count) =
-            (struct hm_kept_in_raft){raft_index, entry->time_ms, (uint32_t)entry->request.size};
+            (struct hm_kept_in_raft){raft_index, entry->time_ms, (uint32_t)entry->request.size,
+                                     hm_packed_mark(&entry->session, entry->seq)};
     } else {
         hm_packed_add(&kept->packed, &(struct hm_log_item){.index = entry->index,
                                                            .time_ms = entry->time_ms,
@@ -104,8 +105,10 @@ uint64_t hm_kept_written(const struct hm_kept *kept, const struct hm_id *session
 {
     struct hm_log_item item;
     uint64_t index = kept->last;
+    uint32_t mark = hm_packed_mark(session, seq);
     for (size_t left = kept->place_count; left > 0; left--, index--) {
-        if (hm_kept_find(kept, index, &item) && item.seq == seq &&
+        if (kept->places[kept->place_first + left - 1].mark == mark &&
+            hm_kept_find(kept, index, &item) && item.seq == seq &&
             hm_id_equal(&item.session, session)) {
             return index;
         }

@@ -21,6 +21,7 @@ struct hm_kept_in_raft {
     uint64_t raft_index;
     uint64_t time_ms;
     uint32_t bytes; /* of its data */
+    uint32_t mark;  /* hm_packed_mark */
 };
 
 /* Gives the encoded log_request at a Raft index. False: a snapshot has replaced that part of the

@@ -1,6 +1,7 @@
 #include "core/log/packed_entries.h"
 
 #include "core/base/assert.h"
+#include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/base/search.h"
 
@@ -19,8 +20,16 @@ struct hm_packed_block {
     size_t at;            /* offset of its oldest entry */
     struct hm_id session; /* of the one before that */
     uint64_t time_ms;
-    struct hm_bytes bytes; /* owned; of the newest block they are in `open` instead */
+    struct hm_bytes bytes;         /* owned; of the newest block they are in `open` instead */
+    uint32_t marks[BLOCK_ENTRIES]; /* of its entries, also of those that were dropped */
 };
+
+/* The seed is an address, which writers do not know: they could choose sessions with equal marks.
+ * Only the time of a search depends on it. */
+uint32_t hm_packed_mark(const struct hm_id *session, uint64_t seq)
+{
+    return (uint32_t)hm_hash_id(hm_hash_id((uintptr_t)hm_packed_add, session) + seq, session);
+}
 
 struct cursor {
     struct hm_reader in;
@@ -89,7 +98,7 @@ void hm_packed_add(struct hm_packed *packed, const struct hm_log_item *item)
     hm_buf_append(&packed->open, item->data.data, item->data.size);
     packed->session = item->session;
     packed->time_ms = item->time_ms;
-    packed->open_count++;
+    block->marks[packed->open_count++] = hm_packed_mark(&item->session, item->seq);
     packed->items++;
     block->count++;
 }
@@ -138,8 +147,16 @@ uint64_t hm_packed_written(const struct hm_packed *packed, const struct hm_id *s
                            uint64_t seq)
 {
     uint64_t found = 0;
+    uint32_t mark = hm_packed_mark(session, seq);
     for (size_t at = packed->count; at > 0 && found == 0; at--) {
         const struct hm_packed_block *block = block_at(packed, at - 1);
+        uint32_t hits = 0;
+        for (size_t i = 0; i < BLOCK_ENTRIES; i++) {
+            hits += block->marks[i] == mark;
+        }
+        if (hits == 0) {
+            continue;
+        }
         struct cursor cursor = cursor_of(packed, block);
         for (uint32_t i = 0; i < block->count; i++) {
             next_item(&cursor);

@@ -27,4 +27,6 @@ void hm_packed_find(const struct hm_packed *packed, uint64_t index, struct hm_lo
 /* The index of the newest with this session and seq; 0: none has. */
 uint64_t hm_packed_written(const struct hm_packed *packed, const struct hm_id *session,
                            uint64_t seq);
+/* A hash of a session and a seq, so that a search need not decode the other entries. */
+uint32_t hm_packed_mark(const struct hm_id *session, uint64_t seq);
 void hm_packed_fini(struct hm_packed *packed);

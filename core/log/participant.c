@@ -13,6 +13,9 @@
 #define FORGET_EVERY 512u
 /* A broken participant that leads hands over so often: the next leader may be broken, too. */
 #define HAND_OVER_MS 1000u
+/* The log is compacted after so much `work`, which takes 0.2 s: a start repeats the work of all
+ * entries behind the snapshot. */
+#define WORK_MAX (1u << 27)
 /* Slots of `by_seq` are places in the queue, counted modulo SLOT_MASK + 1. */
 #define SLOT_MASK 0x7fffffffu
 
@@ -63,6 +66,7 @@ struct hm_participant {
     uint32_t forget_every;   /* entries */
     uint64_t snapshot_bytes; /* size of the last snapshot taken here */
     uint64_t applied_bytes;  /* bytes applied since then */
+    uint64_t work;           /* sessions moved and entries searched since the log was compacted */
     enum purpose purpose;    /* of the snapshot that is being written; FOR_NOTHING: there is none */
     struct writing writing;
     hm_ms write_at;       /* its next piece */
@@ -345,6 +349,7 @@ static enum hm_status compact(struct hm_participant *participant, struct writing
     enum hm_status status = hm_raft_compact(participant->raft, &writing->state);
     if (status == HM_OK) {
         participant->snapshot_bytes = size;
+        participant->work = 0;
         drop_lights(participant, participant->light_count);
     }
     return status;
@@ -481,6 +486,9 @@ void hm_participant_tick(struct hm_participant *participant, hm_ms now)
         participant->hand_over_at = now + HAND_OVER_MS;
     }
     hm_raft_tick(participant->raft, now);
+    if (participant->work > WORK_MAX) {
+        hm_participant_let_go(participant);
+    }
     if (participant->purpose == FOR_NOTHING || now < participant->write_at) {
         return;
     }
@@ -503,7 +511,17 @@ hm_ms hm_participant_deadline(const struct hm_participant *participant)
 static void apply_request(struct hm_participant *participant, uint64_t index,
                           const struct hm_log_request *request, struct hm_log_effect *out)
 {
+    const struct hm_sessions *sessions = &participant->replica.sessions;
+    bool was_known = hm_sessions_find(sessions, &request->session) != NULL;
+    uint64_t before = participant->replica.index;
     hm_replica_apply(&participant->replica, request, index, &participant->outcome);
+    const struct hm_session *added =
+        was_known ? NULL : hm_sessions_find(sessions, &request->session);
+    if (added) {
+        participant->work += sessions->count - (size_t)(added - sessions->items);
+    } else if (was_known && participant->replica.index == before) {
+        participant->work += hm_kept_count(&participant->replica.kept) / 4;
+    }
     if (participant->pending_count &&
         participant->pending[participant->pending_first].index == index) {
         const struct pending *oldest = pop_pending(participant);

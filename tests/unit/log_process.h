@@ -86,6 +86,7 @@ struct process {
     size_t syncs;
     bool disk_works;
     uint32_t useless;    /* a log that is not opened; 0: none */
+    bool is_roomy;       /* its journal has the size of a node's */
     struct hm_keep keep; /* not zero: log 1 is a list that keeps so much */
     bool is_slow;        /* snapshots are written in pieces */
 };
@@ -168,8 +169,10 @@ static inline void start(struct process *process)
 {
     struct hm_buf error = {0};
     struct hm_buf report = {0};
-    struct hm_logs_config config = {
-        .self = {.id = {{1}}}, .durable = true, .segment_bytes = 4096, .resumes = true};
+    struct hm_logs_config config = {.self = {.id = {{1}}},
+                                    .durable = true,
+                                    .segment_bytes = process->is_roomy ? 0 : 4096,
+                                    .resumes = true};
     process->disk_works = true;
     process->logs = hm_logs_new(&config);
     assert_int_equal(hm_logs_recover(process->logs, process->now, process->files,

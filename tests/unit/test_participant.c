@@ -535,6 +535,25 @@ TEST(test_a_quiet_log_gives_the_journal_free)
     end(&process);
 }
 
+/* Each session in falling order moves all others in their table, and a start would do so again. */
+TEST(test_a_log_is_compacted_after_much_work)
+{
+    struct process process = {.is_roomy = true, .keep = {100000, 1u << 20}};
+    start(&process);
+    struct hm_participant *log = hm_logs_find(process.logs, 1);
+    uint32_t left = 20000;
+    for (; left > 0 && hm_raft_snapshot_index(hm_participant_raft(log)) <= 1; left--) {
+        struct hm_submission next = {.session = {{[6] = (uint8_t)(left >> 8), (uint8_t)left}},
+                                     .seq = 1,
+                                     .request = hm_bytes_of_text("x")};
+        assert_int_equal(hm_participant_propose(log, process.now, &next), HM_OK);
+        pump(&process);
+        hm_participant_tick(log, process.now);
+    }
+    assert_in_range(left, 3000, 4000);
+    end(&process);
+}
+
 /* Entries come meanwhile; they are not in it, and not lost. */
 TEST(test_a_snapshot_is_written_in_pieces)
 {
