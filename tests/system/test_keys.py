@@ -476,6 +476,18 @@ def test_control_nodes_that_come_back_together_are_fenced():
         until("both are fenced", lambda: all("fenced" in said(node) for node in others))
 
 
+def test_a_voter_gives_up_its_role_while_a_log_has_no_other_candidate():
+    with Secure() as cluster:
+        c1, _, c3 = cluster.found(), cluster.admit("c2", "control"), cluster.admit("c3", "control")
+        until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
+        done(c1, "log create", "a")
+        until("all carry the log", lambda: done(c1, "log members", "a").count("voter") == 3)
+        done(c1, "log remove", "a", "c2")
+        cluster.admit("c4", "control")
+        set_roles(c3, "host")
+        until("it is a host", lambda: c3.is_healthy() and "\nc3 " not in done(c1, "log members", "a"))
+
+
 def test_voters_go_one_after_the_other():
     with Secure() as cluster:
         nodes = [cluster.found()] + [cluster.admit(name, "control") for name in ("c2", "c3")]

@@ -62,7 +62,10 @@ static struct tally count_candidates(struct hm_node *node, const struct hm_upkee
     HM_EACH(voters, count, voter) {
         bool unwanted = is_unwanted(node, upkeep, &voter->id);
         bool member = hm_peers_stays_control(node, &voter->id) && !unwanted;
-        bool left = unwanted || is_among(upkeep->left, upkeep->left_count, &voter->id);
+        /* One that gives up the role and is out of the event log hears no more events. */
+        bool left = unwanted || is_among(upkeep->left, upkeep->left_count, &voter->id) ||
+                    (!member && hm_peers_is_control(node, &voter->id) &&
+                     !hm_raft_voter(node->control.raft, &voter->id));
         bool leaves = !member && (left || !voter->voting);
         if (leaves && (!tally.leaver || !voter->voting)) {
             tally.leaver = voter; /* learners are removed first, which does not change the quorum */
