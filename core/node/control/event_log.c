@@ -355,13 +355,24 @@ static bool is_from_participant(struct hm_node *node, const struct hm_peer *from
     return raft && (is_claim || hm_permissions_raft(node, &from->id, raft));
 }
 
+/* Does this message count from a voter of a named log that is no control node any more? Not if this
+ * node is kept out of that log, as its list of voters is old then. And `forgotten` never does, as
+ * it concerns all logs of this node. */
+static bool takes_from_voters(const struct hm_node *node, const struct hm_message *message)
+{
+    const struct hm_named *named = hm_named_logs_at(node, message->append.log);
+    return !named || (message->kind != HM_MSG_forgotten && !hm_named_logs_is_kept_out(node, named));
+}
+
 void hm_event_log_on_message(struct hm_node *node, const struct hm_peer *from,
                              const struct hm_message *message)
 {
     const struct hm_participant *log =
         node->control.logs ? hm_logs_find(node->control.logs, message->append.log) : NULL;
     if (node->control.logs && hm_trust_is_secure(node) &&
-        !hm_permissions_raft(node, &from->id, log ? hm_participant_raft(log) : NULL)) {
+        !hm_permissions_raft(node, &from->id,
+                             log && takes_from_voters(node, message) ? hm_participant_raft(log)
+                                                                     : NULL)) {
         hm_trust_ask(node, from); /* it may have come while this node was away */
         node->dropped++;
     } else if (!node->control.logs || node->phase == HM_PHASE_FENCED || awaits_identity(node) ||
