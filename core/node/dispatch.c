@@ -424,7 +424,7 @@ static void open_and_request(struct hm_node *node, struct hm_origin *origin,
                    : hm_id_is_none(&origin->asker) ? origin->peer.id
                                                    : origin->asker;
     request.token = hm_incoming_open(node, origin);
-    if (request.token) {
+    if (request.token && hm_incoming_takes_body(node, &request)) {
         handle_request(node, &request);
     }
 }

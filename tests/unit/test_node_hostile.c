@@ -371,6 +371,22 @@ TEST(test_a_frame_of_pulls_takes_little_memory)
     hm_node_free(victim.node);
 }
 
+/* A control node keeps a question that it passes on, and the asker can choose one who is silent. */
+TEST(test_questions_that_wait_have_a_limit_in_bytes)
+{
+    static const uint8_t body[1u << 19];
+    struct victim victim;
+    start(&victim, &control_module, 1, 0);
+    add_host(&victim);
+    for (uint64_t call = 1; call <= 200; call++) {
+        say(&victim, 6,
+            &HM_MSG(role_ask, .call = call, .role = hm_name_of("host"), .node = friend_of(6).id,
+                    .body = {body, sizeof body}));
+    }
+    assert_in_range(victim.node->calls.count, 128, 132);
+    hm_node_free(victim.node);
+}
+
 TEST(test_a_member_speaks_for_itself)
 {
     struct victim victim;

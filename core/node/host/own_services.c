@@ -170,7 +170,8 @@ static void pump_push(struct hm_node *node)
 void hm_own_config_on_pull(struct hm_node *node, const struct hm_peer *from,
                            const struct hm_message *message)
 {
-    if (hm_id_equal(&message->config_pull.host, &node->id)) {
+    if (hm_id_equal(&message->config_pull.host, &node->id) &&
+        !hm_outbox_is_crowded(&node->pusher.outbox)) {
         hm_push_pulled(&node->pusher, node->now, from, message->config_pull.version);
     }
 }

@@ -269,6 +269,8 @@ static void query_here(struct hm_node *node, const struct hm_call *call,
         hm_log_clock_put(&time, hm_log_clock_now(node, named));
         outcome.data = hm_buf_view(&time);
         end_with_outcome(node, call, &outcome);
+    } else if (hm_incoming_is_crowded(node, call->user)) { /* all that waited are answered now */
+        end_with_status(node, call, HM_BUSY, "this node is asked for too much at once: ask again");
     } else if (replica->machine->query) {
         replica->machine->query(replica->context, question, &outcome);
         end_with_outcome(node, call, &outcome);

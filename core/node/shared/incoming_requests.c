@@ -6,6 +6,7 @@
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/node_struct.h"
+#include "core/wire/role_ask.h"
 
 #include <stdarg.h>
 #include <stddef.h>
@@ -28,6 +29,11 @@
 #define SHARE_US  500000u
 /* Lists and pages are refused while so much waits for the end of this turn to be sent. */
 #define WAITING_BYTES (16u << 20)
+/* Large questions to roles that wait here for their answers: of one other node, and of all. Whoever
+ * handles one, or passes it on, keeps its bytes so long. */
+#define LARGE_BYTES             (4u << 10)
+#define QUESTIONS_BYTES_MAX     (64u << 20)
+#define ALL_QUESTIONS_BYTES_MAX (256u << 20)
 
 /* A request that waits until it can be answered. */
 struct held {
@@ -170,6 +176,39 @@ const struct hm_origin *hm_incoming_origin(const struct hm_node *node, uint64_t 
     return at == HM_INDEX_END ? NULL : &requests->origins[at];
 }
 
+bool hm_incoming_takes_body(struct hm_node *node, const struct hm_request *request)
+{
+    struct hm_incoming_requests *requests = node->incoming_requests;
+    struct hm_role_ask ask;
+    if (!hm_role_ask_unwrap(request->message, &ask) || ask.body.size <= LARGE_BYTES) {
+        return true;
+    }
+    size_t of_one = 0, of_all = 0;
+    bool is_own = hm_id_is_none(&request->from) || hm_id_equal(&request->from, &node->id);
+    HM_EACH(requests->origins, requests->count, origin) {
+        const struct hm_id *asker =
+            hm_id_is_none(&origin->asker) ? &origin->peer.id : &origin->asker;
+        origin->body_bytes = origin->token == request->token ? ask.body.size : origin->body_bytes;
+        of_one += hm_id_equal(asker, &request->from) ? origin->body_bytes : 0;
+        of_all += origin->body_bytes;
+    }
+    /* Other nodes leave room for this node's own users. */
+    if (is_own ? of_all <= ALL_QUESTIONS_BYTES_MAX
+               : of_one <= QUESTIONS_BYTES_MAX &&
+                     of_all <= ALL_QUESTIONS_BYTES_MAX - QUESTIONS_BYTES_MAX) {
+        return true;
+    }
+    hm_incoming_answer_busy(node, request->token);
+    return false;
+}
+
+bool hm_incoming_is_crowded(const struct hm_node *node, uint64_t token)
+{
+    const struct hm_origin *origin = hm_incoming_origin(node, token);
+    return origin && !origin->local && node->acts.first < node->acts.count &&
+           node->acts.bytes.size > WAITING_BYTES;
+}
+
 static void forget_origin(struct hm_incoming_requests *requests, size_t at)
 {
     struct hm_origin *origin = &requests->origins[at];
@@ -203,6 +242,13 @@ static void expire_requests(struct hm_node *node)
     }
 }
 
+void hm_incoming_answer_busy(struct hm_node *node, uint64_t token)
+{
+    hm_incoming_answer_status(node, token, HM_BUSY,
+                              "node %s is asked for too much at once: ask again",
+                              node->config.name.text);
+}
+
 void hm_incoming_answer(struct hm_node *node, uint64_t token, struct hm_message *message)
 {
     const struct hm_origin *found = hm_incoming_origin(node, token);
@@ -211,18 +257,15 @@ void hm_incoming_answer(struct hm_node *node, uint64_t token, struct hm_message 
     if (!found) {
         return;
     }
+    bool is_page =
+        message->kind != HM_MSG_answer && hm_message_class(message->kind) == HM_CLASS_CONTROL;
+    if (is_page && hm_incoming_is_crowded(node, token)) {
+        hm_incoming_answer_busy(node, token);
+        return;
+    }
     struct hm_origin origin = *found;
     hm_incoming_close(node, token);
     *call = origin.call;
-    struct hm_message busy =
-        HM_MSG(answer, .call = origin.call, .status = HM_BUSY,
-               .reason = hm_bytes_of_text("this node is asked for too much at once: ask again"));
-    bool is_page =
-        message->kind != HM_MSG_answer && hm_message_class(message->kind) == HM_CLASS_CONTROL;
-    if (is_page && !origin.local && node->acts.first < node->acts.count &&
-        node->acts.bytes.size > WAITING_BYTES) {
-        message = &busy;
-    }
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, message);
     struct hm_message refusal =

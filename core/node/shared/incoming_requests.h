@@ -23,6 +23,7 @@ struct hm_origin {
      * own answer in it. */
     bool wraps;
     hm_ms forget_at;
+    size_t body_bytes;    /* of a large question to a role; otherwise 0 */
     uint16_t *of_address; /* how many are open from where it came; NULL: not counted */
     uint16_t *of_key;     /* the same of the key that has signed its stream */
 };
@@ -33,6 +34,13 @@ uint64_t *hm_incoming_call_of(struct hm_message *message);
 uint64_t hm_incoming_new_token(struct hm_node *node);
 /* Notes who asked, and returns a token to answer with; 0: there are too many requests. */
 uint64_t hm_incoming_open(struct hm_node *node, const struct hm_origin *origin);
+/* Counts the body of a request that was just opened, until it is answered. False: too many bytes
+ * wait already, and the request has been answered with HM_BUSY. */
+HM_MUST_USE bool hm_incoming_takes_body(struct hm_node *node, const struct hm_request *request);
+/* Does so much wait to be sent that this request of another node is to get no list or page? */
+bool hm_incoming_is_crowded(const struct hm_node *node, uint64_t token);
+/* Answers with HM_BUSY: nothing was done, and the asker may repeat the request. */
+void hm_incoming_answer_busy(struct hm_node *node, uint64_t token);
 /* Answers a request: fills in `call` and forgets the token. An unknown token is ignored: the asker
  * has gone. */
 void hm_incoming_answer(struct hm_node *node, uint64_t token, struct hm_message *message);
