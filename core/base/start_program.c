@@ -24,7 +24,8 @@ int hm_start_program(const char *path, const char *const arguments[], char *cons
     }
     sigemptyset(&none); /* threads of a node have all blocked */
     sigemptyset(&usual);
-    sigaddset(&usual, SIGPIPE); /* which a node ignores */
+    sigaddset(&usual, SIGPIPE); /* a node ignores these two */
+    sigaddset(&usual, SIGXFSZ);
     posix_spawnattr_init(&attributes);
     posix_spawnattr_setsigmask(&attributes, &none);
     posix_spawnattr_setsigdefault(&attributes, &usual);

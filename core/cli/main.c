@@ -67,6 +67,7 @@ int main(int argc, char **argv)
 {
     char name[] = "hivemind";
     signal(SIGPIPE, SIG_IGN); /* what changes the machine ends its work also if nobody reads on */
+    signal(SIGXFSZ, SIG_IGN); /* a write beyond `ulimit -f` fails as on a full disk */
     signal(SIGCHLD, SIG_DFL); /* if it is inherited as ignored, each child seems to succeed */
     sigset_t none;
     sigemptyset(&none);

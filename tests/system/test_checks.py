@@ -129,6 +129,15 @@ def test_signals_that_are_inherited():
         assert node.stop() == 0
 
 
+def test_a_limit_for_the_size_of_files():
+    """The node goes on as on a full disk, and is not ended by SIGXFSZ."""
+    with Cluster() as cluster:
+        node = cluster.add("a", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n")
+        node.inside = ["prlimit", "--fsize=0"]
+        node.start()
+        until("it names its disk", lambda: "disk" in node.ask("status").stdout)
+
+
 def test_a_closed_port_that_the_probe_gets():
     """The kernel gives a connection the very port that it asks for, and so connects it to itself."""
     needs("networks")
