@@ -24,6 +24,12 @@
 #define DELAY_MS    3000u  /* replicas hear of each other within this time */
 #define SETTLE_MS   60000u /* who has left a dataset may be about to leave the cluster */
 
+bool hm_store_has_given_up(const struct hm_module_ctx *ctx, const struct hm_id *node)
+{
+    const struct hm_module_member *member = hm_module_find_member(ctx, node);
+    return member && !hm_module_member_has(member, HM_STORE_ROLE);
+}
+
 size_t hm_store_place_of(const struct hm_dataset *dataset, const struct hm_id *node)
 {
     size_t place = 0;

@@ -307,7 +307,8 @@ static void take_question(struct hm_module_ctx *ctx, const struct hm_question *q
     /* The rows are for replicas alone. One that was added just now may know the record before this
      * node does, and asks again. */
     size_t peer = hm_store_place_of(&dataset->record.dataset, &question->from);
-    if (peer == dataset->record.dataset.replicas_count) {
+    if (peer == dataset->record.dataset.replicas_count ||
+        hm_store_has_given_up(ctx, &question->from)) {
         hm_module_reply(ctx, question->token, &(struct hm_reply){.status = HM_NOT_READY});
         return;
     }

@@ -191,6 +191,9 @@ void hm_store_look_after_waiting(struct hm_module_ctx *ctx, struct hm_store_data
 
 /* The place of a node's replica; replicas_count: it has none. */
 size_t hm_store_place_of(const struct hm_dataset *dataset, const struct hm_id *node);
+/* Is this node a member without role store? Its replicas stay in the records for a week, and what
+ * it says of them does not count. */
+bool hm_store_has_given_up(const struct hm_module_ctx *ctx, const struct hm_id *node);
 /* Finds a dataset for a request. NULL: there is none (it may have been dropped), and the job has
  * the refusal. */
 struct hm_store_dataset *hm_store_look_up(const struct hm_store *store, const struct hm_name *name,

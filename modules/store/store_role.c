@@ -120,8 +120,14 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
     if (*at) {
         struct hm_store_job *job = *at;
         *at = job->next;
+        static const struct hm_reply unreached = {.status = HM_UNREACHABLE};
         if (job->dataset) {
+            const struct hm_dataset *record = &job->dataset->record.dataset;
             struct hm_store_peer *peer = &job->dataset->peers[job->peer];
+            if (job->peer < record->replicas_count &&
+                hm_store_has_given_up(ctx, &record->replicas[job->peer].node)) {
+                reply = &unreached;
+            }
             peer->clock_at = reply->index ? hm_now_ms() : peer->clock_at;
             peer->clock_ahead = reply->index ? reply->index - peer->clock_at : peer->clock_ahead;
             measure(job->dataset, job->peer,
