@@ -300,3 +300,47 @@ TEST(test_what_was_found_at_one_address_does_not_count_for_another)
     assert_int_equal(hm_swim_state(&cluster.nodes[OTHER]->swim, &member.id), HM_SWIM_STATE_ALIVE);
     finish(&cluster);
 }
+
+/* ---- roles that were given up ---- */
+
+/* It stays a voter until another control node takes its place. */
+TEST(test_a_voter_that_is_a_host_now_has_no_voice)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t leader = leader_of(&cluster);
+    size_t number = leader == 2 ? 1 : 2;
+    struct voice former = voice_of(&cluster, number);
+    struct hm_member host = *member_with(&cluster, former.id);
+    host.roles = &(struct hm_label){hm_name_of("host")};
+    host.feeds = 0;
+    host.boot++;
+    cluster.dead[number] = true;
+    submit(&cluster, leader, former, former.id, &HM_MSG(request_join, .member = host));
+    run_for(&cluster, 100);
+    assert_false(is_permitted(&cluster, former.key, "control"));
+    uint64_t term = hm_node_term(cluster.nodes[leader]);
+    assert_non_null(hm_raft_voter(cluster.nodes[leader]->control.raft, &former.id));
+    submit(&cluster, leader, former, former.id, &HM_MSG(request_revoke, hm_name_of("h2")));
+    run_for(&cluster, 500);
+    assert_non_null(member_with(&cluster, id_of(&cluster, OTHER)));
+    say(&cluster, leader, former, &HM_MSG(append, .term = term + 1));
+    assert_int_equal(hm_node_term(cluster.nodes[leader]), term);
+    finish(&cluster);
+}
+
+/* A node that starts without a control node borrows the records from those in its list. */
+TEST(test_a_dns_server_that_is_a_host_now_leaves_the_lists)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_id id = id_of(&cluster, OTHER_DNS);
+    assert_non_null(hm_trust_find_id(cluster.nodes[DNS], &id));
+    cluster.modules[OTHER_DNS][0] = &host_module;
+    cluster.configs[OTHER_DNS].roles[0] = hm_name_of("host");
+    restart(&cluster, OTHER_DNS);
+    run_for(&cluster, 8000);
+    assert_int_equal(member_with(&cluster, id)->feeds, 0);
+    assert_null(hm_trust_find_id(cluster.nodes[DNS], &id));
+    finish(&cluster);
+}

@@ -191,9 +191,12 @@ void hm_follow_trust_on_member(struct hm_node *node, const struct hm_event *even
 {
     const struct hm_members *members = &node->view->members;
     node->trust->is_outdated |= member->feeds != 0;
-    if (hm_trust_is_secure(node) && !node->is_control && member->feeds &&
-        hm_members_find(members, &member->id) && !hm_trust_find_id(node, &member->id) &&
-        (node->carries_state || list_lacks_role_of(node, member))) {
+    bool is_listed = hm_trust_find_id(node, &member->id);
+    bool is_new = member->feeds && hm_members_find(members, &member->id) && !is_listed &&
+                  (node->carries_state || list_lacks_role_of(node, member));
+    /* One that is a plain host now must lend nothing at the next start. */
+    if (hm_trust_is_secure(node) && !node->is_control &&
+        (is_new || (is_listed && !member->feeds))) {
         hm_follow_trust_on_event(node, event);
     }
 }

@@ -383,6 +383,26 @@ void hm_permissions_meet_control(struct hm_node *node, const struct hm_id *id)
     }
 }
 
+/* Has this id gone by `hivemind leave` at that time, as a control node? */
+static bool has_left_as_control(const struct hm_node *node, const struct hm_id *id,
+                                uint64_t time_ms)
+{
+    HM_LOCAL(hm_arena, arena);
+    uint64_t oldest;
+    uint64_t newest;
+    hm_state_events_held(node->control.state, &oldest, &newest);
+    for (uint64_t i = newest; time_ms && i >= oldest && i > 0; i--) {
+        const struct hm_event *event = hm_state_event(node->control.state, i);
+        struct hm_message left;
+        if (event->time_ms == time_ms &&
+            hm_message_decode_only(event->body, HM_MSG_member_left, &arena, &left) == HM_OK &&
+            hm_id_equal(&left.member_left.member.id, id)) {
+            return hm_member_has_role(&left.member_left.member, "control");
+        }
+    }
+    return false;
+}
+
 /* A control node that leaves loses its role first, and its vote in each log afterwards. Any key
  * could have asked for the random id of a voter that was lost, so that one needs a former role. */
 static bool is_true_voter(const struct hm_node *node, const struct hm_raft *raft,
@@ -394,9 +414,17 @@ static bool is_true_voter(const struct hm_node *node, const struct hm_raft *raft
         return false;
     }
     struct hm_id key = hm_trust_key_of(node, id);
-    return !hm_trust_is_secure(node) || hm_id_fits(id, &key) ||
-           (hm_permits_find(node->view, "key", &key, &arena, &permit) &&
-            permit.had & HM_HAD_CONTROL);
+    if (!hm_trust_is_secure(node)) {
+        return true;
+    }
+    if (!hm_permits_find(node->view, "key", &key, &arena, &permit) ||
+        !(permit.had & HM_HAD_CONTROL)) {
+        return hm_id_fits(id, &key);
+    }
+    /* One that has come back without the role keeps its place until it is replaced, but no voice.
+     */
+    return hm_roles_have(permit.roles, permit.roles_count, "control") ||
+           has_left_as_control(node, id, permit.away_ms);
 }
 
 bool hm_permissions_is_control(const struct hm_node *node, const struct hm_id *id)
