@@ -23,8 +23,9 @@
 #define SELDOM_MS   1000
 /* Interval of retries after an error, which may be fixed meanwhile. */
 #define RETRY_MS 10000
-/* Limit for leaving the cluster. */
-#define LEAVE_MS 10000
+/* Limit for leaving the cluster, and the interval of the tries. */
+#define LEAVE_MS       10000
+#define LEAVE_AGAIN_MS 200
 
 /* The node of this process. It is global, since signal handlers get no pointer. */
 static struct node {
@@ -44,7 +45,7 @@ static struct node {
     const struct hm_table_file *failed_file;
     struct hm_feeder *feeder;
     bool broken;
-    bool leaves;
+    struct hm_timer *leave; /* NULL until nginx has the node leave */
     bool impatient;
     hm_ms waiting_since; /* for the previous process; 0: not waiting */
     hm_ms followed_at;
@@ -75,14 +76,14 @@ static void on_leave_late(void *user)
     stop_node();
 }
 
-/* nginx goes on without `hivemind { }`. */
-static void leave_cluster(void)
+/* nginx goes on without `hivemind { }`. A node that is still starting or joining cannot leave yet,
+ * so it is asked again and again. */
+static void on_leave_due(void *user)
 {
-    node.leaves = node.feeder && hm_feeder_leave(node.feeder, on_left);
-    if (!node.leaves) {
+    if (node.feeder && !hm_feeder_leave(node.feeder, on_left)) {
         stop_node();
     }
-    hm_timer_set(hm_timer_open(&node.loop, on_leave_late, NULL), LEAVE_MS);
+    hm_timer_set(node.leave, LEAVE_AGAIN_MS);
 }
 
 /* ---- commands of nginx's master ---- */
@@ -150,10 +151,12 @@ static void on_command(void *user, int events)
     ngx_channel_t command;
     int fd;
     read_command(&command, &fd);
-    if (command.command == NGX_CMD_TERMINATE || (command.command == NGX_CMD_QUIT && !node.leaves)) {
+    if (command.command == NGX_CMD_TERMINATE || (command.command == NGX_CMD_QUIT && !node.leave)) {
         stop_node();
     } else if (command.command == NGX_HIVEMIND_LEAVE) {
-        leave_cluster();
+        hm_timer_set(hm_timer_open(&node.loop, on_leave_late, NULL), LEAVE_MS);
+        node.leave = hm_timer_open(&node.loop, on_leave_due, NULL);
+        hm_timer_set(node.leave, 0);
     } else if (command.command == NGX_CMD_REOPEN) {
         (void)kill(ngx_parent, SIGCONT); /* it answers with the new files */
     } else if (command.command == NGX_HIVEMIND_LOG) {

@@ -390,7 +390,7 @@ bool hm_feeder_leave(struct hm_feeder *feeder, void (*left)(void))
     struct hm_node *node = feeder->ready ? hm_roaming_node(feeder->roaming) : NULL;
     HM_LOCAL(hm_buf, request);
     if (node == NULL || feeder->stopped) {
-        return false;
+        return !feeder->stopped;
     }
     feeder->left = left;
     hm_message_encode(&request, &HM_MSG(leave));

@@ -198,11 +198,12 @@ fi
 beside programs "simulations" build --num-processes 2 --suite=plain_simulations
 programs "tests of what is shipped" build --num-processes 3 "${shipped[@]/#/--suite=}"
 # Most tests have no CAP_SYS_ADMIN, unless they name a need for it (tests/system/rights.py). These two begin with all rights.
+# They run alone, since they get no second try.
+wait
 if unshare --mount true 2>/dev/null; then
     step "nginx without CAP_SYS_ADMIN" meson test -C build --no-rebuild --logbase fewer-rights --timeout-multiplier 3 \
         --print-errorlogs --wrapper "$PWD/tests/fewer_rights.sh" nginx nginx_cluster
 fi
-wait
 again
 
 passed=$(grep -c '^ok ' "$results")

@@ -283,13 +283,18 @@ def test_leaves(nginx, cluster, ports):
 
 
 def test_goes_on_without(nginx, cluster, ports):
-    """A reload that finds no `hivemind { }` and not even the module: nginx leaves the cluster."""
-    follows(nginx, cluster, ports[1])  # a node that is still joining cannot leave
-    follows(nginx, cluster, ports[0])
+    """A reload that finds no `hivemind { }` and not even the module: nginx leaves the cluster, also if its node is
+    still joining."""
+    old = node_pid(nginx)
+    cluster.process.send_signal(signal.SIGSTOP)
+    os.kill(nginx.masters[-1], signal.SIGHUP)
+    until("the next node", lambda: node_pid(nginx) != old)
     before = len(cluster.log())
     nginx.write("pid %(dir)s/pid; error_log %(dir)s/error.log notice; events { }\n"
                 "http { access_log off; server { listen 127.0.0.1:%(http)d; } }")
     os.kill(nginx.masters[-1], signal.SIGHUP)
+    until("nginx goes on", lambda: nginx.get("/")[0] == 404 and not nginx.processes("shutting down"))
+    cluster.process.send_signal(signal.SIGCONT)
     until("it has left", lambda: "member left" in cluster.log()[before:])
     until("its node ends", lambda: not nginx.processes("hivemind node"))
     old = until("its workers", lambda: nginx.get("/")[0] == 404 and nginx.processes("worker process"))
@@ -630,7 +635,7 @@ def main():
                 print("ok", test.__name__[5:], flush=True)
         assert "signal 11" not in nginx.log() and "signal 6" not in nginx.log()
     except BaseException:
-        print(nginx.log()[-6000:], file=sys.stderr)
+        print(nginx.log()[-6000:], cluster.log()[-3000:], file=sys.stderr)
         raise
     finally:
         cluster.kill()
