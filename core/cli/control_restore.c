@@ -10,6 +10,7 @@
 #include "core/io/key_file.h"
 #include "core/io/text_file.h"
 #include "core/node/control/restore.h"
+#include "core/node/shared/data_directory.h"
 #include "core/state/permits.h"
 
 #include <errno.h>
@@ -267,6 +268,27 @@ static struct hm_name *declared_services(const struct restore *restore, size_t *
     return names;
 }
 
+static bool is_of_control(const struct hm_backup_check *check, const struct hm_key *seed)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit = find_permit(check, seed, &arena);
+    return hm_roles_have(permit.roles, permit.roles_count, "control");
+}
+
+/* Is the id in the directory made of this key? */
+static bool has_run_with(const struct restore *restore, const struct hm_key *seed)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_node_key, key);
+    struct hm_node_identity was;
+    hm_node_key_init(&key, seed->bytes);
+    return HM_FIND(restore->files, restore->file_count, file,
+                   (strcmp(file->name, HM_NODE_IDENTITY_FILE) == 0 ||
+                    strcmp(file->name, HM_NODE_REJOIN_FILE) == 0) &&
+                       hm_data_get_identity(file->content, &arena, &was) &&
+                       hm_id_fits(&was.id, &key.id)) != NULL;
+}
+
 /* Takes the key that came with the backup, else that of the directory, else a new one; but none
  * that was revoked. A control node whose data is replaced keeps its own, as the machine that made
  * the backup may still have the other. Returns whether the members believe it. */
@@ -280,7 +302,12 @@ static bool choose_key(struct restore *restore, const struct hm_backup_check *ch
     const struct hm_disk_file *own = HM_FIND(restore->files, restore->file_count, file,
                                              strcmp(file->name, HM_NODE_KEY_FILE) == 0);
     bool has_own = own && hm_key_parse(own->content, &seed) == HM_OK;
-    bool keeps_own = has_own && restore->replaces && !hm_restore_is_revoked(check, &seed);
+    const struct hm_key *given = restore->target->node_key;
+    bool keeps_own =
+        has_own && !hm_restore_is_revoked(check, &seed) &&
+        (restore->replaces ? !hm_state_is_secure(check->state) || is_of_control(check, &seed) ||
+                                 has_run_with(restore, &seed)
+                           : given && !is_of_control(check, given) && is_of_control(check, &seed));
     const struct hm_key *found = restore->target->node_key && !keeps_own ? restore->target->node_key
                                  : has_own                               ? &seed
                                                                          : NULL;

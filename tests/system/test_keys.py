@@ -365,6 +365,43 @@ def test_key_files():
         until("it votes again", lambda: voters(c1) == ["c1", "c2", "c3"] and c3.leader())
 
 
+def test_the_true_key_is_taken_after_a_false_one():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        host, file, backup = cluster.admit("h1", "host"), c1.data / "node.key", cluster.dir / "backup"
+        key, seed = c1.facts()["node_key"], file.read_bytes()
+        done(c1, "control backup", str(backup))
+
+        def works():
+            until("the host writes", lambda: host.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
+            assert c1.facts()["node_key"] == key
+            c1.stop()
+
+        # Without both files it cannot know that its key is lost.
+        c1.stop()
+        file.unlink()
+        (c1.data / "trusted").unlink()
+        until("it has another", lambda started=c1.start(): started.facts().get("node_key") not in (None, key))
+        until("it has noted that", (c1.data / "trusted").exists)
+        c1.stop()
+        file.write_bytes(seed)
+        c1.start()
+        works()
+
+        # A restore takes the key of a control node, whether that is in the directory or beside the backup.
+        shutil.copy(file, cluster.dir)
+        file.write_text("ab" * 32 + "\n")
+        assert hivemind("control", "restore", backup, "-c", c1.file, "--yes", "--replace").returncode == 0
+        c1.start()
+        works()
+        (cluster.dir / "node.key").write_text("ab" * 32 + "\n")
+        for path in c1.data.iterdir():
+            if path.is_file() and path != file:
+                path.unlink()
+        assert hivemind("control", "restore", backup, "-c", c1.file, "--yes").returncode == 0
+        assert file.read_bytes() == seed
+
+
 def test_without_control_nodes():
     """A consumer that came later lets the others in again, also in a cluster that was once restored."""
     with Secure() as cluster:

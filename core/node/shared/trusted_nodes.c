@@ -78,7 +78,9 @@ enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *
     if (list && !recall_list(trust, list->content)) {
         hm_buf_printf(error,
                       "file " HM_NODE_TRUSTED_FILE " of the data directory is damaged: "
-                      "remove it, and the node believes the first control node that answers");
+                      "remove it, and the node believes the first control node that answers. A "
+                      "control node needs its own " HM_NODE_KEY_FILE " then: if that is lost too, "
+                      "copy it from the daily backup first, or else move the directory away");
         return HM_DAMAGED;
     }
     if (node->config.token) {
@@ -100,7 +102,9 @@ bool hm_trust_has_lost_key(struct hm_node *node)
         trust->count = 0;
         trust->date = (struct hm_place){0};
     }
-    return trust->count && !hm_id_equal(&trust->owner, &trust->key.id);
+    /* An id that is made of the key shows that the right one is back. */
+    return trust->count && !hm_id_equal(&trust->owner, &trust->key.id) &&
+           !hm_id_fits(&node->id, &trust->key.id);
 }
 
 struct hm_message hm_trust_list(const struct hm_node *node, uint64_t call)
