@@ -318,6 +318,11 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
     hm_phase_enter(node, HM_PHASE_IDENTIFYING, "started");
     if (node->is_control) {
         status = hm_event_log_open(node, files, file_count, error);
+        if (status == HM_DAMAGED || status == HM_DENIED) {
+            hm_buf_append_text(error, "; if other control nodes have a quorum, move journal-* and "
+                                      "snapshot-* out of the data directory: that loses what no "
+                                      "other node has. Else see `hivemind help restore`");
+        }
         /* Control nodes take events from the log, so their feeds start where the log begins. */
         hm_feed_start(&node->feeds[HM_FEED_MEMBERS], (struct hm_place){0, 0});
         hm_feed_start(&node->feeds[HM_FEED_STATE], (struct hm_place){0, 0});

@@ -246,6 +246,26 @@ def test_a_voter_without_its_journal_is_another():
         assert ids(victim) == ids(nodes[0])
 
 
+def test_a_voter_with_an_empty_journal_is_another():
+    """A repair of the file system leaves such files. One that is damaged in the middle stops the node, which names the way out."""
+    with Cluster() as cluster:
+        nodes, _ = control_plane(cluster)
+        victim = nodes[1]
+        before = ids(nodes[0])[victim.name]
+        for number in range(10):  # damage in the last write would be taken for a power cut
+            assert nodes[0].ask("emit", "mark", f"number {number}").returncode == 0
+        until("it has them", lambda: "number 9" in victim.ask("events").stdout)
+        victim.kill()
+        file = min(victim.data.glob("journal-*"))
+        file.write_bytes(file.read_bytes().replace(b"number 0", b"damage 0"))
+        assert victim.start().wait() != 0 and victim.logged("move journal-* and snapshot-* out")
+        for file in victim.data.glob("journal-*"):
+            file.write_bytes(b"")
+        until("it is back", victim.start().is_healthy)
+        until("all vote", lambda: voters(nodes[0]) == 3)
+        assert ids(nodes[0])[victim.name] != before and victim.logged("journal is empty")
+
+
 def test_an_image_from_when_it_alone_voted():
     for learners in 0, 1:
         with Cluster() as cluster:

@@ -47,6 +47,11 @@ enum hm_status hm_event_log_open(struct hm_node *node, const struct hm_disk_file
         hm_act_log(node, HM_LOG_WARN, "journal recovered", "report=\"%s\"", hm_buf_text(&report));
     }
     control->log = hm_logs_find(control->logs, 0);
+    if (status == HM_OK && !control->log && node->journal_begun && node->cluster) {
+        hm_buf_printf(error, "the journal is empty, so what this node voted is gone: it joins "
+                             "under another id");
+        status = HM_STALE;
+    }
     if (!control->log) {
         struct hm_participant_config config = {0};
         (void)hm_named_logs_use(node, 0, &config);
