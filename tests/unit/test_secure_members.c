@@ -154,6 +154,9 @@ TEST(test_nobody_asks_a_long_grace_for_another)
     struct hm_message stops =
         HM_MSG(member_stops, .target = other.id, .incarnation = incarnation, .grace_s = 3600);
     say(&cluster, leader, other, &stopping);
+    cluster.cluster_ids[leader]++; /* as if it were in another generation */
+    say(&cluster, leader, other, &stopping);
+    cluster.cluster_ids[leader]--;
     say(&cluster, leader, follower, &stops);
     say(&cluster, leader, voice_of(&cluster, HOST), &stops);
     assert_in_range(hm_swim_grace(&node->swim, cluster.now, &other.id), 1, 30);

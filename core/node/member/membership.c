@@ -280,7 +280,11 @@ void hm_membership_on_swim(struct hm_node *node, const struct hm_peer *from,
         on_suspect(node, from, &message->suspect);
         return;
     }
-    (void)hm_swim_input(&node->swim, node->now, from, message);
+    struct hm_message heard = *message;
+    if (heard.kind == HM_MSG_stopping) { /* of another generation, and without proof */
+        heard.stopping.grace_s = (uint16_t)hm_min(heard.stopping.grace_s, TOLD_GRACE_S);
+    }
+    (void)hm_swim_input(&node->swim, node->now, from, &heard);
     if (message->kind == HM_MSG_ping) {
         hm_joining_hear_member(node, from);
         hm_slice_refresh_hear_member(node, from);
