@@ -2,6 +2,7 @@
  * (docs/INTRUDERS.md). Nothing that counts may follow from such a view. */
 #include "core/base/hash.h"
 #include "core/base/words.h"
+#include "core/node/control/founding.h"
 #include "core/node/control/propose_removals.h"
 #include "core/node/shared/phase.h"
 #include "core/wire/role_ask.h"
@@ -158,6 +159,26 @@ TEST(test_nobody_calls_a_node_away_that_waits_for_allow)
     finish(&cluster);
 }
 
+TEST(test_nobody_has_a_control_node_found_a_cluster_that_waits_for_allow)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t number = start(&cluster, "new", &control_module, false);
+    run_for(&cluster, 3000);
+    struct hm_node *node = cluster.nodes[number];
+    assert_string_equal(hm_joining_obstacle(node), "allow");
+    node->config.bootstrap = true;
+    struct voice seated = stranger(1);
+    HM_EACH(node->config.join, node->config.join_count, addr) {
+        seated.addr = *addr;
+        say_both(&cluster, number, seated, &HM_MSG(founding, .answer = true, .control = true),
+                 &HM_MSG(founding, .answer = true));
+    }
+    hm_node_tick(node, cluster.now + HM_NODE_LISTEN_MS);
+    assert_true(hm_founding_is_undone(node));
+    finish(&cluster);
+}
+
 static bool status_has(struct hm_node *node, const char *text)
 {
     char verdict[1024];
@@ -252,6 +273,20 @@ TEST(test_a_recovery_is_followed_by_the_answer_to_a_later_join)
         &HM_MSG(joined, .call = call, .cluster = node->cluster, .generation = epoch << 32,
                 .whole = true, .members_place = {epoch, 1}));
     assert_int_equal(node->generation, epoch << 32);
+    finish(&cluster);
+}
+
+/* Otherwise his claims would use up each turn to ask, while a true recovery waits. */
+TEST(test_a_claim_in_the_name_of_a_control_node_has_the_true_ones_asked)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[OTHER];
+    const struct hm_peer nobody = {.addr = addr_of(OUTSIDE)};
+    uint64_t call = hm_joining_ask(node, &nobody);
+    say(&cluster, OTHER, (struct voice){id_of(&cluster, 0), .addr = nobody.addr, true},
+        &HM_MSG(generation, node->cluster, (uint64_t)(1 + HM_EPOCH_RECOVERY) << 32));
+    assert_true(hm_joining_ask(node, &nobody) - call > 1 + 3);
     finish(&cluster);
 }
 

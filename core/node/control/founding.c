@@ -306,8 +306,9 @@ void hm_founding_on_founding(struct hm_node *node, const struct hm_peer *from,
                                                                   .round = told->round,
                                                                   .promise = told->promise,
                                                                   .heard_at = node->now};
-        if (hm_addr_equal(&foundation->heard, &from->addr)) {
-            /* The node there was in a cluster, and starts anew with an empty disk. */
+        if (hm_addr_equal(&foundation->heard, &from->addr) && !node->trust->was_refused) {
+            /* The node there was in a cluster, and starts anew with an empty disk. Anybody can say
+             * so, and must not lead away a node that waits for `allow`. */
             foundation->heard = (struct hm_addr){0};
         }
     }

@@ -64,8 +64,7 @@ static void ask_for_digest(struct hm_node *node, const struct hm_peer *from)
 {
     struct hm_follow_recovery *following = node->follow_recovery;
     uint64_t join_count = node->config.join_count;
-    struct hm_peer peers[HM_PEERS_MAX + 1] = {*from};
-    size_t count = 1;
+    struct hm_peer peers[HM_PEERS_MAX + 2] = {*from};
     if (node->phase == HM_PHASE_JOINING) { /* after `control rejoin` it may know only the dead */
         if (!node->trust->was_refused || is_known(node, from)) {
             node->upward->asks(node, &from->addr);
@@ -75,8 +74,10 @@ static void ask_for_digest(struct hm_node *node, const struct hm_peer *from)
     if (node->phase != HM_PHASE_MEMBER || node->now < following->ask_at) {
         return;
     }
-    if (!is_known(node, from)) {
-        count = hm_peers_with_role(node, "control", peers, HM_PEERS_MAX);
+    /* Anybody can claim in the name of a known node, and must not use up each turn to ask. */
+    size_t count = is_known(node, from);
+    if (!count || !hm_recovery_may_claim(node)) {
+        count += hm_peers_with_role(node, "control", peers + count, HM_PEERS_MAX);
         if (join_count) {
             uint64_t at = hm_random_below(&node->random, join_count);
             peers[count++] = (struct hm_peer){.addr = node->config.join[at]};
