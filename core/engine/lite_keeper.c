@@ -11,6 +11,7 @@
 #include <string.h>
 
 #define LITES_MAX          65536u
+#define UNRECORDED_MAX     4096u /* of these wait for the log; anybody may add them */
 #define RETRY_MS           1000u
 #define ANSWER_MS          1000u   /* how long an expired lease waits for the log's answer */
 #define BRAKE_MS           30000u  /* the same when too many leases have expired together */
@@ -386,7 +387,7 @@ static void check_lease(const struct hm_lite_keeper *keeper,
 static void check_entries(const struct hm_lite_keeper *keeper, hm_ms now)
 {
     HM_ASSERT(keeper->leases <= keeper->count && keeper->count <= LITES_MAX);
-    HM_ASSERT(keeper->by_id.used == keeper->count);
+    HM_ASSERT(keeper->by_id.used == keeper->count && keeper->records <= keeper->count);
     for (size_t i = 0; i < hm_check_count(keeper->count); i++) {
         const struct hm_lite_keeper_entry *entry =
             &keeper->entries[hm_check_at(keeper->count, now, i)];
@@ -498,7 +499,9 @@ static enum hm_status keep_lite_host(struct hm_lite_keeper *keeper, hm_ms now,
                                      const struct hm_peer *from, const struct hm_keepalive *alive,
                                      struct hm_bytes config)
 {
-    struct hm_lite_keeper_entry *entry = find_or_add(keeper, &from->id);
+    struct hm_lite_keeper_entry *entry = keeper->count - keeper->records < UNRECORDED_MAX
+                                             ? find_or_add(keeper, &from->id)
+                                             : find_entry(keeper, &from->id);
     struct told told = {.call = alive->call, .status = HM_FULL};
     if (!entry) {
         told.reason = hm_bytes_of_text("this member knows as many lite hosts as it can");
@@ -644,6 +647,7 @@ void hm_lite_keeper_recorded(struct hm_lite_keeper *keeper, hm_ms now, const str
         return;
     }
     struct hm_lease *lease = entry->lease;
+    keeper->records += !entry->recorded;
     entry->recorded = true;
     entry->record = *lite;
     if (lease && lease->is_borrowed && !lease->call && !hm_version_is_end(&lease->version)) {
@@ -677,6 +681,7 @@ void hm_lite_keeper_gone(struct hm_lite_keeper *keeper, hm_ms now, const struct 
         return;
     }
     struct hm_lease *lease = entry->lease;
+    keeper->records -= entry->recorded;
     entry->recorded = false;
     entry->braked = false;
     entry->wanted = false;

@@ -92,6 +92,7 @@ struct hm_lite_keeper {
     size_t count;
     struct hm_index by_id; /* hm_hash_id(0, id) -> slot in `entries` */
     size_t leases;
+    size_t records;     /* entries that are `recorded` */
     hm_ms checks_until; /* end of the period in which `checks` signatures were checked */
     uint32_t checks;
     hm_ms next_at; /* next tick that is useful; <= all times of all leases */

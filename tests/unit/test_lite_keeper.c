@@ -709,6 +709,42 @@ static struct hm_version version_told(void *context, const struct hm_id *id)
     return *(const struct hm_version *)context;
 }
 
+static enum hm_status keep_new(struct hm_lite_keeper *keeper, size_t number)
+{
+    HM_LOCAL(hm_buf, config);
+    struct hm_keepalive_reply told = {0};
+    struct hm_peer from = net_peer(number);
+    hm_message_encode(&config, &HM_MSG(host_config));
+    struct hm_message alive =
+        HM_MSG(keepalive, .call = 1, .name = hm_name_of("cam"), .version = {2, 2},
+               .lease_ms = LEASE_MS, .config = hm_buf_view(&config));
+    (void)!hm_lite_keeper_input(keeper, 1, &from, &alive, NULL);
+    (void)pushes_of(keeper, &told);
+    alive.keepalive.challenge = told.challenge;
+    enum hm_status status = hm_lite_keeper_input(keeper, 1, &from, &alive, NULL);
+    (void)pushes_of(keeper, &told);
+    return status;
+}
+
+TEST(test_few_wait_for_the_log)
+{
+    struct hm_lite_keeper keeper;
+    struct hm_peer self = net_peer(0);
+    hm_lite_keeper_init(&keeper, &self.id, 1, version_told, &(struct hm_version){0});
+    hm_lite_keeper_set_candidates(&keeper, 0, &self, 1);
+    for (size_t i = 1; i <= 4096; i++) {
+        assert_int_equal(keep_new(&keeper, i), HM_OK);
+    }
+    assert_int_equal(keep_new(&keeper, 5000), HM_FULL);
+    struct hm_lite record = {.id = net_peer(5001).id, .keeper = self.id};
+    hm_lite_keeper_recorded(&keeper, 1, &record, &(struct hm_version){1, 2});
+    assert_int_equal(keep_new(&keeper, 5001), HM_OK);
+    record.id = net_peer(1).id;
+    hm_lite_keeper_recorded(&keeper, 1, &record, &(struct hm_version){2, 2});
+    assert_int_equal(keep_new(&keeper, 5000), HM_OK);
+    hm_lite_keeper_fini(&keeper);
+}
+
 /* What this node keeps of one that spoke in its second life, while the log has `recorded`, is gone.
  * Returns what is pushed then. */
 static size_t pushes_when_gone(const struct hm_version *recorded, bool withdrew)
