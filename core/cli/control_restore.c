@@ -289,6 +289,16 @@ static bool has_run_with(const struct restore *restore, const struct hm_key *see
                        hm_id_fits(&was.id, &key.id)) != NULL;
 }
 
+/* Has an earlier --replace put the control data aside, and then failed? */
+static bool goes_on_replacing(const struct restore *restore)
+{
+    return restore->target->replaces &&
+           HM_FIND(restore->files, restore->file_count, file,
+                   strcmp(file->name, HM_NODE_REJOIN_FILE) == 0) &&
+           !HM_FIND(restore->files, restore->file_count, file,
+                    strcmp(file->name, HM_NODE_IDENTITY_FILE) == 0);
+}
+
 /* Takes the key that came with the backup, else that of the directory, else a new one; but none
  * that was revoked. A control node whose data is replaced keeps its own, as the machine that made
  * the backup may still have the other. Returns whether the members believe it. */
@@ -303,11 +313,12 @@ static bool choose_key(struct restore *restore, const struct hm_backup_check *ch
                                              strcmp(file->name, HM_NODE_KEY_FILE) == 0);
     bool has_own = own && hm_key_parse(own->content, &seed) == HM_OK;
     const struct hm_key *given = restore->target->node_key;
+    bool replaces = restore->replaces || goes_on_replacing(restore);
     bool keeps_own =
         has_own && !hm_restore_is_revoked(check, &seed) &&
-        (restore->replaces ? !hm_state_is_secure(check->state) || is_of_control(check, &seed) ||
-                                 has_run_with(restore, &seed)
-                           : given && !is_of_control(check, given) && is_of_control(check, &seed));
+        (replaces ? !hm_state_is_secure(check->state) || is_of_control(check, &seed) ||
+                        has_run_with(restore, &seed)
+                  : given && !is_of_control(check, given) && is_of_control(check, &seed));
     const struct hm_key *found = restore->target->node_key && !keeps_own ? restore->target->node_key
                                  : has_own                               ? &seed
                                                                          : NULL;

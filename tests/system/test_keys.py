@@ -9,7 +9,7 @@ import shutil
 import signal
 import subprocess
 
-from cluster import BUILD, hivemind, main, until
+from cluster import BUILD, HIVEMIND, hivemind, main, until
 from secure import (Secure, allow_what_it_says, done, is_served, refused, roles_of, said, set_roles,
                     voters)
 
@@ -400,6 +400,33 @@ def test_the_true_key_is_taken_after_a_false_one():
                 path.unlink()
         assert hivemind("control", "restore", backup, "-c", c1.file, "--yes").returncode == 0
         assert file.read_bytes() == seed
+
+
+def test_a_restore_that_failed_is_repeated():
+    """It still takes an epoch that no restore had before, and keeps the key of the node whose data it replaces."""
+    with Secure() as cluster:
+        c1, backup = cluster.found(), cluster.dir / "backup"
+        host = cluster.admit("h1", "host")
+        done(c1, "control backup", str(backup))
+        shutil.copy(c1.data / "node.key", cluster.dir)
+        c2 = cluster.admit("c2", "control")
+        until("the host knows it", lambda: "c2" in host.members())
+
+        def restore(node, *limit):
+            node.stop()
+            return subprocess.run([*limit, HIVEMIND, "control", "restore", backup, "-c", node.file, "--yes", "--replace"],
+                                  capture_output=True, check=False).returncode == 0
+
+        def is_followed():
+            c1.start()
+            return until("the host writes", lambda: host.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
+
+        c1.stop()
+        seed = (c2.data / "node.key").read_bytes()
+        assert not restore(c2, "prlimit", "--fsize=1000") and restore(c2)
+        assert (c2.data / "node.key").read_bytes() == seed
+        assert restore(c1) and is_followed()
+        assert not restore(c1, "prlimit", "--fsize=1000") and restore(c1) and is_followed()
 
 
 def test_without_control_nodes():

@@ -323,14 +323,12 @@ static enum hm_status restore_announcements(const struct restoring *restoring,
 }
 
 /* Begins with the identity, but under another name. The one that a waiting node has left goes
- * before the logs come: with both, that node would take the logs for its own. So does its
- * list of trusted nodes, which may be of another key, or newer than the backup. */
+ * before the logs come: with both, that node would take the logs for its own. */
 static enum hm_status begin_restore(const struct restoring *restoring, uint64_t cluster)
 {
     struct hm_bytes key = restoring->config->node_key;
     const struct hm_disk_op ops[] = {
         {.kind = HM_DISK_REMOVE, .file = HM_NODE_IDENTITY_FILE},
-        {.kind = HM_DISK_REMOVE, .file = HM_NODE_TRUSTED_FILE},
         {.kind = HM_DISK_REPLACE, .file = HM_NODE_KEY_FILE, .bytes = key}};
     HM_LOCAL(hm_buf, bytes);
     hm_data_put_identity(&bytes, &(struct hm_node_identity){
@@ -342,7 +340,7 @@ static enum hm_status begin_restore(const struct restoring *restoring, uint64_t 
                                      .controls = (struct hm_address *)restoring->config->former,
                                      .controls_count = restoring->config->former_count});
     enum hm_status status = write_file(restoring, HM_RESTORE_BEGUN, &bytes);
-    return status == HM_OK ? restoring->write(restoring->context, ops, key.size ? 3 : 1) : status;
+    return status == HM_OK ? restoring->write(restoring->context, ops, key.size ? 2 : 1) : status;
 }
 
 enum hm_status hm_restore(const struct hm_restore_config *config, struct hm_backup_check *check,
@@ -367,7 +365,11 @@ enum hm_status hm_restore(const struct hm_restore_config *config, struct hm_back
     if (status == HM_OK) {
         status = restore_announcements(&restoring, check->state);
     }
-    const struct hm_disk_op end = {
-        .kind = HM_DISK_RENAME, .file = HM_RESTORE_BEGUN, .to = HM_NODE_IDENTITY_FILE};
-    return status == HM_OK ? restoring.write(context, &end, 1) : status;
+    /* The list of trusted nodes may be of another key, or newer than the backup. It goes last: a
+     * restore that is repeated after a failure takes its epoch from there. */
+    const struct hm_disk_op end[] = {
+        {.kind = HM_DISK_REMOVE, .file = HM_NODE_TRUSTED_FILE},
+        {.kind = HM_DISK_RENAME, .file = HM_RESTORE_BEGUN, .to = HM_NODE_IDENTITY_FILE}};
+    size_t first = config->node_key.size ? 0 : 1;
+    return status == HM_OK ? restoring.write(context, end + first, 2 - first) : status;
 }
