@@ -46,7 +46,7 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
                                   const struct hm_feeder_sink *sink, struct hm_buf *error);
 
 /* Leaves the cluster for good, and calls `left`, unless no answer comes. Does nothing while the
- * node is joining or leaving. False: the node has ended. */
+ * node is joining or leaving. False: the node has ended, or was never in a cluster. */
 bool hm_feeder_leave(struct hm_feeder *feeder, void (*left)(void));
 
 /* Called before the process exits: tells the cluster, without waiting for answers. */

@@ -387,10 +387,13 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
 
 bool hm_feeder_leave(struct hm_feeder *feeder, void (*left)(void))
 {
-    struct hm_node *node = feeder->ready ? hm_roaming_node(feeder->roaming) : NULL;
+    struct hm_node *node = hm_roaming_node(feeder->roaming);
     HM_LOCAL(hm_buf, request);
-    if (node == NULL || feeder->stopped) {
-        return !feeder->stopped;
+    if (feeder->stopped || (node && !hm_node_has_cluster(node))) {
+        return false; /* it has nothing to leave, and the next node may need its port */
+    }
+    if (node == NULL || !feeder->ready) {
+        return true;
     }
     feeder->left = left;
     hm_message_encode(&request, &HM_MSG(leave));

@@ -268,6 +268,8 @@ const struct hm_catalog *hm_node_catalog(const struct hm_node *node);
 struct hm_id hm_node_id(const struct hm_node *node);
 /* The key of a node that has started; valid until hm_node_free. */
 const struct hm_node_key *hm_node_own_key(const struct hm_node *node);
+/* Has it been let into a cluster, in this start or an earlier one? */
+bool hm_node_has_cluster(const struct hm_node *node);
 bool hm_node_is_ready(const struct hm_node *node);
 /* Of the event log; false and none where the node has none. */
 bool hm_node_is_leader(const struct hm_node *node);

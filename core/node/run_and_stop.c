@@ -276,6 +276,11 @@ const struct hm_catalog *hm_node_catalog(const struct hm_node *node)
     return node->catalog;
 }
 
+bool hm_node_has_cluster(const struct hm_node *node)
+{
+    return node->cluster != 0;
+}
+
 struct hm_id hm_node_id(const struct hm_node *node)
 {
     return node->id;

@@ -282,6 +282,21 @@ def test_leaves(nginx, cluster, ports):
     follows(nginx, cluster, ports[0])
 
 
+WITHOUT = ("pid %(dir)s/pid; error_log %(dir)s/error.log notice; events { }\n"
+           "http { access_log off; server { listen 127.0.0.1:%(http)d; } }")
+
+
+def test_has_nothing_to_leave(nginx, cluster, ports):
+    """A node that was never let in ends at once, so that the next one gets its port."""
+    nginx.write(CONFIG.replace("%(state)s", "%(dir)s/state-alone").replace("%(join)s", "127.0.0.1:1"))
+    nginx.start()
+    until("its node runs", lambda: answers(nginx, "--socket", nginx.dir / "node.sock", name="test-nginx"))
+    nginx.write(WITHOUT)
+    os.kill(nginx.masters[-1], signal.SIGHUP)
+    until("its node ends", lambda: not nginx.processes("hivemind node"), 8)
+    nginx.stop()
+
+
 def test_goes_on_without(nginx, cluster, ports):
     """A reload that finds no `hivemind { }` and not even the module: nginx leaves the cluster, also if its node is
     still joining."""
@@ -290,8 +305,7 @@ def test_goes_on_without(nginx, cluster, ports):
     os.kill(nginx.masters[-1], signal.SIGHUP)
     until("the next node", lambda: node_pid(nginx) != old)
     before = len(cluster.log())
-    nginx.write("pid %(dir)s/pid; error_log %(dir)s/error.log notice; events { }\n"
-                "http { access_log off; server { listen 127.0.0.1:%(http)d; } }")
+    nginx.write(WITHOUT)
     os.kill(nginx.masters[-1], signal.SIGHUP)
     until("nginx goes on", lambda: nginx.get("/")[0] == 404 and not nginx.processes("shutting down"))
     cluster.process.send_signal(signal.SIGCONT)
@@ -614,8 +628,8 @@ def with_private_run():
 TESTS = (test_router, test_node_killed, test_reload, test_nobody_shares_the_port, test_renamed,
          test_port_alone, test_own_user, test_out_of_reach, test_https,
          test_logs_are_rotated, test_goes_on_without, test_leaves, test_links_in_the_state, test_state_of_others, test_restart, test_slow_disk,
-         test_few_rights, test_large_table, test_deploy, test_without_the_cluster, test_socket_of_root, test_stale_socket,
-         test_socket_of_a_user)
+         test_few_rights, test_large_table, test_deploy, test_without_the_cluster, test_has_nothing_to_leave,
+         test_socket_of_root, test_stale_socket, test_socket_of_a_user)
 
 
 def main():
