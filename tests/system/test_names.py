@@ -216,11 +216,12 @@ def test_an_image_from_before_another_node_had_a_copy():
         first.stop()
         shutil.rmtree(first.data)
         shutil.move(cluster.dir / "image", first.data)
-        first.start()
-        until("doctor is told", lambda: "failing log role.names" in first.facts())
-        assert names(first, "register", "late", "--owner", "bob").returncode != 0
+        for _ in range(2):  # at the second start the log no longer shows that the disk is older
+            first.start()
+            until("doctor is told", lambda: "failing log role.names" in first.facts())
+            assert names(first, "register", "late", "--owner", "bob").returncode != 0
+            first.stop()
         # The way out of docs/RECOVERY.md.
-        first.stop()
         third.stop()
         until("recovered", lambda: second.ask("control recover", "--yes").returncode == 0)
         until("no name is lost", lambda: names(second, "check", "late").stdout == "alice\n")

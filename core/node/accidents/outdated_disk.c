@@ -11,14 +11,22 @@
 #include "core/node/logs/named_logs.h"
 
 #include "core/node/shared/act_queue.h"
+#include "core/node/shared/data_directory.h"
 #include "core/node/shared/outgoing_requests.h"
 
+#include <string.h>
+
 #define LOOK_MS 1000u
+
+/* Is there while this node may not lead a named log of which it is the only voter: at the next
+ * start neither sign comes again. It names the id and the generation for which that holds. */
+#define MARK_FILE "outdated"
 
 struct hm_outdated_disk {
     bool told;     /* that the data directory is an older copy */
     bool asked;    /* the leader was asked whether the others are a quorum without this node */
     bool checked;  /* its named logs were compared with the whole event log */
+    bool marked;   /* MARK_FILE is there */
     hm_ms look_at; /* until when it may answer */
 };
 
@@ -33,8 +41,37 @@ void hm_outdated_disk_note_set_back(struct hm_node *node, const char *sign)
 {
     if (!node->outdated_disk->told) {
         node->outdated_disk->told = node->becomes_another = true;
+        node->outdated_disk->checked = false;
         hm_act_log(node, HM_LOG_WARN, "data directory is an older copy",
                    "sign=\"%s\" next=\"joins under another id\"", sign);
+    }
+}
+
+/* Compares the named logs with the members once, and keeps MARK_FILE for as long as it holds. */
+static void check_named_logs(struct hm_node *node)
+{
+    struct hm_outdated_disk *disk = node->outdated_disk;
+    if (disk->checked && disk->marked == hm_named_logs_abstains_alone(node)) {
+        return;
+    }
+    HM_LOCAL(hm_buf, mark);
+    hm_buf_printf(&mark, "%s %016llx\n", HM_ID_TEXT(&node->id),
+                  (unsigned long long)node->generation);
+    if (!disk->checked) {
+        const struct hm_disk_file *kept =
+            HM_FIND(node->kept, node->kept_count, file, strcmp(file->name, MARK_FILE) == 0);
+        disk->checked = true;
+        disk->marked |= kept != NULL;
+        if (disk->told || (kept && hm_bytes_equal(kept->content, hm_buf_view(&mark)))) {
+            hm_named_logs_note_forgotten(node, !disk->told);
+        }
+    }
+    if (hm_named_logs_abstains_alone(node)) {
+        disk->marked = true;
+        hm_data_keep_file(node, MARK_FILE, hm_buf_view(&mark));
+    } else if (disk->marked) {
+        disk->marked = false;
+        hm_data_drop_file(node, MARK_FILE);
     }
 }
 
@@ -42,9 +79,9 @@ void hm_outdated_disk_note_set_back(struct hm_node *node, const char *sign)
  * while the node was starting or joining. */
 static void pump_set_back(struct hm_node *node)
 {
-    if (node->outdated_disk->told && node->caught_up && !node->outdated_disk->checked) {
-        node->outdated_disk->checked = true;
-        hm_named_logs_note_forgotten(node);
+    const struct hm_outdated_disk *disk = node->outdated_disk;
+    if (node->caught_up && (disk->told || disk->marked || !disk->checked)) {
+        check_named_logs(node);
     }
     if (node->phase < HM_PHASE_MEMBER) {
         node->outdated_disk->asked = false;
@@ -72,7 +109,7 @@ static void stay(struct hm_node *node)
 {
     node->becomes_another = false;
     hm_raft_note_forgotten(node->control.raft);
-    hm_named_logs_note_forgotten(node);
+    hm_named_logs_note_forgotten(node, false);
     hm_act_log(node, HM_LOG_WARN, "keeps its id",
                "reason=\"the control plane cannot do without this node now\" next=\"catches up\"");
 }
