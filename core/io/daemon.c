@@ -286,8 +286,8 @@ static void on_stream_up(void *context, const struct hm_addr *addr)
     settle_acts(daemon);
 }
 
-/* Logs why a stream failed before the node was let into a cluster. The node itself only sees
- * silence. */
+/* Logs why a stream failed before the node was let into a cluster, or for want of descriptors. The
+ * node itself only sees silence. */
 static void tell_unanswered(struct hm_daemon *daemon, const struct hm_addr *addr,
                             enum hm_status why)
 {
@@ -300,7 +300,12 @@ static void tell_unanswered(struct hm_daemon *daemon, const struct hm_addr *addr
     }
     *room = (struct unanswered){*addr, why, now + UNANSWERED_MS};
     const char *text = HM_ADDR_TEXT(addr);
-    if (why == HM_UNSEALED) {
+    if (why == HM_BUSY) {
+        log_line(daemon, HM_LOG_WARN,
+                 "msg=\"too few descriptors are left for a stream: raise `LimitNOFILE=` or `ulimit "
+                 "-n`\" addr=%s",
+                 text);
+    } else if (why == HM_UNSEALED) {
         log_line(daemon, HM_LOG_WARN,
                  "msg=\"connected but unanswered: another key? ours is %08x; or the node there "
                  "hangs or is flooded\" addr=%s",
@@ -314,7 +319,7 @@ static void tell_unanswered(struct hm_daemon *daemon, const struct hm_addr *addr
 static void on_stream_down(void *context, const struct hm_addr *addr, enum hm_status why)
 {
     struct hm_daemon *daemon = context;
-    if (!daemon->ready && why != HM_OK) {
+    if (why == HM_BUSY || (!daemon->ready && why != HM_OK)) {
         tell_unanswered(daemon, addr, why);
     }
     hm_node_stream_down(daemon->node, now_of(daemon), addr, why);

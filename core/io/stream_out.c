@@ -423,7 +423,7 @@ static void connect_link(struct hm_out_link *link)
     set_stage(link, OUT_CONNECTING);
     int error = hm_out_connect(transport, &link->addr, &link->fd);
     if (error != 0 && error != EINPROGRESS) {
-        close_stream(link, HM_UNREACHABLE);
+        close_stream(link, error == EMFILE || error == ENFILE ? HM_BUSY : HM_UNREACHABLE);
         return;
     }
     link->watch = hm_watch_open(transport->loop, link->fd, HM_WATCH_WRITE, on_ready, link);

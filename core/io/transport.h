@@ -28,7 +28,8 @@ struct hm_transport_events {
     /* The stream to this address has ended or could not be connected, and its queue is lost.
      * HM_UNREACHABLE: refused or timed out. HM_IO: reset. HM_UNSEALED: connected, but the peer did
      * not answer: it has another key, or too many connections. HM_FULL: the peer reads too slowly.
-     * HM_OK: closed here because it was idle. */
+     * HM_BUSY: this process has too few descriptors left. HM_OK: closed here because it was idle.
+     */
     void (*stream_down)(void *context, const struct hm_addr *addr, enum hm_status why);
     /* No process listens at the address: ICMP refused a datagram of ours, which it quoted, and a
      * TCP connection was refused as well. */

@@ -37,7 +37,7 @@ void hm_node_stream_down(struct hm_node *node, hm_ms now, const struct hm_addr *
                          enum hm_status why)
 {
     node->now = now;
-    if (why == HM_IO || why == HM_UNREACHABLE) {
+    if (why == HM_IO || why == HM_UNREACHABLE || why == HM_BUSY) {
         hm_parts_stream_down(node, addr);
     } else if (why == HM_UNSEALED) {
         hm_joining_unsealed(node, addr);

@@ -5,6 +5,7 @@ import json
 import pathlib
 import pwd
 import re
+import resource
 import shutil
 import signal
 import socket
@@ -247,6 +248,19 @@ def test_who_hangs_is_not_accused_of_another_key():
         assert "another key" in told and "hangs" in told, told
         first.signal(signal.SIGCONT)
         until("it is let in", late.is_healthy)
+
+
+def test_few_descriptors_are_left():
+    """Then it makes no stream, which otherwise looks like a control plane without a quorum."""
+    with Cluster() as cluster:
+        ports = free_ports(2)
+        first = cluster.add("a", ports[0], "control", "control: {bootstrap: true}\n").start()
+        host = cluster.add("b", ports[1], "host", f"join: [127.0.0.1:{ports[0]}]\n").start()
+        until("it is let in", host.is_healthy)
+        resource.prlimit(host.process.pid, resource.RLIMIT_NOFILE, (8, 8))
+        first.stop()
+        first.start()
+        until("its log says so", lambda: host.logged("too few descriptors"))
 
 
 def test_started_as_root():
