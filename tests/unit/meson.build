@@ -75,6 +75,7 @@ unit_tests = [
   ['log', ['test_log.c'], [io]],
   ['log_calls', ['test_log_calls.c'], [node_cluster]],
   ['machine', ['test_machine.c'], [machine]],
+  ['forged_records', ['test_forged_records.c'], [state]],
   ['members', ['test_members.c'], [state]],
   ['metrics', ['test_metrics.c'], [wire]],
   ['module_auth', ['test_module_auth.c', 'module_fixture.c'], [modules]],

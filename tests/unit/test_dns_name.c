@@ -61,6 +61,14 @@ TEST(test_lengths)
     }
 }
 
+/* The name of a service comes from other nodes. */
+TEST(test_an_empty_label_is_refused)
+{
+    struct hm_dns_name name;
+    const struct hm_dns_name root = {.size = 1};
+    assert_int_equal(hm_dns_name_prepend((struct hm_bytes){0}, &root, &name), HM_BAD_ARGUMENT);
+}
+
 TEST(test_any)
 {
     static const char characters[] = "aZ09.\\\\\\012;( \x7f\xff";

@@ -144,6 +144,16 @@ TEST(test_feed)
     }
 }
 
+/* A node that borrows its records takes the place of the feed from another member. */
+TEST(test_a_feed_does_not_begin_at_the_end_of_the_numbers)
+{
+    struct hm_feed feed;
+    hm_feed_init(&feed, &(struct hm_feed_config){.ring_events = 16}, 1);
+    hm_feed_start(&feed, (struct hm_place){.epoch = 1, .position = UINT64_MAX});
+    assert_true(feed.first_held > feed.place.position);
+    hm_feed_fini(&feed);
+}
+
 TEST(test_slice)
 {
     struct hm_slice slice;

@@ -1,5 +1,6 @@
 /* The lease of hivemind-lite: its messages and its output; and two sessions that share a
  * device. */
+#include "core/engine/lite_keepalive.h"
 #include "core/engine/lite_keeper.h"
 #include "core/lite/lease.h"
 #include "tests/unit/net.h"
@@ -316,4 +317,27 @@ TEST(test_another_address_is_told_at_once)
     assert_true(lite_lease_tick(&lease, now + 3, &payload, &news));
     assert_true(hm_addr_equal(&lease.current, &addrs[0]));
     hm_buf_fini(&payload);
+}
+
+/* A keepalive may come by a stream, and a keeper holds the config of each device. */
+TEST(test_a_config_that_fits_no_datagram_is_refused)
+{
+    HM_LOCAL(hm_buf, config);
+    HM_LOCAL(hm_buf, read);
+    struct hm_service services[200];
+    const struct hm_addr from = net_peer(1).addr;
+    for (size_t i = 0; i < HM_COUNT(services); i++) {
+        services[i] =
+            (struct hm_service){.name = hm_name_of("web"), .port = (uint16_t)(i + 1), .weight = 1};
+    }
+    for (uint32_t count = 2; count <= HM_COUNT(services); count *= 100) {
+        hm_buf_clear(&config);
+        hm_message_encode(&config,
+                          &HM_MSG(host_config, .services = services, .services_count = count));
+        struct hm_keepalive alive = {.name = hm_name_of("cam"),
+                                     .version = {2, 2},
+                                     .lease_ms = 5000,
+                                     .config = hm_buf_view(&config)};
+        assert_int_equal(hm_lite_keepalive_read(&alive, &from, &read) != NULL, count > 2);
+    }
 }

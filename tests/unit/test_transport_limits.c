@@ -260,7 +260,7 @@ TEST(test_out_of_descriptors)
     send_text(&world.b, &world.a.addr, true, "no socket for this one");
     send_text(&world.b, &world.a.addr, false, "still heard");
     UNTIL(&world, world.a.datagrams == 1 && world.b.downs == 1);
-    assert_int_equal(world.b.why, HM_UNREACHABLE);
+    assert_int_equal(world.b.why, HM_BUSY);
     /* A loop that spins on the listener makes thousands of turns. */
     for (hm_ms from = uv_now(&world.loop); uv_now(&world.loop) < from + 250; turns++) {
         uv_run(&world.loop, UV_RUN_ONCE);
@@ -270,6 +270,33 @@ TEST(test_out_of_descriptors)
     send_text(&world.b, &world.a.addr, true, "now");
     UNTIL(&world, world.a.payloads == 1);
     close(fd);
+    world_fini(&world);
+}
+
+/* Others name the addresses of answers, and need not read there. */
+TEST(test_all_queues_together_have_a_limit)
+{
+    HM_LOCAL(hm_buf, error);
+    HM_LOCAL(hm_buf, payload);
+    struct world world;
+    struct hm_sockets silent[10];
+    struct hm_addr any;
+    world_init(&world);
+    start(&world, &world.a, &ours, NULL);
+    assert_true(hm_addr_parse("127.0.0.1", 0, &any));
+    memset(hm_buf_extend(&payload, 1u << 20), 'x', 1u << 20);
+    HM_EACH(silent, HM_COUNT(silent), peer) {
+        assert_int_equal(hm_sockets_open(&any, peer, &error), HM_OK);
+        for (size_t i = 0; i < 30; i++) { /* each queue stays below its own limit */
+            send_bytes(world.a.transport, &peer->addr, true, hm_buf_view(&payload));
+        }
+    }
+    hm_transport_flush(world.a.transport);
+    assert_in_range(world.a.downs, 1, 2);
+    assert_int_equal(world.a.why, HM_FULL);
+    HM_EACH(silent, HM_COUNT(silent), peer) {
+        hm_sockets_close(peer);
+    }
     world_fini(&world);
 }
 
