@@ -77,6 +77,10 @@ struct row {
 static void on_joined(struct hm_node *node, const struct hm_peer *from,
                       const struct hm_message *message)
 {
+    if (hm_joining_is_for_other_roles(node, &message->joined)) {
+        node->dropped++;
+        return;
+    }
     hm_follow_recovery_note_answer(node, from, &message->joined);
     if (hm_follow_trust_takes_digest(node, from, &message->joined) &&
         !hm_follow_recovery_on_let_in(node, &message->joined) &&

@@ -3,6 +3,7 @@
 #include "core/base/hash.h"
 #include "core/base/words.h"
 #include "core/node/control/founding.h"
+#include "core/node/control/key_commands.h"
 #include "core/node/control/propose_removals.h"
 #include "core/node/shared/phase.h"
 #include "core/wire/role_ask.h"
@@ -377,5 +378,72 @@ TEST(test_a_dns_server_that_is_a_host_now_leaves_the_lists)
     run_for(&cluster, 8000);
     assert_int_equal(member_with(&cluster, id)->feeds, 0);
     assert_null(hm_trust_find_id(cluster.nodes[DNS], &id));
+    finish(&cluster);
+}
+
+/* ---- joins in the name of another; the numbers of its joins are no secret ---- */
+
+static struct hm_message last_join_of(struct cluster *cluster, size_t number)
+{
+    struct hm_node *node = cluster->nodes[number];
+    uint64_t call = hm_joining_ask(node, &(struct hm_peer){.addr = addr_of(OUTSIDE)});
+    return HM_MSG(join, .call = call, .member = *member_with(cluster, node->id),
+                  .cluster = node->cluster);
+}
+
+TEST(test_a_join_that_is_passed_back_does_not_become_the_member_s_own)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t leader = leader_of(&cluster);
+    struct hm_message join = last_join_of(&cluster, DNS);
+    join.join.member.addr = addr_of(OUTSIDE);
+    join.join.hops = UINT8_MAX;
+    drain(&cluster, DNS);
+    size_t sent = cluster.sent;
+    say(&cluster, DNS, voice_of(&cluster, leader), &join);
+    assert_int_equal(cluster.sent, sent);
+    finish(&cluster);
+}
+
+TEST(test_no_digest_for_fewer_roles_is_taken)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[DNS];
+    hm_phase_enter(node, HM_PHASE_JOINING, "the test says so");
+    struct hm_message join = last_join_of(&cluster, DNS);
+    say(&cluster, 0, in_name_of(&cluster, DNS), &join);
+    run_for(&cluster, DELAY_MS);
+    assert_int_equal(node->phase, HM_PHASE_JOINING);
+    run_for(&cluster, 2000);
+    assert_int_equal(node->phase, HM_PHASE_MEMBER);
+    finish(&cluster);
+}
+
+TEST(test_joins_in_the_name_of_a_dns_server_leave_room_for_commands)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    for (size_t i = 0; i < 20000; i++) {
+        say(&cluster, 0, in_name_of(&cluster, DNS), &HM_MSG(join, .call = i + 1));
+    }
+    cluster.nodes[0]->source = (struct hm_addr){0}; /* as for the control socket */
+    assert_int_not_equal(hm_incoming_open(cluster.nodes[0], &(struct hm_origin){0}), 0);
+    finish(&cluster);
+}
+
+TEST(test_a_revoked_key_has_no_other_node_told_that_it_is_revoked)
+{
+    struct cluster cluster;
+    HM_LOCAL(hm_buf, why);
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[leader_of(&cluster)];
+    revoke_node(&cluster, HOST);
+    struct hm_member joiner = *member_with(&cluster, id_of(&cluster, OTHER));
+    node->signer = key_of(&cluster, HOST)->id;
+    assert_int_equal(hm_key_commands_admit(node, &joiner, &why), HM_REMOVED);
+    joiner.id = id_of(&cluster, HOST);
+    assert_int_equal(hm_key_commands_admit(node, &joiner, &why), HM_CONFLICT);
     finish(&cluster);
 }

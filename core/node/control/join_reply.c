@@ -62,6 +62,15 @@ static void fill_digest(const struct hm_node *node, const struct hm_join *join,
     }
 }
 
+void hm_join_reply_put_wanted(const struct hm_label *wanted, uint32_t count, struct hm_buf *out)
+{
+    hm_buf_append_text(out, "for");
+    HM_EACH(wanted, count, role) {
+        /* With its size, as a false name may have spaces. */
+        hm_buf_printf(out, " %u:%s", (unsigned)role->name.size, role->name.text);
+    }
+}
+
 void hm_join_reply_send(struct hm_node *node, const struct hm_join *join, enum hm_status status,
                         const char *reason)
 {
@@ -90,6 +99,11 @@ void hm_join_reply_send(struct hm_node *node, const struct hm_join *join, enum h
             list.trusted_nodes.nodes_count = 0;
             hm_act_send(node, &joiner, &list);
         }
+    }
+    HM_LOCAL(hm_buf, wanted);
+    if (status == HM_OK && hm_trust_is_secure(node)) {
+        hm_join_reply_put_wanted(join->wanted, join->wanted_count, &wanted);
+        digest->reason = hm_buf_view(&wanted);
     }
     if (status == HM_OK) {
         fill_digest(node, join, &arena, digest);

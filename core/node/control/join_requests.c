@@ -638,7 +638,9 @@ static void answer_unchanged(struct hm_node *node, const struct hm_id *from,
 void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_join *join = &request->message->join;
-    if (hm_addr_is_none(&join->member.addr)) {
+    /* No true join has so many hops. Counted on they would become 0, and a join in the name of the
+     * node that passes it on would be its own. */
+    if (hm_addr_is_none(&join->member.addr) || join->hops == UINT8_MAX) {
         return;
     }
     struct hm_peer other;

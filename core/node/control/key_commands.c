@@ -143,11 +143,15 @@ enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_membe
     struct hm_role_set kept;
     struct hm_member allowed = {0};
     struct hm_outcome refusal = {.status = HM_OK};
+    struct hm_id owner = hm_permits_key_of(node->view, &joiner->id);
     if (hm_permits_find(node->view, "key", &node->signer, &arena, &permit) && permit.revoked) {
+        if (!hm_id_equal(&owner, &node->signer) &&
+            hm_permits_find(node->view, "key", &owner, &arena, &(struct hm_permit){0})) {
+            return HM_REMOVED; /* the owner of that id must not hear that it is revoked */
+        }
         hm_buf_append_text(why, permit.name.text);
         return HM_CONFLICT;
     }
-    struct hm_id owner = hm_permits_key_of(node->view, &joiner->id);
     bool is_in = hm_id_equal(&owner, &node->signer) &&
                  hm_permits_restrict(node->view, joiner, &kept, &allowed);
     if (!is_in && takes_letter(node, joiner, &refusal)) {

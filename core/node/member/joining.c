@@ -6,6 +6,7 @@
 #include "core/node/accidents/accidents.h"
 #include "core/node/consumer/first_copy.h"
 #include "core/node/control/founding.h"
+#include "core/node/control/join_requests.h"
 #include "core/node/control/proposals.h"
 #include "core/node/control/recovery.h"
 #include "core/node/member/known_members.h"
@@ -107,6 +108,28 @@ bool hm_joining_is_own_call(const struct hm_node *node, uint64_t call)
     return call > node->joining->calls_before && call <= node->joining->last_call;
 }
 
+static uint32_t list_wanted(const struct hm_node *node, struct hm_label out[WANTED_MAX])
+{
+    uint32_t count = 0;
+    size_t cursor = 0;
+    for (const char *role; (role = hm_roles_next_wanted(node, &cursor)) && count < WANTED_MAX;) {
+        struct hm_name name = hm_name_of(role);
+        if (!HM_FIND(out, count, one, hm_name_equal(&one->name, &name))) {
+            out[count++].name = name;
+        }
+    }
+    return count;
+}
+
+bool hm_joining_is_for_other_roles(const struct hm_node *node, const struct hm_joined *digest)
+{
+    struct hm_label wanted[WANTED_MAX];
+    HM_LOCAL(hm_buf, text);
+    hm_join_reply_put_wanted(wanted, list_wanted(node, wanted), &text);
+    return digest->status == HM_OK && digest->reason.size &&
+           !hm_bytes_equal(digest->reason, hm_buf_view(&text));
+}
+
 uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
 {
     struct hm_label roles[HM_NODE_ROLES_MAX];
@@ -117,14 +140,7 @@ uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
     if (!node->is_control) { /* control nodes learn it from the log */
         join.join.told = hm_user_events_told(node);
     }
-    size_t cursor = 0;
-    for (const char *role;
-         (role = hm_roles_next_wanted(node, &cursor)) && join.join.wanted_count < WANTED_MAX;) {
-        struct hm_name name = hm_name_of(role);
-        if (!HM_FIND(wanted, join.join.wanted_count, one, hm_name_equal(&one->name, &name))) {
-            wanted[join.join.wanted_count++].name = name;
-        }
-    }
+    join.join.wanted_count = list_wanted(node, wanted);
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, &join);
     if (node->phase == HM_PHASE_JOINING) {
@@ -661,7 +677,8 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_peer *from,
     if (digest->status == HM_NOT_READY || is_of_before(node, digest) ||
         (digest->status == HM_OK && digest->cluster == node->cluster &&
          hm_known_members_outrun(node, digest))) {
-        hear_reason(node, digest->status ? HM_NOT_READY : HM_OK, digest->reason, false);
+        hear_reason(node, digest->status ? HM_NOT_READY : HM_OK,
+                    digest->status ? digest->reason : (struct hm_bytes){0}, false);
         ask_next_soon(node);
         return;
     }
