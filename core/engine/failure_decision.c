@@ -292,7 +292,10 @@ static bool is_gone(struct hm_failure_decision *decision,
 {
     size_t d = 0;
     size_t gone = 0;
+    size_t asked = 0; /* and still members */
     HM_EACH(inquiry->voices, inquiry->voice_count, voice) {
+        struct hm_peer known;
+        asked += decision->config.member(decision->config.context, &voice->peer.id, &known);
         if (voice->says == SILENT || !counts_as_observer(decision, &voice->peer.id) ||
             (voice->says == ASKED && is_doubted(decision, &voice->peer.id))) {
             continue;
@@ -301,7 +304,7 @@ static bool is_gone(struct hm_failure_decision *decision,
         gone += voice->says == GONE;
     }
     /* Where many were asked and few answer, those few must still be more than two. */
-    size_t least = inquiry->voice_count < OBSERVERS_FULL ? 1 : LOW_WATERMARK;
+    size_t least = asked < OBSERVERS_FULL ? 1 : LOW_WATERMARK;
     bool enough = d >= LOW_WATERMARK || inquiry->controls;
     return enough && !is_one_family(inquiry, false) && gone >= least &&
            gone >= (d < OBSERVERS_FULL ? d / 2 + 1 : OBSERVERS_NEEDED);

@@ -274,3 +274,19 @@ TEST(test_who_was_removed_has_no_say, begin, end)
     pass(world, 3000); /* nobody else says a word */
     assert_int_equal(gone(world), 0);
 }
+
+/* Of the eight that were asked, all but two have failed as well, and were removed. */
+TEST(test_the_last_two_observers_are_enough, begin, end)
+{
+    struct world *world = *given;
+    doubt(world, 19, 20);
+    for (size_t i = 0; i < NODES; i++) {
+        world->left[i] = i != 1 && i != 19 && i != 20;
+    }
+    for (int i = 0; i < 4; i++) {
+        report(world, 19, 20, true);
+        report(world, 1, 20, true);
+        pass(world, 1000);
+    }
+    assert_int_equal(gone(world), 1);
+}
