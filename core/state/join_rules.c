@@ -1,4 +1,5 @@
 /* Who is a member: the rules for requests to found and recover a cluster, to join and to leave. */
+#include "core/state/permit_rules.h"
 #include "core/state/state_internal.h"
 
 #include <stdio.h>
@@ -40,6 +41,19 @@ void hm_decide_found(struct hm_state *state, const struct hm_request_found *requ
     emit_member(state, &joined, &request->founder, out);
 }
 
+/* A restored node takes the key of another machine. `revoke` has to find it by the new name. */
+static void rename_permit(struct hm_state *state, const struct hm_member *member,
+                          struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    struct hm_id key = hm_permits_key_of(&state->view, &member->id);
+    if (hm_permits_find(&state->view, "key", &key, &arena, &permit)) {
+        permit.name = member->name;
+        hm_permits_put(state, "key", &key, &permit, out);
+    }
+}
+
 /* After a recovery all other control nodes are removed, and who had the address of a restored node
  * when the backup was made. One that comes back joins under another id. */
 void hm_decide_recover(struct hm_state *state, const struct hm_request_recover *request,
@@ -74,6 +88,7 @@ void hm_decide_recover(struct hm_state *state, const struct hm_request_recover *
         struct hm_message joined = HM_MSG(member_joined, .member = request->survivor);
         joined.member_joined.member.joined = state->view.index + 1;
         emit_member(state, &joined, &request->survivor, out);
+        rename_permit(state, &request->survivor, out);
     }
     hm_state_note_permit(state, &request->survivor, true, false, out);
     state->survivor_feature = 0;

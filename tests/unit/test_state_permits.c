@@ -789,3 +789,22 @@ TEST(test_no_permit_of_a_control_node_makes_room)
     assert_int_equal(allow(state, node_id(100, 1), 100, "away", &host).status, HM_OK);
     free_state(state);
 }
+
+/* It has the key of the control node that made the backup. */
+TEST(test_a_restored_node_that_is_off_is_revoked_by_its_new_name)
+{
+    struct hm_state *state = secured();
+    struct hm_member restored = member_of(7, "m2");
+    struct hm_node_ref failure = {.id = node_id(1, 7)};
+    restored.id = failure.id;
+    restored.roles = &control;
+    restored.roles_count = 1;
+    assert_int_equal(decide(state, &HM_MSG(request_recover, .survivor = restored)).status, HM_OK);
+    assert_int_equal(allow(state, node_id(3, 3), 3, "c3", &control).status, HM_OK);
+    assert_int_equal(join_as(state, node_id(3, 3), "c3", &control, 1).status, HM_OK);
+    decide(state, &HM_MSG(request_fail, .nodes = &failure, .nodes_count = 1));
+    assert_null(find(state, failure.id));
+    assert_int_equal(apply(state, 3, 0, &HM_MSG(request_revoke, restored.name)).status, HM_OK);
+    assert_false(is_permitted(state, key_id(1)));
+    free_state(state);
+}
