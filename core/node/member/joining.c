@@ -718,8 +718,11 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_peer *from,
         hm_phase_enter(node, HM_PHASE_JOINING, "refused as removed");
     } else if (refusal->cluster != 0) {
         hm_founding_hear_of_cluster(node, &from->addr);
-        /* HM_REMOVED only asks for a join, whose answer tells more. */
-        if (node->phase == HM_PHASE_JOINING && refusal->status != HM_REMOVED) {
+        /* HM_REMOVED only asks for a join, whose answer tells more. A recovered leader tells
+         * HM_STALE to each address under its join: that is no member's, also in its generation. */
+        bool is_no_news = refusal->status == HM_STALE && refusal->generation &&
+                          refusal->generation == node->generation;
+        if (node->phase == HM_PHASE_JOINING && refusal->status != HM_REMOVED && !is_no_news) {
             hear_reason(node, (enum hm_status)refusal->status, refusal->reason, false);
         }
     }
