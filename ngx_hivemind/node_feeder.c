@@ -157,8 +157,14 @@ static void on_fini(struct hm_module_ctx *)
     hm_orders_stop(&only->https);
 }
 
-static void on_asked(struct hm_module_ctx *, const struct hm_question *question)
+/* The node judges who may ask what by the name of the role, so no other name counts. */
+static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
+    if (strcmp(question->role, ROLE) != 0) {
+        struct hm_reply reply = {.status = HM_DENIED, .reason = hm_bytes_of_text("ask role " ROLE)};
+        hm_module_reply(ctx, question->token, &reply);
+        return;
+    }
     hm_https_asked(&only->https, question);
 }
 

@@ -5,6 +5,7 @@
 
 import contextlib
 import os
+import pathlib
 import re
 import subprocess
 import sys
@@ -17,6 +18,10 @@ from nginx_acme import PROOF, Authority
 from nginx_https import SERVERS, visit
 from secure import Secure, done
 
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "bench"))
+import commands
+
+ROLE_ASK, ASK_SECRET = 219, 1
 SITES = "shop.example", "own.example"
 
 
@@ -30,13 +35,13 @@ def secrets(nginx):
     return re.findall(".{64}", next((nginx.dir / "state").rglob("nginx-keys")).read_bytes().hex())
 
 
-def add_nginx(cluster, stack, name, waits=True):
+def add_nginx(cluster, stack, name, waits=True, more=""):
     (cluster.dir / name).mkdir()
     nginx, control = Nginx(cluster.dir / name), cluster.nodes["c1"]
     (nginx.dir / "key").write_text(cluster.key.read_text())
     nginx.values["join"] = f"127.0.0.1:{control.port}"
     nginx.values["https"], nginx.values["proof"] = free_ports(2)
-    nginx.write(CONFIG.replace("test-nginx", name).rstrip()[:-1] + SERVERS + PROOF + "}\n")
+    nginx.write(CONFIG.replace("test-nginx;", f"{name}; {more}").rstrip()[:-1] + SERVERS + PROOF + "}\n")
     nginx.start()
     stack.callback(nginx.stop)
     until("it is allowed", lambda: not waits or control.ask("allow", name, "nginx").returncode == 0)
@@ -118,6 +123,24 @@ def test_image_from_before_the_keys(cluster, stack):
     until("it is in again", lambda: status().startswith("healthy"), 60)
 
 
+def test_no_other_name_of_the_role_gets_its_secret(cluster, stack):
+    """An nginx with `sites off` has a second role, for which the node guards no question."""
+    cluster.dir.chmod(0o755)
+    control = cluster.found()
+    back = add_nginx(cluster, stack, "back", waits=False, more="sites off;")
+    until("it is allowed", lambda: control.ask("allow", "back", "nginx", "no-sites").returncode == 0)
+    front = add_nginx(cluster, stack, "front")
+    until("it is added", lambda: "certificate until" in https(front, "add", nginx_https.Authority(
+        cluster.dir / "own").make("own", "own.example")))
+    until("both have the secret", lambda: list((back.dir / "state").rglob("nginx-keys")))
+    for role in "nginx", "no-sites":
+        with contextlib.closing(commands.Control(front.dir / "node.sock")) as asker:
+            asker.send(ROLE_ASK, commands.name(role) + bytes(16) + b"".join(map(commands.varint, (2000, ASK_SECRET, 32))) + b"k" * 32)
+            answer = commands.Reader(asker.exactly(int.from_bytes(asker.exactly(4), "little")))
+            kind, _, _, status = (answer.varint() for _ in range(4))
+            assert kind == commands.ANSWER and status != 0, role
+
+
 def main():
     if "HIVEMIND_TEST_PRIVATE_MOUNTS" not in os.environ and not rights.why_not("mounts"):
         os.environ["HIVEMIND_TEST_PRIVATE_MOUNTS"] = "yes"
@@ -128,7 +151,7 @@ def main():
         sys.exit(77)
     for private in "/run", "/dev/shm":
         subprocess.run(["mount", "-t", "tmpfs", "none", private], check=True)
-    for test in test_image_from_before_the_keys, test_nginx_is_revoked:
+    for test in test_image_from_before_the_keys, test_no_other_name_of_the_role_gets_its_secret, test_nginx_is_revoked:
         with Secure() as cluster, contextlib.ExitStack() as stack:
             test(cluster, stack)
         print("ok", test.__name__[5:])
