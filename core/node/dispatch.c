@@ -46,9 +46,8 @@
 #include "core/state/permits.h"
 #include "core/wire/role_ask.h"
 
-#define FRAME_MESSAGES_MAX                                                \
-    512u /* more than fit a parcel; other frames have one, with its extra \
-          */
+/* More than fit a parcel; other frames have one message, with its extra. */
+#define FRAME_MESSAGES_MAX 512u
 
 typedef void message_handler(struct hm_node *node, const struct hm_peer *from,
                              const struct hm_message *message);
@@ -77,7 +76,7 @@ struct row {
 static void on_joined(struct hm_node *node, const struct hm_peer *from,
                       const struct hm_message *message)
 {
-    if (hm_joining_is_for_other_roles(node, &message->joined)) {
+    if (hm_joining_answers_another(node, &message->joined)) {
         node->dropped++;
         return;
     }

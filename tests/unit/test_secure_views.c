@@ -447,3 +447,33 @@ TEST(test_a_revoked_key_has_no_other_node_told_that_it_is_revoked)
     assert_int_equal(hm_key_commands_admit(node, &joiner, &why), HM_CONFLICT);
     finish(&cluster);
 }
+
+TEST(test_no_node_is_told_that_it_is_a_copy_of_itself)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[DNS];
+    hm_phase_enter(node, HM_PHASE_JOINING, "the test says so");
+    struct hm_message join = last_join_of(&cluster, DNS);
+    join.join.hops = 1;
+    say(&cluster, 0, in_name_of(&cluster, DNS), &join);
+    run_for(&cluster, DELAY_MS);
+    assert_null(hm_joining_obstacle(node));
+    finish(&cluster);
+}
+
+TEST(test_no_stranger_puts_a_control_node_without_a_quorum_out)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[0];
+    cluster.dead[1] = cluster.dead[2] = true;
+    run_for(&cluster, 3000);
+    uint64_t call = hm_joining_ask(node, &(struct hm_peer){.addr = addr_of(1)});
+    say(&cluster, 0, stranger(1), &HM_MSG(joined, call, HM_REMOVED, .cluster = node->cluster));
+    assert_int_equal(node->phase, HM_PHASE_MEMBER);
+    say(&cluster, 0, voice_of(&cluster, 1),
+        &HM_MSG(joined, call, HM_REMOVED, .cluster = node->cluster));
+    assert_int_equal(node->phase, HM_PHASE_JOINING);
+    finish(&cluster);
+}

@@ -121,13 +121,20 @@ static uint32_t list_wanted(const struct hm_node *node, struct hm_label out[WANT
     return count;
 }
 
-bool hm_joining_is_for_other_roles(const struct hm_node *node, const struct hm_joined *digest)
+bool hm_joining_answers_another(const struct hm_node *node, const struct hm_joined *digest)
 {
     struct hm_label wanted[WANTED_MAX];
-    HM_LOCAL(hm_buf, text);
-    hm_join_reply_put_wanted(wanted, list_wanted(node, wanted), &text);
-    return digest->status == HM_OK && digest->reason.size &&
-           !hm_bytes_equal(digest->reason, hm_buf_view(&text));
+    char copy[HM_COPY_TEXT_BYTES];
+    HM_LOCAL(hm_buf, roles);
+    if (digest->reason.size == 0) {
+        return false;
+    }
+    if (digest->status == HM_DENIED) {
+        hm_changed_address_text(&node->config.addr, copy);
+        return memmem(digest->reason.data, digest->reason.size, copy, strlen(copy)) != NULL;
+    }
+    hm_join_reply_put_wanted(wanted, list_wanted(node, wanted), &roles);
+    return digest->status == HM_OK && !hm_bytes_equal(digest->reason, hm_buf_view(&roles));
 }
 
 uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
@@ -641,6 +648,8 @@ static void check_membership(struct hm_node *node, const struct hm_peer *from,
     if (digest->status == HM_OK && digest->cluster == node->cluster && hm_recovery_has_log(node) &&
         digest->generation != node->generation) {
         hm_recovery_meet_generation(node, from, digest->generation);
+    } else if (hm_joining_obstacle_of(digest->status) && !hm_recovery_may_claim(node)) {
+        hm_trust_ask(node, from); /* any member was asked; this may be a leader that came since */
     } else if (hm_joining_obstacle_of(digest->status)) {
         hm_phase_enter(node, HM_PHASE_JOINING, "the leader does not let it in");
     }

@@ -39,9 +39,9 @@ void hm_joining_connected(struct hm_node *node);
 void hm_joining_unsealed(struct hm_node *node, const struct hm_addr *addr);
 /* Has this process sent a join with this number? */
 bool hm_joining_is_own_call(const struct hm_node *node, uint64_t call);
-/* Was this digest made for other roles than this node wants? Then somebody else has asked for it.
- */
-bool hm_joining_is_for_other_roles(const struct hm_node *node, const struct hm_joined *digest);
+/* Does this answer a join that somebody else has sent in this node's name? It was made for other
+ * roles than this node wants then, or refuses it as a copy of the node at its own address. */
+bool hm_joining_answers_another(const struct hm_node *node, const struct hm_joined *digest);
 /* Has this node asked to be let in for a second, and is not? */
 bool hm_joining_is_unanswered(const struct hm_node *node);
 /* A control node that this node does not trust has answered from there: `status` says so. */

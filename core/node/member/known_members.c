@@ -193,7 +193,10 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
     hm_feed_set_history(feed, &digest->history);
     hm_known_members_reload(node);
     if (digest->whole) { /* only control nodes keep past events */
-        hm_missed_events_tell(node, &digest->missed);
+        /* A node that has just started has missed none, whatever was asked in its name. */
+        if (hm_user_events_told(node).position) {
+            hm_missed_events_tell(node, &digest->missed);
+        }
         hm_user_events_skip(node, digest->members_place);
     }
 }
