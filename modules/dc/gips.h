@@ -6,9 +6,8 @@
 #include "core/wire/role_records.h"
 #include "modules/dc/dc.h"
 
-#define HM_GIP_ENDED                                                            \
-    "-" /* as the service: the GIP is deleted as soon as nothing answers for it \
-         */
+/* As the service: the GIP is deleted as soon as nothing answers for it. */
+#define HM_GIP_ENDED    "-"
 #define HM_GIP_OFFERS   "offers " /* and the name of a DC */
 #define HM_GIP_WRITE_MS 4000u
 /* Instead of "=": addresses without a healthy instance, for a DC that has none, when there is no
