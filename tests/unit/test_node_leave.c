@@ -436,3 +436,25 @@ TEST(test_no_voter_leaves_while_another_one_stops)
     assert_int_equal(members(&cluster, leader), 7);
     finish(&cluster);
 }
+
+/* It cannot tell that the others live. A DNS server takes its records when the cut ends. */
+TEST(test_the_brake_holds_while_the_only_voter_is_alone)
+{
+    struct cluster cluster = {.now = 1000};
+    start(&cluster, "c1", &control_module, true);
+    start(&cluster, "d1", &dns_module, false);
+    for (char name[] = "h1"; name[1] <= '4'; name[1]++) {
+        start(&cluster, name, &host_module, false);
+    }
+    run_for(&cluster, 40000);
+    cluster.no_datagrams[0] = cluster.no_streams[0] = true;
+    run_for(&cluster, 120000);
+    assert_int_equal(members(&cluster, 0), 1);
+    cluster.no_datagrams[0] = cluster.no_streams[0] = false;
+    for (int i = 0; i < 1500; i++) {
+        run_for(&cluster, 10);
+        assert_int_equal(instances(&cluster, 1, "web"), 4);
+    }
+    assert_int_equal(members(&cluster, 0), 6);
+    finish(&cluster);
+}

@@ -240,6 +240,12 @@ static void release_kept(struct hm_node *node)
     struct hm_control *control = &node->control;
     struct hm_id host = {{0}};
     struct hm_braked braked;
+    /* A leader that has lost all others may be the one that is cut off. If it serves nothing
+     * itself, the brake runs from when the next member is back: that may be a DNS server. */
+    if (node->view->members.count == 1 && !node->consumes &&
+        hm_view_next_braked(node->view, &(struct hm_id){{0}}, &braked)) {
+        node->failures->release_at = node->now + node->config.removal_brake_ms;
+    }
     if (node->now < node->failures->release_at) {
         return;
     }
