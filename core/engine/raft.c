@@ -247,6 +247,7 @@ enum hm_status hm_raft_recover(struct hm_raft *raft, hm_ms now, uint64_t generat
     hm_message_encode(&voters, &HM_MSG(log_voters, .voters = &self, .voters_count = 1));
     raft_step_down(raft, raft->term + 1);
     raft->generation = generation;
+    raft->forgot = false; /* what this node has is the log now, and no leader will bring more */
     raft->vote = self.id;
     raft->hard_dirty = true;
     raft_save_hard(raft);

@@ -221,10 +221,47 @@ def test_an_image_from_before_another_node_had_a_copy():
             until("doctor is told", lambda: "failing log role.names" in first.facts())
             assert names(first, "register", "late", "--owner", "bob").returncode != 0
             first.stop()
+        # Nor does it lead while the node with the copy is no member.
+        first.start()
+        until("it is back", lambda: "failing log role.names" in first.facts())
+        second.kill()
+        until("that one is removed", lambda: len(first.members()) == 3, 60)
+        first.stop()
+        first.start()
+        until("it has a quorum", lambda: first.ask("emit", "on", "--timeout", "1s").returncode == 0)
+        assert names(first, "register", "late", "--owner", "bob").returncode != 0
+        first.stop()
+        second.start()
         # The way out of docs/RECOVERY.md.
         third.stop()
         until("recovered", lambda: second.ask("control recover", "--yes").returncode == 0)
         until("no name is lost", lambda: names(second, "check", "late").stdout == "alice\n")
+
+
+def test_an_older_image_is_all_that_is_left():
+    """`control recover` there makes what it has the log."""
+    with Cluster() as cluster:
+        first, second, third, host = begin(cluster, 3, with_names=1)
+        good(host, "register", "early", "--owner", "alice")
+        first.stop()
+        shutil.copytree(first.data, cluster.dir / "image")
+        first.start()
+        until("the first one is back", first.is_healthy)
+        second.stop()
+        change(second, "roles: [control]", "roles: [control, names]")
+        second.start()
+        until("the copy has it", lambda: second.facts().get("names.count") == "1")
+        first.stop()
+        shutil.rmtree(first.data)
+        shutil.move(cluster.dir / "image", first.data)
+        first.start()
+        until("it waits", (first.data / "outdated").exists)
+        second.kill()
+        third.kill()
+        until("it has no quorum", lambda: "quorum" in first.ask("status").stdout.split("\n")[0])
+        until("recovered", lambda: first.ask("control recover", "--yes").returncode == 0)
+        until("it leads", lambda: names(first, "check", "early").stdout == "alice\n")
+        until("the file is gone", lambda: not (first.data / "outdated").exists())
 
 
 def test_the_only_voter_is_gone():

@@ -14,13 +14,16 @@
 #include "core/node/shared/data_directory.h"
 #include "core/node/shared/outgoing_requests.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define LOOK_MS 1000u
 
 /* Is there while this node may not lead a named log of which it is the only voter: at the next
- * start neither sign comes again. It names the id and the generation for which that holds. */
-#define MARK_FILE "outdated"
+ * start neither sign comes again. It names the id, the generation and the logs for which that
+ * holds. */
+#define MARK_FILE       "outdated"
+#define MARK_LINE_BYTES 80u
 
 struct hm_outdated_disk {
     bool told;     /* that the data directory is an older copy */
@@ -47,32 +50,65 @@ void hm_outdated_disk_note_set_back(struct hm_node *node, const char *sign)
     }
 }
 
+static bool waits_alone(const struct hm_named *named)
+{
+    return hm_raft_is_sole_voter(named->upkeep.raft) && hm_raft_abstains(named->upkeep.raft);
+}
+
+/* The line of MARK_FILE for a log. It has the generation of the event log, which a recovery ends.
+ */
+static struct hm_bytes mark_line(const struct hm_node *node, const struct hm_named *named,
+                                 char text[MARK_LINE_BYTES])
+{
+    snprintf(text, MARK_LINE_BYTES, "%s %016llx log %u\n", HM_ID_TEXT(&node->id),
+             (unsigned long long)node->generation, named->id);
+    return hm_bytes_of_text(text);
+}
+
+/* The logs that MARK_FILE names wait whoever is a member: the node with the copy may be off. Those
+ * that have other voters by now are left to their leaders, which notice an older copy. */
+static void recall_mark(struct hm_node *node, struct hm_bytes mark)
+{
+    char text[MARK_LINE_BYTES];
+    node->outdated_disk->marked = true;
+    HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
+        struct hm_bytes line = mark_line(node, *named, text);
+        if (hm_raft_is_sole_voter((*named)->upkeep.raft) && mark.size &&
+            memmem(mark.data, mark.size, line.data, line.size)) {
+            hm_raft_note_forgotten((*named)->upkeep.raft);
+        }
+    }
+}
+
 /* Compares the named logs with the members once, and keeps MARK_FILE for as long as it holds. */
 static void check_named_logs(struct hm_node *node)
 {
     struct hm_outdated_disk *disk = node->outdated_disk;
-    if (disk->checked && disk->marked == hm_named_logs_abstains_alone(node)) {
-        return;
-    }
-    HM_LOCAL(hm_buf, mark);
-    hm_buf_printf(&mark, "%s %016llx\n", HM_ID_TEXT(&node->id),
-                  (unsigned long long)node->generation);
+    const struct hm_named_logs *logs = node->named_logs;
     if (!disk->checked) {
         const struct hm_disk_file *kept =
             HM_FIND(node->kept, node->kept_count, file, strcmp(file->name, MARK_FILE) == 0);
-        disk->checked = true;
-        disk->marked |= kept != NULL;
-        if (disk->told || (kept && hm_bytes_equal(kept->content, hm_buf_view(&mark)))) {
-            hm_named_logs_note_forgotten(node, !disk->told);
+        if (kept) {
+            recall_mark(node, kept->content);
+        }
+        if (disk->told) {
+            hm_named_logs_note_forgotten(node);
         }
     }
-    if (hm_named_logs_abstains_alone(node)) {
-        disk->marked = true;
+    bool waits = HM_FIND(logs->named, logs->named_count, named, waits_alone(*named));
+    if (waits && !(disk->checked && disk->marked)) {
+        HM_LOCAL(hm_buf, mark);
+        char text[MARK_LINE_BYTES];
+        HM_EACH(logs->named, logs->named_count, named) {
+            struct hm_bytes line = mark_line(node, *named, text);
+            hm_buf_append(&mark, line.data, waits_alone(*named) ? line.size : 0);
+        }
         hm_data_keep_file(node, MARK_FILE, hm_buf_view(&mark));
-    } else if (disk->marked) {
-        disk->marked = false;
+    } else if (!waits && disk->marked) {
         hm_data_drop_file(node, MARK_FILE);
     }
+    disk->checked = true;
+    disk->marked = waits;
 }
 
 /* Asks the leader as soon as this node is a member. The older copy may have been noticed before,
@@ -109,7 +145,7 @@ static void stay(struct hm_node *node)
 {
     node->becomes_another = false;
     hm_raft_note_forgotten(node->control.raft);
-    hm_named_logs_note_forgotten(node, false);
+    hm_named_logs_note_forgotten(node);
     hm_act_log(node, HM_LOG_WARN, "keeps its id",
                "reason=\"the control plane cannot do without this node now\" next=\"catches up\"");
 }

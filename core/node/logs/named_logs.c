@@ -352,7 +352,7 @@ void hm_named_logs_defer(struct hm_node *node)
     }
 }
 
-void hm_named_logs_note_forgotten(struct hm_node *node, bool only_alone)
+void hm_named_logs_note_forgotten(struct hm_node *node)
 {
     HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
         HM_LOCAL(hm_arena, arena);
@@ -360,22 +360,12 @@ void hm_named_logs_note_forgotten(struct hm_node *node, bool only_alone)
         struct hm_peer other;
         size_t carriers;
         (void)hm_raft_voters((*named)->upkeep.raft, &carriers);
-        if (only_alone && !hm_raft_is_sole_voter((*named)->upkeep.raft)) {
-            continue;
-        }
         if (carriers > 1 ||
             (hm_log_records_of_id(&node->view->records, (*named)->id, &arena, &log) &&
              hm_named_logs_carriers(node, &log, &other, 1))) {
             hm_raft_note_forgotten((*named)->upkeep.raft);
         }
     }
-}
-
-bool hm_named_logs_abstains_alone(const struct hm_node *node)
-{
-    return HM_FIND(node->named_logs->named, node->named_logs->named_count, named,
-                   hm_raft_is_sole_voter((*named)->upkeep.raft) &&
-                       hm_raft_abstains((*named)->upkeep.raft)) != NULL;
 }
 
 bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named *named)

@@ -70,11 +70,8 @@ void hm_named_logs_hand_over(struct hm_node *node);
 void hm_named_logs_defer(struct hm_node *node);
 /* This node's disk is an older copy: it neither votes in a named log nor leads it before it has
  * caught up, unless no other node has that log. The members are asked beside the log's own
- * configuration, which does not know those that have come since the copy was made.
- * `only_alone` leaves out the logs with other voters, whose leaders notice an older copy. */
-void hm_named_logs_note_forgotten(struct hm_node *node, bool only_alone);
-/* Is this node the only voter of a log that it may not lead for that reason? */
-bool hm_named_logs_abstains_alone(const struct hm_node *node);
+ * configuration, which does not know those that have come since the copy was made. */
+void hm_named_logs_note_forgotten(struct hm_node *node);
 /* Has a log no quorum since half of its voters or more are gone, or no longer have its role? */
 bool hm_named_logs_is_stuck(const struct hm_node *node, const struct hm_named *named);
 /* This node is a voter of at least one log. */
