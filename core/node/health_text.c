@@ -6,6 +6,7 @@
 #include "core/node/consumer/first_copy.h"
 #include "core/node/consumer/kept_state.h"
 #include "core/node/control/founding.h"
+#include "core/node/control/propose_removals.h"
 #include "core/node/control/recovery.h"
 #include "core/node/host/own_services.h"
 #include "core/node/member/follow_recovery.h"
@@ -129,8 +130,8 @@ static enum hm_status tell_healthy(struct hm_node *node, size_t suspects, size_t
     }
     if (kept) {
         snprintf(text, size,
-                 "healthy, but %zu hosts failed at once: the removal brake keeps their instances",
-                 kept);
+                 "healthy, but %zu hosts failed at once: the removal brake keeps their instances%s",
+                 kept, hm_failures_holds_brake(node) ? " until another node has joined" : "");
     } else if (hm_lost_voters_text(node, lost, sizeof lost)) {
         snprintf(text, size, "healthy, but %s", lost);
     } else if (suspects) {

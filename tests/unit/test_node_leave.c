@@ -458,3 +458,21 @@ TEST(test_the_brake_holds_while_the_only_voter_is_alone)
     assert_int_equal(members(&cluster, 0), 6);
     finish(&cluster);
 }
+
+TEST(test_the_brake_ends_where_nobody_can_serve_on)
+{
+    struct cluster cluster = {.now = 1000};
+    struct hm_braked braked;
+    start(&cluster, "c1", &control_module, true);
+    for (char name[] = "h1"; name[1] <= '4'; name[1]++) {
+        start(&cluster, name, &host_module, false);
+    }
+    run_for(&cluster, 40000);
+    cluster.no_datagrams[0] = cluster.no_streams[0] = true;
+    run_for(&cluster, 15000);
+    const struct hm_view *view = hm_node_view(cluster.nodes[0]);
+    assert_true(hm_view_next_braked(view, &(struct hm_id){{0}}, &braked));
+    run_for(&cluster, 60000);
+    assert_false(hm_view_next_braked(view, &(struct hm_id){{0}}, &braked));
+    finish(&cluster);
+}

@@ -234,16 +234,24 @@ static bool is_reservation_due(struct hm_node *node, uint64_t time_ms)
     return due;
 }
 
+bool hm_failures_holds_brake(const struct hm_node *node)
+{
+    struct hm_braked braked;
+    if (node->view->members.count != 1 || node->consumes) {
+        return false;
+    }
+    struct hm_range failed = hm_records_range(&node->view->records, HM_SCOPE_CONSUMERS);
+    return failed.first < failed.end &&
+           hm_view_next_braked(node->view, &(struct hm_id){{0}}, &braked);
+}
+
 /* Commits the end of what the removal brake keeps, and of reserved virtual hosts, when due. */
 static void release_kept(struct hm_node *node)
 {
     struct hm_control *control = &node->control;
     struct hm_id host = {{0}};
     struct hm_braked braked;
-    /* A leader that has lost all others may be the one that is cut off. If it serves nothing
-     * itself, the brake runs from when the next member is back: that may be a DNS server. */
-    if (node->view->members.count == 1 && !node->consumes &&
-        hm_view_next_braked(node->view, &(struct hm_id){{0}}, &braked)) {
+    if (hm_failures_holds_brake(node)) {
         node->failures->release_at = node->now + node->config.removal_brake_ms;
     }
     if (node->now < node->failures->release_at) {
