@@ -13,6 +13,7 @@
 #include "core/node/shared/data_directory.h"
 #include "core/node/shared/incoming_requests.h"
 #include "core/node/shared/outgoing_requests.h"
+#include "core/node/shared/roles.h"
 #include "core/wire/host_config.h"
 #include "core/wire/role_ask.h"
 
@@ -89,6 +90,15 @@ enum hm_status hm_modules_open(struct hm_node *node, struct hm_buf *error)
 
 enum hm_status hm_modules_start(struct hm_node *node, struct hm_buf *error)
 {
+    size_t count = 0;
+    for (size_t cursor = 0; hm_roles_next_bootstrap(node, &cursor);) {
+        count++;
+    }
+    if (count > HM_PUSH_ROLES_MAX) {
+        hm_buf_printf(error, "the modules name %zu roles under `bootstraps`, and %u are the most",
+                      count, HM_PUSH_ROLES_MAX);
+        return HM_TOO_LARGE;
+    }
     HM_EACH(node->modules, node->config.module_count, ctx) {
         enum hm_status status = ctx->module->start ? ctx->module->start(ctx, error) : HM_OK;
         if (status != HM_OK) {

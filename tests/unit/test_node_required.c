@@ -148,3 +148,19 @@ TEST(test_a_restart_is_no_loss)
     }
     finish(&cluster);
 }
+
+TEST(test_too_many_roles_under_bootstraps_are_refused)
+{
+    static const char *const many[] = {"a", "b", "c", "d", "e", "f", "g", "h", "i",
+                                       "j", "k", "l", "m", "n", "o", "p", "q", NULL};
+    HM_LOCAL(hm_buf, error);
+    struct cluster cluster = {0};
+    struct hm_module module = app_module;
+    start(&cluster, "app", &module, false);
+    module.bootstraps = many;
+    struct hm_node *node = hm_node_new(&cluster.configs[0], &error);
+    assert_int_equal(hm_node_start(node, 1, 1, NULL, 0, &error), HM_TOO_LARGE);
+    assert_non_null(strstr(hm_buf_text(&error), "17 roles under `bootstraps`"));
+    hm_node_free(node);
+    finish(&cluster);
+}
