@@ -160,24 +160,44 @@ TEST(test_nobody_calls_a_node_away_that_waits_for_allow)
     finish(&cluster);
 }
 
+/* Does a node with `bootstrap` found a cluster when all under its `join` seem to be plain hosts? */
+static bool is_led_to_found(struct cluster *cluster, size_t number)
+{
+    struct hm_node *node = cluster->nodes[number];
+    struct voice seated = stranger(1);
+    node->config.bootstrap = true;
+    HM_EACH(node->config.join, node->config.join_count, addr) {
+        seated.addr = *addr;
+        say_both(cluster, number, seated, &HM_MSG(founding, .answer = true, .control = true),
+                 &HM_MSG(founding, .answer = true));
+    }
+    hm_node_tick(node, cluster->now + HM_NODE_LISTEN_MS);
+    return !hm_founding_is_undone(node);
+}
+
 TEST(test_nobody_has_a_control_node_found_a_cluster_that_waits_for_allow)
 {
     struct cluster cluster;
     begin(&cluster);
     size_t number = start(&cluster, "new", &control_module, false);
     run_for(&cluster, 3000);
-    struct hm_node *node = cluster.nodes[number];
-    assert_string_equal(hm_joining_obstacle(node), "allow");
-    node->config.bootstrap = true;
-    struct voice seated = stranger(1);
-    HM_EACH(node->config.join, node->config.join_count, addr) {
-        seated.addr = *addr;
-        say_both(&cluster, number, seated, &HM_MSG(founding, .answer = true, .control = true),
-                 &HM_MSG(founding, .answer = true));
-    }
-    hm_node_tick(node, cluster.now + HM_NODE_LISTEN_MS);
-    assert_true(hm_founding_is_undone(node));
+    assert_string_equal(hm_joining_obstacle(cluster.nodes[number]), "allow");
+    /* As by a refusal whose envelope has no address. */
+    hm_founding_hear_of_cluster(cluster.nodes[number], &(struct hm_addr){0});
+    assert_false(is_led_to_found(&cluster, number));
     finish(&cluster);
+}
+
+TEST(test_a_control_node_with_a_token_founds_no_cluster)
+{
+    for (int has_token = 0; has_token < 2; has_token++) {
+        struct cluster cluster = {.has_keys = true, .door = OUTSIDE};
+        size_t number = start(&cluster, "new", &control_module, false);
+        run_for(&cluster, 3000);
+        hm_buf_append_text(&cluster.nodes[number]->trust->letter, has_token ? "letter" : "");
+        assert_int_equal(is_led_to_found(&cluster, number), !has_token);
+        finish(&cluster);
+    }
 }
 
 static bool status_has(struct hm_node *node, const char *text)

@@ -194,7 +194,9 @@ static bool does_stand(const struct hm_node *node, const struct hm_electorate *a
      * cluster keeps that one's address. */
     bool asks_nobody = all->there == all->total && node->known_count == 0;
     bool listened = asks_nobody || node->now >= foundation->began_at + HM_NODE_LISTEN_MS;
-    return node->config.bootstrap && hm_addr_is_none(&foundation->heard) &&
+    /* A token is of a cluster that exists; only `init` overrules it. */
+    return node->config.bootstrap && (foundation->marked || !node->trust->letter.size) &&
+           hm_addr_is_none(&foundation->heard) &&
            (hm_id_is_none(promised) || hm_id_equal(promised, &node->id)) &&
            is_majority(all->there, all) && listened;
 }
@@ -333,7 +335,9 @@ void hm_founding_hear_joiner(struct hm_node *node, const struct hm_join *join)
 
 void hm_founding_hear_of_cluster(struct hm_node *node, const struct hm_addr *addr)
 {
-    node->foundation->heard = *addr;
+    if (!hm_addr_is_none(addr)) { /* a sender that names none must not undo what was heard */
+        node->foundation->heard = *addr;
+    }
 }
 
 /* ---- founding ---- */
