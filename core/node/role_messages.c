@@ -164,6 +164,12 @@ void hm_role_messages_answered(struct hm_node *node, struct hm_call *call,
     if (message->kind != HM_MSG_answer) {
         return; /* not a valid answer: the call goes on until its deadline */
     }
+    /* No honest node sends more, and as JSON it would take a hundred times as much memory. */
+    const struct hm_answer refusal = {.status = HM_TOO_LARGE,
+                                      .reason = hm_bytes_of_text("the role's answer is too large")};
+    if (hm_call_whom(call)->role.size && answer->data.size > HM_ROLE_ASK_BYTES_MAX) {
+        answer = &refusal;
+    }
     hm_calls_take(&node->calls, call);
     tell_role(node, call->user, call->id,
               &(struct hm_reply){.status = (enum hm_status)answer->status,

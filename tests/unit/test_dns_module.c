@@ -69,6 +69,19 @@ TEST(test_quiet_secondaries)
     }
 }
 
+/* Each entry is compared with all, and another node says how many there are. */
+TEST(test_not_all_of_very_many_transfers_are_judged)
+{
+    json_t *states = json_array();
+    for (size_t i = 0; i < 2100; i++) {
+        json_array_append_new(states, json_pack("{s:s, s:i}", "zone", "a", "changed_s", 90));
+    }
+    hm_dns_transfer_judge(states);
+    assert_non_null(json_object_get(json_array_get(states, 0), "problem"));
+    assert_null(json_object_get(json_array_get(states, 2099), "problem"));
+    json_decref(states);
+}
+
 TEST(test_settings)
 {
     struct running running = {0};

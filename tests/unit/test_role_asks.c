@@ -4,8 +4,7 @@
 #include "core/wire/role_ask.h"
 #include "modules/dc/dc.h"
 #include "modules/modules.h"
-#include "tests/unit/node_cluster.h"
-#include "tests/unit/test.h"
+#include "tests/unit/secure_world.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -57,6 +56,7 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm
 {
     struct relay *relay = hm_module_state(ctx);
     assert_int_equal(ask, relay->ask);
+    assert_true(reply->body.size <= HM_MODULE_ASK_BYTES_MAX);
     relay->answered++;
     hm_module_reply(ctx, relay->token, reply);
 }
@@ -119,6 +119,23 @@ TEST(test_a_role_asks_another)
     target = (struct hm_id){{77}};
     ask_role(&cluster, relay, RELAY_TO, "dns");
     expect_answer(&cluster, HM_UNREACHABLE, "the node that role dns asks is no member");
+    finish(&cluster);
+}
+
+/* The limit at the node that answers does not bind an intruder. */
+TEST(test_a_role_gets_no_answer_that_is_too_large)
+{
+    struct cluster cluster = {0};
+    HM_AUTO_FREE uint8_t *bytes = hm_alloc(HM_MODULE_ASK_BYTES_MAX + 1, 1);
+    start_seven(&cluster);
+    size_t relay = start(&cluster, "r1", &relay_module, false);
+    run_for(&cluster, 3000);
+    target = id_of(&cluster, DNS);
+    ask_role(&cluster, relay, RELAY_TO, "dns");
+    say(&cluster, relay, (struct voice){target, .addr = addr_of(DNS)},
+        &HM_MSG(answer, .call = cluster.nodes[relay]->calls.last_id,
+                .data = {bytes, HM_MODULE_ASK_BYTES_MAX + 1}));
+    expect_answer(&cluster, HM_TOO_LARGE, "too large");
     finish(&cluster);
 }
 

@@ -13,6 +13,8 @@
  * before this one. */
 #define TAKEN_WITHIN_S  60
 #define TAKEN_EARLIER_S 2
+/* Of entries with each other, in one answer: enough for 2,000 that are all late. */
+#define COMPARISONS_MAX 4000000u
 /* The most transfers without a problem in `hivemind status`; `hivemind dns zones` lists all. */
 #define GOOD_TOLD_MAX 64u
 
@@ -163,9 +165,11 @@ void hm_dns_transfer_judge(json_t *states)
 {
     size_t i;
     json_t *entry;
+    size_t judged = 0; /* each is compared with all, and another node says how many there are */
     json_array_foreach(states, i, entry) {
         const json_t *changed = json_object_get(entry, "changed_s");
         if (changed && json_integer_value(changed) > TAKEN_WITHIN_S &&
+            judged++ * json_array_size(states) < COMPARISONS_MAX &&
             !may_have_taken(states, entry)) {
             hm_dns_transfer_say(entry, "problem",
                                 "it was notified of a change, and has not taken it: let it "
