@@ -51,6 +51,17 @@ bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_question *que
     return asker && is_peer(dns, asker);
 }
 
+size_t hm_dns_room_for(const struct hm_dns *dns, const struct hm_question *question, size_t all)
+{
+    const struct hm_module_member *asker = hm_module_find_member(dns->ctx, &question->from);
+    bool has_all =
+        hm_id_is_none(&question->from) ||
+        (asker &&
+         (hm_module_member_has(asker, "control") || hm_module_member_has(asker, "dc") ||
+          hm_module_member_has(asker, HM_DNS_ROLE) || hm_module_member_has(asker, "nginx")));
+    return has_all ? all : all / 4;
+}
+
 void hm_dns_tell_peers(struct hm_dns *dns, const struct hm_question *question)
 {
     uint64_t number;
@@ -86,7 +97,7 @@ void hm_dns_ask_peers(struct hm_dns *dns, const struct hm_question *question,
         .number = question->number, .body = question->body, .timeout_ms = ANSWER_WAIT_MS};
     const struct hm_module_member *member;
     uint64_t number;
-    if (peers->count == ASKING_MAX) {
+    if (peers->count >= hm_dns_room_for(dns, question, ASKING_MAX)) {
         hm_dns_reply(dns, question->token, HM_BUSY,
                      "other commands wait for the dns nodes: try again");
         json_decref(found);

@@ -8,6 +8,10 @@ struct hm_dns;
 
 /* True if another dns node has sent this question: it must not be passed on again. */
 bool hm_dns_is_from_peer(const struct hm_dns *dns, const struct hm_question *question);
+
+/* How many of `all` places for waiting questions may be taken when this one comes. Any host may
+ * ask, and must leave room for those that change zones. */
+size_t hm_dns_room_for(const struct hm_dns *dns, const struct hm_question *question, size_t all);
 /* Passes a command's question on to all other dns nodes, whose answers do not matter. Does nothing
  * if a dns node has sent it. */
 void hm_dns_tell_peers(struct hm_dns *dns, const struct hm_question *question);

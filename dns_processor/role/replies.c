@@ -3,6 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "dns_processor/role/parts.h"
+#include "dns_processor/role/peers.h"
 
 #include <sodium.h>
 #include <stdarg.h>
@@ -64,7 +65,7 @@ static struct command *add_command(struct hm_dns *dns, const struct hm_question 
                                    hm_ms until, hm_dns_try *answer)
 {
     struct hm_dns_replies *replies = dns->replies;
-    if (replies->count == COMMANDS_MAX) {
+    if (replies->count >= hm_dns_room_for(dns, question, COMMANDS_MAX)) {
         hm_dns_reply(dns, question->token, HM_BUSY, "other commands wait for this node: try again");
         return NULL;
     }

@@ -4,14 +4,19 @@
 import concurrent.futures
 import contextlib
 import os
+import pathlib
 import re
 import shutil
 import signal
 import subprocess
+import sys
 
 from cluster import BUILD, HIVEMIND, hivemind, main, until
 from secure import (Secure, allow_what_it_says, done, is_served, refused, roles_of, said, set_roles,
                     voters)
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "bench"))
+import commands
 
 WEB = "services: [{name: web, port: 8080}]\n"
 
@@ -621,6 +626,20 @@ def test_letters():
         allow_what_it_says(last, c1)
         until("it has the log", lambda: c1.leader() == "c3" and c1.is_healthy())
         assert member.is_healthy()
+
+
+def test_a_host_leaves_room_for_commands_at_a_dns_server():
+    """It asks whether an index of the future is served. Each such question waits for a second, in one of 128 places."""
+    role_ask, served = 219, 36
+    with Secure() as cluster:
+        cluster.found()
+        server, host = cluster.admit("ns", "dns"), cluster.admit("h1", "host")
+        with contextlib.closing(commands.Control(host.socket)) as asker:
+            question = (commands.name("dns") + bytes.fromhex(server.facts()["id"]) +
+                        b"".join(map(commands.varint, (5000, served, 15))) + b"9" * 15)
+            for _ in range(60):
+                asker.send(role_ask, question)
+            assert b"other commands wait for this node" in asker.exactly(int.from_bytes(asker.exactly(4), "little"))
 
 
 main()
