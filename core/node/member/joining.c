@@ -714,11 +714,14 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_peer *from,
      * the leader has dropped hears no leader, and believes any node. */
     struct hm_peer leader;
     bool is_led = node->control.raft && hm_peers_find_leader(node, &leader);
-    hm_act_log(node, HM_LOG_WARN, "refused by another node",
-               "by=%s status=%s their_cluster=%016llx our_cluster=%016llx reason=\"%.*s\"",
-               HM_ADDR_TEXT(&from->addr), hm_status_name((enum hm_status)refusal->status),
-               (unsigned long long)refusal->cluster, (unsigned long long)node->cluster,
-               HM_TEXT(refusal->reason));
+    /* Others share one line a second: the sender says itself which address it has. */
+    if (hm_recovery_may_claim(node) || hm_generation_may_tell(node, &node->id, HM_MSG_refusal)) {
+        hm_act_log(node, HM_LOG_WARN, "refused by another node",
+                   "by=%s status=%s their_cluster=%016llx our_cluster=%016llx reason=\"%.*s\"",
+                   HM_ADDR_TEXT(&from->addr), hm_status_name((enum hm_status)refusal->status),
+                   (unsigned long long)refusal->cluster, (unsigned long long)node->cluster,
+                   HM_TEXT(refusal->reason));
+    }
     if (refusal->status == HM_REMOVED && refusal->cluster == node->cluster && node->is_itself &&
         hm_permissions_is_control(node, &from->id) && node->phase == HM_PHASE_MEMBER &&
         (!is_led || hm_id_equal(&leader.id, &from->id))) {
