@@ -292,7 +292,7 @@ static bool is_gone(struct hm_failure_decision *decision,
 {
     size_t d = 0;
     size_t gone = 0;
-    size_t asked = 0; /* and still members */
+    size_t asked = 0; /* observers that were asked, and are still members */
     HM_EACH(inquiry->voices, inquiry->voice_count, voice) {
         struct hm_peer known;
         asked += decision->config.member(decision->config.context, &voice->peer.id, &known);

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #define LITES_MAX          65536u
-#define UNRECORDED_MAX     4096u /* of these wait for the log; anybody may add them */
+#define UNRECORDED_MAX     4096u /* entries that the log does not have yet */
 #define RETRY_MS           1000u
 #define ANSWER_MS          1000u   /* how long an expired lease waits for the log's answer */
 #define BRAKE_MS           30000u  /* the same when too many leases have expired together */

@@ -63,6 +63,12 @@ enum hm_status hm_role_messages_offer(struct hm_node *node, const struct hm_requ
     return HM_OK;
 }
 
+static struct hm_answer too_large(void)
+{
+    return (struct hm_answer){.status = HM_TOO_LARGE,
+                              .reason = hm_bytes_of_text("the role's answer is too large")};
+}
+
 void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_reply *reply)
 {
     const struct hm_origin *origin = hm_incoming_origin(ctx->node, token);
@@ -74,8 +80,7 @@ void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
         return;
     }
     if (reply->body.size > HM_ROLE_ASK_BYTES_MAX) {
-        answer = (struct hm_answer){.status = HM_TOO_LARGE,
-                                    .reason = hm_bytes_of_text("the role's answer is too large")};
+        answer = too_large();
     }
     answer.reason.size = hm_min(answer.reason.size, HM_WIRE_TEXT_BYTES_MAX);
     struct hm_message message;
@@ -165,8 +170,7 @@ void hm_role_messages_answered(struct hm_node *node, struct hm_call *call,
         return; /* not a valid answer: the call goes on until its deadline */
     }
     /* No honest node sends more, and as JSON it would take a hundred times as much memory. */
-    const struct hm_answer refusal = {.status = HM_TOO_LARGE,
-                                      .reason = hm_bytes_of_text("the role's answer is too large")};
+    const struct hm_answer refusal = too_large();
     if (hm_call_whom(call)->role.size && answer->data.size > HM_ROLE_ASK_BYTES_MAX) {
         answer = &refusal;
     }

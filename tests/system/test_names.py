@@ -200,17 +200,22 @@ def test_an_image_from_when_it_alone_had_the_names():
         until("three vote again", lambda: voters(first) == ["c0", "c1", "c2"])
 
 
+def take_image_then_add_copy(cluster, first, second):
+    """The image of `first` does not know that `second` has the names, too."""
+    first.stop()
+    shutil.copytree(first.data, cluster.dir / "image")
+    first.start()
+    until("the first one is back", first.is_healthy)
+    second.stop()
+    change(second, "roles: [control]", "roles: [control, names]")
+    second.start()
+
+
 def test_an_image_from_before_another_node_had_a_copy():
     with Cluster() as cluster:
         first, second, third, host = begin(cluster, 3, with_names=1)
         good(host, "register", "early", "--owner", "alice")
-        first.stop()
-        shutil.copytree(first.data, cluster.dir / "image")
-        first.start()
-        until("the first one is back", first.is_healthy)
-        second.stop()
-        change(second, "roles: [control]", "roles: [control, names]")
-        second.start()
+        take_image_then_add_copy(cluster, first, second)
         until("it is registered", lambda: names(host, "register", "late", "--owner", "alice").returncode == 0)
         until("the copy has both", lambda: second.facts().get("names.count") == "2")
         first.stop()
@@ -243,13 +248,7 @@ def test_an_older_image_is_all_that_is_left():
     with Cluster() as cluster:
         first, second, third, host = begin(cluster, 3, with_names=1)
         good(host, "register", "early", "--owner", "alice")
-        first.stop()
-        shutil.copytree(first.data, cluster.dir / "image")
-        first.start()
-        until("the first one is back", first.is_healthy)
-        second.stop()
-        change(second, "roles: [control]", "roles: [control, names]")
-        second.start()
+        take_image_then_add_copy(cluster, first, second)
         until("the copy has it", lambda: second.facts().get("names.count") == "1")
         first.stop()
         shutil.rmtree(first.data)

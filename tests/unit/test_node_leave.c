@@ -437,17 +437,22 @@ TEST(test_no_voter_leaves_while_another_one_stops)
     finish(&cluster);
 }
 
+static void add_hosts_then_cut_off_the_voter(struct cluster *cluster)
+{
+    for (char name[] = "h1"; name[1] <= '4'; name[1]++) {
+        start(cluster, name, &host_module, false);
+    }
+    run_for(cluster, 40000);
+    cluster->no_datagrams[0] = cluster->no_streams[0] = true;
+}
+
 /* It cannot tell that the others live. A DNS server takes its records when the cut ends. */
 TEST(test_the_brake_holds_while_the_only_voter_is_alone)
 {
     struct cluster cluster = {.now = 1000};
     start(&cluster, "c1", &control_module, true);
     start(&cluster, "d1", &dns_module, false);
-    for (char name[] = "h1"; name[1] <= '4'; name[1]++) {
-        start(&cluster, name, &host_module, false);
-    }
-    run_for(&cluster, 40000);
-    cluster.no_datagrams[0] = cluster.no_streams[0] = true;
+    add_hosts_then_cut_off_the_voter(&cluster);
     run_for(&cluster, 120000);
     assert_int_equal(members(&cluster, 0), 1);
     cluster.no_datagrams[0] = cluster.no_streams[0] = false;
@@ -464,11 +469,7 @@ TEST(test_the_brake_ends_where_nobody_can_serve_on)
     struct cluster cluster = {.now = 1000};
     struct hm_braked braked;
     start(&cluster, "c1", &control_module, true);
-    for (char name[] = "h1"; name[1] <= '4'; name[1]++) {
-        start(&cluster, name, &host_module, false);
-    }
-    run_for(&cluster, 40000);
-    cluster.no_datagrams[0] = cluster.no_streams[0] = true;
+    add_hosts_then_cut_off_the_voter(&cluster);
     run_for(&cluster, 15000);
     const struct hm_view *view = hm_node_view(cluster.nodes[0]);
     assert_true(hm_view_next_braked(view, &(struct hm_id){{0}}, &braked));

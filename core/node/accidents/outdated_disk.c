@@ -19,9 +19,8 @@
 
 #define LOOK_MS 1000u
 
-/* Is there while this node may not lead a named log of which it is the only voter: at the next
- * start neither sign comes again. It names the id, the generation and the logs for which that
- * holds. */
+/* This file lists the named logs that this node may not lead, though it is their only voter. The
+ * next start needs it, because neither sign of an older copy comes again then. */
 #define MARK_FILE       "outdated"
 #define MARK_LINE_BYTES 80u
 

@@ -638,8 +638,8 @@ static void answer_unchanged(struct hm_node *node, const struct hm_id *from,
 void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_join *join = &request->message->join;
-    /* No true join has so many hops. Counted on they would become 0, and a join in the name of the
-     * node that passes it on would be its own. */
+    /* No true join has 255 hops. One more would wrap to 0, and a forged join in the name of the
+     * node that passes it on would count as that node's own. */
     if (hm_addr_is_none(&join->member.addr) || join->hops == UINT8_MAX) {
         return;
     }

@@ -714,7 +714,7 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_peer *from,
      * the leader has dropped hears no leader, and believes any node. */
     struct hm_peer leader;
     bool is_led = node->control.raft && hm_peers_find_leader(node, &leader);
-    /* Others share one line a second: the sender says itself which address it has. */
+    /* Senders that are no control nodes share one line a second, as each can claim any address. */
     if (hm_recovery_may_claim(node) || hm_generation_may_tell(node, &node->id, HM_MSG_refusal)) {
         hm_act_log(node, HM_LOG_WARN, "refused by another node",
                    "by=%s status=%s their_cluster=%016llx our_cluster=%016llx reason=\"%.*s\"",
