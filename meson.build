@@ -8,6 +8,11 @@ add_project_arguments('-Wshadow', '-Wconversion', '-Wformat-security',
 add_project_arguments(meson.get_compiler('c').get_supported_arguments('-Wno-c2x-extensions'),
   language: 'c')
 
+# Packed relocations (DT_RELR) take a bit for each pointer in a table in place of 24 bytes. A libc that names them can load them.
+if meson.get_compiler('c').has_header_symbol('elf.h', 'DT_RELR')
+  add_project_link_arguments(meson.get_compiler('c').get_supported_link_arguments('-Wl,-z,pack-relative-relocs'), language: 'c')
+endif
+
 if get_option('fuzz')
   add_project_arguments('-fsanitize=fuzzer-no-link', language: 'c')
 endif
