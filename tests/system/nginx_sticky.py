@@ -81,7 +81,9 @@ def test_cookie(nginx, ports):
     own = visitor.told.split(";")[0]
     for cookies in f"srv=old; {own}; a=b", f"SRV={'f' * 16};{own}", f"xsrv={'f' * 16}; srv={'f' * 17}; {own}":
         expect(Visitor(nginx, cookie=cookies).told, None, "cookies of others are passed over")
-    expect([bool(Visitor(nginx, "/cached").told) for _ in range(2)], [True, False], "no cookie comes from the cache")
+    assert Visitor(nginx, "/cached").told
+    # nginx sends a page before it puts it into the cache, so the other worker may still miss it.
+    until("no cookie comes from the cache", lambda: not Visitor(nginx, "/cached").told)
 
 
 def test_other_requests(nginx, ports):
