@@ -89,7 +89,7 @@ VAGUE = ("add answer ask begin check create done drop fill find fini finish get 
          " start stop take tell").split()
 
 # Numbers that stay in their header though one file alone uses them: they are one table with others.
-ROWS_OF_TABLES = ("HM_ROW_", "HM_ROLE_ASK_")
+ROWS_OF_TABLES = ("HM_ROW_", "HM_ROLE_ASK_", "HM_FEATURE_")
 
 FUNCTION_LINES_MAX = 100  # aim at 70
 FILE_LINES_MAX = 900      # aim at 400

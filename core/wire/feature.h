@@ -40,3 +40,5 @@
 /* ---- what all members of a role have to do ---- */
 /* nginx shows a site with the tag only= to those networks alone, and the state keeps them. */
 #define HM_FEATURE_INSIDE_SITES 6u
+/* A store understands HM_STORE_ASK_FOR_HOST. */
+#define HM_FEATURE_STORE_FOR_HOST 6u

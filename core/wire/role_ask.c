@@ -34,10 +34,18 @@ bool hm_role_ask_is_for_secret(const struct hm_role_ask *ask)
 bool hm_role_ask_is_between_nodes(const struct hm_role_ask *ask)
 {
     uint32_t of_store =
-        hm_name_is(&ask->role, HM_STORE_ROLE) ? ask->number % HM_STORE_ASK_PASSED : 0;
+        hm_name_is(&ask->role, HM_STORE_ROLE) ? ask->number % HM_STORE_ASK_FOR_HOST : 0;
     return hm_role_ask_is_for_secret(ask) || hm_name_is(&ask->role, "host") ||
            (hm_name_is(&ask->role, DNS) && ask->number == HM_ROLE_ASK_PROVE) ||
            of_store == HM_STORE_ASK_PUSH || of_store == HM_STORE_ASK_PULL;
+}
+
+struct hm_answer hm_role_answer_bounded(struct hm_answer answer)
+{
+    return answer.data.size <= HM_ROLE_ASK_BYTES_MAX
+               ? answer
+               : (struct hm_answer){.status = HM_TOO_LARGE,
+                                    .reason = hm_bytes_of_text("the role's answer is too large")};
 }
 
 void hm_role_answer_wrap(enum hm_message_kind asked, const struct hm_answer *answer,

@@ -78,13 +78,15 @@ enum hm_nginx_ask {
 #define HM_STORE_ROLE  "store"
 #define HM_STORE_SCOPE "datasets" /* a record for each, message dataset */
 enum hm_store_ask {
-    HM_STORE_ASK_WRITE = 1,   /* store_write; the answer is JSON, as are the next three */
-    HM_STORE_ASK_READ,        /* store_read */
-    HM_STORE_ASK_MANAGE,      /* store_manage; no body: remove a replica of the asked node, if there
-                                 is another one */
-    HM_STORE_ASK_STATUS,      /* no body */
-    HM_STORE_ASK_PUSH,        /* store_push; answered when the changes are on disk */
-    HM_STORE_ASK_PULL,        /* store_pull; the answer is store_pulled */
+    HM_STORE_ASK_WRITE = 1, /* store_write; the answer is JSON, as are the next three */
+    HM_STORE_ASK_READ,      /* store_read */
+    HM_STORE_ASK_MANAGE,    /* store_manage; no body: remove a replica of the asked node, if there
+                               is another one */
+    HM_STORE_ASK_STATUS,    /* no body */
+    HM_STORE_ASK_PUSH,      /* store_push; answered when the changes are on disk */
+    HM_STORE_ASK_PULL,      /* store_pull; the answer is store_pulled */
+    /* Added to what is passed on for a plain host. It is the lowest number that is added. */
+    HM_STORE_ASK_FOR_HOST = 32,
     HM_STORE_ASK_PASSED = 64, /* added to what a node without a replica passes on to one */
     /* Added to a write that is passed on: it may be made until a time by the clock of the replica,
      * which each of its answers has as `index`. Its last 24 bits, in milliseconds, are above these
@@ -101,6 +103,10 @@ bool hm_role_ask_is_for_secret(const struct hm_role_ask *ask);
 /* Is it one that counts by the role of the asking node, and that no command sends? These ask for a
  * secret, drain another host, prove a name to an authority, or speak as a replica. */
 bool hm_role_ask_is_between_nodes(const struct hm_role_ask *ask);
+
+/* Returns `answer`, or a refusal if its data exceed HM_ROLE_ASK_BYTES_MAX. Who receives an answer
+ * checks that, too: an intruder sends more, and as JSON it takes a hundred times as much memory. */
+struct hm_answer hm_role_answer_bounded(struct hm_answer answer);
 
 /* Makes the answer to a request that came as a message of kind `asked`. */
 void hm_role_answer_wrap(enum hm_message_kind asked, const struct hm_answer *answer,

@@ -2,6 +2,7 @@
 #include "core/base/hash.h"
 #include "core/base/hold.h"
 #include "core/io/clock.h"
+#include "core/wire/feature.h"
 #include "modules/store/order_in_list.h"
 #include "modules/store/query_process.h"
 #include "modules/store/read_rows.h"
@@ -90,7 +91,8 @@ static uint32_t number_to_pass(struct hm_module_ctx *ctx, struct hm_store_job *j
                                uint32_t wait_ms)
 {
     const struct hm_store_peer *peer = &job->dataset->peers[job->peer];
-    uint32_t number = job->number | HM_STORE_ASK_PASSED;
+    bool tells_whose = job->is_of_host && hm_module_feature(ctx) >= HM_FEATURE_STORE_FOR_HOST;
+    uint32_t number = job->number | HM_STORE_ASK_PASSED | (tells_whose ? HM_STORE_ASK_FOR_HOST : 0);
     hm_ms now = hm_module_now(ctx);
     hm_ms until = now + peer->clock_ahead + wait_ms - DRIFT_MS;
     bool ends = job->message.kind == HM_MSG_store_write;
@@ -155,6 +157,15 @@ void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job)
 
 /* ---- the dataset ---- */
 
+/* Is it of another node without a role but `host`, or passed on for such a node? */
+static bool is_of_host(struct hm_module_ctx *ctx, const struct hm_question *question)
+{
+    const struct hm_module_member *asker = hm_module_find_member(ctx, &question->from);
+    return (question->number & HM_STORE_ASK_FOR_HOST) ||
+           (!hm_id_is_none(&question->from) &&
+            (!asker || !HM_FIND(asker->roles, asker->role_count, role, !hm_name_is(role, "host"))));
+}
+
 /* Begins the job for a request. NULL: it is malformed, or there is no such dataset, which was
  * answered. */
 static struct hm_store_job *begin_job(struct hm_module_ctx *ctx, const struct hm_question *question,
@@ -162,6 +173,7 @@ static struct hm_store_job *begin_job(struct hm_module_ctx *ctx, const struct hm
 {
     struct hm_store *store = hm_module_state(ctx);
     struct hm_store_job *job = hm_store_job_of(question);
+    job->is_of_host = is_of_host(ctx, question);
     if (hm_store_read_body(job, kind)) {
         const struct hm_name *name = kind == HM_MSG_store_write ? &job->message.store_write.dataset
                                                                 : &job->message.store_read.dataset;

@@ -88,6 +88,7 @@ struct hm_store_job {
     struct hm_buf why;
     enum hm_status status;
     hm_ms until;
+    bool is_of_host; /* a plain host has asked for it: see worker.h */
     /* A question to another node or a write of a record, which is under way. */
     uint64_t call;
     hm_ms called_at; /* before that: when the request of a client came */

@@ -159,7 +159,7 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
         [HM_STORE_ASK_WRITE] = hm_store_on_write,   [HM_STORE_ASK_READ] = hm_store_on_read,
         [HM_STORE_ASK_MANAGE] = hm_store_on_manage, [HM_STORE_ASK_STATUS] = tell_status,
         [HM_STORE_ASK_PUSH] = hm_store_on_push,     [HM_STORE_ASK_PULL] = hm_store_on_pull};
-    uint32_t number = question->number % HM_STORE_ASK_PASSED;
+    uint32_t number = question->number % HM_STORE_ASK_FOR_HOST;
     struct hm_reply refusal = {.status = HM_WRONG_FEATURE};
     const struct hm_store *store = hm_module_state(ctx);
     if (!store->datasets && !hm_module_has_state(ctx)) { /* with datasets no quorum is needed */

@@ -1,6 +1,9 @@
 #include "core/base/hold.h"
+#include "core/io/clock.h"
 #include "core/io/thread.h"
 #include "modules/store/store.h"
+
+#define HOSTS_TURN_MS 20u /* after that no further job of plain hosts begins in a turn */
 
 static void end_job(struct hm_module_ctx *ctx, void *argument)
 {
@@ -15,35 +18,48 @@ void hm_worker_post(struct hm_worker *worker, struct hm_store_job *job)
     }
 }
 
+static void run_round(struct hm_worker *worker, struct hm_store_job *jobs)
+{
+    for (struct hm_store_job *job = jobs, *next; job; job = next) {
+        next = job->next;
+        if (job->run) {
+            job->run(job);
+        }
+        if (!worker->finish) { /* at once: answers of a round may take much memory */
+            hm_worker_post(worker, job);
+        }
+    }
+    if (worker->finish) {
+        worker->finish(worker, jobs);
+        for (struct hm_store_job *next; jobs; jobs = next) {
+            next = jobs->next;
+            hm_worker_post(worker, jobs);
+        }
+    }
+}
+
 static void *run_worker(void *argument)
 {
     struct hm_worker *worker = argument;
+    hm_ms turn_ends = 0;
     pthread_mutex_lock(&worker->lock);
-    while (worker->first || !worker->ends) {
-        struct hm_store_job *jobs = worker->first;
+    while (worker->jobs.first || worker->of_hosts.first || !worker->ends) {
+        bool is_hosts_turn =
+            worker->of_hosts.first && (!worker->jobs.first || hm_now_ms() < turn_ends);
+        struct hm_store_job *jobs = is_hosts_turn ? worker->of_hosts.first : worker->jobs.first;
         if (!jobs) {
             pthread_cond_wait(&worker->changed, &worker->lock);
             continue;
         }
-        worker->first = NULL;
-        worker->last = &worker->first;
+        if (is_hosts_turn) {
+            worker->of_hosts.first = jobs->next;
+            jobs->next = NULL;
+        } else {
+            worker->jobs.first = NULL;
+        }
         pthread_mutex_unlock(&worker->lock);
-        for (struct hm_store_job *job = jobs, *next; job; job = next) {
-            next = job->next;
-            if (job->run) {
-                job->run(job);
-            }
-            if (!worker->finish) { /* at once: answers of a round may take much memory */
-                hm_worker_post(worker, job);
-            }
-        }
-        if (worker->finish) {
-            worker->finish(worker, jobs);
-            for (struct hm_store_job *next; jobs; jobs = next) {
-                next = jobs->next;
-                hm_worker_post(worker, jobs);
-            }
-        }
+        run_round(worker, jobs);
+        turn_ends = is_hosts_turn ? turn_ends : hm_now_ms() + HOSTS_TURN_MS;
         pthread_mutex_lock(&worker->lock);
     }
     pthread_mutex_unlock(&worker->lock);
@@ -54,7 +70,7 @@ enum hm_status hm_worker_start(struct hm_worker *worker, struct hm_module_ctx *c
                                const char *name,
                                void (*finish)(struct hm_worker *, struct hm_store_job *))
 {
-    *worker = (struct hm_worker){.ctx = ctx, .last = &worker->first, .finish = finish};
+    *worker = (struct hm_worker){.ctx = ctx, .finish = finish};
     pthread_mutex_init(&worker->lock, NULL);
     pthread_cond_init(&worker->changed, NULL);
     if (hm_thread_start(&worker->thread, name, run_worker, worker) != 0) {
@@ -66,10 +82,12 @@ enum hm_status hm_worker_start(struct hm_worker *worker, struct hm_module_ctx *c
 
 void hm_worker_add(struct hm_worker *worker, struct hm_store_job *job)
 {
+    struct hm_job_queue *queue =
+        job->is_of_host && !worker->finish ? &worker->of_hosts : &worker->jobs;
     job->next = NULL;
     HM_HOLD(&worker->lock);
-    *worker->last = job;
-    worker->last = &job->next;
+    *(queue->first ? &queue->last->next : &queue->first) = job;
+    queue->last = job;
     pthread_cond_signal(&worker->changed);
 }
 

@@ -1,5 +1,6 @@
 /* A thread that does jobs for the node's thread, in their order. Several jobs that wait are one
- * round, so that they can share a commit. */
+ * round, so that they can share a commit. Where jobs share nothing, those of plain hosts have a
+ * queue of their own and get a short turn after each round: others wait for one of them at most. */
 #pragma once
 
 #include <hivemind/module.h>
@@ -9,13 +10,18 @@ struct hm_worker;
 
 struct hm_store_job;
 
+struct hm_job_queue {
+    struct hm_store_job *first;
+    struct hm_store_job *last; /* valid if there is a first one */
+};
+
 struct hm_worker {
     struct hm_module_ctx *ctx;
     pthread_t thread;
     pthread_mutex_t lock; /* protects the following fields */
     pthread_cond_t changed;
-    struct hm_store_job *first;
-    struct hm_store_job **last;
+    struct hm_job_queue jobs;
+    struct hm_job_queue of_hosts; /* empty if there is `finish` */
     bool ends;
     /* Called after the jobs of a round have run, and before any is done; or NULL. */
     void (*finish)(struct hm_worker *worker, struct hm_store_job *jobs);

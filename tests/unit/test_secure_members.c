@@ -546,10 +546,12 @@ TEST(test_no_command_asks_what_nodes_ask_each_other)
     static const struct {
         const char *role;
         uint16_t number;
-    } questions[] = {
-        {"dns", HM_ROLE_ASK_DNS_SECRET}, {"nginx", HM_NGINX_ASK_SECRET},
-        {"dns", HM_ROLE_ASK_PROVE},      {"host", 2},
-        {"store", HM_STORE_ASK_PUSH},    {"store", HM_STORE_ASK_PULL + HM_STORE_ASK_PASSED}};
+    } questions[] = {{"dns", HM_ROLE_ASK_DNS_SECRET},
+                     {"nginx", HM_NGINX_ASK_SECRET},
+                     {"dns", HM_ROLE_ASK_PROVE},
+                     {"host", 2},
+                     {"store", HM_STORE_ASK_PUSH},
+                     {"store", HM_STORE_ASK_PULL + HM_STORE_ASK_PASSED + HM_STORE_ASK_FOR_HOST}};
     struct cluster cluster;
     struct hm_message reply;
     HM_LOCAL(hm_arena, arena);
