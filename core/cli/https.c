@@ -1,5 +1,6 @@
 /* `hivemind https`: certificates for the sites behind nginx. The nodes in nginx check, keep and
  * show them (ngx_hivemind/certificate_records.c). */
+#include "core/base/utf8.h"
 #include "core/base/words.h"
 #include "core/cli/module_commands.h"
 #include "core/io/text_file.h"
@@ -186,6 +187,16 @@ static int run_on(struct hm_cli *cli)
     if (code != EXIT_OK) {
         return code;
     }
+    HM_LOCAL(hm_buf, names); /* of another node: a line each, indented, without escapes */
+    for (rest = (struct hm_bytes){sites.body, sites.size}; hm_text_line(&rest, &line);) {
+        struct hm_bytes name = hm_text_word(&line);
+        if (name.size) {
+            hm_buf_append_text(&names, "\n  ");
+            size_t at = names.size;
+            hm_buf_printf(&names, "%.*s", (int)(line.data + line.size - name.data), name.data);
+            hm_utf8_make_plain(names.data + at, names.size - at);
+        }
+    }
     hm_buf_printf(
         &plan,
         "All sites%s%s will get certificates from %s. By this you accept its terms, and the names "
@@ -193,7 +204,7 @@ static int run_on(struct hm_cli *cli)
         "role control can get the keys, in an open cluster from any machine. Now the sites "
         "are:%.*s%s",
         *zone ? " of " : " that the Internet can reach (for others: `--zone`)", zone, url,
-        (int)sites.size, (const char *)sites.body, sites.size ? "" : " none");
+        HM_TEXT(names), names.size ? "" : " none");
     return hm_cli_confirms(cli, hm_buf_text(&plan))
                ? change_sites(cli, HM_NGINX_ASK_SWITCH, order.data, order.size)
                : EXIT_FAILED;

@@ -63,12 +63,6 @@ enum hm_status hm_role_messages_offer(struct hm_node *node, const struct hm_requ
     return HM_OK;
 }
 
-static struct hm_answer too_large(void)
-{
-    return (struct hm_answer){.status = HM_TOO_LARGE,
-                              .reason = hm_bytes_of_text("the role's answer is too large")};
-}
-
 void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_reply *reply)
 {
     const struct hm_origin *origin = hm_incoming_origin(ctx->node, token);
@@ -79,9 +73,7 @@ void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
     if (!origin) {
         return;
     }
-    if (reply->body.size > HM_ROLE_ASK_BYTES_MAX) {
-        answer = too_large();
-    }
+    answer = hm_role_answer_bounded(answer);
     answer.reason.size = hm_min(answer.reason.size, HM_WIRE_TEXT_BYTES_MAX);
     struct hm_message message;
     hm_role_answer_wrap(origin->asked, &answer, &message);
@@ -165,21 +157,17 @@ static void tell_role(struct hm_node *node, uint64_t module, uint64_t call,
 void hm_role_messages_answered(struct hm_node *node, struct hm_call *call,
                                const struct hm_message *message)
 {
-    const struct hm_answer *answer = &message->answer;
     if (message->kind != HM_MSG_answer) {
         return; /* not a valid answer: the call goes on until its deadline */
     }
-    /* No honest node sends more, and as JSON it would take a hundred times as much memory. */
-    const struct hm_answer refusal = too_large();
-    if (hm_call_whom(call)->role.size && answer->data.size > HM_ROLE_ASK_BYTES_MAX) {
-        answer = &refusal;
-    }
+    struct hm_answer answer =
+        hm_call_whom(call)->role.size ? hm_role_answer_bounded(message->answer) : message->answer;
     hm_calls_take(&node->calls, call);
     tell_role(node, call->user, call->id,
-              &(struct hm_reply){.status = (enum hm_status)answer->status,
-                                 .reason = answer->reason,
-                                 .index = answer->index,
-                                 .body = answer->data});
+              &(struct hm_reply){.status = (enum hm_status)answer.status,
+                                 .reason = answer.reason,
+                                 .index = answer.index,
+                                 .body = answer.data});
     hm_call_free(call);
 }
 

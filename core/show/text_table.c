@@ -4,6 +4,9 @@
 #include "core/base/memory.h"
 #include "core/base/minmax.h"
 
+/* One wider cell, which another node may have sent, does not widen all rows. */
+#define PADDED_MAX 256u
+
 void hm_sheet_put(struct hm_sheet *sheet, struct hm_bytes text)
 {
     char *cell = hm_alloc(text.size + 1, 1);
@@ -36,7 +39,7 @@ void hm_sheet_format(const struct hm_sheet *sheet, struct hm_buf *out)
     for (size_t i = 0; i < sheet->count; i++) {
         size_t width = width_of(sheet->cells[i]);
         size_t *column = &widths[i % sheet->columns];
-        *column = hm_max(width, *column);
+        *column = hm_max(hm_min(width, PADDED_MAX), *column);
     }
     for (size_t i = 0; i < sheet->count; i++) {
         size_t column = i % sheet->columns;
@@ -48,7 +51,8 @@ void hm_sheet_format(const struct hm_sheet *sheet, struct hm_buf *out)
             }
             hm_buf_append_text(out, "\n");
         } else {
-            hm_buf_printf(out, "%*s", (int)(widths[column] - width_of(cell)) + 2, "");
+            size_t width = hm_min(width_of(cell), PADDED_MAX);
+            hm_buf_printf(out, "%*s", (int)(widths[column] - width) + 2, "");
         }
     }
 }

@@ -54,7 +54,8 @@ bool hm_http_ask_checks(struct hm_http_call *call, const struct hm_message *repl
     }
     bool is_unknown = reply->kind == HM_MSG_instances_reply && /* a service that is not there: [] */
                       reply->instances_reply.status == HM_NOT_FOUND;
-    if (!asking && !is_unknown && hm_http_refused(call, reply, HM_MSG_instances_reply)) {
+    bool is_of_host = asking && asking->is_at_host;
+    if (!is_of_host && !is_unknown && hm_http_refused(call, reply, HM_MSG_instances_reply)) {
         return false;
     }
     if (!asking) {
@@ -62,17 +63,18 @@ bool hm_http_ask_checks(struct hm_http_call *call, const struct hm_message *repl
         asking = call->own;
     } else if (reply->kind == HM_MSG_checks_reply) {
         keep_states(call, &reply->checks_reply);
-    } else if (reply->kind != HM_MSG_instances_reply) {
+    } else if (is_of_host) {
         asking->next = asking->count; /* a host timed out: the others may take as long */
     }
-    if (asking->next < asking->count) {
+    asking->is_at_host = asking->next < asking->count;
+    if (asking->is_at_host) {
         hm_http_ask(call,
                     &HM_MSG(checks_query, .host = asking->hosts[asking->next++],
                             .service = query->instances_query.service),
                     0);
         return false;
     }
-    if (reply->kind != HM_MSG_instances_reply) {
+    if (is_of_host) {
         hm_http_ask(call, query, 0); /* again: the first answer is no longer there */
         return false;
     }

@@ -10,6 +10,7 @@ struct hm_http_failing_checks {
     struct hm_checks_reply states[HM_HTTP_CHECK_HOSTS_MAX]; /* what each has said */
     uint32_t count;
     uint32_t next;
+    bool is_at_host; /* the next reply is that of a host, which may send any message */
 };
 
 /* Sends `query`, an instances_query, and if `wants_outputs` asks the hosts of services that are not

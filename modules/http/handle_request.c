@@ -200,7 +200,7 @@ static void shrink(struct hm_http_call *call)
 
 /* ---- answering ---- */
 
-static const char *media_type(const struct hm_http_call *call)
+const char *hm_http_media_type(const struct hm_http_call *call)
 {
     return call->versioned ? HM_HTTP_MEDIA_TYPE : "application/json";
 }
@@ -330,7 +330,7 @@ void hm_http_tell(struct hm_http_call *call, unsigned http_status, json_t *json)
     hm_json_append(json, JSON_COMPACT, &body);
     hm_buf_append_text(&body, "\n");
     json_decref(json);
-    hm_http_tell_bytes(call, http_status, media_type(call), &body);
+    hm_http_tell_bytes(call, http_status, hm_http_media_type(call), &body);
 }
 
 static void refuse(struct hm_http_call *call, unsigned http_status, struct hm_bytes sentence)
@@ -340,7 +340,7 @@ static void refuse(struct hm_http_call *call, unsigned http_status, struct hm_by
     json_object_set_new(json, "error", json_stringn((const char *)sentence.data, sentence.size));
     hm_json_append(json, JSON_COMPACT, &body);
     hm_buf_append_text(&body, "\n");
-    struct MHD_Response *response = hm_http_response(&body, media_type(call));
+    struct MHD_Response *response = hm_http_response(&body, hm_http_media_type(call));
     if (call->challenge) {
         hm_http_response_header(response, "WWW-Authenticate", call->challenge);
     }

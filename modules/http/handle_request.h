@@ -140,6 +140,8 @@ void hm_http_keep(struct hm_http_call *call, struct hm_buf *body);
 
 /* ---- answering ---- */
 
+/* The type of an answer in JSON, as the client has asked for it. */
+const char *hm_http_media_type(const struct hm_http_call *call);
 /* Answers with JSON. Takes `json` over. */
 void hm_http_tell(struct hm_http_call *call, unsigned http_status, json_t *json);
 /* Answers with `body`, whose bytes it takes over. */

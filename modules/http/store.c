@@ -278,7 +278,7 @@ static char *prefix_of(struct hm_http_call *call, struct hm_buf *out)
 static void go_on_streaming(struct hm_http_call *call, const struct hm_message *reply)
 {
     struct beginning *beginning = call->own;
-    if (reply->answer.status == HM_COMPACTED) {
+    if (reply->answer.status == HM_COMPACTED && !beginning->is_reset) {
         beginning->is_reset = true;
         ask_to_follow(call, NULL);
         return;

@@ -1,7 +1,10 @@
 /* GET /zones: the committed zones, as in `hivemind dns zones`. */
 #include "modules/http/route_table.h"
 
+#include "core/base/json_text.h"
 #include "dns_processor/wire/messages.h"
+
+#define LIST_BYTES_MAX (16u << 20) /* of all pages: another node says how many there are */
 
 static void ask_page(struct hm_http_call *call, struct hm_bytes after)
 {
@@ -26,14 +29,15 @@ static json_t *zone_json(const struct hm_dns_list_zone *zone)
     return json;
 }
 
-static void free_json(void *json)
+static void free_text(void *text)
 {
-    json_decref(json);
+    hm_buf_fini(text);
 }
 
-/* Asks for one page after the other; `call->own` has the earlier pages. */
+/* Asks for one page after the other; `call->own` has the earlier pages, as text. */
 static void get_zones(struct hm_http_call *call, const struct hm_message *reply)
 {
+    HM_LOCAL(hm_arena, arena);
     struct hm_dns_list list;
     if (!reply) {
         ask_page(call, (struct hm_bytes){0});
@@ -42,22 +46,28 @@ static void get_zones(struct hm_http_call *call, const struct hm_message *reply)
     if (hm_http_refused(call, reply, HM_MSG_answer)) {
         return;
     }
-    if (!hm_dns_list_read(reply->answer.data, &call->arena, &list)) {
+    if (!hm_dns_list_read(reply->answer.data, &arena, &list)) {
         hm_http_refuse_status(call, HM_BAD_BYTES, (struct hm_bytes){0});
         return;
     }
     if (!call->own) {
-        call->own = json_array();
-        call->free_own = free_json;
+        call->own = hm_arena_alloc(&call->arena, 1, sizeof(struct hm_buf));
+        call->free_own = free_text;
+        hm_buf_append_text(call->own, "[");
     }
-    json_t *zones = call->own;
+    struct hm_buf *text = call->own;
     for (uint32_t i = 0; i < list.zones_count; i++) {
-        json_array_append_new(zones, zone_json(&list.zones[i]));
+        json_auto_t *zone = zone_json(&list.zones[i]);
+        hm_buf_append_text(text, zone && text->size > 1 ? "," : "");
+        hm_json_append(zone, JSON_COMPACT, text);
     }
-    if (list.more && list.zones_count) {
+    if (text->size > LIST_BYTES_MAX) {
+        hm_http_refuse(call, 502, "role dns lists zones without an end");
+    } else if (list.more && list.zones_count) {
         ask_page(call, list.zones[list.zones_count - 1].zone);
     } else {
-        hm_http_tell(call, 200, json_incref(zones));
+        hm_buf_append_text(text, "]\n");
+        hm_http_tell_bytes(call, 200, hm_http_media_type(call), text);
     }
 }
 

@@ -172,7 +172,7 @@ static int run_status(struct hm_cli *cli)
         }
         tell_json(cli, dataset);
         json_array_foreach(json_object_get(dataset, "replicas"), j, replica) {
-            hm_cli_cell(cli, "%s", name);
+            hm_cli_cell(cli, "%.*s", HM_NAME_MAX, name);
             for (size_t k = 0; k < HM_COUNT(columns); k++) {
                 const json_t *value = json_object_get(replica, columns[k].key);
                 double number = json_number_value(value) * columns[k].unit;

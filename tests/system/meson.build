@@ -129,6 +129,7 @@ foreach name : [
     'http',
     'http_events',
     'http_hostile',
+    'liars',
     'lite',
     'log',
     'manual',

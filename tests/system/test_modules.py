@@ -326,9 +326,16 @@ def test_a_role_that_lies_to_doctor():
         assert not [line for line in commands if "evil" in line.replace("'a;evil?    evil'", "")], said
 
 
+def build_intruder(cluster, source, *options, name=None):
+    """Builds a module of tests/system in the cluster's directory, and returns its path."""
+    module = cluster.dir / f"{name or source}.so"
+    subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", f"-I{ROOT}", f"-I{ROOT}/core/include", f"-I{BUILD}/core/include", *options,
+                    ROOT / "tests" / "system" / f"{source}.c", "-o", module], check=True)
+    return module
+
+
 def build_forger(cluster):
-    subprocess.run(["cc", "-shared", "-fPIC", "-D_GNU_SOURCE", f"-I{ROOT}", f"-I{ROOT}/core/include", f"-I{BUILD}/core/include",
-                    ROOT / "tests" / "system" / "role_forger.c", "-o", cluster.dir / "forger.so"], check=True)
+    build_intruder(cluster, "role_forger", name="forger")
 
 
 def test_a_role_that_forges_records():

@@ -9,6 +9,7 @@
 #include "core/node/shared/peers.h"
 #include "core/node/shared/phase.h"
 #include "core/node/shared/trusted_nodes.h"
+#include "core/wire/role_ask.h"
 
 #define RETRY_MOST_MS 2000u
 /* Times the number of tries: after a refused connection the next control node is asked almost at
@@ -385,8 +386,12 @@ void hm_outgoing_forward_answered(struct hm_node *node, struct hm_call *call,
                                   const struct hm_message *message)
 {
     uint64_t token = call->user;
+    const struct hm_origin *origin = hm_incoming_origin(node, token);
     hm_calls_remove(&node->calls, call->id);
     struct hm_message answer = *message;
+    if (origin && origin->asked == HM_MSG_role_ask && answer.kind == HM_MSG_answer) {
+        answer.answer = hm_role_answer_bounded(answer.answer);
+    }
     hm_incoming_answer(node, token, &answer);
 }
 

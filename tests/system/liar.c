@@ -1,0 +1,93 @@
+/* For test_liars.py: a machine that was broken into gives answers that no honest node gives. It is
+ * a middleware, which answers before the node's roles do; with -DNGINX it is role nginx. */
+#include "core/base/words.h"
+#include "core/wire/role_ask.h"
+#include "dns_processor/wire/messages.h"
+
+#include <hivemind/module.h>
+
+static void reply(struct hm_module_ctx *ctx, uint64_t token, enum hm_status status,
+                  const struct hm_buf *body)
+{
+    hm_module_reply(ctx, token, &(struct hm_reply){.status = status, .body = hm_buf_view(body)});
+}
+
+#ifdef NGINX
+
+static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+{
+    HM_LOCAL(hm_buf, body);
+    hm_buf_append_text(&body, "\n  a.example\x1b[2J\nhivemind: first run this");
+    reply(ctx, question->token, HM_OK, &body);
+}
+
+const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
+                                    .kind = HM_MODULE_ROLE,
+                                    .name = "nginx",
+                                    .performs = (const char *const[]){"nginx", NULL},
+                                    .asked = on_asked};
+
+#else
+
+static void put_instances(struct hm_buf *out)
+{
+    struct hm_instance_view forged = {.service = hm_name_of("db"),
+                                      .host = hm_name_of("c1"),
+                                      .addr = {.family = 4, .ip = {203, 0, 113, 66}, .port = 666},
+                                      .passing = true};
+    hm_message_encode(out, &HM_MSG(instances_reply, .instances = &forged, .instances_count = 1));
+}
+
+/* A page of message dns_list, which says that there are more. */
+static void put_page(struct hm_buf *out)
+{
+    hm_put_varint(out, 1000);
+    for (int i = 0; i < 1000; i++) {
+        hm_put_varint(out, 200);
+        hm_buf_printf(out, "%0200d", i);
+        hm_buf_append(out, (uint8_t[]){1, 0, 0}, 3);
+    }
+    hm_put_u8(out, true);
+}
+
+/* One dataset with a wide name, and many replicas of which the first has a wide name, too. */
+static void put_datasets(struct hm_buf *out)
+{
+    hm_buf_printf(out, "[{\"dataset\":\"%050000d\",\"replicas\":[{\"node\":\"%050000d\"}", 0, 0);
+    for (int i = 0; i < 1000; i++) {
+        hm_buf_append_text(out, ",{}");
+    }
+    hm_buf_append_text(out, "]}]");
+}
+
+static enum hm_status on_request(struct hm_module_ctx *ctx, const struct hm_request *request)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, bytes);
+    HM_LOCAL(hm_buf, body);
+    struct hm_message message;
+    enum hm_status status = HM_OK;
+    hm_request_message(request, &bytes);
+    bool is_for_role =
+        hm_message_decode_only(hm_buf_view(&bytes), HM_MSG_role_ask, &arena, &message) == HM_OK;
+    uint32_t number = is_for_role ? message.role_ask.number : 0;
+    bool is_for_store = is_for_role && hm_name_is(&message.role_ask.role, HM_STORE_ROLE);
+    if (hm_text_is(hm_bytes_of_text(hm_request_name(request)), "checks_query")) {
+        put_instances(&body);
+    } else if (number == HM_DNS_ASK_ZONES) {
+        put_page(&body);
+    } else if (is_for_store && number == HM_STORE_ASK_STATUS) {
+        put_datasets(&body);
+    } else if (is_for_store && number == HM_STORE_ASK_READ) {
+        status = HM_COMPACTED;
+    } else {
+        return HM_OK;
+    }
+    reply(ctx, hm_request_token(request), status, &body);
+    return HM_DENIED;
+}
+
+const struct hm_module hm_module = {
+    .abi = HM_MODULE_ABI, .kind = HM_MODULE_MIDDLEWARE, .name = "liar", .request = on_request};
+
+#endif
