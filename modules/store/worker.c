@@ -1,9 +1,11 @@
 #include "core/base/hold.h"
+#include "core/base/minmax.h"
 #include "core/io/clock.h"
 #include "core/io/thread.h"
 #include "modules/store/store.h"
 
-#define HOSTS_TURN_MS 20u /* after that no further job of plain hosts begins in a turn */
+/* Jobs of plain hosts begin for as long as the round before has taken, and at least so long. */
+#define HOSTS_TURN_MS 20u
 
 static void end_job(struct hm_module_ctx *ctx, void *argument)
 {
@@ -58,8 +60,10 @@ static void *run_worker(void *argument)
             worker->jobs.first = NULL;
         }
         pthread_mutex_unlock(&worker->lock);
+        hm_ms began = hm_now_ms();
         run_round(worker, jobs);
-        turn_ends = is_hosts_turn ? turn_ends : hm_now_ms() + HOSTS_TURN_MS;
+        hm_ms now = hm_now_ms();
+        turn_ends = is_hosts_turn ? turn_ends : now + hm_max(now - began, HOSTS_TURN_MS);
         pthread_mutex_lock(&worker->lock);
     }
     pthread_mutex_unlock(&worker->lock);

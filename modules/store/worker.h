@@ -1,6 +1,6 @@
 /* A thread that does jobs for the node's thread, in their order. Several jobs that wait are one
  * round, so that they can share a commit. Where jobs share nothing, those of plain hosts have a
- * queue of their own and get a short turn after each round: others wait for one of them at most. */
+ * queue of their own and get a turn after each round, which is as long as that round was. */
 #pragma once
 
 #include <hivemind/module.h>

@@ -4,7 +4,7 @@ core/wire/messages.def."""
 import socket
 import struct
 
-ANSWER, ANNOUNCE, WITHDRAW, CHANGE_REPORT = 80, 90, 91, 93
+ANSWER, ANNOUNCE, WITHDRAW, CHANGE_REPORT, ROLE_ASK = 80, 90, 91, 93, 219
 
 
 class Refused(Exception):
@@ -22,6 +22,10 @@ def varint(value):
 
 def name(text):
     return bytes([len(text)]) + text.encode()
+
+
+def sized(data):
+    return varint(len(data)) + data
 
 
 class Reader:
@@ -68,6 +72,10 @@ class Control:
 
     def withdraw(self, service, timeout_ms=10000):
         self.send(WITHDRAW, name(service) + varint(0) + varint(timeout_ms))
+
+    def ask_role(self, role, node_id, number, body, timeout_ms=9000):
+        """`node_id`: in hexadecimal digits."""
+        self.send(ROLE_ASK, name(role) + bytes.fromhex(node_id) + varint(timeout_ms) + varint(number) + sized(body))
 
     def exactly(self, size):
         data = b""

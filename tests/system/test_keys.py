@@ -630,15 +630,14 @@ def test_letters():
 
 def test_a_host_leaves_room_for_commands_at_a_dns_server():
     """It asks whether an index of the future is served. Each such question waits for a second, in one of 128 places."""
-    role_ask, served = 219, 36
+    served = 36
     with Secure() as cluster:
         cluster.found()
         server, host = cluster.admit("ns", "dns"), cluster.admit("h1", "host")
         with contextlib.closing(commands.Control(host.socket)) as asker:
-            question = (commands.name("dns") + bytes.fromhex(server.facts()["id"]) +
-                        b"".join(map(commands.varint, (5000, served, 15))) + b"9" * 15)
+            server_id = server.facts()["id"]
             for _ in range(60):
-                asker.send(role_ask, question)
+                asker.ask_role("dns", server_id, served, b"9" * 15, 5000)
             assert b"other commands wait for this node" in asker.exactly(int.from_bytes(asker.exactly(4), "little"))
 
 

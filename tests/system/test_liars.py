@@ -1,6 +1,7 @@
 #!/usr/bin/env python3
 """Answers of a machine that was broken into (liar.c), and its floods of questions: role http and root's commands stay right and small."""
 
+import concurrent.futures
 import contextlib
 import pathlib
 import sys
@@ -73,16 +74,14 @@ def test_sites_of_an_nginx_are_shown_as_a_list():
 @contextlib.contextmanager
 def slow_selects(host, store):
     """The host asks that store 20 SELECTs a second, of which each takes a second."""
-    role_ask, store_read, read = 219, 267, 2
+    store_read, read, store_id = 267, 2, store.facts()["id"]
     sql = b"WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c) SELECT count(*) FROM c"
-    fields = commands.name("news") + bytes(10) + commands.varint(len(sql)) + sql
-    body = commands.varint(store_read) + commands.varint(len(fields)) + fields
-    question = commands.name("store") + bytes.fromhex(store.facts()["id"]) + b"".join(map(commands.varint, (9000, read, len(body)))) + body
+    body = commands.varint(store_read) + commands.sized(commands.name("news") + bytes(10) + commands.sized(sql))
     ends = threading.Event()
     with contextlib.closing(commands.Control(host.socket)) as asker:
         def flood():
             while not ends.wait(0.05):
-                asker.send(role_ask, question)
+                asker.ask_role("store", store_id, read, body)
         thread = threading.Thread(target=flood)
         thread.start()
         try:
@@ -106,6 +105,23 @@ def test_a_host_leaves_a_store_time_for_the_selects_of_others():
                 for _ in range(3):
                     done(replica, "store query", "news", "SELECT 1")
                 assert time.monotonic() - began < 8, "each has waited for one of the host's at most"
+
+
+def test_hosts_get_as_much_time_at_a_store_as_others():
+    """Six clients on each side repeat a SELECT that takes longer than the shortest turn."""
+    sql = "WITH RECURSIVE c(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM c WHERE n < 300000) SELECT count(*) FROM c"
+    with Secure() as cluster:
+        store, host = cluster.found("control, store"), cluster.admit("h1", "host")
+        done(store, "store create", "news")
+        answered = []
+
+        def repeat(node):
+            while len(answered) < 48:
+                node.ask("store query", "news", sql)
+                answered.append(node)
+        with concurrent.futures.ThreadPoolExecutor(12) as pool:
+            list(pool.map(repeat, [store, host] * 6))
+        assert answered[:48].count(host) >= 15, answered[:48].count(host)
 
 
 main()
