@@ -485,7 +485,8 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
     if (machine.count == 0) {
         hm_state_refuse(out, HM_NOT_FOUND,
                         request->undo
-                            ? "no node %s is revoked"
+                            ? "no node %s is revoked under this name; if its machine is out, "
+                              "`hivemind status` there has the command"
                             : "no node %s is known, or it is revoked already: `hivemind "
                               "members --all` and `hivemind events` have the names. For one that a "
                               "restored backup lacks: `hivemind revoke --secrets`",
