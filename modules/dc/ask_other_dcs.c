@@ -53,7 +53,9 @@ void hm_dc_send_question(struct hm_module_ctx *ctx, struct hm_dc_job *job)
                                        : ASK_MS};
     job->sent = hm_module_now(ctx);
     job->at = hm_dc_find_seen(hm_module_state(ctx), &job->to)->at % hm_max(job->addrs_count, 1u);
-    job->is_used = hm_module_ask_cluster(ctx, &job->addrs[job->at], &ask, &job->number) == HM_OK;
+    /* Without an address the question would come to this node, as a command of its own. */
+    job->is_used = !hm_addr_is_none(&job->addrs[job->at]) &&
+                   hm_module_ask_cluster(ctx, &job->addrs[job->at], &ask, &job->number) == HM_OK;
 }
 
 void hm_dc_ask_site(struct hm_module_ctx *ctx, struct hm_dc_job *job,

@@ -81,7 +81,7 @@ static uint64_t answer_with(struct hm_module_ctx *ctx, const char *gip, const ch
 /* Writes what each other DC offers for a GIP, for the DNS filter `near`: for shop.example and DC
  * sto as _sto.shop.example. Nothing is left of DCs that are not in `sites`, or silent. False: all
  * of that is so already. */
-static bool answer_nearer(struct hm_module_ctx *ctx, const char *name,
+static bool answer_nearer(struct hm_module_ctx *ctx, const struct hm_gips *gips, const char *name,
                           const struct hm_gip_site *sites, size_t count)
 {
     char key[HM_GIP_NAME_MAX + 1];
@@ -97,7 +97,7 @@ static bool answer_nearer(struct hm_module_ctx *ctx, const char *name,
         }
         for (size_t i = 0; i < count; i++) {
             if (hm_name_is(sites[i].name, site) && !sites[i].is_silent) {
-                offered = hm_gip_offered_addrs(ctx, sites[i].name, "=", name);
+                offered = hm_gip_offered_addrs(ctx, gips, &sites[i], "=", name);
             }
         }
         snprintf(near, sizeof near, "_%.63s.%s", site, name);
@@ -204,7 +204,7 @@ static bool choose_sites(struct hm_module_ctx *ctx, struct hm_gips *gips,
         size_t all = is_answered ? count : 0;
         for (size_t i = 0; i < 2 * all && !is_own && other.count == 0; i++) { /* silent: last */
             if (sites[i % all].is_silent == (i >= all)) {
-                other = hm_gip_offered_addrs(ctx, sites[i % all].name, "=", name);
+                other = hm_gip_offered_addrs(ctx, gips, &sites[i % all], "=", name);
             }
         }
         bool keeps = !own.is_healthy && other.count == 0 && keeps_unhealthy(ctx, name);
@@ -212,7 +212,7 @@ static bool choose_sites(struct hm_module_ctx *ctx, struct hm_gips *gips,
             own = hm_gip_own_addrs(ctx, name, &gip, true);
         }
         for (size_t i = 0; i < all && keeps && own.count + other.count == 0; i++) {
-            other = hm_gip_offered_addrs(ctx, sites[i].name, HM_GIP_UNHEALTHY, name);
+            other = hm_gip_offered_addrs(ctx, gips, &sites[i], HM_GIP_UNHEALTHY, name);
         }
         /* A service that has just returned is offered when no other DC has it, and then stays. */
         *since = own.is_healthy && other.count == 0 ? 0 : *since;
@@ -223,12 +223,12 @@ static bool choose_sites(struct hm_module_ctx *ctx, struct hm_gips *gips,
         }
         gips->is_full |= own.is_healthy && !has_room;
         if (has_room) {
-            hm_gip_offer_servers(ctx, name, &offers);
+            hm_gip_offer_servers(ctx, gips, name, &offers);
         }
         if (!is_answered || (!own.is_given && has_answer(ctx, name, &gip.service))) {
             own.count = 0;
         }
-        bool differs = acts && answer_nearer(ctx, name, sites, all);
+        bool differs = acts && answer_nearer(ctx, gips, name, sites, all);
         differs |= acts && answer_with(ctx, name, name, other.count ? &other : &own);
         is_written &= !differs;
         if (acts && is_ended && !differs) {
@@ -250,6 +250,7 @@ void hm_dc_choose_answers(struct hm_module_ctx *ctx, const struct hm_dc_record *
     hm_ms now = hm_module_now(ctx);
     struct hm_gip_site sites[HM_DC_SITES_MAX];
     size_t count = 0;
+    HM_LOCAL(hm_arena, arena);
     for (size_t i = 0; i < dc->near_count + own->list.sites_count; i++) {
         const struct hm_name *name =
             i < dc->near_count ? &dc->near[i] : &own->list.sites[i - dc->near_count].name;
@@ -258,7 +259,8 @@ void hm_dc_choose_answers(struct hm_module_ctx *ctx, const struct hm_dc_record *
             hm_dc_place(&own->list, name) < own->list.sites_count) {
             const struct hm_dc_seen *site = hm_dc_find_seen(dc, name);
             bool is_back = !site->back || now >= site->back + DC_BACK_MS;
-            sites[count++] = (struct hm_gip_site){name, !is_back || hm_dc_silent_ms(ctx, site)};
+            sites[count] = (struct hm_gip_site){name, !is_back || hm_dc_silent_ms(ctx, site)};
+            hm_gip_read_offers(ctx, &arena, &sites[count++]);
         }
     }
     bool acts = decides_here(ctx);

@@ -34,17 +34,23 @@ struct hm_gips {
         uint64_t name; /* a hash */
         hm_ms since;   /* when it became healthy; HM_NEVER: it is not */
     } health[HM_DC_GIPS_MAX];
+    struct hm_addr *members; /* their addresses, sorted */
+    size_t members_count;
 };
 
 struct hm_gip_site {
     const struct hm_name *name;
     bool is_silent;
+    struct hm_bytes *offers; /* each as "=GIP ADDRESS ..", sorted */
+    size_t offers_count;
 };
 
 /* Names of DCs, and GIPs, are in lower case, as DNS knows no other. Returns `text`. */
 char *hm_dc_lower(char *text);
 /* Do other DCs answer for this one, by `hivemind dc drain`? */
 bool hm_gips_are_drained(const struct hm_module_ctx *ctx);
+/* Sets `members`. Offers of these addresses are not used: they do not lead to another DC. */
+void hm_gips_note_members(const struct hm_module_ctx *ctx, struct hm_gips *gips);
 /* Takes the offers of a DC in the list. */
 void hm_gips_take(struct hm_module_ctx *ctx, const struct hm_dc_list *list, struct hm_bytes text);
 /* How many GIPs are healthy in a DC; NULL: in this one. */

@@ -71,11 +71,13 @@ void hm_dc_go_on(struct hm_module_ctx *ctx)
     dc->plan.is_written |= is_ours;
     if (dc->plan.token && now >= dc->plan.until && !*dc->plan.refusal) {
         uint64_t missing = is_ours ? dc->plan.votes.missing : 0; /* 0: nothing can be committed */
-        if (missing) {
-            dc->plan.silent = hm_dc_asked(own, (uint32_t)__builtin_ctzll(missing))->name;
+        const struct hm_dc_site *silent = /* a forged record may not have it any more */
+            missing ? hm_dc_asked(own, (uint32_t)__builtin_ctzll(missing)) : NULL;
+        if (silent) {
+            dc->plan.silent = silent->name;
         }
         snprintf(dc->plan.refusal, sizeof dc->plan.refusal, "%s does not answer",
-                 missing ? dc->plan.silent.text : "the control plane of this cluster");
+                 silent ? dc->plan.silent.text : "the control plane of this cluster");
     }
     if (is_ours && *dc->plan.refusal) {
         end_plan(ctx, &draft);
@@ -186,7 +188,11 @@ static uint64_t remove_sites(struct hm_module_ctx *ctx, uint64_t token, const ch
     for (text += *text != '\0';
          change.gone_count < HM_DC_SITES_MAX && sscanf(text, " %63s%n", word, &size) == 1;
          text += size) {
-        gone[change.gone_count] = hm_name_of(word);
+        struct hm_name name = hm_name_of(word); /* a forged list may have capitals */
+        const struct hm_dc_site *site = HM_FIND(own->list.sites, own->list.sites_count, one,
+                                                hm_name_equal_nocase(&one->name, &name));
+        bool is_exact = hm_dc_place(&own->list, &name) < own->list.sites_count;
+        gone[change.gone_count] = site && !is_exact ? site->name : name;
         change.elsewhere +=
             hm_dc_find_seen(hm_module_state(ctx), &gone[change.gone_count++])->elsewhere;
     }

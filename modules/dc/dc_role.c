@@ -69,6 +69,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
     const struct hm_dc_record *own = hm_dc_load(ctx, &draft);
     if (now >= dc->compare_at) {
         dc->compare_at = now + HM_DC_LOOK_MS;
+        hm_gips_note_members(ctx, &dc->gips);
         hm_dc_ask_all(ctx, own, HM_DC_COMPARE);
     }
     dc->settled_at = dc->settled_at ? dc->settled_at : now + SETTLE_MS;
@@ -172,6 +173,7 @@ static void on_fini(struct hm_module_ctx *ctx)
         hm_dc_job_fini(&dc->jobs[i]);
     }
     hm_buf_fini(&dc->gips.offers);
+    hm_free(dc->gips.members);
 }
 
 static const char *const performs[] = {"dc", NULL};

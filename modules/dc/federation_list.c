@@ -291,6 +291,9 @@ const struct hm_dc_site *hm_dc_asked(const struct hm_dc_record *own, uint32_t pl
             plan->sites_count ? &plan->sites[plan->sites_count - 1] : NULL;
         return last && !has(list, &last->name) ? last : NULL;
     }
+    if (place > list->sites_count) {
+        return NULL;
+    }
     const struct hm_dc_site *site = &list->sites[place];
     bool is_asked = !hm_name_equal(&site->name, &own->name) && (!is_lost || has(plan, &site->name));
     return is_asked ? site : NULL;

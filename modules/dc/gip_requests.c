@@ -40,7 +40,7 @@ void hm_gips_tell(const struct hm_module_ctx *ctx, struct hm_buf *out)
         hm_buf_append_text(out, ",\"service\":");
         hm_utf8_put_json(out, service.data, service.size);
         hm_buf_append_text(out, ",\"addresses\":");
-        hm_utf8_put_json(out, addrs.data + gap, addrs.size - gap);
+        hm_utf8_put_json(out, addrs.data + gap, hm_min(addrs.size - gap, HM_GIP_OFFER_MAX));
         hm_buf_append_text(out, "}");
     }
     hm_buf_append_text(out, "]");

@@ -44,17 +44,22 @@ void hm_gip_offer_addrs(const char *mark, const char *name, const struct hm_gip_
                         struct hm_buf *offers);
 /* Adds what authorities are to see of the certificates that this DC orders. */
 void hm_gip_offer_proofs(const struct hm_module_ctx *ctx, struct hm_buf *offers);
+/* Sets the offers of `site`, which are valid during the hook. They are read once for all GIPs: a
+ * search of each text for each GIP would keep the node busy for seconds. */
+void hm_gip_read_offers(const struct hm_module_ctx *ctx, struct hm_arena *arena,
+                        struct hm_gip_site *site);
 /* What another DC offers for a GIP, behind this mark. */
 struct hm_gip_addrs hm_gip_offered_addrs(const struct hm_module_ctx *ctx,
-                                         const struct hm_name *site, const char *mark,
-                                         const char *name);
+                                         const struct hm_gips *gips, const struct hm_gip_site *site,
+                                         const char *mark, const char *name);
 /* Finds the zone of a name, and its name there. */
 const char *hm_gip_zone(const struct hm_module_ctx *ctx, const char *name, char *within);
 /* Can DNS answer for a GIP of this name? Otherwise `why` gets the reason. */
 bool hm_gip_check_zone(const struct hm_module_ctx *ctx, const char *name, struct hm_buf *why);
 /* Adds the name servers of a GIP's zone to the offers, which other DCs compare: none if all of them
  * are nodes of this one. */
-void hm_gip_offer_servers(const struct hm_module_ctx *ctx, const char *name, struct hm_buf *offers);
+void hm_gip_offer_servers(const struct hm_module_ctx *ctx, const struct hm_gips *gips,
+                          const char *name, struct hm_buf *offers);
 /* Has the text only what names and addresses consist of, and these marks? `hivemind doctor` prints
  * commands with what other DCs offer, and with records, which any node with this role writes. */
 bool hm_gip_is_plain(struct hm_bytes text, const char *marks);

@@ -1,5 +1,6 @@
 /* Where a GIP's service is healthy: the addresses that this DC offers, and those that the others
  * do. */
+#include "core/base/search.h"
 #include "core/base/words.h"
 #include "core/roles/records.h"
 #include "core/wire/role_ask.h"
@@ -98,7 +99,8 @@ static void add_vips(const struct hm_module_ctx *ctx, const struct hm_name *serv
         if (hm_vip_record_read(record->value, &vip) && hm_name_equal(&vip.service, service) &&
             hm_role_has_member(ctx, "vip", &vip.holder) &&
             hm_text_copy(record->key, key + 1, sizeof key - 1) &&
-            hm_addr_parse(key + 1, 0, &addr)) {
+            hm_addr_parse(key + 1, 0, &addr) && hm_addr_reach(&addr) == HM_REACH_ROUTED &&
+            hm_text_is(record->key, HM_IP_TEXT(&addr))) { /* as role vip reads them */
             const struct hm_module_record *zone =
                 hm_role_record(ctx, HM_SITE_VIP_SCOPE, hm_bytes_of_text(key));
             if (!site || (zone && (!zone->value.size ||
@@ -172,18 +174,27 @@ struct hm_gip_addrs hm_gip_own_addrs(const struct hm_module_ctx *ctx, const char
     return addrs;
 }
 
+void hm_gips_note_members(const struct hm_module_ctx *ctx, struct hm_gips *gips)
+{
+    const struct hm_module_member *member;
+    gips->members_count = 0;
+    for (size_t cursor = 0; (member = hm_module_next_member(ctx, &cursor));) {
+        HM_APPEND(gips->members, gips->members_count) = member->addr;
+    }
+    HM_SORT(gips->members, gips->members_count, hm_addr_compare_ip);
+}
+
 /* Does the address lead to another DC from here? Two of them may have the same private network. */
-static bool is_elsewhere(const struct hm_module_ctx *ctx, const struct hm_addr *addr)
+static bool is_elsewhere(const struct hm_module_ctx *ctx, const struct hm_gips *gips,
+                         const struct hm_addr *addr)
 {
     const uint8_t *ip = addr->ip;
-    const struct hm_module_member *member;
+    size_t place =
+        HM_SEARCH(gips->members_count, at, hm_addr_compare_ip(&gips->members[at], addr) < 0);
     bool is_local = addr->family == 4 ? ip[0] == 127 || (ip[0] == 169 && ip[1] == 254)
                                       : ip[0] == 0 || (ip[0] == 0xfe && (ip[1] & 0xc0) == 0x80);
-    is_local = is_local || hm_gip_record(ctx, HM_VIP_SCOPE, HM_IP_TEXT(addr)).size;
-    for (size_t cursor = 0; !is_local && (member = hm_module_next_member(ctx, &cursor));) {
-        is_local = memcmp(addr, &member->addr, offsetof(struct hm_addr, port)) == 0;
-    }
-    return !is_local;
+    return !is_local && !hm_gip_record(ctx, HM_VIP_SCOPE, HM_IP_TEXT(addr)).size &&
+           !(place < gips->members_count && hm_addr_same_ip(&gips->members[place], addr));
 }
 
 /* ---- offers: "NAME =GIP ADDRESS .. @ZONE SERVER .." ----
@@ -207,7 +218,7 @@ static struct hm_bytes offers_of(const struct hm_module_ctx *ctx, const struct h
     return hm_gip_is_plain(offers, OFFER_MARKS) ? offers : (struct hm_bytes){0};
 }
 
-/* Finds what follows "=GIP" or "@ZONE" in the offers. False: they do not have it. */
+/* Finds what follows "@ZONE" in the offers. False: they do not have it. */
 static bool find_offer(struct hm_bytes offers, const char *what, struct hm_bytes *out)
 {
     char word[HM_GIP_NAME_MAX + 8];
@@ -221,20 +232,46 @@ static bool find_offer(struct hm_bytes offers, const char *what, struct hm_bytes
     return found != NULL;
 }
 
-struct hm_gip_addrs hm_gip_offered_addrs(const struct hm_module_ctx *ctx,
-                                         const struct hm_name *site, const char *mark,
-                                         const char *name)
+void hm_gip_read_offers(const struct hm_module_ctx *ctx, struct hm_arena *arena,
+                        struct hm_gip_site *site)
 {
-    char gip[HM_GIP_NAME_MAX + sizeof HM_GIP_UNHEALTHY];
+    const size_t most = 2 * HM_DC_GIPS_MAX; /* one for each GIP, and one for its zone */
+    struct hm_bytes rest = offers_of(ctx, site->name), word;
+    site->offers = hm_arena_alloc(arena, most, sizeof *site->offers);
+    site->offers_count = 0;
+    while ((word = hm_text_word(&rest)).size) {
+        if (strchr("=*@", word.data[0])) {
+            if (site->offers_count == most) {
+                break;
+            }
+            site->offers[site->offers_count++] = word;
+        } else if (site->offers_count) {
+            struct hm_bytes *last = &site->offers[site->offers_count - 1];
+            last->size = (size_t)(word.data + word.size - last->data);
+        }
+    }
+    hm_bytes_sort(site->offers, site->offers_count);
+}
+
+struct hm_gip_addrs hm_gip_offered_addrs(const struct hm_module_ctx *ctx,
+                                         const struct hm_gips *gips, const struct hm_gip_site *site,
+                                         const char *mark, const char *name)
+{
+    char gip[HM_GIP_NAME_MAX + sizeof HM_GIP_UNHEALTHY + 1];
     char word[HM_ADDR_TEXT_BYTES];
-    struct hm_bytes text;
     struct hm_gip_addrs addrs = {.count = 0};
     struct hm_addr addr;
-    snprintf(gip, sizeof gip, "%s%s", mark, name);
-    (void)find_offer(offers_of(ctx, site), gip, &text);
+    snprintf(gip, sizeof gip, "%s%s ", mark, name);
+    struct hm_bytes head = hm_bytes_of_text(gip);
+    size_t place = HM_SEARCH(site->offers_count, at, hm_bytes_compare(site->offers[at], head) < 0);
+    if (place == site->offers_count || !hm_bytes_begin(site->offers[place], head)) {
+        return addrs;
+    }
+    struct hm_bytes text = site->offers[place];
+    (void)hm_text_word(&text);
     for (size_t i = 0; i < HM_GIP_ADDRS_MAX && text.size; i++) {
         if (hm_text_copy(hm_text_word(&text), word, sizeof word) && hm_addr_parse(word, 0, &addr) &&
-            is_elsewhere(ctx, &addr)) {
+            is_elsewhere(ctx, gips, &addr)) {
             add_addr(&addrs, addr);
         }
     }
@@ -271,7 +308,8 @@ bool hm_gip_check_zone(const struct hm_module_ctx *ctx, const char *name, struct
     return why->size == 0;
 }
 
-void hm_gip_offer_servers(const struct hm_module_ctx *ctx, const char *name, struct hm_buf *offers)
+void hm_gip_offer_servers(const struct hm_module_ctx *ctx, const struct hm_gips *gips,
+                          const char *name, struct hm_buf *offers)
 {
     char word[HM_GIP_NAME_MAX + 4];
     char within[HM_GIP_NAME_MAX + 1];
@@ -286,7 +324,7 @@ void hm_gip_offer_servers(const struct hm_module_ctx *ctx, const char *name, str
         HM_EACH(settings.nameservers, settings.nameservers_count, server) {
             hm_buf_printf(&servers, "%.*s ", HM_TEXT(server->name));
             for (uint32_t k = 0; k < server->addresses_count; k++) {
-                is_elsewhere_too |= is_elsewhere(ctx, &server->addresses[k]);
+                is_elsewhere_too |= is_elsewhere(ctx, gips, &server->addresses[k]);
             }
         }
         hm_buf_append_text(offers, word + 1);
@@ -324,7 +362,7 @@ static void prove(struct hm_module_ctx *ctx, const char *what, struct hm_bytes o
         bool is_news = *end && !strchr(end, '.') &&
                        !(others.size && memmem(others.data, others.size, word.data, word.size));
         *end = 0;
-        const char *found = hm_gip_zone(ctx, name, within);
+        const char *found = hm_gip_zone(ctx, hm_dc_lower(name), within); /* as DNS finds it */
         snprintf(zone, sizeof zone, "@%s", found ? found : "");
         *end = ' ';
         if (is_news && find_offer(hm_buf_view(&dc->gips.offers), zone, &unused)) {
@@ -371,21 +409,24 @@ void hm_gips_status(struct hm_module_ctx *ctx, const struct hm_gips *gips,
     struct hm_addr addr;
     struct hm_bytes offers = offers_of(ctx, site);
     struct hm_bytes own, theirs;
-    size_t reported = 0; /* addresses */
+    size_t reported = 0; /* addresses and zones */
+    size_t zones = 0;
     for (struct hm_bytes rest = offers; rest.size && reported < HM_GIP_ADDRS_MAX;) {
         (void)!hm_text_copy(hm_text_word(&rest), word, sizeof word);
         const char *gip = strchr(word, '=');
         if (gip) {
             snprintf(what, sizeof what, "%s", gip + 1);
-        } else if (word[0] == '@' && find_offer(hm_buf_view(&gips->offers), word, &own) &&
+        } else if (word[0] == '@' && zones++ < HM_DC_GIPS_MAX && /* no honest DC has more */
+                   find_offer(hm_buf_view(&gips->offers), word, &own) &&
                    find_offer(offers, word, &theirs) &&
                    (!own.size || !hm_bytes_equal(own, theirs))) {
+            reported++;
             snprintf(key, sizeof key, "failing zone %s", word + 1);
             hm_module_fact(ctx, key,
                            "its name servers are not the same here and in %s, or all in one DC; # "
                            "write `nameservers` of several DCs, the same in all",
                            site->text);
-        } else if (hm_addr_parse(word, 0, &addr) && !is_elsewhere(ctx, &addr)) {
+        } else if (hm_addr_parse(word, 0, &addr) && !is_elsewhere(ctx, gips, &addr)) {
             reported++;
             snprintf(key, sizeof key, "failing gip %s", what);
             hm_module_fact(ctx, key,

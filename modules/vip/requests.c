@@ -159,6 +159,11 @@ static void tell_list(struct hm_module_ctx *ctx, uint64_t token)
 static bool may_ask(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
     const struct hm_module_member *from = hm_module_find_member(ctx, &question->from);
+    if (question->number == HM_VIP_LEAD) { /* this node would write it with its role dns */
+        struct hm_question of_dns = *question;
+        of_dns.role = "dns";
+        return hm_module_may_command(ctx, &of_dns);
+    }
     if (question->number != HM_VIP_TAKE) {
         return question->number == HM_VIP_LIST || hm_module_may_command(ctx, question);
     }

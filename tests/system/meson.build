@@ -136,6 +136,7 @@ foreach name : [
     'metrics',
     'names',
     'partition',
+    'puppets',
     'recovery',
     'secondary',
     'store',

@@ -19,8 +19,8 @@ class Secure(Cluster):
         node.dns_port = dns_port
         return node
 
-    def found(self, roles="control", name="c1"):
-        node = self.node(name, roles, join=None)
+    def found(self, roles="control", name="c1", text=""):
+        node = self.node(name, roles, text, join=None)
         node.data.mkdir(mode=0o700)
         (node.data / "founder").touch()
         until("it is founded", node.start().is_healthy)

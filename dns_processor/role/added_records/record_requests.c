@@ -162,6 +162,21 @@ static void tell_zone_names(struct hm_dns *dns, const struct hm_question *questi
 
 /* ---- proofs for certificates ---- */
 
+/* So many names with proofs a zone may have before role dc adds no more: whoever has the
+ * federation key could fill the zone with them. */
+#define PROVED_NAMES_MAX 1000u
+
+static size_t count_proved_names(struct hm_dns *dns, const char *zone)
+{
+    const struct hm_records *records = hm_module_records(dns->ctx);
+    const struct hm_name scope = hm_name_of(HM_DNS_SCOPE_RECORDS);
+    HM_LOCAL(hm_arena, arena);
+    struct hm_bytes first = hm_dns_zone_key(&arena, zone, hm_bytes_of_text("_acme-challenge."));
+    struct hm_bytes behind = hm_dns_zone_key(&arena, zone, hm_bytes_of_text("_acme-challenge/"));
+    return hm_module_records_after(records, &scope, behind) -
+           hm_module_records_after(records, &scope, first);
+}
+
 /* Changes the records by which an authority sees who has a name (RFC 8555, section 8.4). Nodes of
  * role nginx may change these, and no others. */
 static void take_proof(struct hm_dns *dns, const struct hm_question *question)
@@ -188,6 +203,11 @@ static void take_proof(struct hm_dns *dns, const struct hm_question *question)
     if (!zone || (adds && !proof.size) || proof.size > UINT8_MAX) {
         hm_dns_reply(dns, question->token, HM_NOT_FOUND,
                      "%.255s is in no zone of the cluster's DNS servers", hm_buf_text(&text));
+        return;
+    }
+    if (adds && strcmp(edit.role, "dc") == 0 &&
+        count_proved_names(dns, HM_DNS_NAME_TEXT(zone)) >= PROVED_NAMES_MAX) {
+        hm_dns_reply(dns, question->token, HM_FULL, "the zone has too many names with proofs");
         return;
     }
     hm_put_u8(&rdata, (uint8_t)proof.size);

@@ -1,0 +1,50 @@
+/* For test_puppets.py: the node of a machine that was broken into reads, writes and asks what the
+ * test tells it by questions to role ROLE, which the compiler defines. The answer is that of the
+ * write, or of the other DC. */
+#include "core/base/words.h"
+#include "core/roles/records.h"
+
+enum { WRITE = 1, READ, ASK_DC };
+
+static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
+{
+    struct hm_bytes rest = question->body;
+    struct hm_bytes first = {0};
+    struct hm_bytes second = {0};
+    char text[64] = "";
+    if (!hm_id_is_none(&question->from) || question->federated) {
+        return;
+    }
+    *(uint64_t *)hm_module_state(ctx) = question->token;
+    (void)hm_text_line(&rest, &first);
+    (void)hm_text_line(&rest, &second);
+    (void)!hm_text_copy(first, text, sizeof text);
+    if (question->number == WRITE) { /* scope, key, value */
+        struct hm_module_change change = {hm_name_of(text), second, true, rest};
+        (void)!hm_module_write(ctx, &(struct hm_module_write){NULL, 0, &change, 1}, HM_NEVER);
+    } else if (question->number == READ) { /* scope, key */
+        const struct hm_module_record *record = hm_role_record(ctx, text, second);
+        hm_module_reply(ctx, question->token, &(struct hm_reply){.body = record->value});
+    } else { /* address, number in one byte, body */
+        struct hm_ask ask = {.role = "dc", .number = second.data[0], .body = rest};
+        struct hm_addr to;
+        (void)!hm_addr_parse(text, 0, &to);
+        (void)!hm_module_ask_cluster(ctx, &to, &ask, &(uint64_t){0});
+    }
+}
+
+static void on_done(struct hm_module_ctx *ctx, uint64_t number, const struct hm_reply *reply)
+{
+    (void)number;
+    hm_module_reply(ctx, *(uint64_t *)hm_module_state(ctx), reply);
+}
+
+const struct hm_module hm_module = {.abi = HM_MODULE_ABI,
+                                    .kind = HM_MODULE_ROLE,
+                                    .name = ROLE,
+                                    .performs = (const char *const[]){ROLE, NULL},
+                                    .feeds = HM_FEEDS_STATE,
+                                    .state_size = sizeof(uint64_t),
+                                    .asked = on_asked,
+                                    .answered = on_done,
+                                    .written = on_done};

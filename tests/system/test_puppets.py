@@ -1,0 +1,154 @@
+#!/usr/bin/env python3
+"""Intruders with role dc, with role vip, or with the federation key alone (puppet.c) can do no more than docs/INTRUDERS.md says."""
+
+import contextlib
+import os
+import pathlib
+import socket
+import sys
+
+from cluster import hivemind, main, until
+from secure import Secure, done
+from test_modules import build_intruder
+
+sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "bench"))
+from commands import ANSWER, Control, Reader, Refused, name, sized, varint
+
+WRITE, READ, ASK_DC = 1, 2, 3
+DC_QUESTION, DC_OFFERS = 1, 5
+MEMBER, REVIEW = 2, 3
+
+
+def ask_role(node, role, node_id, number, body):
+    with contextlib.closing(Control(node.socket)) as control:
+        control.ask_role(role, node_id, number, body)
+        reader = control.answered(ANSWER)
+        reader.varint()  # the index
+        return reader.take(reader.varint())
+
+
+class Puppet:
+    def __init__(self, node, role):
+        self.node, self.role, self.id = node, role, node.facts()["id"]
+
+    def do(self, what, *lines):
+        return ask_role(self.node, self.role, self.id, what, b"\n".join(line if isinstance(line, bytes) else line.encode() for line in lines))
+
+
+def modules(cluster, role):
+    module = build_intruder(cluster, "puppet", f'-DROLE="{role}"', name=role)
+    return f"modules: [{module}]\n"
+
+
+def found_dc(cluster):
+    """An honest DC of one node, whose service `web` is healthy."""
+    assert hivemind("keygen", "-o", cluster.dir / "federation.key").returncode == 0
+    node = cluster.found("control, host, dc, dns", text=f"dc: {{key: {cluster.dir}/federation.key}}\n")
+    done(node, "announce", "web", "80")
+    return node
+
+
+def admit_puppet(cluster, role):
+    return Puppet(cluster.admit(f"evil-{role}", role, modules(cluster, role)), role)
+
+
+def site(dc, *ports):
+    return name(dc) + varint(len(ports)) + b"".join(b"\4\x7f\0\0\1" + varint(port) for port in ports)
+
+
+def dc_list(number, *sites):
+    return varint(7) + varint(number) + name("x") + varint(len(sites)) + b"".join(sites)
+
+
+def dc_record(state, sites, asker="", change=0, plan=bytes(4)):
+    return varint(300) + sized(name("own") + bytes([state]) + sites + name(asker) + varint(change) + plan + varint(0))
+
+
+def cpu_seconds(node):
+    return sum(map(int, pathlib.Path(f"/proc/{node.process.pid}/stat").read_text().split()[13:15])) / os.sysconf("SC_CLK_TCK")
+
+
+def answer(node, domain):
+    return node.ask("dns query", domain, "A").stdout
+
+
+def test_many_gips_and_long_offers():
+    """A search of each offer for each GIP took seconds, again and again, and with it the quorum."""
+    with Secure() as cluster:
+        node, puppet, others = found_dc(cluster), admit_puppet(cluster, "dc"), [f"n{i}" for i in range(49)]
+        for i in range(255):
+            puppet.do(WRITE, "gips", f"g{i}.home.arpa", "gone")
+        for other in others:
+            puppet.do(WRITE, "dc", f"offers {other}", f"{other} =g9.home.arpa 203.0.113.9" + " =g1" * 15000 + " ")
+        before = cpu_seconds(node)
+        puppet.do(WRITE, "dc", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), *[site(other, 9) for other in others])))
+        done(node, "revoke", "evil-dc")  # or it may be the node that chooses the answers
+        until("an offer is used", lambda: "203.0.113.9" in answer(node, "g9.home.arpa"), 60)
+        assert cpu_seconds(node) - before < 2
+
+
+def test_a_plan_is_rewritten_while_a_dc_is_silent():
+    with Secure() as cluster, contextlib.ExitStack() as stack:
+        node, puppet = found_dc(cluster), admit_puppet(cluster, "dc")
+        silent = [stack.enter_context(socket.create_server(("127.0.0.1", 0))).getsockname()[1] for _ in range(3)]
+        both = dc_list(2, site("own", node.port), site("x", *silent))
+        puppet.do(WRITE, "dc", "state", dc_record(MEMBER, both))
+        control = stack.enter_context(contextlib.closing(Control(node.socket)))
+        control.ask_role("dc", node.facts()["id"], 3, b"0 x", 20000)  # dc remove x
+        behind_asker = until("there is a plan", lambda: puppet.do(READ, "dc", "state").partition(site("x", *silent) + name("own"))[2])
+        change = Reader(behind_asker).varint()
+        puppet.do(WRITE, "dc", "state", dc_record(REVIEW, both, "own", change, dc_list(1002, site("own", node.port))))
+        with contextlib.suppress(Refused):
+            control.answered(ANSWER)
+        assert node.ask("dc list").returncode == 0
+
+
+def test_what_the_federation_key_can_leave():
+    with Secure() as cluster, Secure() as elsewhere:
+        node = found_dc(cluster)
+        node.stop()
+        node.file.write_text(node.text.replace("{name: home.arpa}", "{name: home.arpa}, {name: bank.home.arpa}"))
+        until("it has both zones", lambda: "bank" in node.start().ask("dns zones").stdout)
+        text = f"dc: {{key: {cluster.dir}/federation.key}}\n" + modules(elsewhere, "puppet")
+        puppet, address = Puppet(elsewhere.found("control, dc, puppet", "evil", text), "puppet"), f"127.0.0.1:{node.port}"
+        sites = dc_list(2, site("own", node.port), site("Evil", 9))
+        puppet.do(ASK_DC, address, bytes([DC_QUESTION]), varint(301) + sized(b"\1" + name("Evil") + name("own") + b"\1" + sites + b"\0"))
+        done(node, "dc gip add", "shop.home.arpa", "--service", "web", "--address", "203.0.113.1")
+        until("it is answered", lambda: "203.0.113.1" in answer(node, "shop.home.arpa"))
+
+        def offer(text):
+            puppet.do(ASK_DC, address, bytes([DC_OFFERS]), f"Evil {text} ")
+        offer("www.BANK.home.arpa:proof www.home.arpa:proof")
+        until("a zone with a GIP has the proof", lambda: "proof" in done(node, "dns list", "home.arpa"))
+        assert "proof" not in done(node, "dns list", "bank.home.arpa")
+
+        for step in range(20):  # proofs that stand behind `=` in the next offer are not removed
+            proofs = " ".join(f"n{step}-{i}.home.arpa:p" for i in range(100))
+            for text in proofs, f"= {proofs}":
+                offer(text)
+                until("it is committed", lambda: node.ask("emit", "next").returncode == 0)
+        assert 900 < done(node, "dns list", "home.arpa").count("_acme-challenge") <= 1100
+
+        node.ask("dc remove", "Evil", "--lost")
+        assert "Evil" not in done(node, "dc list")
+
+
+def test_role_vip_leads_no_sites():
+    """Neither by a node that has role dns, too, nor by a record that `vip list` does not show."""
+    with Secure() as cluster:
+        node, puppet = found_dc(cluster), admit_puppet(cluster, "vip")
+        honest = cluster.admit("ns", "host, dns, vip")
+        try:
+            ask_role(puppet.node, "vip", honest.facts()["id"], 6, b"--sites-needs-0.6-on-nodes-with-role-vip 198.51.100.66 ")
+            assert False, "it is done"
+        except Refused as refusal:
+            assert "role control or dns" in str(refusal), refusal
+        puppet.do(WRITE, "vips", "198.51.100.66:1", varint(310) + sized(name("web") + name("evil-vip")))
+        done(honest, "announce", "web", "80")
+        admit_puppet(cluster, "dc").do(WRITE, "dc", "state", dc_record(MEMBER, dc_list(2, site("own", node.port))))
+        done(node, "revoke", "evil-dc")
+        done(node, "dc gip add", "shop.home.arpa", "--service", "web")
+        assert "127.0.0.1" in until("it is answered", lambda: done(node, "dns list", "home.arpa").partition("shop")[2])
+
+
+main()
