@@ -109,7 +109,7 @@ enum hm_status hm_keyfile_read(const char *path, struct hm_key *out, struct hm_b
                       path);
     } else if (!sodium_is_zero(out->second, sizeof out->second) && error->size == 0) {
         hm_buf_printf(error,
-                      "%s has two keys: who has the second is in the cluster, too, until its line "
+                      "%s has two keys: who has the second is believed, too, until its line "
                       "is removed everywhere",
                       path);
     }

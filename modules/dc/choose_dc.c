@@ -14,6 +14,9 @@
 #define SERVICE_BACK_MS 10000u /* and a service has to be healthy */
 #define OFFER_MS        10000u /* offers are told when they change, and so often */
 #define TTL_S           5u
+/* Writes for the filter `near` at one look. All at once, GIPs times DCs, keep the node busy for so
+ * long that it takes the other DCs for silent, and deletes them again. */
+#define NEAR_WRITES_MAX 512u
 
 hm_ms hm_dc_silent_ms(const struct hm_module_ctx *ctx, const struct hm_dc_seen *site)
 {
@@ -80,15 +83,16 @@ static uint64_t answer_with(struct hm_module_ctx *ctx, const char *gip, const ch
 
 /* Writes what each other DC offers for a GIP, for the DNS filter `near`: for shop.example and DC
  * sto as _sto.shop.example. Nothing is left of DCs that are not in `sites`, or silent. False: all
- * of that is so already. */
+ * of that is so already. `writes` counts those of this look, up to NEAR_WRITES_MAX. */
 static bool answer_nearer(struct hm_module_ctx *ctx, const struct hm_gips *gips, const char *name,
-                          const struct hm_gip_site *sites, size_t count)
+                          const struct hm_gip_site *sites, size_t count, size_t *writes)
 {
     char key[HM_GIP_NAME_MAX + 1];
     char near[HM_GIP_NAME_MAX + HM_NAME_MAX + 3];
-    uint64_t writes = 0;
+    size_t before = *writes;
     const struct hm_module_record *record;
-    for (size_t place = 0; (record = hm_role_next_record(ctx, HM_DC_SCOPE, &place));) {
+    for (size_t place = 0;
+         *writes < NEAR_WRITES_MAX && (record = hm_role_next_record(ctx, HM_DC_SCOPE, &place));) {
         struct hm_gip_addrs offered = {.count = 0};
         const char *site = key + strlen(HM_GIP_OFFERS);
         (void)hm_text_copy(record->key, key, sizeof key);
@@ -101,9 +105,9 @@ static bool answer_nearer(struct hm_module_ctx *ctx, const struct hm_gips *gips,
             }
         }
         snprintf(near, sizeof near, "_%.63s.%s", site, name);
-        writes |= answer_with(ctx, name, hm_dc_lower(near), &offered);
+        *writes += answer_with(ctx, name, hm_dc_lower(near), &offered) != 0;
     }
-    return writes;
+    return *writes > before || *writes == NEAR_WRITES_MAX;
 }
 
 /* Deletes the offers of DCs that are not in `sites`. answer_nearer() finds its records by them, so
@@ -191,6 +195,7 @@ static bool choose_sites(struct hm_module_ctx *ctx, struct hm_gips *gips,
     hm_buf_printf(&offers, "%s ", self->text);
     hm_gip_offer_proofs(ctx, &offers);
     gips->is_full = false;
+    size_t near_writes = 0;
     bool is_written = acts; /* all records are as they should be */
     for (size_t place = 0; hm_gip_next(ctx, &place, name, &gip);) {
         struct hm_gip_addrs own = hm_gip_own_addrs(ctx, name, &gip, false);
@@ -228,7 +233,7 @@ static bool choose_sites(struct hm_module_ctx *ctx, struct hm_gips *gips,
         if (!is_answered || (!own.is_given && has_answer(ctx, name, &gip.service))) {
             own.count = 0;
         }
-        bool differs = acts && answer_nearer(ctx, gips, name, sites, all);
+        bool differs = acts && answer_nearer(ctx, gips, name, sites, all, &near_writes);
         differs |= acts && answer_with(ctx, name, name, other.count ? &other : &own);
         is_written &= !differs;
         if (acts && is_ended && !differs) {

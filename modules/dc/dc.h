@@ -100,6 +100,7 @@ struct hm_dc_seen {
     hm_ms since;    /* when it was asked first */
     hm_ms answered; /* 0: never */
     hm_ms back;     /* when it answered again after a silence */
+    hm_ms unsealed; /* when a node there last did not take the federation key; 0: never */
     hm_ms trip_ms;
     uint32_t at;    /* which of its addresses is asked first: the others did not answer */
     hm_ms differs;  /* since when it has another list; 0: it has the same */

@@ -120,7 +120,13 @@ static void on_status(struct hm_module_ctx *ctx)
         const struct hm_dc_seen *site = hm_dc_find_seen(dc, name);
         hm_ms silent = hm_dc_silent_ms(ctx, site);
         snprintf(key, sizeof key, "failing dc %s", name->text);
-        if (silent) {
+        if (silent && site->unsealed && hm_module_now(ctx) < site->unsealed + HM_DC_HOLD_MS) {
+            hm_module_fact(ctx, key,
+                           "it has not answered for %llu s: a node there has no role dc, or "
+                           "another federation key; # compare the files that `dc.key` names here "
+                           "and there; a node reads it at its start",
+                           (unsigned long long)silent / 1000);
+        } else if (silent) {
             hm_module_fact(ctx, key,
                            "it has not answered for %llu s; hivemind status  # on its control "
                            "nodes, whose port 9610 has to be open for this DC; if both have got "
@@ -163,7 +169,13 @@ static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_no
     }
     dc->addr = hm_conf_address(section, "address", 9610);
     hm_module_wake(ctx, 0);
-    return io ? io->federate(io->context, hm_conf_text(section, "key"), error) : HM_OK;
+    enum hm_status status =
+        io ? io->federate(io->context, hm_conf_text(section, "key"), error) : HM_OK;
+    if (status == HM_OK && error->size) { /* a warning, as of two keys in the file */
+        hm_module_log(ctx, HM_LOG_WARN, "federation key", "why=\"%s\"", hm_buf_text(error));
+        error->size = 0;
+    }
+    return status;
 }
 
 static void on_fini(struct hm_module_ctx *ctx)

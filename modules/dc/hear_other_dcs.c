@@ -131,7 +131,9 @@ void hm_dc_on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct 
     struct hm_message said;
     bool is_answer = hm_message_decode_only(answer->body, HM_MSG_dc_answer, &arena, &said) == HM_OK;
     if (job && !is_answer) {
-        hm_dc_find_seen(hm_module_state(ctx), &job->to)->at = job->at + 1;
+        struct hm_dc_seen *site = hm_dc_find_seen(hm_module_state(ctx), &job->to);
+        site->at = job->at + 1;
+        site->unsealed = answer->status == HM_UNSEALED ? hm_module_now(ctx) : site->unsealed;
     }
     if (job && !is_answer && ++job->attempts < job->addrs_count) {
         hm_dc_send_question(ctx, job);

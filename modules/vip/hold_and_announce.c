@@ -23,7 +23,8 @@ bool hm_vip_command_failed(const struct hm_vip *vip)
 
 /* Has the user's program lead the VIP to this machine. After a failure it runs again, as the API of
  * a provider may be busy: first after a second, at last each minute. Else it runs again after
- * LEAD_MS, as a slow run of the holder before this one may have ended last. */
+ * LEAD_MS, as a slow run of the holder before this one may have ended last, but only when the
+ * control plane has confirmed the record: a node that is out would take the VIP from its holder. */
 static void run_command(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
 {
     const struct hm_vips *vips = hm_module_state(ctx);
@@ -68,7 +69,10 @@ static void begin_to_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms n
     vip->runs = 0;
     hm_module_log(ctx, HM_LOG_INFO, "vip is here", "addr=%s service=%s interface=%s", vip->text,
                   vip->service.text, vip->link.name);
-    if (vips->command) {
+    if (vips->command && vip->index == HM_VIP_KEPT) { /* it runs when the record names this node */
+        vip->runner = vip->runner ? vip->runner : hm_module_runner_new(ctx, RUNS_MAX, 1);
+        vip->run_at = now;
+    } else if (vips->command) {
         run_command(ctx, vip, now);
     }
 }
@@ -129,9 +133,12 @@ hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
         if (!vip->is_paused && hm_vip_set(vip->link.index, &vip->addr, LIFETIME_S) != 0) {
             vip->link.index = 0;
         }
-        if (vip->runner && !vip->is_paused &&
-            now >= vip->run_at + (vip->runs_again || hm_vip_command_failed(vip) ? 0 : LEAD_MS)) {
+        bool runs = vip->runner && !vip->is_paused && vip->index != HM_VIP_KEPT;
+        if (runs && now >= vip->run_at && (vip->runs_again || hm_vip_command_failed(vip))) {
             run_command(ctx, vip, now);
+        } else if (runs && now >= vip->run_at + LEAD_MS && !vip->write) {
+            vip->run_at = now;
+            hm_vip_write_record(ctx, vip, NULL);
         }
         vip->renew_at = now + RENEW_MS;
     }
@@ -162,6 +169,7 @@ void hm_vip_settle_doubt(struct hm_module_ctx *ctx, struct hm_vip *vip, enum hm_
 {
     if (status == HM_OK || (status != HM_CONFLICT && !vip->is_claimed)) {
         vip->is_claimed = vip->is_paused = false;
+        vip->runs_again |= status == HM_OK && vip->runner;
         vip->renew_at = hm_module_now(ctx);
         vip->announce_end = vip->renew_at + ANNOUNCE_MS;
     } else if (!vip->is_paused) {

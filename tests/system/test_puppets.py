@@ -133,6 +133,13 @@ def test_what_the_federation_key_can_leave():
         assert "Evil" not in done(node, "dc list")
 
 
+def test_another_federation_key_is_named():
+    with Secure() as cluster, Secure() as elsewhere:
+        node, other = found_dc(cluster), found_dc(elsewhere)
+        admit_puppet(cluster, "dc").do(WRITE, "dc", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), site("x", other.port))))
+        assert "another federation key" in until("it is silent", lambda: node.facts().get("failing dc x"))
+
+
 def test_role_vip_leads_no_sites():
     """Neither by a node that has role dns, too, nor by a record that `vip list` does not show."""
     with Secure() as cluster:

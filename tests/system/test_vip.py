@@ -510,6 +510,29 @@ def test_requests():
         until("it was repeated", lambda: told.read_text() == 2 * "203.0.113.7 eth0\n")
 
 
+def test_a_restarted_holder_leaves_the_provider_alone_until_it_has_records():
+    """Another host may have the VIP by now, and this one may be revoked."""
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        command, told, phase = (cluster.dir / name for name in ("move-ip", "told", "phase"))
+        command.write_text(f"#!/bin/sh\ncat {phase} >>{told}\n")
+        command.chmod(0o755)
+        told.touch()
+        phase.write_text("added ")
+        _, control, (host,) = begin(cluster, stack, 1, more=f"vip: {{command: {command}}}\n")
+        until("it is added", lambda: control.ask("vip add", VIP, "--service", "web").returncode == 0)
+        until("the provider is told", told.read_text)
+        control.kill()
+        host.stop()
+        phase.write_text("alone ")
+        host.start()
+        until("the address stays without a quorum", lambda: "valid_lft 3sec" in addresses(host))
+        phase.write_text("confirmed")
+        control.start()
+        until("the provider is told again", lambda: "confirmed" in told.read_text() or "alone" in told.read_text())
+        assert "alone" not in told.read_text()
+
+
 def test_nobody_is_left():
     """The last host with the role loses it: no role vip is there to tell, so a control node does."""
     places.enter()
