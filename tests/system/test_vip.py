@@ -107,6 +107,11 @@ def addresses(node):
     return subprocess.run([*node.inside, "ip", "address", "show", "eth0"], capture_output=True, text=True, check=True).stdout
 
 
+def remove(node, address):
+    """The host that is asked may not have heard yet of a VIP that another one has just added."""
+    until("the VIP is removed", lambda: node.ask("vip remove", address).returncode == 0)
+
+
 def serve(node, cluster, stack):
     """A web server on port 80, if there is none."""
     if not node.web or node.web.poll() is not None:
@@ -161,14 +166,14 @@ def test_holder_fails():
             subprocess.run([*node.inside, "ip", "address", "add", f"10.7.{node.number}.1/24", "dev", "eth0"], check=True)
             done = control.ask("vip add", f"10.7.{node.number}.9", "--service", "web")
             assert f"is on {node.name} " in done.stdout, done
-            assert control.ask("vip remove", f"10.7.{node.number}.9").returncode == 0
+            remove(control, f"10.7.{node.number}.9")
         assert control.ask("vip add", VIP, "--service", "web").returncode == 0
         first = holder(control, hosts)
         until("all know who has it", lambda: all(listed(host) for host in hosts))
         for address in [f"10.9.0.10{i}" for i in range(1, 6)]:
             assert f"is on {first.name} " not in control.ask("vip add", address, "--service", "web").stdout, "it has one"
-            until("the asked node knows it", lambda address=address: control.ask("vip remove", address).returncode == 0)
-        assert control.ask("vip remove", VIP).returncode == 0
+            remove(control, address)
+        remove(control, VIP)
 
         # A second network: the cable of the holder's card there is pulled. A program beside it uses the VIP.
         for node in hosts:
@@ -185,13 +190,13 @@ def test_holder_fails():
         assert client.wait(5) is not None
         done = control.ask("vip move", "10.6.0.100", old.name)
         assert "or the cable there is out" in done.stderr, done
-        assert control.ask("vip remove", "10.6.0.100").returncode == 0
+        remove(control, "10.6.0.100")
 
         first.stop()
         start = time.monotonic()
         done = control.ask("vip add", VIP, "--service", "web")
         assert done.returncode == 0 and time.monotonic() < start + 2, done
-        assert control.ask("vip remove", VIP).returncode == 0
+        remove(control, VIP)
         first.start()
         until("it is back", first.is_healthy)
 
@@ -202,7 +207,7 @@ def test_holder_fails():
         for host in hosts:
             done = control.ask("vip move", VIP, host.name)
             assert done.returncode == 0, done
-        assert control.ask("vip remove", VIP).returncode == 0
+        remove(control, VIP)
 
         done = control.ask("vip add", f"{VIP}/24", "--service", "web")
         assert re.fullmatch(rf"{VIP} is on w\d \(eth0\), \d+ ms\n", done.stdout), done
@@ -457,7 +462,7 @@ def test_requests():
         for verb, card in ("delete", "other0"), ("add", "other1"):
             subprocess.run([*one.inside, "ip", "address", verb, "10.7.7.1/24", "dev", card], check=True)
         until("the VIP follows", lambda: one.logged("addr=10.7.7.100 service=web interface=other1"), 15)
-        assert one.ask("vip remove", "10.7.7.100").returncode == 0
+        remove(one, "10.7.7.100")
 
         subprocess.run([*one.inside, "ip", "link", "set", "eth0", "address", "02:00:00:00:00:77"], check=True)
         until("the neighbours learn it", lambda: any(mac == "02:00:00:00:00:77" for _, mac in observer.claims))
@@ -486,7 +491,7 @@ def test_requests():
         assert one.ask("vip add", VIP, "--service", "web").returncode == 0
         one.stop()
         for address in VIP, "fd09::100":
-            assert control.ask("vip remove", address).returncode == 0
+            remove(control, address)
             assert address in addresses(one), "it lives for restart_grace"
         one.start()
         until("they are gone", lambda: f"{VIP}/32" not in addresses(one) and "fd09::100/" not in addresses(one), 10)
