@@ -122,7 +122,9 @@ static void read_order(const struct hm_module_ctx *ctx, struct pool *pool)
     const struct hm_module_record *record =
         hm_role_record(ctx, SCOPE, hm_name_bytes(&pool->service));
     struct hm_message message;
-    if (!record) {
+    if (!record) { /* it may have been deleted: the next write must not ask for the old one */
+        pool->index = 0;
+        pool->order = (struct hm_pool_order){.number = pool->order.number};
         return;
     }
     if (record->index != pool->index) {
@@ -278,6 +280,12 @@ static struct known_host *find_known(struct pool *pool, const struct hm_id *id, 
     return found;
 }
 
+/* No autoscaler stops these, also not for an order that another one has forged. */
+static bool is_kept(const struct hm_module_member *host)
+{
+    return host && (hm_module_member_has(host, "control") || hm_module_member_has(host, "store"));
+}
+
 static void see_host(void *context, const struct hm_module_committed_host *host)
 {
     struct hm_module_ctx *ctx = context;
@@ -305,7 +313,7 @@ static void see_host(void *context, const struct hm_module_committed_host *host)
         }
         bool is_named = HM_FIND(pool->order.hosts, pool->order.hosts_count, one,
                                 hm_name_equal(&one->name, host->name));
-        if (is_named && pool->order.stop) {
+        if (is_named && pool->order.stop && !is_kept(hm_module_find_member(ctx, &host->id))) {
             pool->seen.target = host->id;
             pool->seen.target_serves = serves;
         }
@@ -354,8 +362,7 @@ static bool may_stop(const struct hm_module_ctx *ctx, const struct hm_module_mem
     struct stand_in other = {
         .ctx = ctx, .host = &host->name, .has_vips = hm_module_member_has(host, "vip")};
     hm_module_host_instances(ctx, &host->name, see_service, &other);
-    return !other.is_missing && !hm_module_member_has(host, "control") &&
-           !hm_module_member_has(host, "store");
+    return !other.is_missing && !is_kept(host);
 }
 
 static void on_answered(struct hm_module_ctx *ctx, uint64_t call, const struct hm_reply *reply)

@@ -136,7 +136,7 @@ static hm_ms next_order(const struct hm_https *https, struct hm_bytes site, unsi
     bool is_cut = *count == 1 && !hm_text_is(site, https->order.site) &&
                   hm_bytes_begin(hm_buf_view(&words), own) && words.data[own.size] == ' ';
     bool is_lost = hm_https_is_exposed(https, site) ||
-                   (!has && sealed && !hm_https_open(https, sealed->value, &text));
+                   (!has && !(sealed && hm_https_open(https, sealed->value, &text)));
     /* `hivemind https on` has failed orders tried again. */
     bool is_told = words.size && !is_running(record) &&
                    record->index < hm_orders_authority(https, site)->index;

@@ -155,6 +155,10 @@ static void keep_shown(const struct hm_https *https, struct hm_bytes site)
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL_KEY(text);
     HM_LOCAL(hm_buf, sealed);
+    if (hm_https_is_exposed(https, site) &&
+        !(hm_https_find(https, HM_HTTPS_ORDER, site) && hm_orders_authority(https, site))) {
+        return; /* nobody orders another one, and a new record would hide that its key is known */
+    }
     if (hm_certificate_choose(https->writer->table, site, &text) > hm_wall_ms()) {
         hm_https_seal(https, hm_buf_view(&text), &sealed);
         struct hm_module_change changes[] = {

@@ -127,8 +127,9 @@ bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx
         hm_role_record(ctx, HM_SCOPE_PERMITS, hm_bytes_of_text(secret->kind->exposure));
     bool was_ready = secret->is_ready;
     secret->look_at = HM_NEVER;
-    /* Also if the node that has drawn the next secret is gone with it. */
-    secret->wanted |= record && exposure && exposure->index != secret->exposed;
+    /* Also if the node that has drawn the next secret is gone with it, or the revoked one has
+     * deleted the fingerprint. */
+    secret->wanted |= (record || secret->count) && exposure && exposure->index != secret->exposed;
     secret->exposed = exposure ? exposure->index : 0;
     if (secret->has_drawn && is_committed(secret, secret->drawn, record)) {
         keep_secrets(secret, ctx, secret->drawn, BYTES);

@@ -335,9 +335,13 @@ void hm_gip_offer_servers(const struct hm_module_ctx *ctx, const struct hm_gips 
 void hm_gip_offer_proofs(const struct hm_module_ctx *ctx, struct hm_buf *offers)
 {
     const struct hm_module_record *record;
+    /* Any nginx may have written them: none counts from before one was revoked, as for nginx. */
+    const struct hm_module_record *exposure =
+        hm_role_record(ctx, HM_SCOPE_PERMITS, hm_bytes_of_text("exposed/" HM_NGINX_ROLE));
     for (size_t place = 0; (record = hm_role_next_record(ctx, HM_HTTPS_SCOPE, &place));) {
         struct hm_bytes proof = hm_order_proof(record->value);
-        if (proof.size && hm_gip_is_plain(proof, "") && offers->size < HM_GIP_OFFER_MAX) {
+        if (proof.size && offers->size + proof.size < HM_GIP_OFFER_MAX &&
+            hm_gip_is_plain(proof, "") && !(exposure && record->index < exposure->index)) {
             hm_buf_printf(offers, "%.*s ", HM_TEXT(proof));
         }
     }

@@ -17,6 +17,7 @@ from nginx import CONFIG, Nginx, free_ports, start_backend
 from nginx_acme import PROOF, Authority
 from nginx_https import SERVERS, visit
 from secure import Secure, done
+from test_puppets import WRITE, admit_puppet
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "bench"))
 import commands
@@ -141,6 +142,26 @@ def test_no_other_name_of_the_role_gets_its_secret(cluster, stack):
             assert kind == commands.ANSWER and status != 0, role
 
 
+def test_the_thief_deletes_records(cluster, stack):
+    """That of the secret, and the certificate of a second site, whose next order he sets to the year 5138."""
+    cluster.dir.chmod(0o755)
+    control, port = cluster.found("control, host"), start_backend()
+    first = add_nginx(cluster, stack, "first")
+    first.authority = Authority(cluster.dir / "acme", first.values["proof"])
+    stack.callback(first.authority.stop)
+    done(control, "announce", "web", str(port), "--vhost", SITES[0], "--vhost", SITES[1])
+    until("it is on", lambda: "are ordered" in https(first, "on", "--yes", "--directory", first.authority.url))
+    until("it serves", lambda: all(visit(first, site) == str(port) for site in SITES), 60)
+    stolen, old, thief = secrets(first), https(first, "export", SITES[0]), admit_puppet(cluster, "nginx")
+    thief.do(WRITE, "https", f"order {SITES[1]}", "99999999999999")
+    thief.do(WRITE, "https", f"site {SITES[1]}", "")
+    thief.do(WRITE, "https", "secret", "")
+    done(control, "revoke", "evil-nginx")
+    until("there is a new secret", lambda: secrets(first) != stolen)
+    until("the first site has another key", lambda: "PRIVATE KEY" in (text := https(first, "export", SITES[0])) and text != old, 60)
+    until("the second one has a certificate", lambda: "PRIVATE KEY" in https(first, "export", SITES[1]), 60)
+
+
 def main():
     if "HIVEMIND_TEST_PRIVATE_MOUNTS" not in os.environ and not rights.why_not("mounts"):
         os.environ["HIVEMIND_TEST_PRIVATE_MOUNTS"] = "yes"
@@ -151,7 +172,8 @@ def main():
         sys.exit(77)
     for private in "/run", "/dev/shm":
         subprocess.run(["mount", "-t", "tmpfs", "none", private], check=True)
-    for test in test_image_from_before_the_keys, test_no_other_name_of_the_role_gets_its_secret, test_nginx_is_revoked:
+    for test in (test_the_thief_deletes_records, test_image_from_before_the_keys, test_no_other_name_of_the_role_gets_its_secret,
+                 test_nginx_is_revoked):
         with Secure() as cluster, contextlib.ExitStack() as stack:
             test(cluster, stack)
         print("ok", test.__name__[5:])

@@ -4,7 +4,7 @@
 #include "core/base/words.h"
 #include "core/roles/records.h"
 
-enum { WRITE = 1, READ, ASK_DC };
+enum { WRITE = 101, READ, ASK_DC }; /* the node guards some lower numbers */
 
 static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
@@ -19,8 +19,8 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
     (void)hm_text_line(&rest, &first);
     (void)hm_text_line(&rest, &second);
     (void)!hm_text_copy(first, text, sizeof text);
-    if (question->number == WRITE) { /* scope, key, value */
-        struct hm_module_change change = {hm_name_of(text), second, true, rest};
+    if (question->number == WRITE) { /* scope, key, value; none deletes the record */
+        struct hm_module_change change = {hm_name_of(text), second, rest.size > 0, rest};
         (void)!hm_module_write(ctx, &(struct hm_module_write){NULL, 0, &change, 1}, HM_NEVER);
     } else if (question->number == READ) { /* scope, key */
         const struct hm_module_record *record = hm_role_record(ctx, text, second);

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Intruders with role dc, with role vip, or with the federation key alone (puppet.c) can do no more than docs/INTRUDERS.md says."""
+"""Intruders with role dc, vip, nginx or autoscaler, or with the federation key alone (puppet.c) can do no more than docs/INTRUDERS.md says."""
 
 import contextlib
 import os
@@ -14,7 +14,7 @@ from test_modules import build_intruder
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "bench"))
 from commands import ANSWER, Control, Reader, Refused, name, sized, varint
 
-WRITE, READ, ASK_DC = 1, 2, 3
+WRITE, READ, ASK_DC = 101, 102, 103
 DC_QUESTION, DC_OFFERS = 1, 5
 MEMBER, REVIEW = 2, 3
 
@@ -158,4 +158,37 @@ def test_role_vip_leads_no_sites():
         assert "127.0.0.1" in until("it is answered", lambda: done(node, "dns list", "home.arpa").partition("shop")[2])
 
 
-main()
+def test_proofs_of_an_nginx_leave_room_for_gips():
+    with Secure() as cluster, Secure() as elsewhere:
+        one = found_dc(cluster)
+        other = elsewhere.found("control, host, dc, dns", text=f"dc: {{key: {cluster.dir}/federation.key}}\n")
+        done(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
+        puppet, order = admit_puppet(cluster, "nginx"), "0 1 evil asks the authority "
+        puppet.do(WRITE, "https", "y", order + "shop.home.arpa:forged")
+        puppet.do(WRITE, "https", "z", order + "x" * 58000)
+        for node, address in (one, "203.0.113.1"), (other, "203.0.113.2"):
+            until("it is a GIP", lambda: node.ask("dc gip add", "shop.home.arpa", "--service", "web", "--address", address).returncode == 0)
+        until("the DC without the service leads to the other", lambda: "203.0.113.1" in answer(other, "shop.home.arpa"))
+        puppet.do(WRITE, "https", "y", order + "shop.home.arpa:later")
+        until("a proof is passed on", lambda: "later" in done(other, "dns list", "home.arpa"))
+        done(one, "revoke", "evil-nginx")
+        until("it ends with the revocation", lambda: "later" not in done(other, "dns list", "home.arpa"))
+
+
+def test_the_order_of_a_pool_is_deleted():
+    with Secure() as cluster:
+        start, log = cluster.dir / "start", cluster.dir / "started"
+        start.write_text(f"#!/bin/sh\necho $HIVEMIND_ORDER >>{log}\n")
+        start.chmod(0o755)
+        control = cluster.found("control, autoscaler", text=f"autoscaler: {{pools: [{{service: web, least: 1, start: {start}, stop: /bin/true}}]}}\n")
+        until("a host is ordered", log.exists)
+        host = cluster.admit("web-1", "host", "services: [{name: web, port: 80}]\n")
+        until("the order has ended", lambda: "ended" in done(control, "status"))
+        admit_puppet(cluster, "supervisor").do(WRITE, "orders", "web", "")
+        done(control, "revoke", "evil-supervisor")
+        host.ask("leave")
+        until("the next host is ordered", lambda: len(set(log.read_text().split())) > 1)
+
+
+if __name__ == "__main__":
+    main()
