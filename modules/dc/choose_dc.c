@@ -111,17 +111,23 @@ static bool answer_nearer(struct hm_module_ctx *ctx, const struct hm_gips *gips,
 }
 
 /* Deletes the offers of DCs that are not in `sites`. answer_nearer() finds its records by them, so
- * this is called only when that has no more to delete. */
+ * this is called only when that has no more to delete. Records that nobody reads go when they
+ * leave no room for offers. */
 static void forget_offers(struct hm_module_ctx *ctx, const struct hm_gip_site *sites, size_t count)
 {
     char key[HM_GIP_NAME_MAX + 1];
     const struct hm_module_record *record;
+    bool is_full = hm_role_next_record(ctx, HM_DC_SCOPE, &(size_t){HM_DC_SEEN_MAX});
     for (size_t place = 0;
          place <= HM_DC_SEEN_MAX && (record = hm_role_next_record(ctx, HM_DC_SCOPE, &place));) {
-        if (hm_bytes_begin(record->key, hm_bytes_of_text(HM_GIP_OFFERS)) &&
-            hm_text_copy(record->key, key, sizeof key) &&
-            !HM_FIND(sites, count, site, hm_name_is(site->name, key + strlen(HM_GIP_OFFERS)))) {
-            (void)hm_gip_put_record(ctx, HM_DC_SCOPE, key, (struct hm_bytes){0});
+        bool is_offer = hm_bytes_begin(record->key, hm_bytes_of_text(HM_GIP_OFFERS)) &&
+                        hm_text_copy(record->key, key, sizeof key);
+        if (is_offer
+                ? !HM_FIND(sites, count, site, hm_name_is(site->name, key + strlen(HM_GIP_OFFERS)))
+                : is_full && !hm_text_is(record->key, "state") &&
+                      !hm_text_is(record->key, HM_DC_DRAINED)) {
+            (void)hm_role_write(ctx, HM_DC_SCOPE, record->key, record->index, (struct hm_bytes){0},
+                                HM_GIP_WRITE_MS);
         }
     }
 }

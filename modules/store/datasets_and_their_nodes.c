@@ -453,6 +453,7 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
     }
     switch (asked->what) {
     case HM_STORE_CREATE:
+        dataset->replicas_count = dataset->id ? dataset->replicas_count : 0; /* or it is forged */
         if (dataset->replicas_count) {
             hm_buf_printf(why, "there is a dataset %s already", name);
             if (!is_any_there(ctx, dataset)) {

@@ -1,12 +1,16 @@
 #!/usr/bin/env python3
-"""Intruders with role dc, vip, nginx or autoscaler, or with the federation key alone (puppet.c) can do no more than docs/INTRUDERS.md says."""
+"""Intruders with role dc, dns, vip, nginx or autoscaler, or with the federation key alone (puppet.c) can do no more than docs/INTRUDERS.md says."""
 
 import contextlib
 import os
 import pathlib
+import re
 import socket
 import sys
+import time
 
+import dnsquery
+import dnsupdate
 from cluster import hivemind, main, until
 from secure import Secure, done
 from test_modules import build_intruder
@@ -188,6 +192,105 @@ def test_the_order_of_a_pool_is_deleted():
         done(control, "revoke", "evil-supervisor")
         host.ask("leave")
         until("the next host is ordered", lambda: len(set(log.read_text().split())) > 1)
+
+
+def found_dns(cluster, settings):
+    """An honest DNS server whose zone has these settings, and a puppet on another one."""
+    node = cluster.found("control, dns")
+    node.stop()
+    node.file.write_text(node.text.replace("{name: home.arpa}", f"{{name: home.arpa, {settings}}}"))
+    node.start()
+    until("its settings count", lambda: node.ask("dns commit", "home.arpa").returncode == 0)
+    return node, Puppet(cluster.admit("evil-dns", "dns, puppet", modules(cluster, "puppet")), "puppet")
+
+
+def records_of(node, domain, kind=dnsquery.A):
+    return [data for _, _, data in dnsquery.ask(("127.0.0.1", node.dns_port), domain, kind, tcp=True)[1]]
+
+
+def test_blocks_of_a_zone_file_are_forged():
+    with Secure() as cluster:
+        file, true, false = cluster.dir / "zone", bytes([192, 0, 2, 1]), bytes([203, 0, 113, 66])
+        file.write_text("bank 60 A 192.0.2.1\nmail 60 A 192.0.2.1\n" + "".join(f"z{i} 60 A 192.0.2.2\n" for i in range(5000)))
+        node, puppet = found_dns(cluster, f"sources: [cluster, records, {{file: {file}}}]")
+        until("the file is served", lambda: records_of(node, "bank.home.arpa") == [true])
+        option = puppet.do(READ, "zone_options", "home.arpa file")
+        prefix = b"home.arpa " + option.split()[0]
+        block = puppet.do(READ, "zone_files", prefix + b" bank").replace(true, false)
+        puppet.do(WRITE, "zone_files", prefix + b" bank", block)
+        puppet.do(WRITE, "zone_files", prefix + b" mail", block)  # one more
+        puppet.do(WRITE, "zone_options", "home.arpa file", "")
+        puppet.do(WRITE, "zone_options", "home.arpa file", option)
+        until("his address is served", lambda: records_of(node, "bank.home.arpa") == [false])
+        done(node, "revoke", "evil-dns")
+        done(node, "dns commit", "home.arpa")
+        until("the file counts again", lambda: records_of(node, "bank.home.arpa") == records_of(node, "mail.home.arpa") == [true])
+        until("it agrees", lambda: node.facts()["dns.file.home.arpa"].endswith(": committed"))
+
+
+def updates(cluster):
+    """As found_dns, and a function that revokes the puppet. That returns a function which signs an update with a new key."""
+    node, puppet = found_dns(cluster, "update: [{tsig: dhcp}]")
+
+    def put_out():
+        done(node, "revoke", "evil-dns")
+        until("there is a key", lambda: node.ask("dns key add", "dhcp").returncode == 0)
+        secret = re.search(r"[\w+/]{43}=", until("it is read", lambda: node.ask("dns key export", "dhcp").stdout))[0]
+        return lambda change: dnsupdate.sign(dnsupdate.message("home.arpa", changes=[change]), "dhcp", secret)
+    return node, puppet, put_out
+
+
+def test_signatures_of_updates_are_cut_short():
+    with Secure() as cluster:
+        node, puppet, put_out = updates(cluster)
+        for second in range(int(time.time()), int(time.time()) + 120):
+            puppet.do(WRITE, "zone_updates", f"{second:012x} c1 0", bytes(7))
+        signed = put_out()
+        for i in range(5):
+            update = signed(dnsupdate.record(f"pc{i}.home.arpa", dnsquery.A, ttl=60, data=bytes([192, 0, 2, 1])))
+            assert dnsupdate.ask(("127.0.0.1", node.dns_port), update) == "NOERROR", node.process.poll()
+
+
+def test_signatures_of_the_future_push_none_out():
+    with Secure() as cluster:
+        node, puppet, put_out = updates(cluster)
+        for i in range(4096):
+            puppet.do(WRITE, "zone_updates", f"ffff{i:08x} x 0", bytes(8))
+        signed, server = put_out(), ("127.0.0.1", node.dns_port)
+        recorded = signed(dnsupdate.record("pc.home.arpa", dnsquery.A, ttl=60, data=bytes([192, 0, 2, 1])))
+        second = int(time.time())
+        until("a later signature has a record of its own", lambda: int(time.time()) > second)
+        for update in recorded, signed(dnsupdate.record("pc.home.arpa", dnsquery.A, dnsupdate.ANY)), recorded:
+            assert dnsupdate.ask(server, update) == "NOERROR"
+        assert not records_of(node, "pc.home.arpa"), "an update was done twice"
+
+
+def test_a_second_key_without_a_record():
+    """`dns roll` would print the DS record of a key that he alone has."""
+    with Secure() as cluster:
+        node, puppet = found_dns(cluster, "dnssec: {}")
+        until("the zone has a key", lambda: node.ask("dns ds", "home.arpa").returncode == 0)
+        until("he has it", lambda: puppet.node.facts().get("dns.signed.home.arpa", "").startswith("by key"))
+        state, his, dnskey = puppet.do(READ, "zone_options", "home.arpa signing"), bytes(range(32)), 48
+        puppet.do(WRITE, "zone_options", "home.arpa signing", state[:4] + b"\1" + state[5:] + his)
+        until("his key is published", lambda: any(his in key for key in records_of(node, "home.arpa", dnskey)))
+        done(node, "revoke", "evil-dns")
+        until("another one takes its place", lambda: [his in key for key in records_of(node, "home.arpa", dnskey)] == [False, False])
+
+
+def test_records_that_nobody_reads_leave_room_for_offers():
+    with Secure() as cluster, Secure() as elsewhere:
+        other = found_dc(cluster)
+        one = elsewhere.found("control, host, dc, dns", text=f"dc: {{key: {cluster.dir}/federation.key}}\n")
+        done(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
+        puppet = admit_puppet(elsewhere, "dc")
+        for i in range(300):
+            puppet.do(WRITE, "dc", f"junk {i}", "1")
+        puppet.do(WRITE, "dc", "offers b", "")
+        done(one, "revoke", "evil-dc")
+        for node, address in (one, "203.0.113.1"), (other, "203.0.113.2"):
+            until("it is a GIP", lambda: node.ask("dc gip add", "shop.home.arpa", "--service", "web", "--address", address).returncode == 0)
+        until("the DC without the service leads to the other", lambda: "203.0.113.2" in answer(one, "shop.home.arpa"), 30)
 
 
 if __name__ == "__main__":

@@ -310,13 +310,16 @@ static bool is_old(const struct hm_dns *dns, const char *zone, const struct hm_d
            (now - state->since) / HM_DNSSEC_DAY_S >= most;
 }
 
-/* True if a revoked machine knows the latest key. */
+/* True if a revoked machine knows the latest key. No honest node writes a second key without a
+ * record of its secret. */
 static bool is_exposed(const struct hm_dns *dns, const char *zone,
                        const struct hm_dnssec_state *state)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_bytes name = name_key(&arena, zone, hm_dnssec_state_key(state, state->key_count - 1));
-    return hm_dns_keys_replaces(dns, hm_dns_keys_find(dns, HM_DNS_KEY_KIND_DNSSEC, name));
+    const struct hm_module_record *record = hm_dns_keys_find(dns, HM_DNS_KEY_KIND_DNSSEC, name);
+    const struct hm_module_record oldest = {.index = 0};
+    return hm_dns_keys_replaces(dns, !record && state->key_count > 1 ? &oldest : record);
 }
 
 /* True if a revoked machine may have written the state of the zone's keys. */

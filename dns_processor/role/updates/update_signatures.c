@@ -117,6 +117,7 @@ static void write_second(const struct hm_dns_signatures *signatures, uint64_t se
     }
     hm_buf_printf(&text, "%u", number);
     struct hm_bytes entries = old ? old->value : (struct hm_bytes){0};
+    entries.size -= entries.size % ENTRY_BYTES; /* it may be forged */
     size_t at = 0;
     HM_EACH(signatures->items, signatures->count, item) {
         for (; at < entries.size && entry_at(entries, at / ENTRY_BYTES) < item->mac &&
@@ -134,13 +135,16 @@ static void write_second(const struct hm_dns_signatures *signatures, uint64_t se
     hm_dns_write_change(write, SCOPE, key, true, hm_arena_keep(arena, hm_buf_view(&value)));
 }
 
-/* Removes the oldest records: as many as a write can add, so that their number has a limit. */
+/* Removes the oldest records: as many as a write can add, so that their number has a limit.
+ * Those of seconds that no server takes yet are forged, and push none out. */
 static void remove_old(const struct hm_records *records, uint64_t now,
                        struct hm_module_write *write)
 {
     struct hm_name scope = hm_name_of(SCOPE);
     size_t first = hm_module_records_after(records, &scope, hm_bytes_of_text(""));
-    size_t end = hm_module_records_after(records, &scope, hm_bytes_of_text("~"));
+    char latest[SECOND_BYTES];
+    (void)walk_second(records, now + KEPT_S + 1, latest);
+    size_t end = hm_module_records_after(records, &scope, hm_bytes_of_text(latest));
     for (size_t i = first; i < end && i < first + HM_DNS_SIGNED_SECONDS_MAX; i++) {
         struct hm_bytes key = hm_module_record_at(records, &scope, i)->key;
         bool is_old = strtoull((const char *)key.data, NULL, 16) + KEPT_S < now;

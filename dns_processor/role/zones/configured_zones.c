@@ -304,6 +304,9 @@ static bool look_at_options(struct hm_dns_named *zone, const struct hm_records *
         for (size_t i = 0; i < HM_COUNT(names); i++) {
             values[i] = hm_bytes_equal(tail, hm_bytes_of_text(names[i])) ? at->value : values[i];
         }
+        if (hm_text_is(tail, HM_DNS_OPTION_FILE)) { /* it is written again with mended blocks */
+            hash = at->index;
+        }
     }
     for (size_t i = 0; i < HM_COUNT(names); i++) {
         hash = hm_hash(hash, values[i]);

@@ -6,6 +6,7 @@
 #include "core/base/hash_index.h"
 #include "core/base/memory.h"
 #include "core/conf/error_list.h"
+#include "core/wire/role_records.h"
 #include "dns_processor/role/parts.h"
 #include "dns_processor/role/zones/zone_blocks.h"
 #include "dns_processor/settings/zone_options.h"
@@ -187,14 +188,57 @@ struct plan {
     bool is_full;
 };
 
-/* Adds the missing blocks, as many as fit into one write. True: these are all. */
+static bool has_value(const struct hm_module_record *record, struct hm_bytes value)
+{
+    return record && hm_bytes_equal(record->value, value);
+}
+
+/* Is this key, without its zone, that of a block of the file? */
+static bool is_block_of(const struct source *source, struct hm_bytes tail)
+{
+    const struct hm_dns_blocks *blocks = &source->blocks;
+    if (tail.size < HM_DNS_GENERATION_BYTES || tail.data[HM_DNS_GENERATION_BYTES - 1] != ' ' ||
+        !hm_bytes_begin(tail, hm_bytes_of_text(source->option.generation))) {
+        return false;
+    }
+    struct hm_bytes first = {tail.data + HM_DNS_GENERATION_BYTES,
+                             tail.size - HM_DNS_GENERATION_BYTES};
+    return HM_FIND(blocks->items, blocks->count, block, hm_bytes_equal(block->first, first));
+}
+
+/* The option only says which content is committed: a DNS server that was revoked may have written
+ * other blocks under its name. */
+static bool has_forged_blocks(const struct hm_records *records, const struct source *source)
+{
+    if (!source->path || source->broken ||
+        !hm_dns_record_find(records, HM_SCOPE_PERMITS, hm_bytes_of_text("exposed/" HM_DNS_ROLE))) {
+        return false;
+    }
+    struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_FILES, source->zone);
+    const struct hm_module_record *at;
+    size_t count = 0;
+    for (struct hm_bytes tail; (at = hm_dns_walk_next(&walk, &tail));) {
+        if (!hm_bytes_begin(tail, hm_bytes_of_text(source->option.generation))) {
+            continue;
+        }
+        if (count == source->blocks.count || !is_block_of(source, tail) ||
+            !has_value(at, source->blocks.items[count++].value)) { /* both are in order */
+            return true;
+        }
+    }
+    return count < source->blocks.count;
+}
+
+/* Adds the blocks that are missing or differ, as many as fit into one write. True: these are all.
+ */
 static bool add_missing(struct plan *plan, const struct source *source)
 {
     size_t i = 0;
     for (; i < source->blocks.count && plan->bytes < BYTES_A_WRITE; i++) {
         struct hm_bytes key = hm_dns_block_key(
             &plan->arena, source->zone, source->option.generation, source->blocks.items[i].first);
-        if (!hm_dns_record_find(plan->records, HM_DNS_SCOPE_FILES, key)) {
+        if (!has_value(hm_dns_record_find(plan->records, HM_DNS_SCOPE_FILES, key),
+                       source->blocks.items[i].value)) {
             hm_dns_write_change(&plan->write, HM_DNS_SCOPE_FILES, key, true,
                                 source->blocks.items[i].value);
             plan->bytes += source->blocks.items[i].value.size;
@@ -220,7 +264,7 @@ static void add_switch(struct plan *plan, const struct source *source, struct hm
     }
     hm_dns_write_change(&plan->write, HM_DNS_SCOPE_OPTIONS, option, value.size > 0, value);
     while ((at = hm_dns_walk_next(&walk, &tail))) {
-        if (value.size == 0 || !hm_bytes_begin(tail, hm_bytes_of_text(source->option.generation))) {
+        if (value.size == 0 || !is_block_of(source, tail)) {
             hm_dns_write_change(&plan->write, HM_DNS_SCOPE_FILES, at->key, false,
                                 (struct hm_bytes){0});
         }
@@ -294,7 +338,8 @@ static void look_at(struct hm_dns *dns, struct source *source, struct hm_dns_nam
     (void)hm_dns_zone_option(hm_module_records(dns->ctx), source->zone, HM_DNS_OPTION_FILE,
                              &committed);
     hm_dns_file_option_write(&source->option, &value);
-    source->agreed = hm_bytes_equal(committed, hm_buf_view(&value));
+    source->agreed =
+        hm_bytes_equal(committed, hm_buf_view(&value)) && !has_forged_blocks(plan->records, source);
     note_founding(source, zone);
     zone->founds_file = zone->founds_file && committed.size == 0; /* some file has founded it */
     bool may_write = !source->broken && (source->commits || zone->founds_file);
