@@ -168,8 +168,9 @@ hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
 void hm_vip_settle_doubt(struct hm_module_ctx *ctx, struct hm_vip *vip, enum hm_status status)
 {
     if (status == HM_OK || (status != HM_CONFLICT && !vip->is_claimed)) {
+        /* Not after a pause: that run could wait for a minute, and the VIP be elsewhere by then. */
+        vip->runs_again |= status == HM_OK && vip->runner && !vip->is_paused;
         vip->is_claimed = vip->is_paused = false;
-        vip->runs_again |= status == HM_OK && vip->runner;
         vip->renew_at = hm_module_now(ctx);
         vip->announce_end = vip->renew_at + ANNOUNCE_MS;
     } else if (!vip->is_paused) {

@@ -515,27 +515,48 @@ def test_requests():
         until("it was repeated", lambda: told.read_text() == 2 * "203.0.113.7 eth0\n")
 
 
+def begin_in_a_cloud(cluster, stack):
+    """Returns the control node, the holder of a VIP, the file `phase`, and one to which the provider's command appends that and its VIP."""
+    command, phase, told = (cluster.dir / name for name in ("move-ip", "phase", "told"))
+    command.write_text(f"#!/bin/sh\necho $(cat {phase}) $VIP_ADDRESS >>{told}\n")
+    command.chmod(0o755)
+    told.touch()
+    phase.write_text("added")
+    _, control, (host,) = begin(cluster, stack, 1, more=f"vip: {{command: {command}}}\n")
+    until("it is added", lambda: control.ask("vip add", VIP, "--service", "web").returncode == 0)
+    until("the provider is told", told.read_text)
+    return control, host, phase, told
+
+
 def test_a_restarted_holder_leaves_the_provider_alone_until_it_has_records():
     """Another host may have the VIP by now, and this one may be revoked."""
     places.enter()
     with Cluster() as cluster, contextlib.ExitStack() as stack:
-        command, told, phase = (cluster.dir / name for name in ("move-ip", "told", "phase"))
-        command.write_text(f"#!/bin/sh\ncat {phase} >>{told}\n")
-        command.chmod(0o755)
-        told.touch()
-        phase.write_text("added ")
-        _, control, (host,) = begin(cluster, stack, 1, more=f"vip: {{command: {command}}}\n")
-        until("it is added", lambda: control.ask("vip add", VIP, "--service", "web").returncode == 0)
-        until("the provider is told", told.read_text)
+        control, host, phase, told = begin_in_a_cloud(cluster, stack)
         control.kill()
         host.stop()
-        phase.write_text("alone ")
+        phase.write_text("alone")
         host.start()
         until("the address stays without a quorum", lambda: "valid_lft 3sec" in addresses(host))
         phase.write_text("confirmed")
         control.start()
-        until("the provider is told again", lambda: "confirmed" in told.read_text() or "alone" in told.read_text())
+        until("the provider is told again", lambda: told.read_text().count(VIP) > 1)
         assert "alone" not in told.read_text()
+
+
+def test_a_holder_that_has_paused_leaves_the_provider_alone():
+    """Runs for pauses came later and later, so also when the machine was cut off, and another one had the VIP."""
+    places.enter()
+    with Cluster() as cluster, contextlib.ExitStack() as stack:
+        control, host, _, told = begin_in_a_cloud(cluster, stack)
+        until("the address has been renewed", lambda: "valid_lft 3sec" in addresses(host))
+        host.signal(signal.SIGSTOP)
+        until("two renewals are missed", lambda: re.search("valid_lft [01]sec", addresses(host)) or VIP not in addresses(host))
+        host.signal(signal.SIGCONT)
+        until("it is renewed again", lambda: "valid_lft 3sec" in addresses(host))
+        until("another one is added", lambda: control.ask("vip add", "10.9.0.101", "--service", "web").returncode == 0)
+        until("the provider is told of that one", lambda: "10.9.0.101" in told.read_text())
+        assert told.read_text().count(VIP) == 1
 
 
 def test_nobody_is_left():
