@@ -43,14 +43,18 @@ static const char script[] = {
 
 /* ---- records ---- */
 
-/* Writes the record of a site if it is as it was. */
+/* Writes the record of a site if it is as it was. A wish for another certificate stays, also one
+ * that has come while the order ran. */
 static uint64_t write_order(const struct hm_https *https, const char *format, ...)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, marked);
     char value[512];
     HM_FORMAT(value, format);
-    hm_buf_printf(&marked, "%s%s", https->order.is_renewal ? "+" : "", value);
+    const struct hm_module_record *record =
+        hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(https->order.site));
+    bool is_wished = record && hm_bytes_begin(record->value, hm_bytes_of_text("+"));
+    hm_buf_printf(&marked, "%s%s", https->order.is_renewal || is_wished ? "+" : "", value);
     struct hm_module_change change = hm_https_change(
         HM_HTTPS_ORDER, hm_bytes_of_text(https->order.site), hm_buf_view(&marked), &arena);
     return hm_https_write_if_same(https, change.key, &change, 1);
