@@ -350,11 +350,16 @@ def test_orders(nginx, cluster, ports):
         (waits / "busy/uacme").chmod(0o755)
         said = https("account", "--new", programs="waits/busy")
         assert "the account stays" in said and "rateLimited" in said, said
+
+        def knows_authorities(count):  # a command is answered when its change is committed, and the node may have that later
+            until("the node has the change", lambda: https("export", "").split("\n")[0].count("://") == count)
         assert "no longer" in https("off")
+        knows_authorities(0)
         said = https("account", "--new")
         assert "the account stays" in said and "`hivemind https on`" in said, said
         for zone in (), ("--zone", "example"):
             until("it is on again", lambda zone=zone: "certificates are ordered" in https(*on, *zone))
+        knows_authorities(2)
         # One authority ends it, and the next one does not: the command says where orders fail now.
         (waits / "busy/uacme").write_text("#!/bin/sh\nmkdir once\n")
         said = https("account", "--new", programs="waits/busy")
