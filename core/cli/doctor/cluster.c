@@ -415,10 +415,11 @@ void hm_check_fenced(struct hm_doctor *doctor)
     if (is_fact(doctor, "phase", "fenced")) {
         const char *reason = strstr(doctor->verdict, ": "); /* after the name of this finding */
         hm_doctor_find(doctor, "%s", reason ? reason + 2 : doctor->verdict);
-        hm_doctor_fix(doctor, "%s",
-                      strstr(doctor->verdict, "control recover")
-                          ? "hivemind control status --local  # on each: which log is to count?"
-                          : "hivemind control rejoin --yes");
+        hm_doctor_fix_composed(
+            doctor, "%s",
+            strstr(doctor->verdict, "control recover")
+                ? "hivemind control status --local  # on each: which log is to count?"
+                : "hivemind control rejoin --yes");
     }
 }
 
