@@ -228,6 +228,28 @@ def test_blocks_of_a_zone_file_are_forged():
         until("it agrees", lambda: node.facts()["dns.file.home.arpa"].endswith(": committed"))
 
 
+def test_forged_blocks_fill_a_write():
+    """The write that mended them had no option, so the servers did not read them again."""
+    with Secure() as cluster:
+        file, true, false = cluster.dir / "zone", bytes([192, 0, 2, 1]), bytes([203, 0, 113, 66])
+        names = [f"n{i:02}" for i in range(30)]  # a block for each
+        file.write_text("".join(f"{one} 60 A 192.0.2.1\n" + "".join(f"{one} 60 TXT {i:0243}\n" for i in range(110)) for one in names))
+        node, puppet = found_dns(cluster, f"sources: [cluster, records, {{file: {file}}}]")
+        until("the file is served", lambda: records_of(node, "n00.home.arpa") == [true])
+        option, size = puppet.do(READ, "zone_options", "home.arpa file"), 0
+        while size < 512 << 10:  # BYTES_A_WRITE
+            key = f"home.arpa {option.split()[0].decode()} {names.pop(0)}"
+            block = puppet.do(READ, "zone_files", key).replace(true, false)
+            puppet.do(WRITE, "zone_files", key, block)
+            size += len(block)
+        puppet.do(WRITE, "zone_options", "home.arpa file", "")
+        puppet.do(WRITE, "zone_options", "home.arpa file", option)
+        until("his address is served", lambda: records_of(node, "n00.home.arpa") == [false])
+        done(node, "revoke", "evil-dns")
+        done(node, "dns commit", "home.arpa")
+        until("the file counts again", lambda: records_of(node, "n00.home.arpa") == [true])
+
+
 def updates(cluster):
     """As found_dns, and a function that revokes the puppet. That returns a function which signs an update with a new key."""
     node, puppet = found_dns(cluster, "update: [{tsig: dhcp}]")

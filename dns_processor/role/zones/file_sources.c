@@ -229,22 +229,24 @@ static bool has_forged_blocks(const struct hm_records *records, const struct sou
     return count < source->blocks.count;
 }
 
-/* Adds the blocks that are missing or differ, as many as fit into one write. True: these are all.
- */
+/* Adds the blocks that are missing or differ, as many as fit into one write. True: these are all,
+ * so the last one is never written without the option, which has the servers read them. */
 static bool add_missing(struct plan *plan, const struct source *source)
 {
-    size_t i = 0;
-    for (; i < source->blocks.count && plan->bytes < BYTES_A_WRITE; i++) {
+    for (size_t i = 0; i < source->blocks.count; i++) {
         struct hm_bytes key = hm_dns_block_key(
             &plan->arena, source->zone, source->option.generation, source->blocks.items[i].first);
         if (!has_value(hm_dns_record_find(plan->records, HM_DNS_SCOPE_FILES, key),
                        source->blocks.items[i].value)) {
+            if (plan->bytes >= BYTES_A_WRITE) {
+                return false;
+            }
             hm_dns_write_change(&plan->write, HM_DNS_SCOPE_FILES, key, true,
                                 source->blocks.items[i].value);
             plan->bytes += source->blocks.items[i].value.size;
         }
     }
-    return i == source->blocks.count;
+    return true;
 }
 
 /* Switches to the new content on condition that all of its blocks are as this node knows them, and
