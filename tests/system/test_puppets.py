@@ -112,7 +112,8 @@ def test_what_the_federation_key_can_leave():
         node = found_dc(cluster)
         node.stop()
         node.file.write_text(node.text.replace("{name: home.arpa}", "{name: home.arpa}, {name: bank.home.arpa}"))
-        until("it has both zones", lambda: "bank" in node.start().ask("dns zones").stdout)
+        node.start()
+        until("it has both zones", lambda: "bank" in node.ask("dns zones").stdout)
         text = f"dc: {{key: {cluster.dir}/federation.key}}\n" + modules(elsewhere, "puppet")
         puppet, address = Puppet(elsewhere.found("control, dc, puppet", "evil", text), "puppet"), f"127.0.0.1:{node.port}"
         sites = dc_list(2, site("own", node.port), site("Evil", 9))
