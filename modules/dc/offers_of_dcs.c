@@ -335,7 +335,7 @@ void hm_gip_offer_servers(const struct hm_module_ctx *ctx, const struct hm_gips 
 void hm_gip_offer_proofs(const struct hm_module_ctx *ctx, struct hm_buf *offers)
 {
     const struct hm_module_record *record;
-    /* Any nginx may have written them: none counts from before one was revoked, as for nginx. */
+    /* Proofs from before the revocation of an nginx do not count: it may have written them. */
     const struct hm_module_record *exposure =
         hm_role_record(ctx, HM_SCOPE_PERMITS, hm_bytes_of_text("exposed/" HM_NGINX_ROLE));
     for (size_t place = 0; (record = hm_role_next_record(ctx, HM_HTTPS_SCOPE, &place));) {

@@ -453,7 +453,8 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
     }
     switch (asked->what) {
     case HM_STORE_CREATE:
-        dataset->replicas_count = dataset->id ? dataset->replicas_count : 0; /* or it is forged */
+        /* A record with replicas and without an id is forged, and counts as a dropped dataset. */
+        dataset->replicas_count = dataset->id ? dataset->replicas_count : 0;
         if (dataset->replicas_count) {
             hm_buf_printf(why, "there is a dataset %s already", name);
             if (!is_any_there(ctx, dataset)) {

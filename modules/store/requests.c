@@ -157,7 +157,7 @@ void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job)
 
 /* ---- the dataset ---- */
 
-/* Is it of another node without a role but `host`, or passed on for such a node? */
+/* Does a plain host ask, or a store for one? That is a node with no other role than `host`. */
 static bool is_of_host(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
     const struct hm_module_member *asker = hm_module_find_member(ctx, &question->from);

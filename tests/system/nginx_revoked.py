@@ -22,7 +22,7 @@ from test_puppets import WRITE, admit_puppet
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "bench"))
 import commands
 
-ROLE_ASK, ASK_SECRET = 219, 1
+ASK_SECRET = 1
 SITES = "shop.example", "own.example"
 
 
@@ -136,7 +136,7 @@ def test_no_other_name_of_the_role_gets_its_secret(cluster, stack):
     until("both have the secret", lambda: list((back.dir / "state").rglob("nginx-keys")))
     for role in "nginx", "no-sites":
         with contextlib.closing(commands.Control(front.dir / "node.sock")) as asker:
-            asker.send(ROLE_ASK, commands.name(role) + bytes(16) + b"".join(map(commands.varint, (2000, ASK_SECRET, 32))) + b"k" * 32)
+            asker.ask_role(role, "00" * 16, ASK_SECRET, b"k" * 32, 2000)
             answer = commands.Reader(asker.exactly(int.from_bytes(asker.exactly(4), "little")))
             kind, _, _, status = (answer.varint() for _ in range(4))
             assert kind == commands.ANSWER and status != 0, role

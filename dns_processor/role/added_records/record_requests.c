@@ -162,8 +162,8 @@ static void tell_zone_names(struct hm_dns *dns, const struct hm_question *questi
 
 /* ---- proofs for certificates ---- */
 
-/* So many names with proofs a zone may have before role dc adds no more: whoever has the
- * federation key could fill the zone with them. */
+/* Role dc adds no proof to a zone that has this many names `_acme-challenge.NAME`, because whoever
+ * has the federation key could fill the zone with them. */
 #define PROVED_NAMES_MAX 1000u
 
 static size_t count_proved_names(struct hm_dns *dns, const char *zone)
