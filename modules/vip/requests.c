@@ -6,6 +6,7 @@
 #include <string.h>
 
 #define WRITE_MS 4000u
+#define TAKEN_MS 1000u
 
 struct search {
     const struct hm_name *name;
@@ -63,6 +64,14 @@ void hm_vip_on_answered(struct hm_module_ctx *ctx, uint64_t, const struct hm_rep
     struct hm_vips *vips = hm_module_state(ctx);
     struct hm_vip_request request = vips->passed;
     enum hm_status status = reply->status;
+    if (status == HM_OK && reply->index) {
+        vips->taken.index = reply->index;
+        vips->taken.until = hm_module_now(ctx) + TAKEN_MS;
+        snprintf(vips->taken.text, sizeof vips->taken.text, "%.*s", HM_TEXT(reply->reason));
+        snprintf(vips->taken.json, sizeof vips->taken.json, "%.*s", HM_TEXT(reply->body));
+        hm_module_wake(ctx, hm_module_now(ctx));
+        return;
+    }
     vips->passed.token = 0;
     if (request.rank && (status == HM_TIMEOUT || status == HM_UNREACHABLE ||
                          status == HM_NOT_FOUND || status == HM_DENIED)) {
@@ -70,6 +79,17 @@ void hm_vip_on_answered(struct hm_module_ctx *ctx, uint64_t, const struct hm_rep
     } else {
         hm_module_reply(ctx, request.token, reply);
     }
+}
+
+hm_ms hm_vip_tell_taken(struct hm_module_ctx *ctx, hm_ms now)
+{
+    struct hm_vips *vips = hm_module_state(ctx);
+    if (vips->taken.index &&
+        (hm_module_index(ctx) >= vips->taken.index || now >= vips->taken.until)) {
+        vips->taken.index = 0;
+        hm_vip_tell(ctx, &vips->passed.token, HM_OK, vips->taken.json, "%s", vips->taken.text);
+    }
+    return vips->taken.index ? vips->taken.until : HM_NEVER;
 }
 
 /* This node is to have the VIP. A new one must not be in use. `length`: of its network, as the user

@@ -21,7 +21,8 @@ enum hm_vip_ask {
 };
 /* HM_VIP_LEAD has DNS lead sites to the VIP. Before the address it has this word, which release
  * 0.6 sends and expects; after it a zone, or nothing. */
-#define HM_VIP_LEADS "--sites-needs-0.6-on-nodes-with-role-vip "
+#define HM_VIP_LEADS      "--sites-needs-0.6-on-nodes-with-role-vip "
+#define HM_VIP_TEXT_BYTES 400u /* of an answer's sentence, or its JSON about one VIP */
 
 /* An interface of this machine, and its Ethernet address. `index` 0: none. */
 struct hm_vip_link {
@@ -134,6 +135,13 @@ struct hm_vips {
     struct hm_vip *items;
     size_t count;
     struct hm_vip_request passed;
+    /* The host's answer to `passed`, which waits until this node has the record, too. */
+    struct {
+        uint64_t index; /* of the record; 0: no answer waits */
+        hm_ms until;
+        char text[HM_VIP_TEXT_BYTES];
+        char json[HM_VIP_TEXT_BYTES];
+    } taken;
     uint64_t lead_token; /* of a request HM_VIP_LEAD; 0: none waits */
     uint64_t lead_write;
     bool lead_ends; /* the write removes a record that has no VIP */
@@ -203,3 +211,6 @@ void hm_vip_on_claims(void *user, int events);
 
 void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *question);
 void hm_vip_on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply);
+/* Answers `vip add` or `vip move` when this node knows the outcome, so that the next command finds
+ * it; after a second also without that. Returns when to call again. */
+hm_ms hm_vip_tell_taken(struct hm_module_ctx *ctx, hm_ms now);

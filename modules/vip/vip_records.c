@@ -9,7 +9,7 @@
 void hm_vip_tell(struct hm_module_ctx *ctx, uint64_t *token, enum hm_status status,
                  const char *json, const char *format, ...)
 {
-    char text[400];
+    char text[HM_VIP_TEXT_BYTES];
     HM_FORMAT(text, format);
     struct hm_reply reply = {status, hm_bytes_of_text(text), 0, hm_bytes_of_text(json)};
     hm_module_reply(ctx, *token, &reply);

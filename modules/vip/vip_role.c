@@ -52,7 +52,7 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
         next = hm_min(next, is_own ? hm_vip_hold(ctx, vip, now) : hm_vip_stand_by(ctx, vip, now));
         next = hm_min(next, is_own ? HM_NEVER : hm_vip_await_command(ctx, vip, now));
     }
-    hm_module_wake(ctx, next);
+    hm_module_wake(ctx, hm_min(next, hm_vip_tell_taken(ctx, now)));
 }
 
 static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct hm_reply *result)

@@ -108,8 +108,8 @@ def addresses(node):
 
 
 def remove(node, address):
-    """The host that is asked may not have heard yet of a VIP that another one has just added."""
-    until("the VIP is removed", lambda: node.ask("vip remove", address).returncode == 0)
+    done = node.ask("vip remove", address)
+    assert done.returncode == 0, done
 
 
 def serve(node, cluster, stack):

@@ -78,6 +78,11 @@ uint64_t hm_module_state_as_of(const struct hm_module_ctx *ctx)
     return 0;
 }
 
+uint64_t hm_module_index(const struct hm_module_ctx *ctx)
+{
+    return machine_of(ctx)->is_late ? 0 : world.index;
+}
+
 const struct hm_records *hm_module_records(const struct hm_module_ctx *ctx)
 {
     return &ctx->view.records;
@@ -633,6 +638,32 @@ TEST(test_a_plain_host_gives_it_to_nobody)
                         "DENIED: only nodes with role vip ask for that");
     assert_true(has_vip(&world.machines[0]) && world.commits == 1);
     tear_down();
+}
+
+/* The host that has taken a VIP may answer before the record is at the node that has asked it. The
+ * user's next command would not find the VIP there. */
+TEST(test_an_answer_waits_for_the_record)
+{
+    for (unsigned comes = 0; comes < 2; comes++) {
+        set_up();
+        struct machine *asked = world.current = &world.machines[1];
+        struct hm_vips *vips = hm_module_state(&asked->ctx);
+        vips->passed.token = 1;
+        hm_buf_clear(&asked->ctx.answer);
+        asked->is_late = true;
+        give_to("w2");
+        hm_vip_on_answered(&asked->ctx, 1,
+                           &(struct hm_reply){HM_OK, hm_bytes_of_text("on w2"), world.index});
+        run_for(500);
+        assert_string_equal(fixture_text(&asked->ctx.answer), "");
+        if (comes) {
+            asked->is_late = false;
+            give_to("w2");
+        }
+        run_for(comes ? 10 : 500);
+        assert_string_equal(fixture_text(&asked->ctx.answer), "OK: on w2");
+        tear_down();
+    }
 }
 
 /* A record that release 0.5 wrote as a text is read, and becomes a message with its next change. */
