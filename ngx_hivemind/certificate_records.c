@@ -526,7 +526,7 @@ void hm_https_start(struct hm_https *https, struct hm_module_ctx *ctx)
 {
     static const struct hm_shared_secret_kind kind = {.role = HM_NGINX_ROLE,
                                                       .scope = SCOPE,
-                                                      .exposure = "exposed/" HM_NGINX_ROLE,
+                                                      .exposure = HM_EXPOSED HM_NGINX_ROLE,
                                                       .number = HM_NGINX_ASK_SECRET,
                                                       .fingerprint = make_public_half,
                                                       .misses = misses_added};

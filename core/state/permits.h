@@ -17,7 +17,7 @@
 #include "core/wire/role_records.h"
 
 #define HM_ROLE_LITE        "lite" /* the word of `hivemind allow` for lite hosts; no member has it */
-#define HM_EXPOSED_STATE    "exposed/state"
+#define HM_EXPOSED_STATE    HM_EXPOSED "state"
 #define HM_PERMITS_MAX      16384u
 #define HM_PERMIT_ROLES_MAX 64u
 #define HM_LETTERS_MAX      256u

@@ -265,7 +265,7 @@ static void expose_secrets(struct hm_state *state, const struct hm_name *name, u
                                  "off, or restart hivemind-lite there, without it under --join\n");
     }
     if (had & HM_HAD_NGINX) {
-        hm_permits_put(state, "exposed/nginx", NULL, &exposure, out);
+        hm_permits_put(state, HM_EXPOSED "nginx", NULL, &exposure, out);
         tell_exposed(records, "https", "order", "",
                      "It could read certificates that are renewed now, by a new account:", text);
         tell_exposed(records, "https", "site", "order",
@@ -274,7 +274,7 @@ static void expose_secrets(struct hm_state *state, const struct hm_name *name, u
                      text);
     }
     if (had & HM_HAD_DNS) {
-        hm_permits_put(state, "exposed/dns", NULL, &exposure, out);
+        hm_permits_put(state, HM_EXPOSED "dns", NULL, &exposure, out);
         tell_exposed(records, "dns_keys", "tsig", "",
                      "It could read TSIG keys; make others with `hivemind dns key`, also for "
                      "their partners:",

@@ -49,6 +49,9 @@ static inline struct hm_bytes hm_order_proof(struct hm_bytes value)
 
 /* Which keys may be members, and whose secrets are exposed: core/state/permits.h. */
 #define HM_SCOPE_PERMITS "permits"
+/* Before the name of a role: the key of the record in that scope which says that a revoked machine
+ * could read the role's secrets. */
+#define HM_EXPOSED "exposed/"
 
 /* For a virtual host with the tag only=, its networks: core/state/vhost_grants.c. */
 #define HM_SCOPE_CLOSED "vhosts_closed"

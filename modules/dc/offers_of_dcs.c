@@ -337,7 +337,7 @@ void hm_gip_offer_proofs(const struct hm_module_ctx *ctx, struct hm_buf *offers)
     const struct hm_module_record *record;
     /* Proofs from before the revocation of an nginx do not count: it may have written them. */
     const struct hm_module_record *exposure =
-        hm_role_record(ctx, HM_SCOPE_PERMITS, hm_bytes_of_text("exposed/" HM_NGINX_ROLE));
+        hm_role_record(ctx, HM_SCOPE_PERMITS, hm_bytes_of_text(HM_EXPOSED HM_NGINX_ROLE));
     for (size_t place = 0; (record = hm_role_next_record(ctx, HM_HTTPS_SCOPE, &place));) {
         struct hm_bytes proof = hm_order_proof(record->value);
         if (proof.size && offers->size + proof.size < HM_GIP_OFFER_MAX &&

@@ -4,6 +4,7 @@
 #include "core/base/words.h"
 #include "core/roles/shared_secret.h"
 #include "core/wire/role_ask.h"
+#include "core/wire/role_records.h"
 #include "dns_processor/role/parts.h"
 #include "dns_processor/wire/messages.h"
 
@@ -135,7 +136,7 @@ static void init_keys(struct hm_dns *dns)
 {
     static const struct hm_shared_secret_kind kind = {.role = HM_DNS_ROLE,
                                                       .scope = HM_DNS_SCOPE_KEYS,
-                                                      .exposure = "exposed/" HM_DNS_ROLE,
+                                                      .exposure = HM_EXPOSED HM_DNS_ROLE,
                                                       .number = HM_ROLE_ASK_DNS_SECRET,
                                                       .fingerprint = hash_secret,
                                                       .misses = misses_key};

@@ -211,7 +211,7 @@ static bool is_block_of(const struct source *source, struct hm_bytes tail)
 static bool has_forged_blocks(const struct hm_records *records, const struct source *source)
 {
     if (!source->path || source->broken ||
-        !hm_dns_record_find(records, HM_SCOPE_PERMITS, hm_bytes_of_text("exposed/" HM_DNS_ROLE))) {
+        !hm_dns_record_find(records, HM_SCOPE_PERMITS, hm_bytes_of_text(HM_EXPOSED HM_DNS_ROLE))) {
         return false;
     }
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_FILES, source->zone);
