@@ -1,6 +1,6 @@
 #include "core/state/consul_records.h"
 
-#define PIECE_BYTES (512u << 10) /* of values in one write, which has at most 1 MiB */
+#define PIECE_BYTES (512u << 10) /* of names and values in one write, which has at most 1 MiB */
 
 uint64_t hm_keys_version(const struct hm_records *records)
 {
@@ -60,14 +60,15 @@ void hm_keys_end_session(const struct hm_records *records, const struct hm_recor
             !hm_id_equal(&key.key_value.session, &id)) {
             continue;
         }
-        bytes += record->value.size;
+        /* Such a value is forged, and might fit no write. A name is in a write four times. */
+        bool deletes = ended.key_session.deletes || record->value.size > PIECE_BYTES / 2;
+        bytes += 4 * record->key.size + (deletes ? 0 : record->value.size);
         if (write->changes_count + 3 > HM_KEYS_CHANGES_MAX || bytes > PIECE_BYTES) {
             return;
         }
         key.key_value.session = (struct hm_id){{0}};
         key.key_value.created = key.key_value.created ? key.key_value.created : record->index;
-        hm_keys_change(records, HM_SCOPE_KEYS, record->key, ended.key_session.deletes ? NULL : &key,
-                       arena, write);
+        hm_keys_change(records, HM_SCOPE_KEYS, record->key, deletes ? NULL : &key, arena, write);
         if (ended.key_session.delay_ms) {
             hm_keys_change(records, HM_SCOPE_KEY_DELAYS, record->key,
                            &HM_MSG(key_delay, .until_ms = time_ms + ended.key_session.delay_ms),

@@ -10,6 +10,8 @@
 #define LOOK_KEYS    200000u
 #define SESSION_KEYS 1000u /* what the proposal costs, in keys */
 #define AGAIN_MS     50u
+#define FORGED_MS    600000u      /* no true lock delay has so long to go: they last a minute */
+#define NAMES_BYTES  (256u << 10) /* of the delays in one write, which has each name twice */
 
 struct timer {
     struct hm_id session;
@@ -129,11 +131,16 @@ static void end_delays(struct hm_node *node, uint64_t time_ms)
     HM_LOCAL(hm_arena, arena);
     struct hm_request_write write;
     struct hm_message delay;
+    size_t bytes = 0;
     hm_keys_begin(&write, &arena);
     for (size_t i = range.first; i < range.end && write.changes_count < HM_KEYS_CHANGES_MAX; i++) {
         const struct hm_record *record = records->items[i];
         if (hm_message_decode_only(record->value, HM_MSG_key_delay, &arena, &delay) != HM_OK ||
-            delay.key_delay.until_ms <= time_ms) {
+            delay.key_delay.until_ms <= time_ms || delay.key_delay.until_ms > time_ms + FORGED_MS) {
+            bytes += record->key.size;
+            if (bytes > NAMES_BYTES) {
+                break;
+            }
             hm_keys_change(records, HM_SCOPE_KEY_DELAYS, record->key, NULL, &arena, &write);
         }
     }
