@@ -242,7 +242,10 @@ enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *f
     }
     HM_LOCAL(hm_arena, arena);
     struct hm_message request;
-    enum hm_status status = hm_message_decode_first(submit->request, &arena, &request);
+    struct hm_reader in = hm_reader_of(submit->request);
+    enum hm_status status = hm_message_decode(&in, &arena, &request);
+    /* The log ignores bytes behind a request, and a middleware would not recognize it with them. */
+    status = status == HM_OK && hm_reader_left(&in) ? HM_DENIED : status;
     status = status == HM_OK ? judge(node, &submit->session, &request) : status;
     if (status == HM_DENIED) {
         (void)deny(node, &submit->session, request.kind);
