@@ -33,13 +33,17 @@ static void tell_zone(struct hm_dns *dns, struct hm_dns_named *zone)
 }
 
 /* After the revocation of a DNS server: removes records of scope vhosts_allow whose key has no
- * committed zone, or no suffix. Only an intruder writes such records. */
+ * committed zone, or no suffix. Only an intruder writes such records. Those of this node's zones
+ * are set to what their settings say. */
 static bool write_stray_allowed(const struct hm_dns *dns, struct hm_arena *arena,
                                 struct hm_module_write *out)
 {
     const struct hm_records *records = hm_module_records(dns->ctx);
     if (!hm_dns_record_find(records, HM_SCOPE_PERMITS, hm_bytes_of_text(HM_EXPOSED HM_DNS_ROLE))) {
         return false;
+    }
+    if (hm_dns_zones_mend_allowed(&dns->zones, records, arena, out)) {
+        return true;
     }
     const struct hm_module_record *at;
     struct hm_dns_walk walk = hm_dns_walk(records, HM_SCOPE_VHOSTS_ALLOW, NULL);

@@ -524,6 +524,24 @@ static void change_allowed(const struct hm_dns_named *zone, const struct hm_reco
     }
 }
 
+bool hm_dns_zones_mend_allowed(const struct hm_dns_zones *zones, const struct hm_records *records,
+                               struct hm_arena *arena, struct hm_module_write *out)
+{
+    *out = hm_dns_write_new(arena, HM_DNS_CHANGES_MAX);
+    HM_EACH(zones->items, zones->count, zone) {
+        if (zone->agreement == HM_DNS_ZONE_AGREED) {
+            change_allowed(zone, records, arena, out);
+        }
+        if (out->changes_count) {
+            /* So many fit a write whatever their keys; the zone's own ones come first. */
+            out->changes_count = hm_min(out->changes_count, HM_DNS_CHANGES_MAX / 2);
+            hm_dns_write_if(out, HM_DNS_SCOPE_ZONES, hm_bytes_of_text(zone->name), zone->index);
+            return true;
+        }
+    }
+    return false;
+}
+
 /* Does a zone have to be written now? Else `write_at` is when to look again, if that is known. */
 static bool is_due(struct hm_dns_zones *zones, struct hm_dns_named *zone,
                    const struct hm_records *records, hm_ms now)

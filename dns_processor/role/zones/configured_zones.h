@@ -110,6 +110,10 @@ struct hm_dns_zone_config hm_dns_zone_config_of(const struct hm_dns_named *zone)
 bool hm_dns_zones_write(struct hm_dns_zones *zones, hm_ms now, const struct hm_records *records,
                         const struct hm_dns_self *self, struct hm_arena *arena,
                         struct hm_module_write *out);
+/* Makes a write for the first zone whose settings agree, but not its records in scope vhosts_allow,
+ * which an intruder has changed. False: there is none. */
+bool hm_dns_zones_mend_allowed(const struct hm_dns_zones *zones, const struct hm_records *records,
+                               struct hm_arena *arena, struct hm_module_write *out);
 /* True if the zone is a copy of another server's, ends to be one by the file, and has no records of
  * its own yet: a reload commits it when it has. */
 bool hm_dns_zone_loses_copy(const struct hm_dns_named *zone, const struct hm_records *records);
