@@ -38,7 +38,8 @@ struct hm_catalog {
     struct hm_lost_services lost;
     struct withdrawn *withdrawn; /* by time */
     size_t withdrawn_count;
-    hm_ms next_expiry; /* when the next suspicion, sparing or time of a virtual host ends */
+    hm_ms spared_until; /* the end of the last sparing */
+    hm_ms next_expiry;  /* when the next suspicion, sparing or time of a virtual host ends */
 };
 
 static void ignore_note(void *, const struct hm_change_note *)
@@ -401,7 +402,8 @@ void hm_catalog_spare(struct hm_catalog *catalog, hm_ms until)
         bool spared = !has_role(entry->roles, entry->role_count, &control);
         entry->spared_until = spared ? until : 0;
     }
-    expire_at(catalog, until);
+    catalog->spared_until = until;
+    catalog->next_expiry = 0; /* the new view may have revoked some */
 }
 
 /* Live hosts have joined again by now: drops the host if the view does not have it. */
@@ -439,7 +441,8 @@ void hm_catalog_tick(struct hm_catalog *catalog, hm_ms now)
     end_withdrawn(catalog, now);
     struct hm_catalog_entry *entry;
     for (size_t cursor = 0; (entry = hm_host_table_next(&catalog->entries, &cursor));) {
-        if (entry->spared_until && entry->spared_until <= now) {
+        if (entry->spared_until &&
+            (entry->spared_until <= now || hm_permits_is_revoked(catalog->view, &entry->host.id))) {
             end_sparing(catalog, entry);
             /* The entry may be freed, so its other times are checked at the next tick. */
             catalog->next_expiry = now;
@@ -467,6 +470,9 @@ void hm_catalog_record(struct hm_catalog *catalog, const struct hm_name *scope, 
         HM_APPEND(catalog->withdrawn, catalog->withdrawn_count) =
             (struct withdrawn){hm_bytes_copy(key), now + WITHDRAWN_MS};
         expire_at(catalog, now + WITHDRAWN_MS);
+    }
+    if (now < catalog->spared_until && hm_name_is(scope, HM_SCOPE_PERMITS)) {
+        expire_at(catalog, now);
     }
     tell_change(catalog,
                 &(struct hm_change_note){.kind = is_vhost ? HM_CHANGE_VHOST : HM_CHANGE_RECORD,

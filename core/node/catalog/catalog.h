@@ -82,8 +82,8 @@ void hm_catalog_reload(struct hm_catalog *catalog);
  * only with a config that its key has signed. */
 void hm_catalog_drop(struct hm_catalog *catalog, bool doubts);
 /* Called before the view is replaced by one that may be older, from a backup: hosts that the new
- * view does not have are served until then, unless an event removes them, so that they have time to
- * join again. */
+ * view does not have are served until then, unless an event removes them or their key is revoked,
+ * so that they have time to join again. */
 void hm_catalog_spare(struct hm_catalog *catalog, hm_ms until);
 
 const struct hm_catalog_host *hm_catalog_host(const struct hm_catalog *catalog,
