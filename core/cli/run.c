@@ -354,7 +354,12 @@ static enum hm_status read_token(struct run *run)
         return HM_OK;
     }
     if (!hm_text_read(path, &text)) { /* its name may be the token itself, so it is not shown */
-        hm_buf_append_text(&why, strerror(errno));
+        int error = errno;
+        /* A node that has been let in needs no token, and the operator may have deleted it. */
+        if (error != ENOENT ||
+            !hm_text_read_in(hm_buf_text(&run->place.data), HM_NODE_TRUSTED_FILE, &text)) {
+            hm_buf_append_text(&why, strerror(error));
+        }
     } else if (hm_token_parse(hm_buf_view(&text), &token, &addresses, &why) == HM_OK) {
         hm_token_sign_keys(&token, run->token.public_key, run->token.secret);
         run->node.token = &run->token;

@@ -129,6 +129,10 @@ def test_token_in_the_configuration():
             token.write_text(done(c1, "token create", "--uses", uses, "--roles", "host"))
             until("it is let in", box.start().is_healthy)
             box.stop()
+            kept = token.rename(cluster.dir / "kept")
+            until("a member needs no token", box.start().is_healthy)
+            box.stop()
+            kept.rename(token)
             assert ("by which it came, has ended" in done(c1, "revoke", "box")) == (uses == "2")
             shutil.rmtree(box.data)
         box.start()  # with the token that it has kept, and a new key
@@ -457,6 +461,34 @@ def test_without_control_nodes():
         host.ask("announce", "shop", "8081", "--timeout", "1s")
         d1.start()
         until("both serve it", lambda: is_served(d1, "shop") and is_served(d2, "shop"))
+
+
+def test_a_restore_spares_no_revoked_host():
+    """A DNS server serves the hosts that a backup lacks for 15 s, so that they can join again."""
+    for is_revoked_in_backup in True, False:
+        with Secure() as cluster:
+            c1, backup = cluster.found(), cluster.dir / "backup"
+            server, evil = cluster.admit("ns", "dns"), cluster.admit("evil", "host", WEB)
+            evil.kill()
+            until("it has failed", lambda: "evil" not in c1.members())
+            done(c1, "control backup", str(backup))
+            evil.start()
+            until("it is served", lambda: is_served(server, "web"))
+            if is_revoked_in_backup:
+                server.signal(signal.SIGSTOP)
+                done(c1, "revoke", "evil")
+                backup.unlink()
+                done(c1, "control backup", str(backup))
+            c1.kill()
+            evil.kill()
+            assert hivemind("control", "restore", backup, "-c", c1.file, "--yes", "--replace").returncode == 0
+            until("it is restored", c1.start().is_healthy)
+            server.signal(signal.SIGCONT)
+            until("the server follows", lambda: server.logged("control plane recovered") and server.is_healthy())
+            if not is_revoked_in_backup:
+                assert is_served(server, "web")
+                done(c1, "revoke", "evil")
+            until("it is not served", lambda: not is_served(server, "web"), 5)
 
 
 def test_nodes_that_do_not_follow_a_restore_say_so():
