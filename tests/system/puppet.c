@@ -2,9 +2,24 @@
  * test tells it by questions to role ROLE, which the compiler defines. The answer is that of the
  * write, or of the other DC. */
 #include "core/base/words.h"
+#include "core/node/shared/node_struct.h"
 #include "core/roles/records.h"
 
-enum { WRITE = 101, READ, ASK_DC }; /* the node guards some lower numbers */
+enum { WRITE = 101, READ, ASK_DC, WRITE_LONG }; /* the node guards some lower numbers */
+
+/* Submits the write with one more byte behind it. */
+static void write_long(struct hm_module_ctx *ctx, struct hm_change change)
+{
+    struct hm_node *node = ctx->node;
+    struct hm_call *call =
+        hm_calls_add(&node->calls, HM_CALL_WRITE, (uint64_t)(ctx - node->modules), HM_NEVER);
+    HM_LOCAL(hm_buf, body);
+    hm_message_encode(&body, &HM_MSG(request_write, .changes = &change, .changes_count = 1));
+    hm_buf_append(&body, "", 1);
+    hm_message_encode(&call->message, &HM_MSG(submit, .call = call->id, .session = node->id,
+                                              .request = hm_buf_view(&body)));
+    hm_calls_try_at(&node->calls, call, node->now);
+}
 
 static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
@@ -22,6 +37,8 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
     if (question->number == WRITE) { /* scope, key, value; none deletes the record */
         struct hm_module_change change = {hm_name_of(text), second, rest.size > 0, rest};
         (void)!hm_module_write(ctx, &(struct hm_module_write){NULL, 0, &change, 1}, HM_NEVER);
+    } else if (question->number == WRITE_LONG) {
+        write_long(ctx, (struct hm_change){hm_name_of(text), second, true, rest});
     } else if (question->number == READ) { /* scope, key */
         const struct hm_module_record *record = hm_role_record(ctx, text, second);
         hm_module_reply(ctx, question->token, &(struct hm_reply){.body = record->value});

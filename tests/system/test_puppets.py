@@ -1,7 +1,10 @@
 #!/usr/bin/env python3
-"""Intruders with role dc, dns, vip, nginx or autoscaler, or with the federation key alone (puppet.c) can do no more than docs/INTRUDERS.md says."""
+"""Intruders with role dc, dns, vip, nginx, http or autoscaler, or with the federation key alone (puppet.c) can do no more than docs/INTRUDERS.md says."""
 
 import contextlib
+import http.client
+import itertools
+import json
 import os
 import pathlib
 import re
@@ -11,14 +14,14 @@ import time
 
 import dnsquery
 import dnsupdate
-from cluster import hivemind, main, until
+from cluster import free_ports, hivemind, main, until
 from secure import Secure, done
 from test_modules import build_intruder
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "bench"))
 from commands import ANSWER, Control, Reader, Refused, name, sized, varint
 
-WRITE, READ, ASK_DC = 101, 102, 103
+WRITE, READ, ASK_DC, WRITE_LONG = 101, 102, 103, 104
 DC_QUESTION, DC_OFFERS = 1, 5
 MEMBER, REVIEW = 2, 3
 
@@ -314,6 +317,94 @@ def test_records_that_nobody_reads_leave_room_for_offers():
         for node, address in (one, "203.0.113.1"), (other, "203.0.113.2"):
             until("it is a GIP", lambda: node.ask("dc gip add", "shop.home.arpa", "--service", "web", "--address", address).returncode == 0)
         until("the DC without the service leads to the other", lambda: "203.0.113.2" in answer(one, "shop.home.arpa"), 30)
+
+
+def test_vhosts_allow_is_forged():
+    """The settings of the zone agreed all the while, so `dns commit` wrote nothing."""
+    for key, value in ("home.arpa home.arpa", ""), ("home.arpa example", "example"), ("home.arpa home.arpa", "example"):
+        with Secure() as cluster:
+            node, puppet = found_dns(cluster, "sources: [cluster, records]")
+            host = cluster.admit("h1", "host")
+            puppet.do(WRITE, "vhosts_allow", key, value)
+            until("any host gets the name", lambda: host.ask("announce", "a", "80", "--vhost", "a.example").returncode == 0)
+            for i in range(256 * bool(value)):  # more than one write can delete
+                puppet.do(WRITE, "vhosts_allow", f"home.arpa {i:04086}", "home.arpa")
+            done(node, "revoke", "evil-dns")
+            done(node, "dns commit", "home.arpa")
+            names = (f"n{i}.example" for i in itertools.count())
+            until("it is refused", lambda: "outside vhosts_allow (home.arpa)" in host.ask("announce", "b", "81", "--vhost", next(names)).stderr)
+
+
+def found_api(cluster):
+    """A control node with Consul's API, a function that asks it, and a puppet with role http."""
+    (port,), tokens, token = free_ports(1), cluster.dir / "tokens", "t" * 40
+    tokens.touch(0o600)
+    tokens.write_text(f"{token} admin\n")
+    node = cluster.found("control, http", text=f"http: {{listen: '127.0.0.1:{port}', tokens: {tokens}, consul: yes}}\n")
+
+    def ask(method, path, body=None):
+        with contextlib.closing(http.client.HTTPConnection("127.0.0.1", port, timeout=10)) as connection:
+            connection.request(method, f"/v1/{path}", body and json.dumps(body), {"X-Consul-Token": token})
+            reply = connection.getresponse()
+            return json.load(reply) if reply.status == 200 else None
+    text = f"http: {{listen: '127.0.0.1:{free_ports(1)[0]}', consul: yes}}\n" + modules(cluster, "puppet")
+    return node, ask, Puppet(cluster.admit("evil-http", "http, puppet", text), "puppet")
+
+
+def write_session(puppet, number, keys, value="", ttl_ms=0):
+    session = number.to_bytes(16, "big")
+    for key in keys:
+        puppet.do(WRITE, "keys", key, varint(280) + sized(session + bytes(3) + sized(value.encode())))
+    puppet.do(WRITE, "key_sessions", session.hex(), varint(281) + sized(name("") + name("") + bytes(16) + varint(ttl_ms) + b"\1\0"))
+    return session.hex()
+
+
+def test_a_session_with_a_huge_key_is_destroyed():
+    """No write had room for the key, and the node that was asked looked at the last of no changes."""
+    with Secure() as cluster:
+        node, ask, puppet = found_api(cluster)
+        session = write_session(puppet, 1, ["huge"], "x" * 600000)
+        done(node, "revoke", "evil-http")
+        assert len(ask("GET", "session/list")) == 1
+        assert ask("PUT", f"session/destroy/{session}")
+        assert ask("GET", "session/list") == []
+
+
+def test_sessions_with_long_keys_end():
+    """Their writes were too large, and took all the time that the leader has for ending sessions."""
+    with Secure() as cluster:
+        node, ask, puppet = found_api(cluster)
+        for i in range(2500):
+            puppet.do(WRITE, "keys", f"filler {i}", "x")
+        for number in range(1, 25):
+            write_session(puppet, number, [f"{number:02}{i:04094}" for i in range(65)], ttl_ms=1)
+        for number in range(25, 50):
+            write_session(puppet, number, [f"huge {number}"], "x" * 530000, ttl_ms=1)
+        done(node, "revoke", "evil-http")
+        ask("PUT", "session/create", {"TTL": "1s"})["ID"]
+        until("all sessions end", lambda: ask("GET", "session/list") == [])
+
+
+def test_forged_lock_delays_end():
+    """With long names no write deleted them, nor any behind them. One for ever kept a lock from everybody."""
+    with Secure() as cluster:
+        node, ask, puppet = found_api(cluster)
+        for i in range(256):
+            puppet.do(WRITE, "key_delays", f"{i:04096}", "x")
+        puppet.do(WRITE, "key_delays", "leader", varint(282) + sized(varint(1 << 62)))
+        done(node, "revoke", "evil-http")
+        session = ask("PUT", "session/create")["ID"]
+        until("the lock is free", lambda: ask("PUT", f"kv/leader?acquire={session}"))
+
+
+def test_a_byte_behind_a_write_hides_it_not_from_auth():
+    """The log took such a request for a write, and `auth: {writers: ..}` did not."""
+    with Secure() as cluster:
+        node, _, puppet = found_api(cluster)
+        with contextlib.closing(Control(puppet.node.socket)) as control:
+            control.ask_role("puppet", puppet.id, WRITE_LONG, b"lease\nholder\nevil")
+            until("it is judged", lambda: "holder" in done(node, "events") or "request denied" in node.log.read_text())
+        assert "holder" not in done(node, "events")
 
 
 if __name__ == "__main__":
