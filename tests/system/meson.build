@@ -32,6 +32,8 @@ if nginx_module
   endforeach
   test('nginx_revoked', find_program('nginx_revoked.py'), args: [ngx_hivemind], suite: 'plain_full',
     timeout: 180, env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
+  test('forgeries', find_program('forgeries.py'), args: [ngx_hivemind], suite: 'plain_full',
+    timeout: 600, env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
   # On several machines: network namespaces, or bare Debians with systemd. Exit 77, skipped, where the
   # kernel permits none. What takes minutes is in `plain_full`; the rest shows that each of them works.
   foreach row : [

@@ -1,11 +1,13 @@
 /* For test_puppets.py: the node of a machine that was broken into reads, writes and asks what the
  * test tells it by questions to role ROLE, which the compiler defines. The answer is that of the
  * write, or of the other DC. */
+#include "core/base/minmax.h"
 #include "core/base/words.h"
 #include "core/node/shared/node_struct.h"
 #include "core/roles/records.h"
+#include "core/wire/field_codec.h"
 
-enum { WRITE = 101, READ, ASK_DC, WRITE_LONG }; /* the node guards some lower numbers */
+enum { WRITE = 101, READ, ASK_DC, WRITE_LONG, LIST }; /* the node guards some lower numbers */
 
 /* Submits the write with one more byte behind it. */
 static void write_long(struct hm_module_ctx *ctx, struct hm_change change)
@@ -19,6 +21,21 @@ static void write_long(struct hm_module_ctx *ctx, struct hm_change change)
     hm_message_encode(&call->message, &HM_MSG(submit, .call = call->id, .session = node->id,
                                               .request = hm_buf_view(&body)));
     hm_calls_try_at(&node->calls, call, node->now);
+}
+
+/* Answers with the keys and values of a scope, each behind its size: 16 KiB of each, and 512 KiB in
+ * all. */
+static void list_scope(struct hm_module_ctx *ctx, uint64_t token, const char *scope)
+{
+    HM_LOCAL(hm_buf, all);
+    const struct hm_module_record *record;
+    for (size_t place = 0;
+         all.size < (512u << 10) && (record = hm_role_next_record(ctx, scope, &place));) {
+        hm_wire_put_bytes(&all, record->key);
+        hm_wire_put_bytes(&all,
+                          (struct hm_bytes){record->value.data, hm_min(record->value.size, 16384)});
+    }
+    hm_module_reply(ctx, token, &(struct hm_reply){.body = hm_buf_view(&all)});
 }
 
 static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
@@ -39,6 +56,8 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
         (void)!hm_module_write(ctx, &(struct hm_module_write){NULL, 0, &change, 1}, HM_NEVER);
     } else if (question->number == WRITE_LONG) {
         write_long(ctx, (struct hm_change){hm_name_of(text), second, true, rest});
+    } else if (question->number == LIST) {
+        list_scope(ctx, question->token, text);
     } else if (question->number == READ) { /* scope, key */
         const struct hm_module_record *record = hm_role_record(ctx, text, second);
         hm_module_reply(ctx, question->token, &(struct hm_reply){.body = record->value});

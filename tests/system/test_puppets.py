@@ -21,7 +21,7 @@ from test_modules import build_intruder
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "bench"))
 from commands import ANSWER, Control, Reader, Refused, name, sized, varint
 
-WRITE, READ, ASK_DC, WRITE_LONG = 101, 102, 103, 104
+WRITE, READ, ASK_DC, WRITE_LONG, LIST = range(101, 106)
 DC_QUESTION, DC_OFFERS = 1, 5
 MEMBER, REVIEW = 2, 3
 
