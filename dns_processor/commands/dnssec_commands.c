@@ -182,16 +182,22 @@ static void tell_stage(struct hm_cli *cli, const char *zone, const struct hm_dns
 
 static int forget_keys(struct hm_cli *cli, const char *zone, struct hm_dnssec_state *state)
 {
-    if (!hm_cli_confirms(cli, "The zone gets another key. As long as the parent zone has a DS "
-                              "record of the old one, resolvers take all answers for forged.")) {
+    uint32_t key_count = state->key_count;
+    if (!hm_cli_confirms(cli, "If the zone's old key is lost, it gets another one. As long as the "
+                              "parent zone has a DS record of the old one, resolvers then take all "
+                              "answers for forged.")) {
         return EXIT_FAILED;
     }
     int code = ask_zone(cli, zone, HM_DNSSEC_RESTART, state);
-    if (code == EXIT_OK) {
+    if (code == EXIT_OK && state->key_count < key_count) {
+        hm_cli_say(cli, "the new key of %s is forgotten; the old one and its DS record stay", zone);
+    } else if (code == EXIT_OK) {
         hm_cli_say(cli,
                    "the old key of %s is forgotten; `hivemind dns ds %s` prints the record of the "
                    "new one as soon as there is one",
                    zone, zone);
+    }
+    if (code == EXIT_OK) {
         hm_dns_command_json(cli, NULL, json_pack("{s:s}", "zone", zone));
     }
     return code;

@@ -149,6 +149,32 @@ def test_new_secret_is_lost():
         assert secrets(last)[1:] == stolen and secrets(last)[0] not in secrets(lost)
 
 
+def test_signatures_are_renewed_without_the_new_secret():
+    """One DNS server is off during a revocation, and the other is lost with the zone's new key before they meet."""
+    with Servers() as cluster:
+        lost, last = cluster.begin(2)
+        old = keys(last)
+        last.stop()
+        done(cluster.control, "revoke", "--secrets")
+        until("the zone has a second key", lambda: keys(lost) - old, 60)
+        lost.kill()
+        last.start()
+        until("it signs", lambda: "by the old key" in last.facts().get(f"dns.signed.{ZONE}", ""))
+
+        def expiry():
+            return re.findall(r"(\d{14}) \d{14}", " ".join(dig(last.dns_port, "@", "SOA", "+dnssec")[2]))
+        before = until("it answers", expiry)
+        cluster.pass_time(24 * 86400)
+        until("the signatures are renewed", lambda: expiry() > before, 60)
+        assert f"dns.signatures.{ZONE}" not in last.facts()
+        assert done(last, "dns ds", ZONE).strip() == cluster.ds
+        assert "--lost" in last.facts()[f"failing key {ZONE}"]
+        lost_key = keys(last) - old
+        assert "its DS record stay" in done(last, "dns roll", ZONE, "--lost", "--yes")
+        until("the replacement begins again", lambda: keys(last) - old - lost_key, 60)
+        assert old < keys(last) and done(last, "dns ds", ZONE).strip() == cluster.ds
+
+
 def test_secrets_are_replaced_without_a_machine():
     with Servers() as cluster:
         server, other = cluster.begin(2)

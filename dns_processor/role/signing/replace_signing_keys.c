@@ -345,6 +345,19 @@ static void advance(const struct hm_dns *dns, const char *zone, struct hm_dnssec
     }
 }
 
+/* Renews the signatures of a zone that this node signs with an old key, while no node answers that
+ * has the latest secret. The stage stays, because no node could sign with the new key. */
+static void renew_without_secret(struct hm_dns *dns, const char *zone,
+                                 struct hm_dnssec_state *state, uint32_t now)
+{
+    const struct hm_dnssec_signer *signer;
+    if (now >= state->time + HM_DNSSEC_DAY_S && hm_dns_keys_lost(dns) &&
+        hm_dns_signing_find(dns, zone, &signer) && signer) {
+        state->time = now;
+        write_state(dns, zone, state, NULL, (struct hm_bytes){0});
+    }
+}
+
 /* Writes the due step of a zone. Renewing signatures has precedence over a rollover, because the
  * node may have been away for long. */
 static void write_due(struct hm_dns *dns, const char *zone)
@@ -359,7 +372,13 @@ static void write_due(struct hm_dns *dns, const char *zone)
     bool replaces = known && state.stage <= HM_DNSSEC_PUBLISHED && is_exposed(dns, zone, &state);
     bool adds = status == HM_NOT_FOUND || (status == HM_BAD_BYTES && is_state_exposed(dns, zone)) ||
                 (known && !advances && (is_old(dns, zone, &state, now) || replaces));
-    if (!is_wanted(dns, zone) || !(advances || confirms || adds) || !hm_dns_keys_ready(dns)) {
+    if (!is_wanted(dns, zone) || !(advances || confirms || adds)) {
+        return;
+    }
+    if (!hm_dns_keys_ready(dns)) {
+        if (known) {
+            renew_without_secret(dns, zone, &state, now);
+        }
         return;
     }
     if (adds) {
@@ -475,6 +494,20 @@ static const char *find_lost_key(struct hm_dns *dns, const char *zone,
                   "and see `hivemind status` there";
 }
 
+/* Forgets the second key of a zone, if only that is lost and no DS record was asked for it, so that
+ * the zone stays valid. Otherwise it forgets all, and the answer has the previous state. */
+static void forget_lost_keys(struct hm_dns *dns, const char *zone, struct hm_dnssec_state *state)
+{
+    const struct hm_dnssec_signer *signer;
+    bool keeps_first = state->stage == HM_DNSSEC_PUBLISHED &&
+                       find_wish(dns, zone).algorithm == state->algorithm &&
+                       hm_dns_signing_find(dns, zone, &signer) && signer;
+    dns->signing_keys->writes = *state;
+    state->stage = HM_DNSSEC_STEADY;
+    state->key_count = 1;
+    write_state(dns, zone, keeps_first ? state : NULL, NULL, (struct hm_bytes){0});
+}
+
 /* Signs a zone with a key that another server had. NULL: done; otherwise the reason why not. */
 static const char *take_key(struct hm_dns *dns, const char *zone, struct hm_bytes secret,
                             const struct hm_dnssec_state *before)
@@ -514,8 +547,7 @@ static const char *take_step(struct hm_dns *dns, const char *zone,
         if (found) {
             return found;
         }
-        dns->signing_keys->writes = *state; /* the answer has the previous state */
-        write_state(dns, zone, NULL, NULL, (struct hm_bytes){0});
+        forget_lost_keys(dns, zone, state);
         return NULL;
     }
     if (!hm_dns_keys_ready(dns) || (wish != HM_DNSSEC_TAKE && lacks_library(state->algorithm))) {
@@ -678,7 +710,8 @@ static void tell_facts(struct hm_dns *dns)
             continue;
         }
         bool known = find_state(dns, zone, &state) == HM_OK;
-        if (known && state.stage == HM_DNSSEC_PENDING && is_exposed(dns, zone, &state)) {
+        if (known && state.stage == HM_DNSSEC_PENDING && is_exposed(dns, zone, &state) &&
+            !hm_dns_keys_lost(dns)) {
             snprintf(key, sizeof key, "failing key %s", zone);
             hm_module_fact(dns->ctx, key,
                            "a revoked machine knows its new key, too, and another one follows only "
@@ -708,6 +741,14 @@ static void tell_facts(struct hm_dns *dns)
                            "by the old key %u alone, as this node cannot read the new one: start a "
                            "DNS server that can, before the parent zone gets its DS record",
                            signer->keys[0].tag);
+            snprintf(key, sizeof key, "failing key %s", zone);
+            if (hm_dns_keys_lost(dns)) {
+                hm_module_fact(dns->ctx, key,
+                               "its replacement stands still, as no DNS server answers that can "
+                               "read the new key; hivemind members  # start one. If there is "
+                               "none: hivemind dns roll %s --lost",
+                               zone);
+            }
         } else if (known && state.algorithm != wanted) {
             hm_module_fact(dns->ctx, key,
                            "by key %u of another algorithm than the settings name: `hivemind dns "
