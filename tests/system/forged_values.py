@@ -108,4 +108,4 @@ def forge_value(chance, value):
 
 def forge_key(chance, key):
     """No key has NUL, and a puppet reads it as a line."""
-    return re.sub(b"[\0\n]", b"", forge_bytes(chance, key))[:4096] or key
+    return b"" if chance.random() < 0.1 else re.sub(b"[\0\n]", b"", forge_bytes(chance, key))[:4096]
