@@ -3,11 +3,12 @@
  * write, or of the other DC. */
 #include "core/base/minmax.h"
 #include "core/base/words.h"
+#include "core/node/shared/act_queue.h"
 #include "core/node/shared/node_struct.h"
 #include "core/roles/records.h"
 #include "core/wire/field_codec.h"
 
-enum { WRITE = 101, READ, ASK_DC, WRITE_LONG, LIST }; /* the node guards some lower numbers */
+enum { WRITE = 101, READ, ASK_DC, WRITE_LONG, LIST, SEND }; /* the node guards lower numbers */
 
 /* Submits the write with one more byte behind it. */
 static void write_long(struct hm_module_ctx *ctx, struct hm_change change)
@@ -58,6 +59,12 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
         write_long(ctx, (struct hm_change){hm_name_of(text), second, true, rest});
     } else if (question->number == LIST) {
         list_scope(ctx, question->token, text);
+    } else if (question->number == SEND) { /* address, id, encoded message */
+        struct hm_peer to = {0};
+        (void)!hm_addr_parse(text, 0, &to.addr);
+        (void)!hm_id_parse((const char *)second.data, second.size, &to.id);
+        hm_act_send_bytes(ctx->node, &to, rest);
+        hm_module_reply(ctx, question->token, &(struct hm_reply){0});
     } else if (question->number == READ) { /* scope, key */
         const struct hm_module_record *record = hm_role_record(ctx, text, second);
         hm_module_reply(ctx, question->token, &(struct hm_reply){.body = record->value});

@@ -8,6 +8,7 @@ import json
 import os
 import pathlib
 import re
+import resource
 import socket
 import sys
 import time
@@ -15,13 +16,13 @@ import time
 import dnsquery
 import dnsupdate
 from cluster import free_ports, hivemind, main, until
-from secure import Secure, done
+from secure import Secure, done, voters
 from test_modules import build_intruder
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "bench"))
 from commands import ANSWER, Control, Reader, Refused, name, sized, varint
 
-WRITE, READ, ASK_DC, WRITE_LONG, LIST = range(101, 106)
+WRITE, READ, ASK_DC, WRITE_LONG, LIST, SEND = range(101, 107)
 DC_QUESTION, DC_OFFERS = 1, 5
 MEMBER, REVIEW = 2, 3
 
@@ -321,7 +322,7 @@ def test_records_that_nobody_reads_leave_room_for_offers():
 
 def test_vhosts_allow_is_forged():
     """The settings of the zone agreed all the while, so `dns commit` wrote nothing."""
-    for key, value in ("home.arpa home.arpa", ""), ("home.arpa example", "example"), ("home.arpa home.arpa", "example"):
+    for key, value in ("home.arpa home.arpa", ""), ("home.arpa example", "example"), ("home.arpa home.arpa", "example"), ("", "example"):
         with Secure() as cluster:
             node, puppet = found_dns(cluster, "sources: [cluster, records]")
             host = cluster.admit("h1", "host")
@@ -333,6 +334,34 @@ def test_vhosts_allow_is_forged():
             done(node, "dns commit", "home.arpa")
             names = (f"n{i}.example" for i in itertools.count())
             until("it is refused", lambda: "outside vhosts_allow (home.arpa)" in host.ask("announce", "b", "81", "--vhost", next(names)).stderr)
+
+
+def test_a_control_node_that_is_behind_asks_for_a_revoked_node():
+    """With a full disk it misses the revocation. The store took the question for that of a host."""
+    with Secure() as cluster:
+        c1, _, c3 = cluster.found(), cluster.admit("c2", "control"), cluster.admit("c3", "control")
+        until("three vote", lambda: len(voters(c1)) == 3)
+        store, puppet = cluster.admit("db", "store"), admit_puppet(cluster, "vip")
+        done(c1, "store create", "d")
+        until("it has a row", lambda: store.ask("store set", "d", "k", "v=true").returncode == 0)
+        until("c3 knows all", lambda: c3.facts()["index"] == c1.facts()["index"])
+        resource.prlimit(c3.process.pid, resource.RLIMIT_FSIZE, (1, resource.RLIM_INFINITY))
+
+        def is_behind():
+            puppet.do(WRITE, "other", "k", os.urandom(900000))
+            return int(c1.facts()["index"]) > int(c3.facts()["index"]) + 10
+        until("the leader sends no more ahead", is_behind)
+        done(c1, "revoke", "evil-vip")
+        done(c1, "store create", "later")
+        until("the store has the records up to here", lambda: "store.later" in store.facts() and "evil-vip" not in store.members())
+        put = varint(266) + sized(name("d") + b"\1\1\1" + sized(b"k") + sized(b'{"v": "false"}') + bytes(3))
+        ask = varint(219) + sized(b"\1" + name("store") + bytes(16) + varint(2000) + b"\1" + sized(put))
+
+        def is_refused():
+            puppet.do(SEND, f"127.0.0.1:{c3.port}", c3.facts()["id"], ask)
+            assert done(store, "store get", "d", "k", "v").strip() == "true"
+            return store.logged("request denied")
+        until("it is refused", is_refused)
 
 
 def found_api(cluster):

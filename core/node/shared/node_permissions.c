@@ -278,6 +278,11 @@ enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_id 
                                        const struct hm_message *message)
 {
     struct hm_role_ask ask;
+    /* The control node that passes a question on may be behind, as when its disk is full. */
+    if (!hm_id_is_none(&node->asker) && hm_id_equal(from, &node->asker) &&
+        !hm_members_find(&node->view->members, from) && hm_permits_is_revoked(node->view, from)) {
+        return deny(node, from, message->kind);
+    }
     if (!hm_role_ask_unwrap(message, &ask) || !hm_role_ask_is_between_nodes(&ask)) {
         return HM_OK;
     }
