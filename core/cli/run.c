@@ -354,22 +354,24 @@ static enum hm_status read_token(struct run *run)
         return HM_OK;
     }
     if (!hm_text_read(path, &text)) { /* its name may be the token itself, so it is not shown */
-        int error = errno;
-        /* A node that has been let in needs no token, and the operator may have deleted it. */
-        if (error != ENOENT ||
-            !hm_text_read_in(hm_buf_text(&run->place.data), HM_NODE_TRUSTED_FILE, &text)) {
-            hm_buf_append_text(&why, strerror(error));
-        }
+        hm_buf_append_text(&why, strerror(errno));
     } else if (hm_token_parse(hm_buf_view(&text), &token, &addresses, &why) == HM_OK) {
         hm_token_sign_keys(&token, run->token.public_key, run->token.secret);
         run->node.token = &run->token;
     }
-    if (why.size) {
-        hm_buf_printf(&run->error, "the file that `token` names: %s", hm_buf_text(&why));
-    }
     hm_token_wipe(&token);
     hm_wipe(text.data, text.size);
-    return why.size ? HM_BAD_CONFIG : HM_OK;
+    if (!why.size) {
+        return HM_OK;
+    }
+    /* A node that has run here may be a member, which needs no token. */
+    if (hm_text_read_in(hm_buf_text(&run->place.data), HM_NODE_IDENTITY_FILE, &text)) {
+        hm_log_event(&run->log, HM_LOG_WARN, "starts without its token", "reason=\"%s\"",
+                     hm_buf_text(&why));
+        return HM_OK;
+    }
+    hm_buf_printf(&run->error, "the file that `token` names: %s", hm_buf_text(&why));
+    return HM_BAD_CONFIG;
 }
 
 /* Changes a process that root started to the user of the key `user`, before it reads the cluster
