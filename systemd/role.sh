@@ -39,6 +39,13 @@ write() { # write ROLE..: the file of added roles; without any it goes
     fi
 }
 
+# The file gets its time back, too: `doctor` takes a newer one for a change that waits for a reload.
+take_back() {
+    # shellcheck disable=SC2086 # words
+    write $before
+    [ -z "$written" ] || touch -c -d "$written" "$file"
+}
+
 # Role vip sets addresses and sends ARP. A file that a person has written stays as it is.
 give_rights() {
     [ -d /run/systemd/system ] || return 0
@@ -69,14 +76,14 @@ await_voters() {
 hand_over() {
     carriers=$(hivemind log members "role.$1" 2>/dev/null | awk '$3 ~ /voter|learner/ { print $1 }')
     if [ "$verb" = add ] || ! echo "$carriers" | grep -qxF "${own:-?}" || [ "$carriers" = "$own" ]; then return; fi
-    hivemind log remove "role.$1" "$own" >/dev/null || { write $before && exit 1; }
+    hivemind log remove "role.$1" "$own" >/dev/null || { take_back && exit 1; }
     end=$(($(date +%s) + 10))
     while members= && [ "$(date +%s)" -lt "$end" ]; do
         # Its new voters may be about to choose a leader.
         if members=$(hivemind log members "role.$1" --timeout=2s 2>/dev/null) && ! echo "$members" | grep "^$own " | grep -q voter; then break; fi
         sleep 0.2
     done
-    [ -n "$members" ] || write $before
+    [ -n "$members" ] || take_back
     if ! hivemind log add "role.$1" "$own" >/dev/null; then # for the day when it has the role again
         [ -n "$members" ] || fail "this machine keeps the role, and needs: hivemind log add role.$1 $own"
     fi
@@ -133,6 +140,7 @@ own=$(hivemind control status --local --format json 2>/dev/null | sed -n 's/.*"t
 voters=$(voters) # if this machine is one, else empty
 echo "$voters" | grep -qxF "${own:-?}" || voters=
 before=$(added)
+written=$(stat -c %y "$file" 2>/dev/null) || true
 # The roles are not all known if a file before this one cannot be read.
 [ -n "$before" ] || ! grep -qs '^roles: [^#]*[a-z]' "$file" || fail "nothing was changed: $(hivemind check-config 2>&1)"
 after=$before
@@ -155,7 +163,7 @@ done
 # shellcheck disable=SC2086 # words
 [ "$after" = "$before" ] || write $after
 if ! said=$(hivemind check-config 2>&1 >/dev/null); then
-    write $before
+    take_back
     fail "nothing was changed: $said"
 fi
 case "$(systemctl is-active hivemind 2>/dev/null), $said, $after" in
@@ -165,7 +173,7 @@ active,*", $before") [ "$verb" = add ] || fail "no role $* here: \`hivemind role
     exit ;;
 esac # a node that does not answer is restarted, too
 if [ -n "$voters" ] && ! await_voters; then
-    write $before
+    take_back
     fail "nothing was changed: the control plane would stand still while this node restarts, without $silent; start that first (\`hivemind doctor\`)"
 fi
 for role; do hand_over "$role"; done
@@ -180,7 +188,8 @@ if [ -n "$voters" ] && ! has control; then
     for _ in $(seq 10); do
         now=$(voters)
         if [ -n "$now" ] && ! echo "$now" | grep -qxF "$own"; then
-            echo "$(echo "$now" | grep -vxF "$voters" | head -n 1) votes in place of $own"
+            successor=$(echo "$now" | grep -vxF "$voters" | head -n 1)
+            if [ -n "$successor" ]; then echo "$successor votes in place of $own"; else echo "$own votes no more"; fi
             exit
         fi
         sleep 1
