@@ -213,9 +213,11 @@ static void complain_of_another(enum standing standing, const struct hm_name *na
                     "`hivemind join --move --name %s TOKEN`",
                     hm_buf_text(&who), name->text);
     } else if (member) {
-        hm_complain("this machine is node %s of another cluster than the token's; to move it: "
-                    "`hivemind join --move TOKEN`",
-                    hm_buf_text(&who));
+        hm_complain(
+            "this machine is node %s of another cluster than the token's; to move it: "
+            "`hivemind join --move TOKEN`. If it is the same cluster, whose key was changed "
+            "while this machine was off: `hivemind doctor`",
+            hm_buf_text(&who));
     } else {
         hm_complain(HM_SETUP_KEY " is the key of another cluster than the token's; to put it "
                                  "aside: `hivemind join --move TOKEN`");

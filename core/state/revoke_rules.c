@@ -107,6 +107,10 @@ static void remove_members(struct hm_state *state, const struct machine *machine
                 hm_buf_printf(text, "%s at %s is out\n", member->name.text,
                               HM_IP_TEXT(&member->addr));
             }
+            if (hm_member_has_role(member, "control")) {
+                hm_buf_append_text(text, "If it still runs, switch it off and run this again: an "
+                                         "intruder on a control node can take this back\n");
+            }
             hm_state_remove_member(state, &member->id, HM_GOING_LEFT, out);
         }
     }
@@ -414,11 +418,11 @@ static bool refuses_name(const struct hm_name *name, struct hm_id key,
                 !hm_id_equal(&one->id, &key) && !hm_id_equal(&one->permit.by, &key) &&
                     hm_name_equal_nocase(&one->permit.name, name));
     if (earlier) {
-        hm_state_refuse(out, HM_CONFLICT,
-                        "two keys have had this name: `hivemind revoke %s` puts out the one that "
-                        "was at %s, and `hivemind revoke %s` that of today",
-                        HM_ID_TEXT(&earlier->id), HM_IP_TEXT(&earlier->permit.addr),
-                        HM_ID_TEXT(&key));
+        hm_state_refuse(
+            out, HM_CONFLICT,
+            "several keys have had this name: `hivemind revoke %s` puts out the one that "
+            "was at %s, and `hivemind revoke %s` that of today",
+            HM_ID_TEXT(&earlier->id), HM_IP_TEXT(&earlier->permit.addr), HM_ID_TEXT(&key));
     }
     return earlier != NULL;
 }

@@ -557,7 +557,7 @@ def test_life_of_keys():
         third.run("mv /root/node.key /var/lib/hivemind/m3")
 
         said = first.run("hivemind revoke m2", check=False).stderr  # the lost key had this name, too
-        first.run(re.search("two keys have had this name: `(.*?)`", said)[1])
+        first.run(re.search("several keys have had this name: `(.*?)`", said)[1])
         first.run("hivemind revoke m2")
         await_verdict(second, "has revoked")
         again = token()

@@ -215,6 +215,9 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
                       "scp root@%s:/etc/hivemind/cluster.key %s && chown %s %s && chmod 0600 %s",
                       from, path, doctor->user, path, path);
         hm_doctor_fix_restart(doctor);
+        if (hm_control_find_nginx(NULL)) {
+            hm_doctor_fix(doctor, "systemctl reload nginx  # its node reads the key file, too");
+        }
     } else if (others) {
         hm_doctor_find(doctor, "%s: another key than here and on %zu other nodes",
                        hm_buf_text(&who), same);
