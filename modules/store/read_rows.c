@@ -233,10 +233,10 @@ static void add_value(sqlite3_stmt *statement, int column, struct hm_buf *out)
     } else if (type == SQLITE_FLOAT && isfinite(real)) {
         json_auto_t *json = json_real(real);
         hm_json_append(json, 0, out);
-    } else if (type != SQLITE_NULL) {
+    } else if (type != SQLITE_NULL && !(text.size && memchr(text.data, 0, text.size))) {
         hm_row_quote(text, out);
     }
-    if (out->size == start) { /* or it is no UTF-8 */
+    if (out->size == start) { /* or it is no UTF-8, or has a byte 0, as no row has */
         hm_buf_append_text(out, "null");
     }
 }
