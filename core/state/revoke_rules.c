@@ -108,8 +108,9 @@ static void remove_members(struct hm_state *state, const struct machine *machine
                               HM_IP_TEXT(&member->addr));
             }
             if (hm_member_has_role(member, "control")) {
-                hm_buf_append_text(text, "If it still runs, switch it off and run this again: an "
-                                         "intruder on a control node can take this back\n");
+                hm_buf_append_text(text, "An intruder on a control node can take this back: if it "
+                                         "still runs, switch it off, and run this again; then "
+                                         "\"revoked already\" means that it is out\n");
             }
             hm_state_remove_member(state, &member->id, HM_GOING_LEFT, out);
         }
