@@ -162,6 +162,20 @@ def test_the_thief_deletes_records(cluster, stack):
     until("the second one has a certificate", lambda: "PRIVATE KEY" in https(first, "export", SITES[1]), 60)
 
 
+def test_each_one_notices_it(cluster, stack):
+    """Among so many, some probe no control node."""
+    cluster.dir.chmod(0o755)
+    control = cluster.found()
+    everyone = [add_nginx(cluster, stack, f"n{n}") for n in range(12)]
+
+    def status(nginx):
+        return hivemind("status", "--socket", nginx.dir / "node.sock").stdout
+    until("all are in", lambda: all(status(nginx).startswith("healthy") for nginx in everyone))
+    for n in range(6):
+        done(control, "revoke", f"n{n}")
+    until("they say so", lambda: all("has revoked" in status(nginx) for nginx in everyone[:6]), 60)
+
+
 def main():
     if "HIVEMIND_TEST_PRIVATE_MOUNTS" not in os.environ and not rights.why_not("mounts"):
         os.environ["HIVEMIND_TEST_PRIVATE_MOUNTS"] = "yes"
@@ -173,7 +187,7 @@ def main():
     for private in "/run", "/dev/shm":
         subprocess.run(["mount", "-t", "tmpfs", "none", private], check=True)
     for test in (test_the_thief_deletes_records, test_image_from_before_the_keys, test_no_other_name_of_the_role_gets_its_secret,
-                 test_nginx_is_revoked):
+                 test_each_one_notices_it, test_nginx_is_revoked):
         with Secure() as cluster, contextlib.ExitStack() as stack:
             test(cluster, stack)
         print("ok", test.__name__[5:])

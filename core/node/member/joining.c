@@ -636,12 +636,17 @@ static void hear_reason(struct hm_node *node, enum hm_status status, struct hm_b
     }
 }
 
-/* The answer to a join that a control node without a leader sent as a member (see notice_removal in
- * core/node/control/event_log.c). If the log was recovered without this node, or the leader does
- * not let it in, it is no member any more. */
+/* The answer to a join that this node sent as a member. A revoked node that probes no control node
+ * hears of it in no other way. A control node sends one when it has no leader (see notice_removal
+ * in core/node/control/event_log.c): if the log was recovered without it, or the leader does not
+ * let it in, it is no member any more. */
 static void check_membership(struct hm_node *node, const struct hm_peer *from,
                              const struct hm_joined *digest)
 {
+    if (!node->is_control && digest->status == HM_CONFLICT && !node->is_revoked &&
+        hm_trust_is_control(node, &node->signer)) {
+        hm_phase_enter(node, HM_PHASE_JOINING, "refused as revoked");
+    }
     if (!node->control.raft || hm_raft_has_quorum(node->control.raft, node->now)) {
         return;
     }
