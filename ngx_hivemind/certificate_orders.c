@@ -372,6 +372,9 @@ void hm_orders_renew(struct hm_https *https, const struct hm_question *question)
                         "replaces one, and `hivemind https list` shows all");
         return;
     }
+    if (!hm_https_is_ready(https, question->token)) {
+        return;
+    }
     const struct hm_module_record *record = hm_https_find(https, HM_HTTPS_ORDER, site);
     bool runs = is_running(record); /* two would both fail */
     if (runs && record->value.data[0] != '+' && hm_https_find(https, HM_HTTPS_SITE, site)) {

@@ -33,6 +33,9 @@ static int ask_keys(struct hm_cli *cli, const struct hm_dnssec_take *wanted,
     if (code == EXIT_OK &&
         !hm_dnssec_state_read((struct hm_bytes){answer.body, answer.size}, state)) {
         code = hm_cli_failed(cli, HM_BAD_BYTES, "what the dns node said was no state of keys");
+    } else if (code == EXIT_OK && wanted->ask.wish == HM_DNSSEC_TELL && *answer.reason &&
+               !hm_cli_option(cli, KEY_LOST)) {
+        code = hm_cli_failed(cli, HM_CONFLICT, "%s", answer.reason);
     }
     return code;
 }

@@ -74,12 +74,21 @@ static void enter(struct hm_dnssec_state *state, enum hm_dnssec_stage stage, uin
     state->since = now;
 }
 
-void hm_dnssec_advance(struct hm_dnssec_state *state, uint32_t now)
+bool hm_dnssec_renew(struct hm_dnssec_state *state, uint32_t now)
 {
-    if (is_ahead(state, now)) {
+    bool was_ahead = is_ahead(state, now);
+    bool is_old = now >= state->time + HM_DNSSEC_DAY_S;
+    if (was_ahead) {
         state->time = hm_min(state->time, now);
         state->since = hm_min(state->since, now);
     }
+    state->time = is_old ? now : state->time;
+    return was_ahead || is_old;
+}
+
+void hm_dnssec_advance(struct hm_dnssec_state *state, uint32_t now)
+{
+    (void)hm_dnssec_renew(state, now);
     uint32_t end = end_of_stage(state);
     if (end && now >= end && state->stage == HM_DNSSEC_PUBLISHED) {
         enter(state, HM_DNSSEC_PENDING, now);
@@ -87,9 +96,6 @@ void hm_dnssec_advance(struct hm_dnssec_state *state, uint32_t now)
         memcpy(state->keys[0], state->keys[1], sizeof state->keys[0]);
         state->key_count = 1;
         enter(state, HM_DNSSEC_STEADY, now);
-    }
-    if (now >= state->time + HM_DNSSEC_DAY_S) {
-        state->time = now;
     }
 }
 

@@ -47,6 +47,9 @@ HM_MUST_USE bool hm_dnssec_is_due(const struct hm_dnssec_state *state, uint32_t 
  * future come from a wrong clock: they are replaced by `now`, which may extend a stage, but never
  * shortens it. */
 void hm_dnssec_advance(struct hm_dnssec_state *state, uint32_t now);
+/* Moves the signing time alone, and keeps the stage. False: it was not due, and nothing has
+ * changed. */
+bool hm_dnssec_renew(struct hm_dnssec_state *state, uint32_t now);
 
 /* Starts a rollover to a new key of the same algorithm. False: a rollover is in progress. */
 HM_MUST_USE bool hm_dnssec_begin(struct hm_dnssec_state *state, const uint8_t *key, uint32_t now);

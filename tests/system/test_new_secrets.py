@@ -175,6 +175,41 @@ def test_signatures_are_renewed_without_the_new_secret():
         assert old < keys(last) and done(last, "dns ds", ZONE).strip() == cluster.ds
 
 
+def test_no_ds_record_of_a_lost_key():
+    """The new key signed already when its last server was lost. The parent zone has the old DS record, which still holds."""
+    with Servers() as cluster:
+        lost, last = cluster.begin(2)
+        last.stop()
+        done(cluster.control, "revoke", "--secrets")
+        until("the zone has a second key", lambda: len(keys(lost)) == 2, 60)
+        cluster.pass_time(3 * 3600)
+        until("it signs", lambda: lost.ask("dns ds", ZONE).stdout.strip() not in ("", cluster.ds), 60)
+        lost.kill()
+        last.start()
+        for command in "dns ds", "dns roll":
+            until("it is refused", lambda: "would make the zone bogus" in last.ask(command, ZONE).stderr, 60)
+        assert "is forgotten" in done(last, "dns roll", ZONE, "--lost", "--yes")
+
+
+def test_lost_key_is_forgotten_by_a_server_without_the_zone():
+    with Servers() as cluster:
+        lost, last, other = cluster.begin(3)
+        other.stop()
+        other.file.write_text(other.text.replace(ZONE, "other.example").replace(", dnssec: {}", ""))
+        old = keys(last)
+        last.stop()
+        done(cluster.control, "revoke", "--secrets")
+        until("the zone has a second key", lambda: keys(lost) - old, 60)
+        cluster.add_key(lost, "later")
+        lost.kill()
+        last.start()
+        other.start()
+        told = until("it is forgotten", lambda: re.search(".* is forgotten.*", other.ask("dns roll", ZONE, "--lost", "--yes").stdout), 60)[0]
+        assert "its DS record stay" in told, told
+        assert until("it answers", lambda: last.ask("dns ds", ZONE).stdout.strip()) == cluster.ds
+        until("the TSIG key stops the next one", lambda: "it gets no new key" in last.facts().get(f"failing key {ZONE}", ""))
+
+
 def test_secrets_are_replaced_without_a_machine():
     with Servers() as cluster:
         server, other = cluster.begin(2)

@@ -351,9 +351,8 @@ static void renew_without_secret(struct hm_dns *dns, const char *zone,
                                  struct hm_dnssec_state *state, uint32_t now)
 {
     const struct hm_dnssec_signer *signer;
-    if (now >= state->time + HM_DNSSEC_DAY_S && hm_dns_keys_lost(dns) &&
-        hm_dns_signing_find(dns, zone, &signer) && signer) {
-        state->time = now;
+    if (hm_dns_keys_lost(dns) && hm_dns_signing_find(dns, zone, &signer) && signer &&
+        hm_dnssec_renew(state, now)) {
         write_state(dns, zone, state, NULL, (struct hm_bytes){0});
     }
 }
@@ -498,10 +497,11 @@ static const char *find_lost_key(struct hm_dns *dns, const char *zone,
  * the zone stays valid. Otherwise it forgets all, and the answer has the previous state. */
 static void forget_lost_keys(struct hm_dns *dns, const char *zone, struct hm_dnssec_state *state)
 {
-    const struct hm_dnssec_signer *signer;
+    struct hm_dnssec_signer signer; /* this node may not serve the zone, and then has none for it */
     bool keeps_first = state->stage == HM_DNSSEC_PUBLISHED &&
                        find_wish(dns, zone).algorithm == state->algorithm &&
-                       hm_dns_signing_find(dns, zone, &signer) && signer;
+                       read_signer(dns, zone, state, &signer);
+    hm_wipe(&signer, sizeof signer);
     dns->signing_keys->writes = *state;
     state->stage = HM_DNSSEC_STEADY;
     state->key_count = 1;
@@ -578,11 +578,26 @@ static const char *take_step(struct hm_dns *dns, const char *zone,
     return NULL;
 }
 
+/* The reason to give no parent zone the DS record of this state; "": there is none. */
+static const char *find_doubt(const struct hm_dns *dns, const char *zone,
+                              const struct hm_dnssec_state *state)
+{
+    struct hm_dnssec_signer signer;
+    bool is_lost = state->stage == HM_DNSSEC_PENDING && hm_dns_keys_lost(dns) &&
+                   read_signer(dns, zone, state, &signer) && signer.lacks_second;
+    hm_wipe(&signer, sizeof signer);
+    return is_lost
+               ? "no DNS server answers that can read the zone's new key, so its DS record "
+                 "would make the zone bogus: `hivemind doctor` on a DNS server tells the way out"
+               : "";
+}
+
 static void answer_asked(struct hm_dns *dns, const struct hm_question *question, const char *zone,
                          const struct hm_dnssec_take *asked, struct hm_dnssec_state *state)
 {
     if (asked->ask.wish == HM_DNSSEC_TELL) {
-        tell_state(dns, question->token, state, &(struct hm_reply){.status = HM_OK});
+        tell_state(dns, question->token, state,
+                   &(struct hm_reply){.reason = hm_bytes_of_text(find_doubt(dns, zone, state))});
         return;
     }
     if (!hm_module_may_command(dns->ctx, question)) {
@@ -717,6 +732,13 @@ static void tell_facts(struct hm_dns *dns)
                            "a revoked machine knows its new key, too, and another one follows only "
                            "when this replacement has ended; hivemind dns roll %s",
                            zone);
+        }
+        if (hm_dns_keys_lost(dns) && hm_dns_signing_find(dns, zone, &signer) &&
+            (!known || (state.stage == HM_DNSSEC_STEADY && is_exposed(dns, zone, &state)))) {
+            snprintf(key, sizeof key, "failing key %s", zone);
+            hm_module_fact(dns->ctx, key,
+                           "it gets no new key, as no DNS server answers that has the last secret; "
+                           "hivemind members  # start one. If there is none: hivemind help keys");
         }
         snprintf(key, sizeof key, "dns.signed.%s", zone);
         enum hm_dnssec_algorithm wanted = find_wish(dns, zone).algorithm;
