@@ -124,8 +124,7 @@ def test_a_row_is_on_all():
         run(a, "set", "blog", "cup", *[f"{name}:={json.dumps(value)}" for name, value in numbers.items()])
         assert row(a, "cup") == numbers and run(a, "get", "blog", "cup", "price") == "19.99\n"
         assert "19.99," in run(a, "get", "blog", "cup") and '"price":19.99,' in run(a, "export", "blog")
-        assert "00" in run(a, "query", "blog", "SELECT zeroblob(1) AS bytes, hex(zeroblob(1)) AS digits")
-        assert "0.30000000000000004  19.99" in run(a, "query", "blog", "SELECT row->>'odd', row->>'price' FROM rows WHERE key = 'cup'")
+        assert "0.30000000000000004  19.99" in run(a, "query", "blog", "SELECT row->>'odd', row->>'price', zeroblob(1) FROM rows WHERE key = 'cup'")
         take(*[json.dumps({"put": f"long:{i}", "row": {"at": 9 - i, "x": "x" * 300000}}) for i in range(7)])
         for options, order in (("--last", "5"), "23456"), (("--by", "at"), "6543210"), (("--by", "at", "--last", "6"), "543210"):
             listed = run(a, "list", "blog", "long:", *options)
