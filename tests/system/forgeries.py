@@ -191,7 +191,7 @@ dns:
     def check(self):
         for node in *self.nodes, self.far:
             assert node.alive(), f"{node.name} ended with {node.process.poll()}"
-        ended = re.search(".*exited (on signal|with code [1-9]).*", self.nginx.log())
+        ended = re.search(".*(exited on signal|worker process .* with code [1-9]).*", self.nginx.log())  # an ACME client may fail
         assert not ended, ended[0]
 
 
