@@ -412,3 +412,20 @@ TEST(test_a_host_whose_pulls_nobody_answers_asks_the_control_plane)
     assert_int_equal(node->phase, HM_PHASE_MEMBER);
     finish(&cluster);
 }
+
+/* Each answer that is taken reloads the catalog, and has a DNS server build all its zones again. */
+TEST(test_joins_that_others_ask_for_bring_no_fresh_slice)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[DNS];
+    hm_known_members_want_fresh(node, 0);
+    run_for(&cluster, 3000);
+    hm_ms renewal = node->slices->fresh_at;
+    assert_true(renewal > cluster.now + 60000);
+    say(&cluster, DNS, voice_of(&cluster, OTHER_DNS),
+        &HM_MSG(moved_ask, .call = node->slices->fresh_call));
+    run_for(&cluster, 1000);
+    assert_int_equal(node->slices->fresh_at, renewal);
+    finish(&cluster);
+}

@@ -18,6 +18,7 @@ struct hm_slices {
     hm_ms follow_at;    /* when a control node at another address may be asked again */
     hm_ms behind_until; /* a feed that is behind again gets no fresh slice earlier */
     uint64_t fresh_call;
+    uint64_t answered_call; /* `fresh_call` when the last answer was taken */
     uint32_t fresh_tries;
     bool fresh_can_wait; /* the present slice is whole: this node asks on until it is answered */
     /* Since when control nodes know of fewer events than this node; 0: they do not. */

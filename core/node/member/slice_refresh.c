@@ -122,7 +122,10 @@ bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *di
      */
     bool is_later = hm_trust_is_secure(node) && digest->call > node->slices->fresh_call &&
                     hm_joining_is_own_call(node, digest->call);
-    if (node->phase != HM_PHASE_MEMBER || node->slices->fresh_at == HM_NEVER ||
+    /* Others can make this node send joins, and each answer would reload the whole catalog. */
+    bool is_unasked =
+        node->slices->fresh_can_wait && node->slices->answered_call == node->slices->fresh_call;
+    if (node->phase != HM_PHASE_MEMBER || node->slices->fresh_at == HM_NEVER || is_unasked ||
         (digest->call != node->slices->fresh_call && !is_later) || digest->status != HM_OK ||
         !digest->whole || digest->cluster != node->cluster ||
         digest->generation != node->generation || hm_known_members_outrun(node, digest)) {
@@ -131,6 +134,7 @@ bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *di
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
     uint64_t joined = own ? own->joined : 0;
     node->slices->fresh_at = HM_NEVER;
+    node->slices->answered_call = node->slices->fresh_call;
     hm_known_members_take_digest(node, digest);
     own = hm_members_find(&node->view->members, &node->id);
     if (own && own->joined != joined) {
