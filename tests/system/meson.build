@@ -31,7 +31,7 @@ if nginx_module
       suite: 'plain', timeout: 180, priority: 1, depends: clock, env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
   endforeach
   test('nginx_revoked', find_program('nginx_revoked.py'), args: [ngx_hivemind], suite: 'plain_full',
-    timeout: 180, env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
+    timeout: 600, env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
   test('forgeries', find_program('forgeries.py'), args: [ngx_hivemind], suite: 'plain_full',
     timeout: 600, env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
   # On several machines: network namespaces, or bare Debians with systemd. Exit 77, skipped, where the

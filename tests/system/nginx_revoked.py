@@ -11,6 +11,7 @@ import subprocess
 import sys
 
 import nginx_https
+import places
 import rights
 from cluster import hivemind, until
 from nginx import CONFIG, Nginx, free_ports, start_backend
@@ -176,18 +177,41 @@ def test_each_one_notices_it(cluster, stack):
     until("they say so", lambda: all("has revoked" in status(nginx) for nginx in everyone[:6]), 60)
 
 
+def test_many_have_missed_secure(cluster, stack):
+    """They still take each other for members, and some probe no control node."""
+    cluster.dir.chmod(0o755)
+    control = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
+    everyone = [add_nginx(cluster, stack, f"n{n}", waits=False) for n in range(24)]
+    away = everyone[:10]
+
+    def statuses():
+        return [hivemind("status", "--socket", nginx.dir / "node.sock").stdout for nginx in away]
+
+    def nft(rules):
+        subprocess.run(["nft", "-f", "-"], input=rules, text=True, check=True)
+    until("all are in", lambda: len(control.members()) == 25 and all(told.startswith("healthy") for told in statuses()), 60)
+    ports = "{" + ", ".join(str(nginx.node) for nginx in away) + "}"
+    nft(f"table ip cut {{ chain in {{ type filter hook input priority 0; udp sport {ports} udp dport != {ports} drop; "
+        f"udp dport {ports} udp sport != {ports} drop; tcp dport {ports} drop; tcp sport {ports} drop; }}; }}")
+    until("they have failed", lambda: len(control.members()) == 15, 60)
+    done(control, "control secure", "--now")
+    nft("delete table ip cut")
+    until("each says that it waits", lambda: all("hivemind allow" in told for told in statuses()), 90)
+    for n in range(len(away)):
+        until("it is allowed", lambda: control.ask("allow", f"n{n}", "nginx").returncode == 0)
+    until("they are in", lambda: all(told.startswith("healthy") for told in statuses()))
+
+
 def main():
-    if "HIVEMIND_TEST_PRIVATE_MOUNTS" not in os.environ and not rights.why_not("mounts"):
-        os.environ["HIVEMIND_TEST_PRIVATE_MOUNTS"] = "yes"
-        os.execvp("unshare", ["unshare", "-m", sys.executable, *sys.argv])
     try:
-        rights.needs("mounts", "pebble", "uacme")
+        rights.needs("mounts", "pebble", "uacme", "nft")
+        places.enter()
     except rights.Skipped:
         sys.exit(77)
     for private in "/run", "/dev/shm":
         subprocess.run(["mount", "-t", "tmpfs", "none", private], check=True)
     for test in (test_the_thief_deletes_records, test_image_from_before_the_keys, test_no_other_name_of_the_role_gets_its_secret,
-                 test_each_one_notices_it, test_nginx_is_revoked):
+                 test_each_one_notices_it, test_many_have_missed_secure, test_nginx_is_revoked):
         with Secure() as cluster, contextlib.ExitStack() as stack:
             test(cluster, stack)
         print("ok", test.__name__[5:])
