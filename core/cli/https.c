@@ -23,7 +23,8 @@ static int change_sites(struct hm_cli *cli, enum hm_nginx_ask what, const void *
     struct hm_cli_answer answer;
     int code = hm_cli_ask(cli, what, body, size, 0, &answer);
     if (code == EXIT_OK) {
-        hm_cli_say(cli, "%s, committed at %llu", answer.reason, (unsigned long long)answer.index);
+        hm_cli_say(cli, answer.index ? "%s, committed at %llu" : "%s", answer.reason,
+                   (unsigned long long)answer.index);
     }
     return code;
 }
