@@ -210,6 +210,23 @@ def test_lost_key_is_forgotten_by_a_server_without_the_zone():
         until("the TSIG key stops the next one", lambda: "it gets no new key" in last.facts().get(f"failing key {ZONE}", ""))
 
 
+def test_lost_key_is_forgotten_by_a_new_server():
+    """It has no secret at all, while another one signs by the old key."""
+    with Servers() as cluster:
+        lost, last = cluster.begin(2)
+        last.stop()
+        done(cluster.control, "revoke", "--secrets")
+        until("the zone has a second key", lambda: len(keys(lost)) == 2, 60)
+        lost.kill()
+        last.start()
+        new = cluster.node("d3", "dns").start()
+        allow_what_it_says(cluster.control, new)
+        told = until("it is forgotten", lambda: re.search(".* is forgotten.*", new.ask("dns roll", ZONE, "--lost", "--yes").stdout), 60)[0]
+        assert "its DS record stay" in told, told
+        until("the new server signs, too", lambda: keys(new), 90)
+        assert done(new, "dns ds", ZONE).strip() == cluster.ds
+
+
 def test_secrets_are_replaced_without_a_machine():
     with Servers() as cluster:
         server, other = cluster.begin(2)

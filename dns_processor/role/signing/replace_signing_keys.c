@@ -494,13 +494,14 @@ static const char *find_lost_key(struct hm_dns *dns, const char *zone,
 }
 
 /* Forgets the second key of a zone, if only that is lost and no DS record was asked for it, so that
- * the zone stays valid. Otherwise it forgets all, and the answer has the previous state. */
+ * the zone stays valid. A node without the last secret cannot know whether another one reads the
+ * first key, and keeps it, too. Otherwise it forgets all, and the answer has the previous state. */
 static void forget_lost_keys(struct hm_dns *dns, const char *zone, struct hm_dnssec_state *state)
 {
     struct hm_dnssec_signer signer; /* this node may not serve the zone, and then has none for it */
     bool keeps_first = state->stage == HM_DNSSEC_PUBLISHED &&
                        find_wish(dns, zone).algorithm == state->algorithm &&
-                       read_signer(dns, zone, state, &signer);
+                       (read_signer(dns, zone, state, &signer) || hm_dns_keys_lost(dns));
     hm_wipe(&signer, sizeof signer);
     dns->signing_keys->writes = *state;
     state->stage = HM_DNSSEC_STEADY;
@@ -584,7 +585,7 @@ static const char *find_doubt(const struct hm_dns *dns, const char *zone,
 {
     struct hm_dnssec_signer signer;
     bool is_lost = state->stage == HM_DNSSEC_PENDING && hm_dns_keys_lost(dns) &&
-                   read_signer(dns, zone, state, &signer) && signer.lacks_second;
+                   (!read_signer(dns, zone, state, &signer) || signer.lacks_second);
     hm_wipe(&signer, sizeof signer);
     return is_lost
                ? "no DNS server answers that can read the zone's new key, so its DS record "
