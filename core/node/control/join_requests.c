@@ -685,7 +685,12 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
             hm_join_reply_send(node, join, HM_DENIED, "not asked for by the joiner");
         }
     } else if (is_unchanged_member(node, join)) {
-        answer_unchanged(node, &request->from, join);
+        /* Anybody can ask in a member's name, and missed events make an answer of megabytes. */
+        struct hm_join unchanged = *join;
+        if (hm_trust_is_secure(node) && !node->is_proved) {
+            unchanged.told = (struct hm_place){0};
+        }
+        answer_unchanged(node, &request->from, &unchanged);
     } else if (!hm_node_is_leader(node)) {
         pass_on(node, join);
     } else if (hm_other_cluster_gives_way(node)) {
