@@ -646,7 +646,8 @@ static void check_membership(struct hm_node *node, const struct hm_peer *from,
     if (!node->is_control && digest->status == HM_CONFLICT && !node->is_revoked &&
         hm_trust_is_control(node, &node->signer)) {
         hm_phase_enter(node, HM_PHASE_JOINING, "refused as revoked");
-    } else if (!node->is_control && digest->status == HM_REMOVED && !hm_trust_is_secure(node)) {
+    } else if (!node->is_control && digest->status == HM_REMOVED && !hm_trust_is_secure(node) &&
+               node->is_itself && hm_permissions_is_control(node, &from->id)) {
         /* It has missed `control secure`. A secure node gets this answer also for an impostor. */
         node->trust->was_refused = true;
         hm_phase_enter(node, HM_PHASE_JOINING, "refused by a secure cluster");
