@@ -2,6 +2,7 @@
  * an older version. */
 #include "core/node/accidents/accidents.h"
 #include "core/node/member/joining.h"
+#include "core/node/member/known_members.h"
 #include "tests/unit/consumer_world.h"
 
 /* Off while its cluster was restored from an older backup. */
@@ -652,5 +653,21 @@ TEST(test_no_keepalive_changes_the_services_of_a_member)
         drain(&world);
     }
     assert_int_equal(served(&world, HOST_1), 5);
+    finish(&world);
+}
+
+/* A DNS server would build all its zones again, each ten minutes or when a forged probe asks. */
+TEST(test_the_same_members_again_reload_nothing)
+{
+    struct world world;
+    start_serving(&world);
+    told_all = 0;
+    for (size_t others = HOST_2; others >= HOST_1; others--) {
+        uint64_t call = world.join_call;
+        hm_known_members_want_fresh(world.node, 0);
+        PASS_UNTIL(&world, world.join_call != call);
+        let_in(&world, CONTROL_1, others, 10);
+        assert_int_equal(told_all, others < HOST_2);
+    }
     finish(&world);
 }

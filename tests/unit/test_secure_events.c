@@ -429,3 +429,44 @@ TEST(test_joins_that_others_ask_for_bring_no_fresh_slice)
     assert_int_equal(node->slices->fresh_at, renewal);
     finish(&cluster);
 }
+
+TEST(test_a_forged_probe_brings_no_fresh_slice)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[DNS];
+    run_for(&cluster, 3000);
+    hm_ms renewal = node->slices->fresh_at;
+    struct voice forger = in_name_of(&cluster, 0);
+    forger.by_datagram = true;
+    say(&cluster, DNS, forger, &HM_MSG(ping, .members = {node->view->epoch, 1000000}));
+    run_for(&cluster, 1000);
+    assert_int_equal(node->slices->fresh_at, renewal);
+    finish(&cluster);
+}
+
+/* How many bytes a control node sends for a join of host OTHER that has missed all events. */
+static size_t cost_of_join(struct cluster *cluster, struct voice from)
+{
+    size_t leader = leader_of(cluster);
+    const struct hm_node *node = cluster->nodes[leader];
+    struct hm_id id = id_of(cluster, OTHER);
+    size_t before = cluster->packet_count;
+    say(cluster, leader, from,
+        &HM_MSG(join, .call = 7, .member = *member_with(cluster, id), .cluster = node->cluster,
+                .told = {node->view->epoch, 1}));
+    return HM_SUM(cluster->packets + before, cluster->packet_count - before, one, one->bytes.size);
+}
+
+TEST(test_a_join_in_the_name_of_another_gets_no_missed_events)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t before = cost_of_join(&cluster, in_name_of(&cluster, OTHER));
+    for (int i = 0; i < 50; i++) {
+        emit(&cluster);
+    }
+    assert_true(cost_of_join(&cluster, in_name_of(&cluster, OTHER)) < before + 100);
+    assert_true(cost_of_join(&cluster, voice_of(&cluster, OTHER)) > before + 1000);
+    finish(&cluster);
+}

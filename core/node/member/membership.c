@@ -225,7 +225,13 @@ static void note_places(struct hm_node *node, const struct hm_peer *from,
     struct hm_feed *feed = &node->feeds[HM_FEED_MEMBERS];
     struct hm_peer control;
     if (hm_permissions_tells_members(node, &from->id)) {
-        hm_feed_peer_place(feed, node->now, from, *members);
+        /* Anybody can forge a probe, and a fresh slice reloads the whole catalog. So a consumer
+         * pulls, and the answer tells whether it is too far behind. */
+        struct hm_place place = *members;
+        if (node->consumes && hm_trust_is_secure(node) && feed->config.leap) {
+            place.position = hm_min(place.position, feed->place.position + feed->config.leap);
+        }
+        hm_feed_peer_place(feed, node->now, from, place);
     } else if (hm_feed_is_ahead(*members, hm_feed_place(feed)) &&
                hm_peers_pick_control(node, 0, &control)) {
         /* It answers up to where there are events, or that this node is no member any more. */

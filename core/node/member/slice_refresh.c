@@ -114,6 +114,29 @@ static void tick_fresh_slice(struct hm_node *node)
     }
 }
 
+/* Does this node know exactly the members of the answer, and not on a neighbour's word? */
+static bool knows_members(const struct hm_node *node, const struct hm_joined *digest)
+{
+    const struct hm_view *view = node->view;
+    HM_LOCAL(hm_buf, known);
+    HM_LOCAL(hm_buf, told);
+    bool same = !node->borrowing.members && view->members.count == digest->members_count &&
+                view->epoch == digest->members_place.epoch &&
+                view->members_position == digest->members_place.position;
+    for (uint32_t i = 0; i < digest->members_count && same; i++) {
+        const struct hm_member *member = hm_members_find(&view->members, &digest->members[i].id);
+        if (!member) {
+            return false;
+        }
+        hm_buf_clear(&known);
+        hm_buf_clear(&told);
+        hm_message_encode(&known, &HM_MSG(join, .member = *member));
+        hm_message_encode(&told, &HM_MSG(join, .member = digest->members[i]));
+        same = hm_bytes_equal(hm_buf_view(&known), hm_buf_view(&told));
+    }
+    return same;
+}
+
 /* Replaces the slice by the one in the answer, unless the answer is older. If this node had been
  * removed without knowing it, the join has let it in again: then it publishes its config anew. */
 bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *digest)
@@ -122,7 +145,7 @@ bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *di
      */
     bool is_later = hm_trust_is_secure(node) && digest->call > node->slices->fresh_call &&
                     hm_joining_is_own_call(node, digest->call);
-    /* Others can make this node send joins, and each answer would reload the whole catalog. */
+    /* Others can make this node send joins, and each answer would replace all members. */
     bool is_unasked =
         node->slices->fresh_can_wait && node->slices->answered_call == node->slices->fresh_call;
     if (node->phase != HM_PHASE_MEMBER || node->slices->fresh_at == HM_NEVER || is_unasked ||
@@ -133,6 +156,7 @@ bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *di
     }
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
     uint64_t joined = own ? own->joined : 0;
+    bool is_news = !knows_members(node, digest);
     node->slices->fresh_at = HM_NEVER;
     node->slices->answered_call = node->slices->fresh_call;
     hm_known_members_take_digest(node, digest);
@@ -140,7 +164,7 @@ bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *di
     if (own && own->joined != joined) {
         hm_own_config_republish(node);
     }
-    if (node->bootstrap->done) {
+    if (node->bootstrap->done && is_news) { /* a DNS server builds all its zones again then */
         hm_bootstrap_reload_catalog(node);
     }
     return true;
