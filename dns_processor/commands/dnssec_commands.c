@@ -193,7 +193,10 @@ static int forget_keys(struct hm_cli *cli, const char *zone, struct hm_dnssec_st
     }
     int code = ask_zone(cli, zone, HM_DNSSEC_RESTART, state);
     if (code == EXIT_OK && state->key_count < key_count) {
-        hm_cli_say(cli, "the new key of %s is forgotten; the old one and its DS record stay", zone);
+        hm_cli_say(cli,
+                   "the new key of %s is forgotten; the old one and its DS record stay. If no DNS "
+                   "server can read that either, run this again",
+                   zone);
     } else if (code == EXIT_OK) {
         hm_cli_say(cli,
                    "the old key of %s is forgotten; `hivemind dns ds %s` prints the record of the "
