@@ -485,7 +485,9 @@ void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
                hm_message_class(message->kind) != HM_CLASS_CONTROL) {
         node->dropped++;
     } else if (!passes) {
-        if (judges && message->kind == HM_MSG_ping && node->phase == HM_PHASE_MEMBER) {
+        /* A consumer may probe no control node, but it checks its events there (feed_checks.c). */
+        if (judges && (message->kind == HM_MSG_ping || message->kind == HM_MSG_feed_pull) &&
+            node->phase == HM_PHASE_MEMBER) {
             hm_generation_refuse_peer(node, from, HM_REMOVED,
                                       "not a member (any more); join again");
         } else if (!judges && row->peers && hm_message_class(message->kind) == HM_CLASS_CONTROL) {

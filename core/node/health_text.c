@@ -9,6 +9,7 @@
 #include "core/node/control/propose_removals.h"
 #include "core/node/control/recovery.h"
 #include "core/node/host/own_services.h"
+#include "core/node/member/feeds.h"
 #include "core/node/member/follow_recovery.h"
 #include "core/node/member/follow_trust.h"
 #include "core/node/member/joining.h"
@@ -134,6 +135,10 @@ static enum hm_status tell_healthy(struct hm_node *node, size_t suspects, size_t
                  kept, hm_failures_holds_brake(node) ? " until another node has joined" : "");
     } else if (hm_lost_voters_text(node, lost, sizeof lost)) {
         snprintf(text, size, "healthy, but %s", lost);
+    } else if (hm_feed_checks_are_silent(node)) {
+        snprintf(text, size,
+                 "healthy, but no control node answers this node, which may miss changes: they are "
+                 "down, a firewall drops TCP, or the cluster key was changed");
     } else if (suspects) {
         snprintf(text, size, "healthy, %zu of the %zu nodes it watches suspect", suspects, count);
     } else {
@@ -181,9 +186,13 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
         return HM_NOT_READY;
     }
     if (node->stale) {
-        snprintf(text, size,
-                 "stale: the control plane was recovered; what was known before stays served until "
-                 "the new is here");
+        snprintf(
+            text, size,
+            "stale: the control plane was recovered; what was known before stays served until "
+            "the new is here%s",
+            hm_trust_is_secure(node)
+                ? ". After a backup from before `control secure` that takes `hivemind join TOKEN`"
+                : "");
         return HM_NOT_READY;
     }
     /* A role that waits gets no state, so its copy on the disk stays stale until it is allowed. */

@@ -7,6 +7,7 @@ import contextlib
 import os
 import pathlib
 import re
+import shutil
 import subprocess
 import sys
 
@@ -202,6 +203,25 @@ def test_many_have_missed_secure(cluster, stack):
     until("they are in", lambda: all(told.startswith("healthy") for told in statuses()))
 
 
+def test_many_are_newer_than_an_image(cluster, stack):
+    """They are ahead of the log, so they pull nothing, and some probe no control node."""
+    cluster.dir.chmod(0o755)
+    control = cluster.found()
+    control.stop()
+    shutil.copytree(control.data, cluster.dir / "image")
+    until("it is back", control.start().is_healthy)
+    everyone = [add_nginx(cluster, stack, f"n{n}") for n in range(24)]
+
+    def statuses():
+        return [hivemind("status", "--socket", nginx.dir / "node.sock").stdout for nginx in everyone]
+    until("all are in", lambda: all(told.startswith("healthy") for told in statuses()), 60)
+    control.kill()
+    shutil.rmtree(control.data)
+    (cluster.dir / "image").rename(control.data)
+    control.start()
+    until("each says that it waits", lambda: all("hivemind allow" in told for told in statuses()), 150)
+
+
 def main():
     try:
         rights.needs("mounts", "pebble", "uacme", "nft")
@@ -211,7 +231,8 @@ def main():
     for private in "/run", "/dev/shm":
         subprocess.run(["mount", "-t", "tmpfs", "none", private], check=True)
     for test in (test_the_thief_deletes_records, test_image_from_before_the_keys, test_no_other_name_of_the_role_gets_its_secret,
-                 test_each_one_notices_it, test_many_have_missed_secure, test_nginx_is_revoked):
+                 test_each_one_notices_it, test_many_have_missed_secure, test_many_are_newer_than_an_image,
+                 test_nginx_is_revoked):
         with Secure() as cluster, contextlib.ExitStack() as stack:
             test(cluster, stack)
         print("ok", test.__name__[5:])

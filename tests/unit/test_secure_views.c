@@ -5,6 +5,7 @@
 #include "core/node/control/founding.h"
 #include "core/node/control/key_commands.h"
 #include "core/node/control/propose_removals.h"
+#include "core/node/member/known_members.h"
 #include "core/node/shared/phase.h"
 #include "core/wire/role_ask.h"
 #include "tests/unit/secure_world.h"
@@ -205,6 +206,24 @@ static bool status_has(struct hm_node *node, const char *text)
     char verdict[1024];
     (void)hm_node_verdict(node, verdict, sizeof verdict);
     return strstr(verdict, text);
+}
+
+/* Its neighbours answer it, so nothing else shows that it is cut off. */
+TEST(test_a_consumer_says_that_no_control_node_answers)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[DNS];
+    run_for(&cluster, 80000);
+    assert_false(status_has(node, "but"));
+    cluster.no_streams[DNS] = true;
+    run_for(&cluster, 80000);
+    assert_true(status_has(node, "no control node answers"));
+    assert_true(node->slices->fresh_at < cluster.now + 60000); /* it looks under join:, too */
+    cluster.no_streams[DNS] = false;
+    run_for(&cluster, 6000);
+    assert_false(status_has(node, "but"));
+    finish(&cluster);
 }
 
 /* Answers a join of a node, as a stranger who was asked. */

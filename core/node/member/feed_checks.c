@@ -20,6 +20,8 @@
 #define AHEAD     4u    /* a control node may be cut off, and behind this node */
 #define BACK      64u   /* so many events that were found true are read again */
 #define SETTLE_MS 2000u /* after a revocation, until all control nodes have applied it */
+#define SILENT    8u    /* after so many unanswered checks the control plane may be another one */
+#define SILENT_MS 5000u /* between the checks after that */
 /* A consumer from which a revocation was hidden learns of it by its next check. */
 #define REVOKED_MS (2 * CHECK_MS)
 
@@ -30,6 +32,8 @@ struct hm_feed_checks {
         unsigned ahead;        /* so many answers in turn did not know of it */
     } items[HM_FEED_COUNT];
     hm_ms check_at;
+    unsigned silent; /* so many checks in turn were not answered */
+    hm_ms repeat_at; /* when the last one is repeated for that reason; 0: it is not */
     bool knows_exposure;
     uint64_t exposure; /* hash of the record HM_EXPOSED_STATE; 0: there is none */
     hm_ms renew_at;    /* when this node begins anew, as that has changed; 0: it does not */
@@ -43,6 +47,11 @@ static bool is_checked(const struct hm_node *node, uint8_t number)
     return node->consumes && !node->is_control &&
            (node->bootstrap->retry_at == HM_NEVER ||
             ((number == HM_FEED_MEMBERS || node->bootstrap->loads) && hm_trust_is_secure(node)));
+}
+
+bool hm_feed_checks_are_silent(const struct hm_node *node)
+{
+    return node->feed_checks->silent > SILENT;
 }
 
 static void ask_control(struct hm_node *node, uint8_t number, const struct hm_peer *control)
@@ -116,6 +125,10 @@ static void tick_checks(struct hm_node *node)
         checks->check_at = node->now + AGAIN_MS;
         begin_anew(node, REVOKED_MS);
     }
+    if (checks->repeat_at && node->now >= checks->repeat_at) {
+        checks->repeat_at = 0;
+        checks->check_at = node->now;
+    }
     if (node->now < checks->check_at || !is_checked(node, HM_FEED_MEMBERS)) {
         return;
     }
@@ -123,6 +136,11 @@ static void tick_checks(struct hm_node *node)
     checks->check_at = node->now + (node->now < node->strict_until ? AGAIN_MS : CHECK_MS);
     if (begins) {
         return;
+    }
+    checks->silent += checks->silent <= SILENT; /* until this one is answered */
+    checks->repeat_at = node->now + (hm_feed_checks_are_silent(node) ? SILENT_MS : AGAIN_MS);
+    if (hm_feed_checks_are_silent(node)) {
+        hm_slice_refresh_renew_soon(node);
     }
     for (uint8_t i = 0; i < HM_FEED_COUNT && hm_trust_pick_control(node, &control); i++) {
         if (checks->items[i].ahead == 0) {
@@ -138,7 +156,8 @@ static void tick_checks(struct hm_node *node)
 static hm_ms checks_deadline(const struct hm_node *node)
 {
     const struct hm_feed_checks *checks = node->feed_checks;
-    return hm_min(is_checked(node, HM_FEED_MEMBERS) ? checks->check_at : HM_NEVER,
+    hm_ms check_at = hm_min(checks->check_at, checks->repeat_at ? checks->repeat_at : HM_NEVER);
+    return hm_min(is_checked(node, HM_FEED_MEMBERS) ? check_at : HM_NEVER,
                   checks->renew_at ? checks->renew_at : HM_NEVER);
 }
 
@@ -150,6 +169,8 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
     if (!is_checked(node, range->feed) || !hm_permissions_is_control(node, &from->id)) {
         return;
     }
+    node->feed_checks->silent = 0;
+    node->feed_checks->repeat_at = 0;
     check->ahead = hm_feed_is_ahead(check->known, range->latest) ? check->ahead + 1 : 0;
     if (check->ahead == AHEAD || !hm_feed_agrees(feed, range)) {
         hm_act_log(node, HM_LOG_WARN, "false events",

@@ -61,6 +61,8 @@ const char *hm_required_roles_missing(const struct hm_node *node);
 
 /* Most of the members that this node watches do not answer. After 10 s it asks for a slice. */
 void hm_slice_refresh_note_cut_off(struct hm_node *node, bool cut_off);
+/* Brings the planned renewal forward, which also asks under join:. */
+void hm_slice_refresh_renew_soon(struct hm_node *node);
 /* A member has sent a probe. A control node at a new address is asked there: the event of its move
  * may have no other way to this node. */
 void hm_slice_refresh_hear_member(struct hm_node *node, const struct hm_peer *from);

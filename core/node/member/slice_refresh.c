@@ -170,6 +170,13 @@ bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *di
     return true;
 }
 
+void hm_slice_refresh_renew_soon(struct hm_node *node)
+{
+    if (node->slices->fresh_can_wait && node->slices->fresh_at != HM_NEVER) {
+        node->slices->fresh_at = hm_min(node->slices->fresh_at, node->now + FRESH_AGAIN_MS);
+    }
+}
+
 /* A node whose list is not confirmed asks sooner (follow_trust.c). */
 static void plan_renewal(struct hm_node *node)
 {
@@ -178,9 +185,8 @@ static void plan_renewal(struct hm_node *node)
     } else if (node->trust->is_confirmed || !hm_trust_is_secure(node)) {
         hm_known_members_want_fresh(node, RENEW_MS);
     }
-    if (node->feeds[HM_FEED_MEMBERS].rounds_in_vain == ROUNDS_IN_VAIN &&
-        node->slices->fresh_can_wait && node->slices->fresh_at != HM_NEVER) {
-        node->slices->fresh_at = hm_min(node->slices->fresh_at, node->now + FRESH_AGAIN_MS);
+    if (node->feeds[HM_FEED_MEMBERS].rounds_in_vain == ROUNDS_IN_VAIN) {
+        hm_slice_refresh_renew_soon(node);
     }
 }
 
