@@ -476,7 +476,9 @@ def test_a_restore_spares_no_revoked_host():
             until("it has failed", lambda: "evil" not in c1.members())
             done(c1, "control backup", str(backup))
             evil.start()
-            until("it is served", lambda: is_served(server, "web"))
+            until("it is served", lambda: is_served(server, "web") and evil.is_healthy())
+            done(evil, "announce", "more", "81")  # only what was committed is spared
+            until("the server has the record", lambda: server.facts()["index"] == c1.facts()["index"])
             if is_revoked_in_backup:
                 server.signal(signal.SIGSTOP)
                 done(c1, "revoke", "evil")
