@@ -186,13 +186,12 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
         return HM_NOT_READY;
     }
     if (node->stale) {
-        snprintf(
-            text, size,
-            "stale: the control plane was recovered; what was known before stays served until "
-            "the new is here%s",
-            hm_trust_is_secure(node)
-                ? ". After a backup from before `control secure` that takes `hivemind join TOKEN`"
-                : "");
+        snprintf(text, size,
+                 "stale: the control plane was recovered; what was known before stays served until "
+                 "the new is here%s",
+                 hm_trust_is_secure(node) ? ". If the backup is older than `control secure`, it "
+                                            "comes only after `hivemind join TOKEN`"
+                                          : "");
         return HM_NOT_READY;
     }
     /* A role that waits gets no state, so its copy on the disk stays stale until it is allowed. */
