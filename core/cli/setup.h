@@ -105,7 +105,7 @@ void hm_setup_tell_zones(const struct hm_setup *setup);
 bool hm_setup_is_member(struct hm_buf *who);
 
 /* True if this machine is set up and in no cluster, as when it has lost its data or finds none of
- * the members that it knew, and no `join` is under way. It needs the addresses of members. */
+ * the members that it knew, or a `join` has not finished. It needs the addresses of members. */
 bool hm_setup_is_outside(void);
 
 /* True if nodes run on this machine, and none of them reaches a control node. So it is with

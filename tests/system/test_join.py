@@ -162,10 +162,13 @@ def test_founder_without_data():
         assert hosts[2].read("/etc/hivemind/cluster.key") == hosts[0].read("/etc/hivemind/cluster.key")
 
         # Nobody is left of those that its file names, and its data is gone: it asks those that the token names.
-        hosts[2].run("systemctl stop hivemind; rm -r /var/lib/hivemind/* /etc/hivemind/conf.d/join.yaml; "
+        hosts[2].run("systemctl stop hivemind; rm -rf /var/lib/hivemind/* /etc/hivemind/conf.d/join.yaml; "
                      "sed -i 's/\"10.9.0.[0-9]*\"/\"10.9.0.99\"/' /etc/hivemind/hivemind.yaml; systemctl start hivemind")
         assert "nobody under `join` has answered" in hosts[2].run("hivemind status", check=False).stdout
-        print(hosts[2].run(f"hivemind join {hosts[0].run('hivemind token create').stdout}").stdout)
+        # So it does after a run that has failed before it wrote them.
+        token = hosts[0].run("hivemind token create --uses 2").stdout.strip()
+        assert "it lacks role" in hosts[2].run(f"hivemind join --role host,vip {token}", check=False).stderr
+        print(hosts[2].run(f"hivemind join {token}").stdout)
         until("it is a member", lambda: len(read(hosts[0], "members --all")["members"]) == 3)
 
         # A host that has its data, when all that it knows have other addresses since.

@@ -96,7 +96,8 @@ static void tell_unanswered(struct hm_doctor *doctor)
     if (worst) {
         hm_doctor_fix_on(doctor, hm_neighbour_name(worst),
                          "hivemind doctor  # if that is no node's address, `join` here is to "
-                         "name one: `addr` in its `hivemind status`; then restart");
+                         "name one: `addr` in its `hivemind status`; `hivemind join TOKEN` writes "
+                         "those of the token");
     } else if (strcmp(doctor->file, HM_SETUP_FILE) == 0 &&
                strstr(doctor->verdict, "`hivemind join TOKEN`")) {
         hm_doctor_fix(doctor, "hivemind join -  # asks for the token that `hivemind token create` "

@@ -545,7 +545,10 @@ enum hm_status hm_setup_plan_make(const struct hm_setup *asked, struct hm_setup_
                                   : 0;
         out->roles |= out->adds;
         find_busy(out);
-        out->returns = asked->join_count > 0;
+        for (size_t i = 0; i < asked->join_count; i++) {
+            out->returns |= !HM_FIND(out->settings.join, out->settings.join_count, one,
+                                     strcmp(*one, asked->join[i]) == 0);
+        }
         out->lost = out->lost && !out->returns && !asked->backup;
     }
     if (status == HM_OK) {

@@ -35,7 +35,7 @@ struct hm_setup_plan {
     bool configured;  /* HM_SETUP_FILE exists, and decides everything below */
     bool outside;     /* configured, but the node has no data of a cluster, and founds none */
     bool lost;        /* the same, and no member to ask */
-    bool returns;     /* configured, and now joins with the addresses of members */
+    bool returns;     /* configured, and now joins with addresses of members that its files lack */
     uint64_t cluster; /* last cluster of the node, from its data; 0: none */
     bool votes;       /* the node has control data of that cluster, and keeps it */
     struct hm_loader loader;

@@ -136,7 +136,7 @@ bool hm_setup_is_outside(void)
     bool may_be_member = status != HM_UNREACHABLE && status != HM_NAME_TAKEN;
     return plan.cluster ? status == HM_NOT_FOUND || status == HM_DENIED ||
                               (may_be_member && hm_setup_is_cut_off())
-                        : plan.outside && (plan.lost || access(HM_SETUP_SECRET, F_OK) != 0);
+                        : plan.outside;
 }
 
 /* Appends the last line that the node has logged. */
