@@ -44,8 +44,10 @@ const char *hm_health_phase_text(const struct hm_node *node)
     case HM_PHASE_LEAVING:
         return "leaving";
     case HM_PHASE_STOPPING:
-    case HM_PHASE_STOPPED:
         return "stopping";
+    case HM_PHASE_STOPPED: /* nginx goes on answering for its node */
+        return node->leaves ? "out of the cluster; it joins again with its next start or reload"
+                            : "stopping";
     default:
         return "starting";
     }

@@ -276,6 +276,8 @@ def test_leaves(nginx, cluster, ports):
     until("there is none", lambda: subprocess.run(remove, check=False, capture_output=True).returncode == 3)
     until("it is a member, and leaves", lambda: subprocess.run(command, check=False, capture_output=True, timeout=15).returncode == 0)
     until("it is told", lambda: "its last table stays until nginx is reloaded" in nginx.log())
+    status = subprocess.run([HIVEMIND, "status", *command[2:]], check=False, capture_output=True, text=True, timeout=15)
+    assert "out of the cluster" in status.stdout, status
     expect(nginx.get("/", "shop.example"), (200, str(ports[0])))
     os.kill(nginx.masters[-1], signal.SIGHUP)
     follows(nginx, cluster, ports[1])
