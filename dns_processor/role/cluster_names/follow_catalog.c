@@ -393,6 +393,10 @@ static void tell_facts(struct hm_dns *dns)
                    : dns->follow_catalog->answers ? "yes"
                    : dns->follow_catalog->ended   ? "no: fenced"
                                                   : "no");
+    if (hm_dns_follow_fills(dns) || !hm_dns_compose_queue_is_empty(&dns->composer.queue)) {
+        hm_module_fact(dns->ctx, "dns.behind",
+                       "it is still building its zones with the last changes");
+    }
     hm_module_fact(dns->ctx, "dns.serial", "%u", dns->serial);
     hm_module_fact(dns->ctx, "dns.names", "%zu", hm_dns_map_name_count(dns->map));
     size_t quiet = 0;
