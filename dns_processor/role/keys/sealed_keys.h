@@ -24,6 +24,8 @@ bool hm_dns_keys_ready(struct hm_dns *dns);
 
 /* True if no known dns node has the secret. */
 bool hm_dns_keys_lost(const struct hm_dns *dns);
+/* True while this node lacks the secret, and has not asked all others yet. */
+bool hm_dns_keys_are_sought(const struct hm_dns *dns);
 
 /* Finds the record of a key; NULL: there is none. Valid until the records change. */
 const struct hm_module_record *hm_dns_keys_find(const struct hm_dns *dns, const char *kind,

@@ -747,6 +747,8 @@ static void tell_facts(struct hm_dns *dns)
             hm_module_fact(dns->ctx, key,
                            "no: this node needs " HM_P256_LIBRARY
                            " for its key (Debian's package libgnutls30), then a restart");
+        } else if (!hm_dns_signing_find(dns, zone, &signer) && hm_dns_keys_are_sought(dns)) {
+            hm_module_fact(dns->ctx, key, "not yet: it asks the other DNS servers for the secret");
         } else if (!hm_dns_signing_find(dns, zone, &signer)) {
             hm_module_fact(dns->ctx, key,
                            "no: this node cannot read its keys, and answers SERVFAIL");
