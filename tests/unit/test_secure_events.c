@@ -4,6 +4,7 @@
 #include "core/node/member/known_members.h"
 #include "core/node/shared/generation.h"
 #include "core/node/shared/phase.h"
+#include "core/node/shared/roles.h"
 #include "tests/unit/secure_world.h"
 
 static const struct way {
@@ -468,5 +469,32 @@ TEST(test_a_join_in_the_name_of_another_gets_no_missed_events)
     }
     assert_true(cost_of_join(&cluster, in_name_of(&cluster, OTHER)) < before + 100);
     assert_true(cost_of_join(&cluster, voice_of(&cluster, OTHER)) > before + 1000);
+    finish(&cluster);
+}
+
+/* It would skip the user events that were hidden from it. */
+TEST(test_a_join_in_the_name_of_another_gives_it_no_slice)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[OTHER];
+    struct hm_label wanted[8];
+    struct hm_message join = HM_MSG(join, .member = *member_with(&cluster, node->id),
+                                    .cluster = node->cluster, .wanted = wanted);
+    size_t cursor = 0;
+    for (const char *role; (role = hm_roles_next_wanted(node, &cursor));) {
+        struct hm_name name = hm_name_of(role);
+        if (!HM_FIND(wanted, join.join.wanted_count, one, hm_name_equal(&one->name, &name))) {
+            wanted[join.join.wanted_count++].name = name;
+        }
+    }
+    hm_known_members_want_fresh(node, 0);
+    run_for(&cluster, 1000);
+    hm_known_members_want_fresh(node, 0);
+    hm_ms planned = node->slices->fresh_at = cluster.now + 1000; /* as after a second leap */
+    join.join.call = node->slices->fresh_call;
+    say(&cluster, leader_of(&cluster), in_name_of(&cluster, OTHER), &join);
+    run_for(&cluster, 100);
+    assert_int_equal(node->slices->fresh_at, planned);
     finish(&cluster);
 }

@@ -685,12 +685,16 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
             hm_join_reply_send(node, join, HM_DENIED, "not asked for by the joiner");
         }
     } else if (is_unchanged_member(node, join)) {
-        /* Anybody can ask in a member's name, and missed events make an answer of megabytes. */
+        /* Anybody can ask in a member's name. With missed events a digest has megabytes, and by one
+         * of a control node without them the member would skip these. */
+        bool is_doubted = hm_trust_is_secure(node) && !node->is_proved;
         struct hm_join unchanged = *join;
-        if (hm_trust_is_secure(node) && !node->is_proved) {
-            unchanged.told = (struct hm_place){0};
+        unchanged.told = is_doubted ? (struct hm_place){0} : join->told;
+        if (is_doubted && node->is_control) {
+            refuse_join(node, join, HM_NOT_READY, "knows another key for this id");
+        } else {
+            answer_unchanged(node, &request->from, &unchanged);
         }
-        answer_unchanged(node, &request->from, &unchanged);
     } else if (!hm_node_is_leader(node)) {
         pass_on(node, join);
     } else if (hm_other_cluster_gives_way(node)) {
