@@ -264,6 +264,26 @@ def test_secure():
         until("it is in", silent.is_healthy)
 
 
+def test_a_host_has_missed_secure_and_the_new_control_node():
+    with Secure() as cluster:
+        c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
+        c2 = cluster.node("c2", "control")
+        host = cluster.node("h1", "host")
+        until("it is in", host.start().is_healthy)
+        host.stop()
+        host.file.write_text(host.text.replace(f":{c1.port}'", f":{c2.port}'"))
+        until("it has found the node that it knew", host.start().is_healthy)
+        host.signal(signal.SIGSTOP)
+        until("it has failed", lambda: c1.members() == ["c1"], 60)
+        until("the next one is in", c2.start().is_healthy)
+        until("the first one has left", lambda: c1.ask("leave").returncode == 0)
+        until("it is secure", lambda: c2.ask("control secure", "--now").returncode == 0)
+        host.signal(signal.SIGCONT)
+        until("it says that it waits", lambda: "hivemind allow h1 host" in said(host), 120)
+        allow_what_it_says(c2, host)
+        until("it is back", host.is_healthy)
+
+
 def test_images_from_before_the_keys():
     """A data directory of release 0.6 has the id of a member, and neither `node.key` nor `trusted`."""
     with Secure() as cluster:

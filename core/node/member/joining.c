@@ -636,6 +636,16 @@ static void hear_reason(struct hm_node *node, enum hm_status status, struct hm_b
     }
 }
 
+/* Does this call answer the last question for a slice? True once for each question: a control node
+ * that is not known here may have sent the answer, or a forger. */
+static bool answers_seeking(struct hm_node *node, uint64_t call)
+{
+    struct hm_slices *slices = node->slices;
+    bool answers = call >= slices->fresh_call && slices->answered_call != slices->fresh_call;
+    slices->answered_call = answers ? slices->fresh_call : slices->answered_call;
+    return answers;
+}
+
 /* The answer to a join that this node sent as a member. A revoked node that probes no control node
  * hears of it in no other way. A control node sends one when it has no leader (see notice_removal
  * in core/node/control/event_log.c): if the log was recovered without it, or the leader does not
@@ -647,7 +657,8 @@ static void check_membership(struct hm_node *node, const struct hm_peer *from,
         hm_trust_is_control(node, &node->signer)) {
         hm_phase_enter(node, HM_PHASE_JOINING, "refused as revoked");
     } else if (!node->is_control && digest->status == HM_REMOVED && !hm_trust_is_secure(node) &&
-               node->is_itself && hm_permissions_is_control(node, &from->id)) {
+               ((node->is_itself && hm_permissions_is_control(node, &from->id)) ||
+                answers_seeking(node, digest->call))) {
         /* It has missed `control secure`. A secure node gets this answer also for an impostor. */
         node->trust->was_refused = true;
         hm_phase_enter(node, HM_PHASE_JOINING, "refused by a secure cluster");
