@@ -516,3 +516,35 @@ TEST(test_no_stranger_puts_a_control_node_without_a_quorum_out)
     assert_int_equal(node->phase, HM_PHASE_JOINING);
     finish(&cluster);
 }
+
+/* Its machine may be off, and the operator would compare the id in vain. */
+TEST(test_nobody_is_allowed_by_an_id_that_was_not_made_of_his_key)
+{
+    struct cluster cluster;
+    HM_LOCAL(hm_buf, why);
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[leader_of(&cluster)];
+    struct hm_member joiner = *member_with(&cluster, id_of(&cluster, OTHER));
+    const struct hm_id key = {{0, 0, 0, 0, 1, 2, 3}};
+    joiner.id = (struct hm_id){{9, 9, 9, 9, 9, 9, 9}};
+    joiner.name = hm_name_of("db");
+    node->signer = key;
+    assert_int_equal(hm_key_commands_admit(node, &joiner, &why), HM_REMOVED);
+    command(&cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&joiner.id), "host");
+    expect_answer(&cluster, HM_NOT_FOUND, "no node");
+    command(&cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&key), "host");
+    expect_answer(&cluster, HM_OK, "");
+    finish(&cluster);
+}
+
+/* To allow it would be `allow --all lite`. */
+TEST(test_no_device_waits_without_an_id)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[leader_of(&cluster)];
+    hm_key_commands_note_lite(node, &(struct hm_lite){.name = hm_name_of("cam")});
+    command(&cluster, HM_KEYS_ALLOW, "cam", "lite");
+    expect_answer(&cluster, HM_NOT_FOUND, "no node cam");
+    finish(&cluster);
+}

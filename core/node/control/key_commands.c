@@ -77,6 +77,13 @@ static bool is_proved_by(const struct hm_id *word, const struct hm_node_with_key
            (hm_id_equal(word, &one->id) && hm_id_fits(&one->id, &one->key));
 }
 
+/* Is the id that of this key, by its hash or by the log? Anybody can wait under any other one. */
+static bool is_its_id(const struct hm_node *node, const struct waiting *one)
+{
+    struct hm_id owner = hm_permits_key_of(node->view, &one->node.id);
+    return one->is_lite || hm_id_equal(&owner, &one->node.key);
+}
+
 static void forget_silent(struct hm_node *node, const struct hm_node_with_key *also)
 {
     struct hm_key_commands *commands = node->key_commands;
@@ -106,7 +113,9 @@ void hm_key_commands_note_lite(struct hm_node *node, const struct hm_lite *lite)
 {
     const struct waiting device = {
         {lite->id, lite->id, lite->addr}, lite->name, {0}, node->now + LITE_MS, true};
-    if (hm_name_is_label(&lite->name) && !hm_members_find(&node->view->members, &lite->id)) {
+    /* To allow one without an id would mean `--all`. */
+    if (hm_name_is_label(&lite->name) && !hm_id_is_none(&lite->id) &&
+        !hm_members_find(&node->view->members, &lite->id)) {
         forget_silent(node, &device.node);
         note_waiting(node, device, hm_bytes_of_text(" " HM_ROLE_LITE));
     }
@@ -233,11 +242,13 @@ static void list_waiting(struct hm_node *node, const struct hm_request *request)
     const struct hm_key_commands *commands = node->key_commands;
     struct hm_permit all = {0};
     HM_EACH(commands->waiting, commands->waiting_count, one) {
-        hm_buf_printf(&text, "hivemind allow %s%s    # %s at %s, id %s\n", one->name.text,
+        bool has_id = is_its_id(node, one);
+        hm_buf_printf(&text, "hivemind allow %s%s    # %s at %s, %s %s\n", one->name.text,
                       hm_buf_text(&one->roles),
                       hm_members_find(&node->view->members, &one->node.id) ? "a member"
                                                                            : "a new key",
-                      HM_ADDR_TEXT(&one->node.addr), HM_ID_TEXT(&one->node.id));
+                      HM_ADDR_TEXT(&one->node.addr), has_id ? "id" : "node_key",
+                      HM_ID_TEXT(has_id ? &one->node.id : &one->node.key));
     }
     hm_buf_append_text(&text, text.size ? "" : "No node waits\n");
     list_orphans(node->view, &text);
@@ -274,7 +285,8 @@ static size_t find_named(const struct hm_node *node, const struct hm_name *word,
         struct hm_id owner = hm_permits_key_of(node->view, &one.node.id);
         one.node.key = member ? owner : one.node.key;
         bool is_proved = is_proved_by(id, &one.node);
-        if (!(is_proved || is_named(word, &one.name, &one.node.id)) ||
+        const struct hm_id *shown = is_its_id(node, &one) ? &one.node.id : &one.node.key;
+        if (!(is_proved || is_named(word, &one.name, shown)) ||
             one.is_lite != hm_roles_have(allow->roles, allow->roles_count, HM_ROLE_LITE)) {
             continue;
         }
@@ -286,7 +298,7 @@ static size_t find_named(const struct hm_node *node, const struct hm_name *word,
                 return 1;
             }
             if (count++ < 3) {
-                hm_buf_printf(found, "; %s is %s at %s", HM_ID_TEXT(&one.node.id),
+                hm_buf_printf(found, "; %s is %s at %s", HM_ID_TEXT(shown),
                               member ? "the member" : "a new key", HM_IP_TEXT(&one.node.addr));
             }
         }
