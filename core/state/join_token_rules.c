@@ -563,7 +563,8 @@ bool hm_state_refuses_token(const struct hm_state *state, const struct hm_reques
         bool may_control = allows_control(state, &use, &found);
         *roles = hm_permits_wanted(&request->member);
         HM_KEEP(roles->items, roles->count, role,
-                may_control || !hm_name_is(&role->name, "control"));
+                hm_name_is_service(&role->name) &&
+                    (may_control || !hm_name_is(&role->name, "control")));
         hm_role_set_add(roles, &nginx, request->letter.kind == HM_LETTER_JOINS_WITH_NGINX);
     }
     return false;

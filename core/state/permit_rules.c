@@ -13,6 +13,7 @@
 
 #define BATCH_MAX       256u /* changes in one event */
 #define TOKEN_ROLES_MAX 8u   /* what a request for a token holds */
+#define HELD_MAX        17u  /* what `held` of a permit holds */
 
 /* ---- writing records ---- */
 
@@ -258,10 +259,13 @@ void hm_state_note_permit(struct hm_state *state, const struct hm_member *member
     HM_KEEP(held.items, held.count, role, !has_left || !hm_name_is(&role->name, "control"));
     HM_EACH(permit.roles, permit.roles_count, role) {
         const char *name = role->name.text;
-        bool is_given_up = hm_roles_have(permit.held, permit.held_count, name) &&
-                           !hm_roles_have(held.items, held.count, name) &&
-                           !is_held_by_another(state, &key, name);
+        bool is_dropped = hm_roles_have(permit.held, permit.held_count, name) &&
+                          !hm_roles_have(held.items, held.count, name);
+        bool is_given_up =
+            is_dropped && (held.count >= HELD_MAX || !is_held_by_another(state, &key, name));
         hm_role_set_add(&roles, role, !is_given_up);
+        /* A role of another id stays held, so that it is noticed when that id gives it up. */
+        hm_role_set_add(&held, role, is_dropped && !is_given_up);
     }
     hm_role_set_add(&roles, held.items, is_in ? held.count : 0);
     permit.held = held.items;
@@ -446,6 +450,19 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
 
 /* ---- letting a key in ---- */
 
+/* Has another key taken an id that was made of this new key? Streams of this one count under that
+ * id, and would go on doing so after its revocation. */
+static bool has_lost_an_id(const struct hm_view *view, const struct hm_id *key)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_range ids = hm_permits_range(view, "id");
+    struct hm_permit permit;
+    struct hm_id id;
+    return !hm_permits_find(view, "key", key, &arena, &permit) &&
+           HM_FIND(view->records.items + ids.first, ids.end - ids.first, one,
+                   hm_permits_read(*one, &arena, &permit, &id) && hm_id_fits(&id, key));
+}
+
 /* May this key get a random node id? Not one that is, or could be, that of another key, of its node
  * or of a device. */
 static bool refuses_id(const struct hm_state *state, const struct hm_id *id,
@@ -458,6 +475,7 @@ static bool refuses_id(const struct hm_state *state, const struct hm_id *id,
                    (!hm_id_fits(id, &owner) || hm_id_equal(id, &owner) ||
                     hm_permits_find(&state->view, "key", &owner, &arena, &permit) ||
                     hm_members_find(&state->view.members, id) || hm_lite_id_has_key(id));
+    refuses = refuses || has_lost_an_id(&state->view, key);
     if (refuses) {
         hm_state_refuse(out, HM_DENIED,
                         "its id is that of a node with another key; with an empty data directory "

@@ -178,6 +178,30 @@ TEST(test_no_key_gets_the_id_of_another)
     free_state(state);
 }
 
+/* It would count under that id also after its revocation. */
+TEST(test_no_key_gets_a_permit_while_another_has_one_of_its_ids)
+{
+    struct hm_state *state = secured();
+    assert_int_equal(allow(state, node_id(3, 7), 2, "h2", &host).status, HM_OK);
+    assert_int_equal(allow(state, node_id(3, 8), 3, "h3", &host).status, HM_DENIED);
+    assert_false(is_permitted(state, key_id(3)));
+    free_state(state);
+}
+
+TEST(test_a_second_id_keeps_no_role_that_was_given_up)
+{
+    struct hm_state *state = secured();
+    admit(state, 2, 2, "h2");
+    allow(state, node_id(2, 2), 2, "h2", &host_and_dns[1]);
+    join_as(state, node_id(2, 2), "h2", host_and_dns, 2);
+    assert_int_equal(join_as(state, node_id(2, 3), "copy", &host, 1).status, HM_OK);
+    assert_true(hm_member_has_role(find(state, node_id(2, 2)), "dns"));
+    join_as(state, node_id(2, 2), "h2", &host, 1);
+    join_as(state, node_id(2, 2), "h2", host_and_dns, 2);
+    assert_false(hm_member_has_role(find(state, node_id(2, 2)), "dns"));
+    free_state(state);
+}
+
 TEST(test_no_key_gets_the_id_of_a_device)
 {
     struct hm_state *state = secured();
