@@ -452,7 +452,14 @@ static int run_join(struct hm_given *given)
             bool done =
                 standing == JOINED || (standing == HALF && own->setup.roles == HM_SETUP_NGINX &&
                                        !hm_setup_is_cut_off() && read_nginx_files(own));
+            bool was_begun = standing == HALF && access(HM_SETUP_FILE, F_OK) == 0 &&
+                             access(HM_SETUP_SECRET, F_OK) == 0;
             code = done ? EXIT_OK : ask_cluster(given, &token, addresses, moves);
+            /* The token's member may be off, or the node of the earlier run has just come in. */
+            if (code != EXIT_OK && was_begun) {
+                hm_complain("going on without that, with the files of an earlier run");
+                code = EXIT_OK;
+            }
         }
         if (code == EXIT_OK && standing == RENAMED) {
             code = check_other_control(&own->enrolled);

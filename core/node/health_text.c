@@ -44,10 +44,8 @@ const char *hm_health_phase_text(const struct hm_node *node)
     case HM_PHASE_LEAVING:
         return "leaving";
     case HM_PHASE_STOPPING:
-        return "stopping";
-    case HM_PHASE_STOPPED: /* nginx goes on answering for its node */
-        return node->leaves ? "out of the cluster; it joins again with its next start or reload"
-                            : "stopping";
+    case HM_PHASE_STOPPED:
+        return "stopping"; /* commands read this word in the fact `phase` */
     default:
         return "starting";
     }
@@ -82,7 +80,10 @@ static bool is_outside(struct hm_node *node, char *text, size_t size)
         return true;
     }
     if (node->phase != HM_PHASE_MEMBER || node->becomes_another) {
-        snprintf(text, size, "%s: %s", node->config.name.text, hm_health_phase_text(node));
+        bool has_left = node->phase == HM_PHASE_STOPPED && node->leaves; /* nginx still answers */
+        snprintf(text, size, "%s: %s", node->config.name.text,
+                 has_left ? "out of the cluster; it joins again with its next start or reload"
+                          : hm_health_phase_text(node));
         return true;
     }
     return false;

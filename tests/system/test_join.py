@@ -171,6 +171,11 @@ def test_founder_without_data():
         print(hosts[2].run(f"hivemind join {token}").stdout)
         until("it is a member", lambda: len(read(hosts[0], "members --all")["members"]) == 3)
 
+        # An unfinished run goes on without the member that its token names.
+        hosts[2].run("systemctl stop hivemind; rm -r /var/lib/hivemind/*; hivemind keygen -o /etc/hivemind-join.secret")
+        token = hosts[0].run("hivemind token create").stdout.strip().replace("@10.9.0.1", "@10.9.0.99")
+        assert "going on without that" in hosts[2].run(f"hivemind join {token}").stderr
+
         # A host that has its data, when all that it knows have other addresses since.
         host = stack.enter_context(machine.Machine("m4", "10.9.0.4"))
         install(host)
@@ -215,7 +220,7 @@ def test_moved():
             done = second.run(f"hivemind join --move {options} {token}", check=False)
             assert done.returncode == 2 and why in done.stderr, done
             assert fetch("own.home.arpa", second.address)[0] == 200
-        way = re.search("to move it: `(.*)`", told)[1].replace("TOKEN", token)
+        way = re.search("to move it: `(.*?)`", told)[1].replace("TOKEN", token)
         # Cut off when the old files are away, it goes on with the same use of the token.
         second.write("/root/cut/mv", "#!/bin/sh\nmv() { command -p mv \"$@\"; }; mv \"$@\"\n"
                      "[ \"$3\" != /etc/hivemind.old ] || kill -9 $(cut -d' ' -f4 /proc/$PPID/stat)\n")
@@ -238,7 +243,11 @@ def test_moved():
             assert sorted(m["name"] for m in read(third, "members --all")["members"]) \
                 == ["m2", "m2-nginx", "m3"]
 
-            # One that has left comes back with another name.
+            # One that has left comes back with another name. So has nginx, after an interrupted run.
+            leave = "hivemind leave --socket /run/hivemind/m2-nginx.sock"
+            second.run(leave)
+            assert "reloaded nginx" in second.run("hivemind init").stdout
+            until("nginx is back, and leaves again", lambda: second.run(leave, check=False).returncode == 0)
             second.run("hivemind leave")
             until("its node has ended", lambda: second.run("systemctl is-active hivemind", check=False).stdout == "inactive\n")
             token = third.run("hivemind token create").stdout.strip()

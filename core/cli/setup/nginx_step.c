@@ -155,7 +155,7 @@ static void tell_failure(const struct hm_buf *error, const struct timespec *star
 }
 
 /* Starts nginx, or reloads it, which loses no requests. Also reloads if nginx is older than the
- * files, because an earlier run may have been interrupted. */
+ * files or has left the cluster, because an earlier run may have been interrupted. */
 static int start_nginx(struct hm_setup_steps *steps, bool changed)
 {
     static const char *const files[] = {HM_SETUP_NGINX_NODE, HM_SETUP_NGINX_SITES, HM_SETUP_KEY,
@@ -167,7 +167,8 @@ static int start_nginx(struct hm_setup_steps *steps, bool changed)
     clock_gettime(CLOCK_REALTIME, &now);
     hm_unit_look(UNIT, &unit);
     bool active = strcmp(unit.active, "active") == 0;
-    changed = changed || hm_process_is_older(unit.pid, true, files);
+    changed = changed || hm_process_is_older(unit.pid, true, files) ||
+              hm_setup_ask_nginx(steps->plan, NULL) == HM_REMOVED;
     if (!active || !unit.enabled) {
         status = hm_unit_tell("enable", "--now", UNIT, &error);
     }

@@ -60,7 +60,8 @@ enum hm_status hm_setup_read_refusal(const struct hm_pair *fact)
 }
 
 /* Asks the node for its verdict, as text in `why`. HM_UNREACHABLE: it does not run. HM_NAME_TAKEN,
- * HM_DENIED: see hm_setup_read_refusal. HM_NOT_FOUND: no member that it asks lets it in. */
+ * HM_DENIED: see hm_setup_read_refusal. HM_NOT_FOUND: no member that it asks lets it in.
+ * HM_REMOVED: it stops, or is that of an nginx which has left. */
 static enum hm_status ask_verdict_at(const char *socket, struct hm_buf *why)
 {
     HM_LOCAL(hm_buf, error);
@@ -78,9 +79,11 @@ static enum hm_status ask_verdict_at(const char *socket, struct hm_buf *why)
         status = (enum hm_status)reply.status_reply.status;
         HM_EACH(reply.status_reply.facts, reply.status_reply.facts_count, fact) {
             enum hm_status refusal = hm_setup_read_refusal(fact);
-            bool is_outside = hm_text_is(fact->key, "phase") &&
-                              hm_bytes_begin(fact->value, hm_bytes_of_text("joining"));
-            status = refusal != HM_OK ? refusal : is_outside ? HM_NOT_FOUND : status;
+            status = refusal != HM_OK                                           ? refusal
+                     : !hm_text_is(fact->key, "phase")                          ? status
+                     : hm_bytes_begin(fact->value, hm_bytes_of_text("joining")) ? HM_NOT_FOUND
+                     : hm_text_is(fact->value, "stopping")                      ? HM_REMOVED
+                                                                                : status;
         }
     }
     hm_control_close(&client);

@@ -18,7 +18,8 @@ bool hm_setup_await_dns(const struct hm_setup_plan *plan, const struct hm_addr *
 bool hm_setup_hides_records(const struct hm_setup_plan *plan, const struct hm_addr *server,
                             const char *zone);
 /* Asks nginx's node for its verdict, which `why` gets unless it is NULL. HM_UNREACHABLE: it does
- * not run. HM_DENIED, HM_NAME_TAKEN: see hm_setup_read_refusal. HM_NOT_FOUND: nobody lets it in. */
+ * not run. HM_DENIED, HM_NAME_TAKEN: see hm_setup_read_refusal. HM_NOT_FOUND: nobody lets it in.
+ * HM_REMOVED: it has left, or stops. */
 enum hm_status hm_setup_ask_nginx(const struct hm_setup_plan *plan, struct hm_buf *why);
 /* Waits until nginx has the complete routing table. `any`: until it answers at all. */
 bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t timeout_ms);
