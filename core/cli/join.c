@@ -456,7 +456,7 @@ static int run_join(struct hm_given *given)
                              access(HM_SETUP_SECRET, F_OK) == 0;
             code = done ? EXIT_OK : ask_cluster(given, &token, addresses, moves);
             /* The token's member may be off, or the node of the earlier run has just come in. */
-            if (code != EXIT_OK && was_begun) {
+            if (code != EXIT_OK && was_begun && !own->setup.dry_run) {
                 hm_complain("going on without that, with the files of an earlier run");
                 code = EXIT_OK;
             }

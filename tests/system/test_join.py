@@ -248,6 +248,10 @@ def test_moved():
             second.run(leave)
             assert "reloaded nginx" in second.run("hivemind init").stdout
             until("nginx is back, and leaves again", lambda: second.run(leave, check=False).returncode == 0)
+            third.run("hivemind revoke m2-nginx")
+            assert "revoked" in second.run("hivemind init", check=False).stderr
+            third.run("hivemind revoke --undo m2-nginx")
+            until("it is back, and leaves once more", lambda: second.run(leave, check=False).returncode == 0, 60)
             second.run("hivemind leave")
             until("its node has ended", lambda: second.run("systemctl is-active hivemind", check=False).stdout == "inactive\n")
             token = third.run("hivemind token create").stdout.strip()

@@ -245,8 +245,8 @@ static void list_waiting(struct hm_node *node, const struct hm_request *request)
         bool has_id = is_its_id(node, one);
         hm_buf_printf(&text, "hivemind allow %s%s    # %s at %s, %s %s\n", one->name.text,
                       hm_buf_text(&one->roles),
-                      hm_members_find(&node->view->members, &one->node.id) ? "a member"
-                                                                           : "a new key",
+                      has_id && hm_members_find(&node->view->members, &one->node.id) ? "a member"
+                                                                                     : "a new key",
                       HM_ADDR_TEXT(&one->node.addr), has_id ? "id" : "node_key",
                       HM_ID_TEXT(has_id ? &one->node.id : &one->node.key));
     }
@@ -336,7 +336,8 @@ static void allow(struct hm_node *node, const struct hm_request *request)
     } else if (count == 0) {
         hm_incoming_answer_status(
             node, request->token, HM_NOT_FOUND,
-            "no node %s is a member, or waits: `hivemind allow` lists who does. One that was "
+            "no node %s is a member, or waits: `hivemind allow` lists who does, and by which id. "
+            "One that was "
             "allowed just now joins by itself, and a revoked one needs `hivemind revoke --undo`",
             command->name.text);
     } else if (count > 1) {
