@@ -41,6 +41,11 @@ static void find_by_key(const struct hm_view *view, struct hm_id key, bool revok
     if (!hm_permits_find(view, "key", &key, &machine->arena, &own) || own.revoked != revoked) {
         return;
     }
+    bool is_member = !own.away_ms; /* that is also set when another id of the key has gone */
+    HM_EACH(view->members.items, view->members.count, member) {
+        struct hm_id its = hm_permits_key_of(view, &(*member)->id);
+        is_member = is_member || hm_id_equal(&its, &key);
+    }
     struct hm_name nginx = hm_permits_nginx_of(&own.name);
     struct hm_range keys = hm_permits_range(view, "key");
     for (size_t i = keys.first; i < keys.end; i++) {
@@ -48,7 +53,7 @@ static void find_by_key(const struct hm_view *view, struct hm_id key, bool revok
             one.permit.revoked == revoked &&
             (hm_id_equal(&one.id, &key) ||
              (hm_id_equal(&one.permit.by, &key) && hm_name_equal_nocase(&one.permit.name, &nginx) &&
-              (one.permit.away_ms || !own.away_ms)))) {
+              (one.permit.away_ms || is_member)))) {
             HM_APPEND(machine->keys, machine->count) = one;
         }
     }
@@ -368,10 +373,12 @@ static void take_back(struct hm_state *state, const struct hm_name *word, struct
 {
     struct hm_id id;
     bool is_by_id = hm_id_parse(word->text, word->size, &id);
-    uint64_t last_ms = 0;
+    uint64_t last_ms = 0, own_ms = 0;
     HM_EACH(machine->keys, machine->count, key) {
         last_ms = hm_max(last_ms, key->permit.away_ms);
+        own_ms = is_by_id && !is_of(machine, &key->permit.by) ? key->permit.away_ms : own_ms;
     }
+    last_ms = own_ms ? own_ms : last_ms; /* its nginx may have been revoked later, by itself */
     HM_EACH(machine->keys, machine->count, key) {
         if (!is_by_id && !hm_name_equal_nocase(&key->permit.name, word) &&
             !is_vouched_for(state, machine, word, &key->permit)) {

@@ -832,3 +832,33 @@ TEST(test_a_restored_node_that_is_off_is_revoked_by_its_new_name)
     assert_false(is_permitted(state, key_id(1)));
     free_state(state);
 }
+
+TEST(test_an_id_takes_its_nginx_along_after_a_clone_has_left)
+{
+    struct hm_state *state = secured();
+    struct hm_id key = key_id(2);
+    release_at(state, 1000);
+    admit(state, 2, 2, "h2");
+    admit_nginx(state, 2);
+    join_as(state, node_id(2, 3), "copy", &host, 1);
+    decide(state, &HM_MSG(request_leave, node_id(2, 3)));
+    revoke_name(state, HM_ID_TEXT(&key), false);
+    assert_null(find(state, node_id(102, 9)));
+    free_state(state);
+}
+
+TEST(test_undo_brings_a_key_back_whose_nginx_was_revoked_later)
+{
+    struct hm_state *state = secured();
+    struct hm_id key = key_id(2), nginx = key_id(102);
+    release_at(state, 1000);
+    admit(state, 2, 2, "h2");
+    admit_nginx(state, 2);
+    decide(state, &HM_MSG(request_leave, node_id(2, 2)));
+    revoke_name(state, HM_ID_TEXT(&key), false);
+    release_at(state, 2000);
+    revoke_name(state, HM_ID_TEXT(&nginx), false);
+    revoke_name(state, HM_ID_TEXT(&key), true);
+    assert_int_equal(join_as(state, node_id(2, 2), "h2", &host, 1).status, HM_OK);
+    free_state(state);
+}
