@@ -50,6 +50,7 @@ struct hm_out_link {
     uint8_t theirs[HM_SIGNED_GREETING_BYTES];
     size_t theirs_size;
     struct hm_id peer;   /* the node at the other end, which has proved its identity */
+    struct hm_id key;    /* that it has signed with; none: it has signed nothing */
     struct hm_buf queue; /* not yet sealed: size u32, receiver's id, cluster u64, payload */
     size_t queue_at;     /* bytes before this are sealed */
     struct hm_buf wire;  /* sealed frames */
@@ -167,6 +168,12 @@ static bool is_next_for_another(const struct hm_out_link *link)
     return has_queued(link) && !is_for_peer(link, receiver);
 }
 
+static bool is_believed(const struct hm_out_link *link)
+{
+    const struct hm_transport_events *events = &link->transport->events;
+    return !events->believes || events->believes(events->context, &link->peer, &link->key);
+}
+
 /* Reconnects, and keeps the queue. */
 static void renew(struct hm_out_link *link)
 {
@@ -228,7 +235,9 @@ static enum hm_status status_of_error(int error)
 static void write_out(struct hm_out_link *link)
 {
     for (;;) {
-        if (is_next_for_another(link) && may_renew(link)) {
+        /* Since the greeting the peer's id may have become that of a member with another key. */
+        if ((is_next_for_another(link) && may_renew(link)) ||
+            (has_queued(link) && !is_believed(link))) {
             renew(link);
             return;
         }
@@ -287,22 +296,21 @@ static void on_connected(struct hm_out_link *link)
 static bool seal_proof(struct hm_out_link *link, bool is_signed)
 {
     struct hm_transport *transport = link->transport;
-    const struct hm_transport_events *events = &transport->events;
     struct hm_stream_seal first = link->seal;
     struct hm_handshake handshake;
-    struct hm_id peer_key = {{0}};
     HM_LOCAL(hm_buf, proof);
     bool good = true;
+    link->key = (struct hm_id){{0}};
     hm_put_u64(&proof, transport->cluster);
     if (is_signed) {
         randombytes_buf(handshake.secret, sizeof handshake.secret);
         good = hm_hello_make(&handshake, transport->own, &transport->opener.self.id, link->ours,
                              link->theirs, hm_buf_extend(&proof, HM_HELLO_BYTES), &link->seal,
-                             &peer_key);
+                             &link->key);
         hm_wipe(&handshake, sizeof handshake);
         transport->signatures += 2;
     }
-    good = good && (!events->believes || events->believes(events->context, &link->peer, &peer_key));
+    good = good && is_believed(link);
     if (good) {
         hm_stream_seal(is_signed ? &first : &link->seal, hm_buf_view(&proof), &link->wire);
     }

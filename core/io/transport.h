@@ -51,7 +51,8 @@ struct hm_transport_events {
      * May be NULL. */
     void (*stream_moves)(void *context, const struct hm_addr *addr);
     /* May payloads go to the node that has accepted a stream under this id? `key_id` is that of the
-     * key that it has proved; none: it has signed nothing. May be NULL: they may. */
+     * key that it has proved; none: it has signed nothing. Asked at the greeting, and before each
+     * write. May be NULL: they may. */
     bool (*believes)(void *context, const struct hm_id *id, const struct hm_id *key_id);
 };
 

@@ -6,7 +6,10 @@
 #include "core/node/control/key_commands.h"
 #include "core/node/control/propose_removals.h"
 #include "core/node/member/known_members.h"
+#include "core/node/shared/node_permissions.h"
 #include "core/node/shared/phase.h"
+#include "core/state/permit_rules.h"
+#include "core/state/state_internal.h"
 #include "core/wire/role_ask.h"
 #include "tests/unit/secure_world.h"
 
@@ -546,5 +549,36 @@ TEST(test_no_device_waits_without_an_id)
     hm_key_commands_note_lite(node, &(struct hm_lite){.name = hm_name_of("cam")});
     command(&cluster, HM_KEYS_ALLOW, "cam", "lite");
     expect_answer(&cluster, HM_NOT_FOUND, "no node cam");
+    finish(&cluster);
+}
+
+TEST(test_a_revoked_key_counts_under_no_id_of_another)
+{
+    struct cluster cluster;
+    struct hm_outcome out = {0};
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[leader_of(&cluster)];
+    struct hm_id id = key_of(&cluster, HOST)->id;
+    id.bytes[0] = 7;
+    revoke_node(&cluster, HOST);
+    hm_permits_put(node->control.state, "id", &id,
+                   &(struct hm_permit){.by = key_of(&cluster, OTHER)->id}, &out);
+    struct hm_member member = {id, hm_name_of("twin"), addr_of(HOST)};
+    hm_state_emit(node->control.state, &HM_MSG(member_joined, .member = member), &out);
+    node->signer = key_of(&cluster, HOST)->id;
+    hm_permissions_judge_sender(node, &id, true);
+    assert_false(node->is_proved);
+    finish(&cluster);
+}
+
+/* Answers to it have rows and zones. */
+TEST(test_nothing_is_sent_to_a_false_plain_host)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice real = voice_of(&cluster, HOST);
+    assert_true(hm_node_believes(cluster.nodes[0], &real.id, &real.key));
+    assert_false(hm_node_believes(cluster.nodes[0], &real.id, &key_of(&cluster, 1)->id));
+    assert_false(hm_node_believes(cluster.nodes[0], &real.id, &(struct hm_id){{0}}));
     finish(&cluster);
 }

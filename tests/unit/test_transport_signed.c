@@ -157,6 +157,25 @@ TEST(test_a_stream_has_the_key_of_its_sender)
     world_fini(&world);
 }
 
+static bool knows_better(void *, const struct hm_id *, const struct hm_id *)
+{
+    return false;
+}
+
+/* Anybody is believed under the id of a joiner, which may become a control node. */
+TEST(test_a_stream_ends_when_its_peer_is_believed_no_more)
+{
+    struct world world;
+    begin(&world, NULL);
+    send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
+    UNTIL(&world, world.b.payloads == 1);
+    world.a.transport->events.believes = knows_better;
+    send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
+    UNTIL(&world, counters_of(&world.a)->forged == 1 || world.b.payloads == 2);
+    assert_int_equal(world.b.payloads, 1);
+    world_fini(&world);
+}
+
 TEST(test_a_stream_carries_no_other_name)
 {
     struct world world;

@@ -357,11 +357,14 @@ void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id, b
         node->is_itself = is_at_home(node, id);
         return;
     }
+    /* A member of the open cluster may have had an id that was made of another key. */
+    struct hm_id owner = hm_trust_key_of(node, id);
+    bool is_member =
+        hm_members_find(&node->view->members, id) && hm_id_equal(&owner, &node->signer);
     /* Records can be false, so of a control node others learn it by their list alone. */
-    node->is_revoked = !hm_members_find(&node->view->members, id) &&
-                       (node->is_control || !hm_trust_is_control(node, &node->signer)) &&
-                       hm_permits_find(node->view, "key", &node->signer, &arena, &permit) &&
-                       permit.revoked;
+    node->is_revoked =
+        !is_member && (node->is_control || !hm_trust_is_control(node, &node->signer)) &&
+        hm_permits_find(node->view, "key", &node->signer, &arena, &permit) && permit.revoked;
     node->is_proved = !node->is_revoked && hm_trust_is_key_of(node, id, &node->signer);
     node->is_itself =
         node->is_proved || (is_signed && !knows_key(node, id) && is_at_home(node, id));
@@ -372,7 +375,8 @@ bool hm_node_believes(const struct hm_node *node, const struct hm_id *id,
 {
     return !hm_trust_is_secure(node) || hm_trust_is_key_of(node, id, key_id) ||
            !knows_key(node, id) ||
-           !(hm_permissions_has_rights(node, id) || hm_trust_find_id(node, id));
+           !(hm_members_find(&node->view->members, id) || hm_permissions_is_control(node, id) ||
+             hm_trust_find_id(node, id));
 }
 
 /* ---- Raft, and other messages between nodes ---- */
