@@ -192,7 +192,7 @@ static void allow_if_needed(struct cluster_node *leader, const struct cluster_no
         hm_permits_put_lacking(&own, &allowed, &lacking)) {
         cluster_ask(leader, CONNECTION,
                     &HM_MSG(key_command, .what = HM_KEYS_ALLOW,
-                            .name = hm_name_of(HM_ID_TEXT(&node->id)), .roles = roles,
+                            .name = hm_name_of(HM_ID_TEXT(&node->key)), .roles = roles,
                             .roles_count = own.roles_count, .timeout_ms = LOOK_MS));
     }
 }
