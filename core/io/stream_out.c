@@ -168,10 +168,25 @@ static bool is_next_for_another(const struct hm_out_link *link)
     return has_queued(link) && !is_for_peer(link, receiver);
 }
 
-static bool is_believed(const struct hm_out_link *link)
+/* Reads the next entry of the queue, which stays there. */
+static struct hm_bytes peek_payload(const struct hm_out_link *link, struct hm_bytes *receiver)
 {
+    struct hm_reader in = hm_reader_of(
+        (struct hm_bytes){link->queue.data + link->queue_at, link->queue.size - link->queue_at});
+    uint32_t size = hm_get_u32(&in);
+    *receiver = hm_get_bytes(&in, sizeof link->peer);
+    struct hm_bytes payload = hm_get_bytes(&in, size);
+    HM_ASSERT(!in.bad);
+    return payload;
+}
+
+/* `queued` begins with the cluster. */
+static bool may_get(const struct hm_out_link *link, struct hm_bytes queued)
+{
+    struct hm_bytes payload = {queued.data + HM_STREAM_CLUSTER_BYTES,
+                               queued.size - HM_STREAM_CLUSTER_BYTES};
     const struct hm_transport_events *events = &link->transport->events;
-    return !events->believes || events->believes(events->context, &link->peer, &link->key);
+    return !events->may_get || events->may_get(events->context, &link->peer, &link->key, payload);
 }
 
 /* Reconnects, and keeps the queue. */
@@ -191,19 +206,18 @@ static void renew(struct hm_out_link *link)
 static void seal_ahead(struct hm_out_link *link)
 {
     while (has_queued(link) && link->wire.size - link->wire_at < WIRE_BYTES_AHEAD) {
-        struct hm_reader in = hm_reader_of((struct hm_bytes){link->queue.data + link->queue_at,
-                                                             link->queue.size - link->queue_at});
-        uint32_t size = hm_get_u32(&in);
-        struct hm_bytes receiver = hm_get_bytes(&in, sizeof link->peer);
-        struct hm_bytes payload = hm_get_bytes(&in, size);
-        HM_ASSERT(!in.bad);
+        struct hm_bytes receiver, payload = peek_payload(link, &receiver);
         bool is_lost = !is_for_peer(link, receiver.data);
         if (is_lost && may_renew(link)) {
             return;
         }
-        link->queue_at += sizeof size + receiver.size + size;
+        link->queue_at += sizeof(uint32_t) + receiver.size + payload.size;
         if (is_lost) {
             link->transport->counters.astray++;
+            continue;
+        }
+        if (!may_get(link, payload)) { /* members and keys may have changed since the greeting */
+            link->transport->counters.forged++;
             continue;
         }
         size_t before = link->wire.size;
@@ -235,9 +249,7 @@ static enum hm_status status_of_error(int error)
 static void write_out(struct hm_out_link *link)
 {
     for (;;) {
-        /* Since the greeting the peer's id may have become that of a member with another key. */
-        if ((is_next_for_another(link) && may_renew(link)) ||
-            (has_queued(link) && !is_believed(link))) {
+        if (is_next_for_another(link) && may_renew(link)) {
             renew(link);
             return;
         }
@@ -310,7 +322,8 @@ static bool seal_proof(struct hm_out_link *link, bool is_signed)
         hm_wipe(&handshake, sizeof handshake);
         transport->signatures += 2;
     }
-    good = good && is_believed(link);
+    struct hm_bytes receiver;
+    good = good && (!has_queued(link) || may_get(link, peek_payload(link, &receiver)));
     if (good) {
         hm_stream_seal(is_signed ? &first : &link->seal, hm_buf_view(&proof), &link->wire);
     }

@@ -50,10 +50,11 @@ struct hm_transport_events {
     /* Part of a long frame has come from this host, or gone there: it is slow, and not silent.
      * May be NULL. */
     void (*stream_moves)(void *context, const struct hm_addr *addr);
-    /* May payloads go to the node that has accepted a stream under this id? `key_id` is that of the
-     * key that it has proved; none: it has signed nothing. Asked at the greeting, and before each
-     * write. May be NULL: they may. */
-    bool (*believes)(void *context, const struct hm_id *id, const struct hm_id *key_id);
+    /* May this payload go to the node that has accepted a stream under this id? `key_id` is that of
+     * the key that it has proved; none: it has signed nothing. Asked when the payload is sealed. If
+     * not, it is dropped and counted as forged; the first one ends the stream. May be NULL. */
+    bool (*may_get)(void *context, const struct hm_id *id, const struct hm_id *key_id,
+                    struct hm_bytes payload);
 };
 
 /* The receiver of a payload. */

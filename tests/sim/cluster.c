@@ -366,14 +366,14 @@ static bool is_meant(const struct cluster_node *node, struct hm_bytes meant)
     return hm_id_is_none(&id) || hm_id_equal(&id, &node->id) || hm_plant("opens_for_anybody");
 }
 
-/* Both ends sign a stream if both have keys. False: the sender does not believe this node. */
+/* Both ends sign a stream if both have keys. False: the sender keeps the payload back. */
 static bool shakes_hands(const struct cluster_node *node, const struct cluster_node *sender,
-                         struct hm_id *signer)
+                         struct hm_bytes payload, struct hm_id *signer)
 {
     const struct hm_id none = {{0}};
     *signer = hm_id_is_none(&node->key) ? none : sender->key;
-    return !sender->runs ||
-           hm_node_believes(sender->node, &node->id, hm_id_is_none(signer) ? &none : &node->key);
+    return !sender->runs || hm_node_may_get(sender->node, &node->id,
+                                            hm_id_is_none(signer) ? &none : &node->key, payload);
 }
 
 /* A message in a pause: from, stream, then the payload. */
@@ -403,7 +403,8 @@ static void receive(struct cluster *cluster, size_t to, size_t from, bool stream
     struct hm_bytes payload = {in.at, hm_reader_left(&in)};
     struct hm_id signer = {{0}};
     if (!is_meant(node, meant) || !does_open(node, from, stream, header, starts, brief) ||
-        (stream && from < cluster->count && !shakes_hands(node, &cluster->nodes[from], &signer))) {
+        (stream && from < cluster->count &&
+         !shakes_hands(node, &cluster->nodes[from], payload, &signer))) {
         return;
     }
     if (hm_id_is_none(&signer)) {

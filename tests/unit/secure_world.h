@@ -190,6 +190,13 @@ static inline void command(struct cluster *cluster, uint8_t what, const char *na
                  .roles_count = role != NULL, .timeout_ms = 5000));
 }
 
+/* Does a node send whatever it has to who has this id and key? */
+static inline bool is_told_all(const struct hm_node *node, const struct hm_id *id,
+                               const struct hm_id *key)
+{
+    return hm_node_may_get(node, id, key, (struct hm_bytes){0});
+}
+
 static inline void revoke_node(struct cluster *cluster, size_t number)
 {
     command(cluster, HM_KEYS_REVOKE, cluster->configs[number].name.text, NULL);

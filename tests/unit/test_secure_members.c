@@ -94,9 +94,9 @@ TEST(test_nothing_is_sent_to_a_false_control_node)
     begin(&cluster);
     struct voice real = voice_of(&cluster, 0);
     for (size_t i = 1; i < cluster.count; i++) {
-        assert_true(hm_node_believes(cluster.nodes[i], &real.id, &real.key));
-        assert_false(hm_node_believes(cluster.nodes[i], &real.id, &key_of(&cluster, HOST)->id));
-        assert_false(hm_node_believes(cluster.nodes[i], &real.id, &(struct hm_id){{0}}));
+        assert_true(is_told_all(cluster.nodes[i], &real.id, &real.key));
+        assert_false(is_told_all(cluster.nodes[i], &real.id, &key_of(&cluster, HOST)->id));
+        assert_false(is_told_all(cluster.nodes[i], &real.id, &(struct hm_id){{0}}));
     }
     finish(&cluster);
 }

@@ -6,6 +6,7 @@
 #include "core/node/control/key_commands.h"
 #include "core/node/control/propose_removals.h"
 #include "core/node/member/known_members.h"
+#include "core/node/shared/envelope.h"
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/phase.h"
 #include "core/state/permit_rules.h"
@@ -83,7 +84,7 @@ TEST(test_a_host_asks_no_false_member_of_a_role)
     struct hm_member moved = *member_with(&cluster, id_of(&cluster, DNS));
     moved.feeds = 0;
     tell_event(&cluster, OTHER, ghost, &HM_MSG(member_changed, moved));
-    assert_false(hm_node_believes(cluster.nodes[OTHER], &moved.id, &ghost.key));
+    assert_false(is_told_all(cluster.nodes[OTHER], &moved.id, &ghost.key));
     finish(&cluster);
 }
 
@@ -577,8 +578,53 @@ TEST(test_nothing_is_sent_to_a_false_plain_host)
     struct cluster cluster;
     begin(&cluster);
     struct voice real = voice_of(&cluster, HOST);
-    assert_true(hm_node_believes(cluster.nodes[0], &real.id, &real.key));
-    assert_false(hm_node_believes(cluster.nodes[0], &real.id, &key_of(&cluster, 1)->id));
-    assert_false(hm_node_believes(cluster.nodes[0], &real.id, &(struct hm_id){{0}}));
+    assert_true(is_told_all(cluster.nodes[0], &real.id, &real.key));
+    assert_false(is_told_all(cluster.nodes[0], &real.id, &key_of(&cluster, 1)->id));
+    assert_false(is_told_all(cluster.nodes[0], &real.id, &(struct hm_id){{0}}));
+    finish(&cluster);
+}
+
+static bool gets(struct hm_node *node, struct voice to, const struct hm_message *message)
+{
+    HM_LOCAL(hm_buf, payload);
+    hm_envelope_put(node, true, &payload);
+    hm_message_encode(&payload, message);
+    return hm_node_may_get(node, &to.id, &to.key, hm_buf_view(&payload));
+}
+
+/* What was queued for it has the values of records. */
+TEST(test_another_key_gets_refusals_alone_after_a_removal)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice real = voice_of(&cluster, DNS), impostor = real;
+    impostor.key = key_of(&cluster, HOST)->id;
+    cluster.dead[DNS] = true;
+    run_for(&cluster, 30000);
+    struct hm_node *node = cluster.nodes[leader_of(&cluster)];
+    assert_null(member_with(&cluster, real.id));
+    assert_true(gets(node, real, &HM_MSG(records_page)));
+    assert_false(gets(node, impostor, &HM_MSG(records_page)));
+    assert_false(gets(node, impostor, &HM_MSG(joined)));
+    assert_true(gets(node, impostor, &HM_MSG(joined, .status = HM_REMOVED)));
+    finish(&cluster);
+}
+
+/* A voter that was off keeps its place, and a question may have waited. */
+TEST(test_a_revoked_key_gets_no_entries_and_no_answers)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t off = (leader_of(&cluster) + 1) % 3;
+    struct voice voter = voice_of(&cluster, off), host = voice_of(&cluster, HOST);
+    cluster.dead[off] = true;
+    run_for(&cluster, 30000);
+    struct hm_node *node = cluster.nodes[leader_of(&cluster)];
+    assert_true(gets(node, voter, &HM_MSG(append)) && gets(node, host, &HM_MSG(answer)));
+    revoke_node(&cluster, off);
+    revoke_node(&cluster, HOST);
+    assert_false(gets(node, voter, &HM_MSG(append)));
+    assert_false(gets(node, host, &HM_MSG(answer)));
+    assert_true(gets(node, host, &HM_MSG(joined, .status = HM_CONFLICT)));
     finish(&cluster);
 }

@@ -94,7 +94,7 @@ void hm_join_reply_send(struct hm_node *node, const struct hm_join *join, enum h
         if (status == HM_OK) {
             hm_act_send_stream(node, &joiner, &list);
         }
-        /* No stream goes to another key under the id of a member (hm_node_believes). */
+        /* By stream another key under a known id gets the refusal alone (hm_node_may_get). */
         if (is_owned && (join->hops || !node->is_proved)) {
             list.trusted_nodes.nodes_count = 0;
             hm_act_send(node, &joiner, &list);

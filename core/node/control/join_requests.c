@@ -691,7 +691,9 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
         struct hm_join unchanged = *join;
         unchanged.told = is_doubted ? (struct hm_place){0} : join->told;
         if (is_doubted && node->is_control) {
-            refuse_join(node, join, HM_NOT_READY, "knows another key for this id");
+            refuse_join(node, join, HM_NOT_READY,
+                        "knows another key for this id: give the node its own node.key back, or "
+                        "put that file aside, and restart it");
         } else {
             answer_unchanged(node, &request->from, &unchanged);
         }

@@ -4,6 +4,7 @@
 
 #include "core/base/hash.h"
 #include "core/node/shared/act_queue.h"
+#include "core/node/shared/envelope.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "core/state/permit_rules.h"
@@ -348,10 +349,21 @@ static bool knows_key(const struct hm_node *node, const struct hm_id *id)
     return node->carries_state || hm_trust_find_key(node, &key);
 }
 
-void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id, bool stream)
+/* Records can be false, so of a control node others learn it by their list alone. `had` gets the
+ * roles of a revoked key, as HM_HAD_*. */
+static bool is_revoked_key(const struct hm_node *node, const struct hm_id *key, uint8_t *had)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
+    struct hm_permit permit = {0};
+    bool is_revoked = (node->is_control || !hm_trust_is_control(node, key)) &&
+                      hm_permits_find(node->view, "key", key, &arena, &permit) && permit.revoked;
+    *had = permit.had;
+    return is_revoked;
+}
+
+void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id, bool stream)
+{
+    uint8_t had;
     bool is_signed = !hm_id_is_none(&node->signer);
     if (!stream || !hm_trust_is_secure(node)) {
         node->is_itself = is_at_home(node, id);
@@ -361,22 +373,65 @@ void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id, b
     struct hm_id owner = hm_trust_key_of(node, id);
     bool is_member =
         hm_members_find(&node->view->members, id) && hm_id_equal(&owner, &node->signer);
-    /* Records can be false, so of a control node others learn it by their list alone. */
-    node->is_revoked =
-        !is_member && (node->is_control || !hm_trust_is_control(node, &node->signer)) &&
-        hm_permits_find(node->view, "key", &node->signer, &arena, &permit) && permit.revoked;
+    node->is_revoked = !is_member && is_revoked_key(node, &node->signer, &had);
     node->is_proved = !node->is_revoked && hm_trust_is_key_of(node, id, &node->signer);
     node->is_itself =
         node->is_proved || (is_signed && !knows_key(node, id) && is_at_home(node, id));
 }
 
-bool hm_node_believes(const struct hm_node *node, const struct hm_id *id,
-                      const struct hm_id *key_id)
+/* ---- who receives ---- */
+
+/* Does this node know whose id that is? What was queued for a member may be written after its
+ * removal, so a permit counts, too. */
+static bool has_owner(const struct hm_node *node, const struct hm_id *id)
 {
-    return !hm_trust_is_secure(node) || hm_trust_is_key_of(node, id, key_id) ||
-           !knows_key(node, id) ||
-           !(hm_members_find(&node->view->members, id) || hm_permissions_is_control(node, id) ||
-             hm_trust_find_id(node, id));
+    HM_LOCAL(hm_arena, arena);
+    struct hm_id owner = hm_trust_key_of(node, id);
+    return knows_key(node, id) &&
+           (hm_members_find(&node->view->members, id) || hm_permissions_is_control(node, id) ||
+            hm_trust_find_id(node, id) ||
+            hm_permits_find(node->view, "key", &owner, &arena, &(struct hm_permit){0}));
+}
+
+/* Is this a message that anybody gets who asks to join? A control node that has revoked itself also
+ * gets the answer to that command. */
+static bool is_for_outsider(struct hm_bytes payload, bool was_control)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_reader in = hm_reader_of(payload);
+    struct hm_peer sender;
+    struct hm_message message;
+    if (!hm_envelope_get(&in, &sender) || hm_message_decode(&in, &arena, &message) != HM_OK) {
+        return false;
+    }
+    switch (message.kind) {
+    case HM_MSG_joined:
+        return message.joined.status != HM_OK;
+    case HM_MSG_submitted:
+        return message.submitted.status != HM_OK || was_control;
+    case HM_MSG_answer:
+        return was_control;
+    case HM_MSG_refusal:
+    case HM_MSG_reach_stream:
+    case HM_MSG_rival:
+        return true;
+    default:
+        return false;
+    }
+}
+
+bool hm_node_may_get(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key_id,
+                     struct hm_bytes payload)
+{
+    uint8_t had = 0;
+    if (!hm_trust_is_secure(node)) {
+        return true;
+    }
+    bool is_trusted =
+        hm_trust_is_key_of(node, id, key_id)
+            ? hm_members_find(&node->view->members, id) || !is_revoked_key(node, key_id, &had)
+            : !has_owner(node, id);
+    return is_trusted || is_for_outsider(payload, had & HM_HAD_CONTROL);
 }
 
 /* ---- Raft, and other messages between nodes ---- */
