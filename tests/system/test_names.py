@@ -56,7 +56,7 @@ def members(node):
     done = subprocess.run([str(HIVEMIND), "log", "members", "role.names", "--format", "json",
                            "--socket", str(node.socket)], env=ENVIRONMENT, capture_output=True,
                           text=True, timeout=60, check=False)
-    return {one["name"]: one["state"] for one in json.loads(done.stdout)} \
+    return {one["name"] or "": one["state"] for one in json.loads(done.stdout)} \
         if done.returncode == 0 else {}
 
 
