@@ -624,7 +624,36 @@ TEST(test_a_revoked_key_gets_no_entries_and_no_answers)
     revoke_node(&cluster, off);
     revoke_node(&cluster, HOST);
     assert_false(gets(node, voter, &HM_MSG(append)));
+    assert_true(gets(node, voter, &HM_MSG(answer))); /* it may have revoked itself */
     assert_false(gets(node, host, &HM_MSG(answer)));
     assert_true(gets(node, host, &HM_MSG(joined, .status = HM_CONFLICT)));
+    finish(&cluster);
+}
+
+/* Within a batch of events a neighbour may have lost its role, or be a voter that is no member. */
+TEST(test_no_record_goes_to_a_former_neighbour)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_peer former = {id_of(&cluster, HOST), addr_of(HOST)};
+    size_t before = cluster.datagrams[HOST];
+    hm_feed_set_neighbours(&cluster.nodes[DNS]->feeds[HM_FEED_STATE], &former, 1);
+    mislead(&cluster, DNS, voice_of(&cluster, 0), HM_FEED_STATE,
+            &HM_MSG(record_changed, {.scope = hm_name_of("any"), .key = hm_bytes_of_text("k")}));
+    assert_int_equal(cluster.datagrams[HOST], before);
+    finish(&cluster);
+}
+
+/* It may have been queued before the revocation. */
+TEST(test_a_plain_host_asks_no_revoked_node)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice real = voice_of(&cluster, DNS), impostor = in_name_of(&cluster, DNS);
+    assert_true(gets(cluster.nodes[OTHER], real, &HM_MSG(role_ask)));
+    revoke_node(&cluster, DNS);
+    run_for(&cluster, 3000);
+    assert_false(gets(cluster.nodes[OTHER], real, &HM_MSG(role_ask)));
+    assert_false(gets(cluster.nodes[OTHER], impostor, &HM_MSG(role_ask)));
     finish(&cluster);
 }

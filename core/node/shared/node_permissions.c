@@ -357,7 +357,7 @@ static bool is_revoked_key(const struct hm_node *node, const struct hm_id *key, 
     struct hm_permit permit = {0};
     bool is_revoked = (node->is_control || !hm_trust_is_control(node, key)) &&
                       hm_permits_find(node->view, "key", key, &arena, &permit) && permit.revoked;
-    *had = permit.had;
+    *had = hm_permits_roles_had(&permit);
     return is_revoked;
 }
 
@@ -420,12 +420,24 @@ static bool is_for_outsider(struct hm_bytes payload, bool was_control)
     }
 }
 
+/* A plain host sends these to the nodes of its list alone, and forgets a key that is revoked. */
+static bool is_for_listed(struct hm_bytes payload)
+{
+    struct hm_reader in = hm_reader_of(payload);
+    struct hm_peer sender;
+    uint64_t kind = hm_envelope_get(&in, &sender) ? hm_get_varint(&in) : 0;
+    return kind == HM_MSG_role_ask || kind == HM_MSG_log_write;
+}
+
 bool hm_node_may_get(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key_id,
                      struct hm_bytes payload)
 {
     uint8_t had = 0;
     if (!hm_trust_is_secure(node)) {
         return true;
+    }
+    if (!knows_key(node, id) && is_for_listed(payload)) {
+        return false;
     }
     bool is_trusted =
         hm_trust_is_key_of(node, id, key_id)
