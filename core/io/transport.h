@@ -51,8 +51,9 @@ struct hm_transport_events {
      * May be NULL. */
     void (*stream_moves)(void *context, const struct hm_addr *addr);
     /* May this payload go to the node that has accepted a stream under this id? `key_id` is that of
-     * the key that it has proved; none: it has signed nothing. Asked when the payload is sealed. If
-     * not, it is dropped and counted as forged; the first one ends the stream. May be NULL. */
+     * the key that it has proved; none: it has signed nothing. Asked when the payload is sealed. A
+     * refused payload is dropped and counted as forged. If the first payload of a stream is
+     * refused, the stream ends. May be NULL: all may go. */
     bool (*may_get)(void *context, const struct hm_id *id, const struct hm_id *key_id,
                     struct hm_bytes payload);
 };

@@ -685,8 +685,8 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
             hm_join_reply_send(node, join, HM_DENIED, "not asked for by the joiner");
         }
     } else if (is_unchanged_member(node, join)) {
-        /* Anybody can ask in a member's name. With missed events a digest has megabytes, and by one
-         * of a control node without them the member would skip these. */
+        /* Anybody can ask in a member's name. A digest with missed events has megabytes. A
+         * control node's digest without them would make the member skip those events. */
         bool is_doubted = hm_trust_is_secure(node) && !node->is_proved;
         struct hm_join unchanged = *join;
         unchanged.told = is_doubted ? (struct hm_place){0} : join->told;

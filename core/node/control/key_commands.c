@@ -337,8 +337,8 @@ static void allow(struct hm_node *node, const struct hm_request *request)
         hm_incoming_answer_status(
             node, request->token, HM_NOT_FOUND,
             "no node %s is a member, or waits: `hivemind allow` lists who does, and by which id. "
-            "One that was "
-            "allowed just now joins by itself, and a revoked one needs `hivemind revoke --undo`",
+            "One that was allowed just now joins by itself, and a revoked one needs `hivemind "
+            "revoke --undo`",
             command->name.text);
     } else if (count > 1) {
         hm_incoming_answer_status(node, request->token, HM_CONFLICT,

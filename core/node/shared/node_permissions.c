@@ -345,12 +345,15 @@ static bool is_at_home(struct hm_node *node, const struct hm_id *id)
  * of random ids outside its list. */
 static bool knows_key(const struct hm_node *node, const struct hm_id *id)
 {
+    if (node->carries_state) { /* without a search: this is asked for each payload */
+        return true;
+    }
     struct hm_id key = hm_trust_key_of(node, id);
-    return node->carries_state || hm_trust_find_key(node, &key);
+    return hm_trust_find_key(node, &key);
 }
 
-/* Records can be false, so of a control node others learn it by their list alone. `had` gets the
- * roles of a revoked key, as HM_HAD_*. */
+/* Is this key revoked? Records can be false, so other nodes take a control node's key for revoked
+ * only when it has left their trusted list. `had` gets the key's roles, as HM_HAD_*. */
 static bool is_revoked_key(const struct hm_node *node, const struct hm_id *key, uint8_t *had)
 {
     HM_LOCAL(hm_arena, arena);
@@ -420,7 +423,8 @@ static bool is_for_outsider(struct hm_bytes payload, bool was_control)
     }
 }
 
-/* A plain host sends these to the nodes of its list alone, and forgets a key that is revoked. */
+/* Is this a question to a role, or an entry for a log? A plain host sends these to its trusted
+ * nodes alone. It has no permits, so a revoked key is just one that it knows no more. */
 static bool is_for_listed(struct hm_bytes payload)
 {
     struct hm_reader in = hm_reader_of(payload);
