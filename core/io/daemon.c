@@ -273,11 +273,11 @@ static void on_received(void *context, const struct hm_addr *from, bool stream, 
     daemon->fed = true;
 }
 
-static bool may_get(void *context, const struct hm_id *id, const struct hm_id *key_id,
-                    struct hm_bytes payload)
+static enum hm_status judge_receiver(void *context, const struct hm_id *id,
+                                     const struct hm_id *key_id, struct hm_bytes payload)
 {
     const struct hm_daemon *daemon = context;
-    return hm_node_may_get(daemon->node, id, key_id, payload);
+    return hm_node_judge_receiver(daemon->node, id, key_id, payload);
 }
 
 static void on_stream_up(void *context, const struct hm_addr *addr)
@@ -647,8 +647,8 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
 {
     struct hm_daemon *daemon = hm_alloc(1, sizeof *daemon);
     const struct hm_transport_events events = {
-        daemon,  on_received,      on_stream_up,        on_stream_down,  on_refused, on_enroll,
-        expects, on_cluster_asked, on_cluster_answered, on_stream_moves, may_get};
+        daemon,  on_received,      on_stream_up,        on_stream_down,  on_refused,    on_enroll,
+        expects, on_cluster_asked, on_cluster_answered, on_stream_moves, judge_receiver};
     *daemon = (struct hm_daemon){
         .loop = loop,
         .events = config->events,

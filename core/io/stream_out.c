@@ -181,12 +181,14 @@ static struct hm_bytes peek_payload(const struct hm_out_link *link, struct hm_by
 }
 
 /* `queued` begins with the cluster. */
-static bool may_get(const struct hm_out_link *link, struct hm_bytes queued)
+static enum hm_status judge_receiver(const struct hm_out_link *link, struct hm_bytes queued)
 {
     struct hm_bytes payload = {queued.data + HM_STREAM_CLUSTER_BYTES,
                                queued.size - HM_STREAM_CLUSTER_BYTES};
     const struct hm_transport_events *events = &link->transport->events;
-    return !events->may_get || events->may_get(events->context, &link->peer, &link->key, payload);
+    return events->judge_receiver
+               ? events->judge_receiver(events->context, &link->peer, &link->key, payload)
+               : HM_OK;
 }
 
 /* Reconnects, and keeps the queue. */
@@ -212,12 +214,11 @@ static void seal_ahead(struct hm_out_link *link)
             return;
         }
         link->queue_at += sizeof(uint32_t) + receiver.size + payload.size;
-        if (is_lost) {
-            link->transport->counters.astray++;
-            continue;
-        }
-        if (!may_get(link, payload)) { /* members and keys may have changed since the greeting */
-            link->transport->counters.forged++;
+        /* Members and keys may have changed since the greeting. */
+        enum hm_status verdict = is_lost ? HM_DENIED : judge_receiver(link, payload);
+        if (verdict != HM_OK) {
+            link->transport->counters.astray += verdict == HM_DENIED;
+            link->transport->counters.forged += verdict == HM_UNSEALED;
             continue;
         }
         size_t before = link->wire.size;
@@ -323,7 +324,8 @@ static bool seal_proof(struct hm_out_link *link, bool is_signed)
         transport->signatures += 2;
     }
     struct hm_bytes receiver;
-    good = good && (!has_queued(link) || may_get(link, peek_payload(link, &receiver)));
+    good = good && (!has_queued(link) ||
+                    judge_receiver(link, peek_payload(link, &receiver)) != HM_UNSEALED);
     if (good) {
         hm_stream_seal(is_signed ? &first : &link->seal, hm_buf_view(&proof), &link->wire);
     }

@@ -52,10 +52,10 @@ struct hm_transport_events {
     void (*stream_moves)(void *context, const struct hm_addr *addr);
     /* May this payload go to the node that has accepted a stream under this id? `key_id` is that of
      * the key that it has proved; none: it has signed nothing. Asked when the payload is sealed. A
-     * refused payload is dropped and counted as forged. If the first payload of a stream is
-     * refused, the stream ends. May be NULL: all may go. */
-    bool (*may_get)(void *context, const struct hm_id *id, const struct hm_id *key_id,
-                    struct hm_bytes payload);
+     * refused payload is dropped. HM_DENIED counts it as astray; HM_UNSEALED counts it as forged,
+     * and ends the stream if it is the first. May be NULL: all may go. */
+    enum hm_status (*judge_receiver)(void *context, const struct hm_id *id,
+                                     const struct hm_id *key_id, struct hm_bytes payload);
 };
 
 /* The receiver of a payload. */
@@ -95,7 +95,7 @@ struct hm_transport_counters {
     uint64_t unknown;     /* brief datagrams from senders whose full form was not seen yet */
     uint64_t replayed;    /* datagrams that were seen before */
     uint64_t astray;      /* datagrams for an earlier start of this node, and payloads that were not
-                             sent because another node had the address */
+                             sent because another node had the address, or may not read them */
     uint64_t malformed;   /* bytes that are no frame, and streams that broke the protocol */
     uint64_t forged;      /* streams with a wrong signature, or in another node's name */
     uint64_t refused;     /* addresses that refused a datagram and a connection */

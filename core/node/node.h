@@ -183,10 +183,12 @@ void hm_node_receive(struct hm_node *node, hm_ms now, const struct hm_addr *from
 void hm_node_receive_signed(struct hm_node *node, hm_ms now, const struct hm_addr *from,
                             const struct hm_id *key_id, uint64_t cluster, struct hm_bytes payload);
 /* May this payload of HM_ACT_SEND go to a process that says that it is node `id`, and has proved
- * this key (none: no key)? In a secure cluster a false key and a revoked one get only what tells
- * them why they are not let in. Ask when the payload is written, not when it is queued. */
-bool hm_node_may_get(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key_id,
-                     struct hm_bytes payload);
+ * this key (none: no key)? Ask when the payload is written, not when it is queued. HM_DENIED: that
+ * node may not read it. HM_UNSEALED: the same, and the id belongs to another key. */
+HM_MUST_USE enum hm_status hm_node_judge_receiver(const struct hm_node *node,
+                                                  const struct hm_id *id,
+                                                  const struct hm_id *key_id,
+                                                  struct hm_bytes payload);
 /* Tells how long that took. Questions of hosts are dropped for the rest of a second of which those
  * from the same address have taken half: others want answers, too. */
 void hm_node_took(struct hm_node *node, const struct hm_addr *from, uint64_t us);

@@ -372,8 +372,9 @@ static bool shakes_hands(const struct cluster_node *node, const struct cluster_n
 {
     const struct hm_id none = {{0}};
     *signer = hm_id_is_none(&node->key) ? none : sender->key;
-    return !sender->runs || hm_node_may_get(sender->node, &node->id,
-                                            hm_id_is_none(signer) ? &none : &node->key, payload);
+    return !sender->runs ||
+           hm_node_judge_receiver(sender->node, &node->id,
+                                  hm_id_is_none(signer) ? &none : &node->key, payload) == HM_OK;
 }
 
 /* A message in a pause: from, stream, then the payload. */

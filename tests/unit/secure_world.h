@@ -194,7 +194,7 @@ static inline void command(struct cluster *cluster, uint8_t what, const char *na
 static inline bool is_told_all(const struct hm_node *node, const struct hm_id *id,
                                const struct hm_id *key)
 {
-    return hm_node_may_get(node, id, key, (struct hm_bytes){0});
+    return hm_node_judge_receiver(node, id, key, (struct hm_bytes){0}) == HM_OK;
 }
 
 static inline void revoke_node(struct cluster *cluster, size_t number)

@@ -572,24 +572,12 @@ TEST(test_a_revoked_key_counts_under_no_id_of_another)
     finish(&cluster);
 }
 
-/* Answers to it have rows and zones. */
-TEST(test_nothing_is_sent_to_a_false_plain_host)
-{
-    struct cluster cluster;
-    begin(&cluster);
-    struct voice real = voice_of(&cluster, HOST);
-    assert_true(is_told_all(cluster.nodes[0], &real.id, &real.key));
-    assert_false(is_told_all(cluster.nodes[0], &real.id, &key_of(&cluster, 1)->id));
-    assert_false(is_told_all(cluster.nodes[0], &real.id, &(struct hm_id){{0}}));
-    finish(&cluster);
-}
-
 static bool gets(struct hm_node *node, struct voice to, const struct hm_message *message)
 {
     HM_LOCAL(hm_buf, payload);
     hm_envelope_put(node, true, &payload);
     hm_message_encode(&payload, message);
-    return hm_node_may_get(node, &to.id, &to.key, hm_buf_view(&payload));
+    return hm_node_judge_receiver(node, &to.id, &to.key, hm_buf_view(&payload)) == HM_OK;
 }
 
 /* What was queued for it has the values of records. */
@@ -603,7 +591,8 @@ TEST(test_another_key_gets_refusals_alone_after_a_removal)
     run_for(&cluster, 30000);
     struct hm_node *node = cluster.nodes[leader_of(&cluster)];
     assert_null(member_with(&cluster, real.id));
-    assert_true(gets(node, real, &HM_MSG(records_page)));
+    assert_true(gets(node, real, &HM_MSG(answer)));
+    assert_false(gets(node, impostor, &HM_MSG(answer)));
     assert_false(gets(node, impostor, &HM_MSG(records_page)));
     assert_false(gets(node, impostor, &HM_MSG(joined)));
     assert_true(gets(node, impostor, &HM_MSG(joined, .status = HM_REMOVED)));
@@ -655,5 +644,81 @@ TEST(test_a_plain_host_asks_no_revoked_node)
     run_for(&cluster, 3000);
     assert_false(gets(cluster.nodes[OTHER], real, &HM_MSG(role_ask)));
     assert_false(gets(cluster.nodes[OTHER], impostor, &HM_MSG(role_ask)));
+    finish(&cluster);
+}
+
+/* Answers to it have rows and zones. */
+TEST(test_nothing_is_sent_to_a_false_plain_host)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    struct voice real = voice_of(&cluster, OTHER), unsigned_one = {.id = real.id};
+    assert_true(gets(cluster.nodes[0], real, &HM_MSG(answer)));
+    assert_false(gets(cluster.nodes[0], in_name_of(&cluster, OTHER), &HM_MSG(answer)));
+    assert_false(gets(cluster.nodes[0], unsigned_one, &HM_MSG(answer)));
+    finish(&cluster);
+}
+
+/* Whichever part of a node sends them. A voter that has come back as a plain host keeps its place
+ * in the log until it is replaced. */
+TEST(test_values_of_records_go_to_nodes_with_all_records_alone)
+{
+    const struct hm_message secrets[] = {HM_MSG(append),
+                                         HM_MSG(snapshot_chunk),
+                                         HM_MSG(records_page),
+                                         HM_MSG(submit),
+                                         HM_MSG(feed_event, .feed = HM_FEED_STATE),
+                                         HM_MSG(feed_range, .feed = HM_FEED_STATE)};
+    struct cluster cluster;
+    begin(&cluster);
+    HM_EACH(secrets, HM_COUNT(secrets), message) {
+        for (size_t from = 1; from <= OTHER; from++) {
+            assert_true(gets(cluster.nodes[from], voice_of(&cluster, 0), message));
+            assert_false(gets(cluster.nodes[from], voice_of(&cluster, HOST), message));
+            assert_false(gets(cluster.nodes[from], stranger(1), message));
+        }
+    }
+    finish(&cluster);
+}
+
+TEST(test_a_key_without_a_permit_gets_no_answers)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    for (size_t from = 0; from <= DNS; from++) {
+        assert_true(gets(cluster.nodes[from], stranger(1), &HM_MSG(join)));
+        assert_false(gets(cluster.nodes[from], stranger(1), &HM_MSG(answer)));
+        assert_false(gets(cluster.nodes[from], stranger(1), &HM_MSG(log_page)));
+    }
+    finish(&cluster);
+}
+
+TEST(test_plain_hosts_get_the_events_of_members)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    for (size_t from = 0; from < OTHER; from++) {
+        assert_true(gets(cluster.nodes[from], voice_of(&cluster, OTHER),
+                         &HM_MSG(feed_range, .feed = HM_FEED_MEMBERS)));
+    }
+    finish(&cluster);
+}
+
+/* The intruder has his key let in under an id that is made of a second key, which has no permit
+ * that `revoke` could end. */
+TEST(test_a_recorded_id_is_not_proved_by_the_key_that_it_is_made_of)
+{
+    struct cluster cluster;
+    struct hm_outcome out = {0};
+    begin(&cluster);
+    struct hm_node *node = cluster.nodes[leader_of(&cluster)];
+    struct voice second = stranger(1);
+    revoke_node(&cluster, HOST);
+    hm_permits_put(node->control.state, "id", &second.id,
+                   &(struct hm_permit){.by = key_of(&cluster, HOST)->id}, &out);
+    node->signer = second.key;
+    hm_permissions_judge_sender(node, &second.id, true);
+    assert_false(node->is_proved || node->is_itself);
+    assert_false(gets(node, second, &HM_MSG(log_page)));
     finish(&cluster);
 }

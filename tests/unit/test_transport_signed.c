@@ -136,9 +136,10 @@ static int lure(struct world *world, uint8_t preamble[HM_PREAMBLE_BYTES])
 }
 
 /* Believes Bob's id only with Bob's key. */
-static bool knows_bob(void *, const struct hm_id *id, const struct hm_id *key_id, struct hm_bytes)
+static enum hm_status knows_bob(void *, const struct hm_id *id, const struct hm_id *key_id,
+                                struct hm_bytes)
 {
-    return hm_id_fits(id, key_id);
+    return hm_id_fits(id, key_id) ? HM_OK : HM_UNSEALED;
 }
 
 /* ---- the tests ---- */
@@ -147,7 +148,7 @@ TEST(test_a_stream_has_the_key_of_its_sender)
 {
     struct world world;
     begin(&world, NULL);
-    world.a.transport->events.may_get = knows_bob;
+    world.a.transport->events.judge_receiver = knows_bob;
     send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
     UNTIL(&world, world.b.payloads == 1);
     assert_true(hm_id_equal(&world.b.signer, &alice.key.id));
@@ -157,11 +158,11 @@ TEST(test_a_stream_has_the_key_of_its_sender)
     world_fini(&world);
 }
 
-static bool knows_better(void *, const struct hm_id *, const struct hm_id *,
-                         struct hm_bytes payload)
+static enum hm_status knows_better(void *, const struct hm_id *, const struct hm_id *,
+                                   struct hm_bytes payload)
 {
     assert_true(hm_bytes_equal(payload, word_of(&alice)));
-    return false;
+    return HM_UNSEALED;
 }
 
 /* Anybody is believed under the id of a joiner, which may become a control node. */
@@ -172,7 +173,7 @@ TEST(test_each_payload_of_a_stream_is_judged)
     send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
     UNTIL(&world, world.b.payloads == 1);
     uint64_t frames = counters_of(&world.a)->frames_out;
-    world.a.transport->events.may_get = knows_better;
+    world.a.transport->events.judge_receiver = knows_better;
     send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
     hm_transport_flush(world.a.transport);
     assert_int_equal(counters_of(&world.a)->forged, 1);
@@ -227,7 +228,7 @@ TEST(test_a_greeting_is_not_forged_or_repeated)
     struct world world;
     struct call recorded;
     begin(&world, NULL);
-    world.a.transport->events.may_get = knows_bob;
+    world.a.transport->events.judge_receiver = knows_bob;
     open_call(&world, &recorded, &intruder);
     for (size_t round = 0; round < 2; round++) {
         uint8_t preamble[HM_PREAMBLE_BYTES];
@@ -286,7 +287,7 @@ TEST(test_who_strips_the_mark_gets_no_signer)
     struct hm_id peer;
     uint8_t marked[HM_PREAMBLE_BYTES];
     begin(&world, NULL);
-    world.a.transport->events.may_get = knows_bob;
+    world.a.transport->events.judge_receiver = knows_bob;
     int fd = lure(&world, marked);
     hm_preamble_make(&ours, 0, marked + HM_PREAMBLE_BYTES - HM_PREAMBLE_RANDOM_BYTES,
                      call.preamble);

@@ -94,7 +94,8 @@ void hm_join_reply_send(struct hm_node *node, const struct hm_join *join, enum h
         if (status == HM_OK) {
             hm_act_send_stream(node, &joiner, &list);
         }
-        /* By stream another key under a known id gets the refusal alone (hm_node_may_get). */
+        /* By stream another key under a known id gets the refusal alone (hm_node_judge_receiver).
+         */
         if (is_owned && (join->hops || !node->is_proved)) {
             list.trusted_nodes.nodes_count = 0;
             hm_act_send(node, &joiner, &list);

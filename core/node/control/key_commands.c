@@ -168,7 +168,8 @@ enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_membe
     }
     bool lacks = hm_permits_put_lacking(joiner, &allowed, &roles);
     /* Under the id of another key nobody waits: the answer makes the joiner take another id. */
-    if (node->is_proved || !hm_permits_find(node->view, "key", &owner, &arena, &permit)) {
+    if (node->is_proved || hm_id_fits(&joiner->id, &node->signer) ||
+        !hm_permits_find(node->view, "key", &owner, &arena, &permit)) {
         const struct hm_node_with_key asker = {joiner->id, node->signer, joiner->addr};
         forget_silent(node, &asker);
         if ((lacks || !is_in) && hm_name_is_label(&joiner->name) &&

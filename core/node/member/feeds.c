@@ -175,24 +175,14 @@ static void post(void *context, const struct hm_peer *to, struct hm_bytes messag
     hm_act_send_bytes(context, to, messages);
 }
 
-/* Neighbours are set after a batch of events, of which one may have removed this neighbour, or
- * ended its role. It would get the value of a record by datagram, which the cluster key opens. */
-static bool would_leak(const struct hm_node *node, const struct hm_effect *send)
-{
-    struct hm_reader in = hm_reader_of(send->message);
-    const struct hm_member *member = hm_members_find(&node->view->members, &send->peer.id);
-    return hm_trust_is_secure(node) && hm_get_varint(&in) == HM_MSG_feed_event &&
-           !(member && member->feeds & HM_MEMBER_CARRIES_STATE);
-}
-
+/* A parcel has messages of one feed alone: its first message decides who may get it. */
 static void pump_feeds(struct hm_node *node)
 {
     struct hm_parcels parcels = {.post = post, .context = node};
     for (unsigned feed = 0; feed < HM_FEED_COUNT; feed++) {
         struct hm_effect effect;
         while (hm_outbox_pop(&node->feeds[feed].outbox, &effect)) {
-            if (effect.kind == HM_EFFECT_SEND &&
-                !(feed == HM_FEED_STATE && would_leak(node, &effect))) {
+            if (effect.kind == HM_EFFECT_SEND) {
                 hm_parcels_add(&parcels, &effect);
             } else if (effect.kind == HM_EFFECT_APPLY) {
                 apply_event(node, effect.message);
@@ -200,8 +190,8 @@ static void pump_feeds(struct hm_node *node)
                 feed_is_behind(node, feed);
             }
         }
+        hm_parcels_close(&parcels);
     }
-    hm_parcels_close(&parcels);
 }
 
 static void start_feeds(struct hm_node *node)

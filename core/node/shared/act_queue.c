@@ -87,17 +87,19 @@ void hm_act_log(struct hm_node *node, enum hm_log_level level, const char *event
                          .kind = HM_ACT_LOG, .level = level, .bytes = hm_bytes_of_text(line)});
 }
 
-/* Does a message of class DATAGRAM count by its sender? Then a secure cluster has it signed. */
+/* Does a message of class DATAGRAM count by its sender, or may it have the value of a record? Then
+ * a secure cluster sends it over a signed stream. `in` stands behind the message's kind. */
 static bool needs_stream(const struct hm_node *node, const struct hm_id *to,
-                         enum hm_message_kind kind)
+                         enum hm_message_kind kind, struct hm_reader in)
 {
     if (!hm_trust_is_secure(node)) {
         return false;
     }
     const struct hm_member *member = hm_members_find(&node->view->members, to);
     return kind == HM_MSG_level_tell || (kind == HM_MSG_member_stops && node->is_control) ||
-           (hm_act_is_feed_datagram(kind) && node->carries_state && member &&
-            member->feeds & HM_MEMBER_CARRIES_STATE);
+           (hm_act_is_feed_datagram(kind) && node->carries_state &&
+            (hm_act_feed_of(in) == HM_FEED_STATE ||
+             (member && member->feeds & HM_MEMBER_CARRIES_STATE)));
 }
 
 enum way { AS_ITS_CLASS, BRIEFLY, BY_STREAM };
@@ -124,7 +126,7 @@ static void send_bytes(struct hm_node *node, const struct hm_peer *to, enum way 
         return;
     }
     bool stream = way == BY_STREAM || hm_message_class(kind) != HM_CLASS_DATAGRAM ||
-                  needs_stream(node, &to->id, kind);
+                  needs_stream(node, &to->id, kind, in);
     HM_LOCAL(hm_buf, payload);
     hm_envelope_put(node, stream, &payload);
     if (!stream && payload.size + message.size > HM_WIRE_DATAGRAM_BYTES_MAX - 64) {

@@ -44,6 +44,12 @@ static inline bool hm_act_is_feed_datagram(enum hm_message_kind kind)
 {
     return kind == HM_MSG_feed_event || kind == HM_MSG_feed_news || kind == HM_MSG_feed_quiet;
 }
+/* The feed of an encoded message of feeds, behind whose kind `in` stands. */
+static inline uint8_t hm_act_feed_of(struct hm_reader in)
+{
+    (void)hm_get_varint(&in); /* the size of its fields */
+    return hm_get_u8(&in);
+}
 /* Sends the messages of an engine, as far as its next effect that is none; false: it has no other.
  * A brief frame leaves out the sender's id: only nodes that know this node's address can open it.
  */

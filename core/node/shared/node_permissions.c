@@ -4,7 +4,6 @@
 
 #include "core/base/hash.h"
 #include "core/node/shared/act_queue.h"
-#include "core/node/shared/envelope.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "core/state/permit_rules.h"
@@ -352,9 +351,8 @@ static bool knows_key(const struct hm_node *node, const struct hm_id *id)
     return hm_trust_find_key(node, &key);
 }
 
-/* Is this key revoked? Records can be false, so other nodes take a control node's key for revoked
- * only when it has left their trusted list. `had` gets the key's roles, as HM_HAD_*. */
-static bool is_revoked_key(const struct hm_node *node, const struct hm_id *key, uint8_t *had)
+bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_id *key,
+                                   uint8_t *had)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit = {0};
@@ -372,82 +370,12 @@ void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id, b
         node->is_itself = is_at_home(node, id);
         return;
     }
-    /* A member of the open cluster may have had an id that was made of another key. */
-    struct hm_id owner = hm_trust_key_of(node, id);
-    bool is_member =
-        hm_members_find(&node->view->members, id) && hm_id_equal(&owner, &node->signer);
-    node->is_revoked = !is_member && is_revoked_key(node, &node->signer, &had);
-    node->is_proved = !node->is_revoked && hm_trust_is_key_of(node, id, &node->signer);
+    bool is_owner = hm_trust_is_key_of(node, id, &node->signer);
+    node->is_revoked = !(is_owner && hm_members_find(&node->view->members, id)) &&
+                       hm_permissions_is_revoked_key(node, &node->signer, &had);
+    node->is_proved = is_owner && !node->is_revoked;
     node->is_itself =
         node->is_proved || (is_signed && !knows_key(node, id) && is_at_home(node, id));
-}
-
-/* ---- who receives ---- */
-
-/* Does this node know whose id that is? What was queued for a member may be written after its
- * removal, so a permit counts, too. */
-static bool has_owner(const struct hm_node *node, const struct hm_id *id)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_id owner = hm_trust_key_of(node, id);
-    return knows_key(node, id) &&
-           (hm_members_find(&node->view->members, id) || hm_permissions_is_control(node, id) ||
-            hm_trust_find_id(node, id) ||
-            hm_permits_find(node->view, "key", &owner, &arena, &(struct hm_permit){0}));
-}
-
-/* Is this a message that anybody gets who asks to join? A control node that has revoked itself also
- * gets the answer to that command. */
-static bool is_for_outsider(struct hm_bytes payload, bool was_control)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_reader in = hm_reader_of(payload);
-    struct hm_peer sender;
-    struct hm_message message;
-    if (!hm_envelope_get(&in, &sender) || hm_message_decode(&in, &arena, &message) != HM_OK) {
-        return false;
-    }
-    switch (message.kind) {
-    case HM_MSG_joined:
-        return message.joined.status != HM_OK;
-    case HM_MSG_submitted:
-        return message.submitted.status != HM_OK || was_control;
-    case HM_MSG_answer:
-        return was_control;
-    case HM_MSG_refusal:
-    case HM_MSG_reach_stream:
-    case HM_MSG_rival:
-        return true;
-    default:
-        return false;
-    }
-}
-
-/* Is this a question to a role, or an entry for a log? A plain host sends these to its trusted
- * nodes alone. It has no permits, so a revoked key is just one that it knows no more. */
-static bool is_for_listed(struct hm_bytes payload)
-{
-    struct hm_reader in = hm_reader_of(payload);
-    struct hm_peer sender;
-    uint64_t kind = hm_envelope_get(&in, &sender) ? hm_get_varint(&in) : 0;
-    return kind == HM_MSG_role_ask || kind == HM_MSG_log_write;
-}
-
-bool hm_node_may_get(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key_id,
-                     struct hm_bytes payload)
-{
-    uint8_t had = 0;
-    if (!hm_trust_is_secure(node)) {
-        return true;
-    }
-    if (!knows_key(node, id) && is_for_listed(payload)) {
-        return false;
-    }
-    bool is_trusted =
-        hm_trust_is_key_of(node, id, key_id)
-            ? hm_members_find(&node->view->members, id) || !is_revoked_key(node, key_id, &had)
-            : !has_owner(node, id);
-    return is_trusted || is_for_outsider(payload, had & HM_HAD_CONTROL);
 }
 
 /* ---- Raft, and other messages between nodes ---- */
@@ -486,8 +414,16 @@ static bool has_left_as_control(const struct hm_node *node, const struct hm_id *
     return false;
 }
 
-/* A control node that leaves loses its role first, and its vote in each log afterwards. Any key
- * could have asked for the random id of a voter that was lost, so that one needs a former role. */
+bool hm_permissions_keeps_vote(const struct hm_node *node, const struct hm_id *id,
+                               const struct hm_permit *permit)
+{
+    return node->control.state && !permit->revoked &&
+           (hm_roles_have(permit->roles, permit->roles_count, "control") ||
+            (permit->had & HM_HAD_CONTROL && has_left_as_control(node, id, permit->away_ms)));
+}
+
+/* Any key could have asked for the random id of a voter that was lost, so that one needs a former
+ * role. */
 static bool is_true_voter(const struct hm_node *node, const struct hm_raft *raft,
                           const struct hm_id *id)
 {
@@ -504,10 +440,7 @@ static bool is_true_voter(const struct hm_node *node, const struct hm_raft *raft
         !(permit.had & HM_HAD_CONTROL)) {
         return hm_id_fits(id, &key);
     }
-    /* One that has come back without the role keeps its place until it is replaced, but no voice.
-     */
-    return hm_roles_have(permit.roles, permit.roles_count, "control") ||
-           has_left_as_control(node, id, permit.away_ms);
+    return hm_permissions_keeps_vote(node, id, &permit);
 }
 
 bool hm_permissions_is_control(const struct hm_node *node, const struct hm_id *id)

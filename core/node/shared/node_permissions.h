@@ -45,6 +45,15 @@ HM_MUST_USE bool hm_permissions_sends(const struct hm_node *node, const struct h
  * than the member's counts only if the member does not answer at its own, as after a move or behind
  * NAT. One with the id of a lite host never does. */
 void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id, bool stream);
+/* Is this key revoked? Records can be false, so other nodes take a control node's key for revoked
+ * only when it has left their trusted list. `had` gets the key's roles, as HM_HAD_*. */
+HM_MUST_USE bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_id *key,
+                                               uint8_t *had);
+/* On a control node: may the id with this permit take part in a log of which it is a voter? One
+ * that leaves loses its role first, and its votes afterwards. One that has come back without the
+ * role keeps its place until it is replaced, but is not heard, and gets no entries. */
+HM_MUST_USE bool hm_permissions_keeps_vote(const struct hm_node *node, const struct hm_id *id,
+                                           const struct hm_permit *permit);
 /* Does the member carry feed `state`, as all do that may change what others have? */
 HM_MUST_USE bool hm_permissions_has_rights(const struct hm_node *node, const struct hm_id *id);
 /* Does this node believe what that member tells of members? Plain hosts pass feed `members` on, and

@@ -250,12 +250,19 @@ bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out)
 struct hm_id hm_trust_key_of(const struct hm_node *node, const struct hm_id *id)
 {
     const struct hm_node_with_key *listed = hm_trust_find_id(node, id);
-    return listed ? listed->key : hm_permits_key_of(node->view, id);
+    struct hm_id made_of = hm_key_id_in(id);
+    if (listed) {
+        return listed->key;
+    }
+    /* Borrowed records may give the id of a control node to another key. */
+    return !node->is_control && hm_trust_is_control(node, &made_of)
+               ? made_of
+               : hm_permits_key_of(node->view, id);
 }
 
 bool hm_trust_is_key_of(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key)
 {
-    struct hm_id owner = hm_id_fits(id, key) ? *key : hm_trust_key_of(node, id);
+    struct hm_id owner = hm_trust_key_of(node, id);
     return !hm_id_is_none(key) && hm_id_equal(&owner, key);
 }
 

@@ -68,7 +68,9 @@ bool hm_trust_is_control(const struct hm_node *node, const struct hm_id *key);
 /* As hm_peers_pick_control(), but in a secure cluster one of the list: borrowed members may be
  * false. */
 bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out);
-/* The id of the key that may speak for a node id, as far as this node knows. */
+/* The id of the key that may speak for a node id, as far as this node knows. There is only one: an
+ * id that the log gives to a key is not proved by another key that it was made of, which `revoke`
+ * would not end. */
 struct hm_id hm_trust_key_of(const struct hm_node *node, const struct hm_id *id);
 bool hm_trust_is_key_of(const struct hm_node *node, const struct hm_id *id,
                         const struct hm_id *key);
