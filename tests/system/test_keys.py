@@ -553,6 +553,22 @@ def test_nodes_that_do_not_follow_a_restore_say_so():
             until("it has come", lambda: early.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
 
 
+def test_a_restored_backup_has_a_member_as_revoked():
+    with Secure() as cluster:
+        c1, backup = cluster.found(), cluster.dir / "backup"
+        host = cluster.admit("h1", "host")
+        done(c1, "revoke", "h1")
+        done(c1, "control backup", str(backup))
+        done(c1, "revoke", "--undo", "h1")
+        until("it is back", lambda: "h1" in c1.members() and host.is_healthy())
+        c1.kill()
+        assert hivemind("control", "restore", backup, "-c", c1.file, "--yes", "--replace").returncode == 0
+        until("it is restored", c1.start().is_healthy)
+        word = until("it names the way back", lambda: re.search(r"hivemind revoke --undo (\w+)", said(host)))[1]
+        done(c1, "revoke", "--undo", word)
+        until("it is in", lambda: "h1" in c1.members() and host.is_healthy())
+
+
 def test_restores_over_a_cluster_that_runs():
     """The steps of the recipe after a break-in, twice. The backup is of another control node than the restored one."""
     with Secure() as cluster:

@@ -31,6 +31,7 @@ struct hm_follow_recovery {
     struct hm_addr answered_by;
     uint64_t answered_in;
     hm_ms answered_at;
+    bool is_revoked; /* a trusted control node has said so in that answer */
 };
 
 static uint64_t number_of(uint64_t generation)
@@ -206,6 +207,8 @@ void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_peer *
         node->follow_recovery->answered_by = from->addr;
         node->follow_recovery->answered_in = digest->generation;
         node->follow_recovery->answered_at = node->now;
+        node->follow_recovery->is_revoked =
+            digest->status == HM_CONFLICT && hm_trust_is_control(node, &node->signer);
     }
 }
 
@@ -215,6 +218,13 @@ bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size
     if (node->phase != HM_PHASE_MEMBER || node->now > following->answered_at + ANSWER_KEPT_MS ||
         number_of(following->answered_in) <= number_of(node->generation)) {
         return false;
+    }
+    if (following->is_revoked) {
+        snprintf(text, size,
+                 "stale: the control plane was restored at %s, and has the key of this node as "
+                 "revoked; if that is a mistake, there: `hivemind revoke --undo %s`",
+                 HM_ADDR_TEXT(&following->answered_by), HM_ID_TEXT(&node->trust->key.id));
+        return true;
     }
     snprintf(text, size,
              "stale: %s says that the control plane was restored there, and does not know the key "
