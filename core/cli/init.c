@@ -265,6 +265,7 @@ static int run_init(struct hm_given *given)
     init->setup.tell_more = offer_token;
     int code = hm_given_option(given, KEY_RESTORE) ? read_backup(given) : EXIT_OK;
     if (code == EXIT_OK) {
+        hm_setup_take_turn();
         code = hm_setup_run(&init->setup);
     }
     hm_backup_check_fini(&init->backup);

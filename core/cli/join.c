@@ -438,8 +438,10 @@ static int run_join(struct hm_given *given)
             "--dry-run shows nothing of --move: the files of the old cluster are still here");
         code = EXIT_USAGE;
     } else if (!given->words[0]) {
+        hm_setup_take_turn();
         code = go_on();
     } else if (read_token(own, &token, &addresses)) {
+        hm_setup_take_turn(); /* not while a person is asked for the token */
         bool may_move = hm_given_option(given, KEY_MOVE);
         enum standing standing = look_here(&token, &own->name, may_move);
         bool other = standing == ANOTHERS || standing == RENAMED || standing == REVOKED;

@@ -45,7 +45,7 @@ static void tell_of_unit(void)
 /* Warns that nginx's own node is still a member, so that DNS sends visitors to it. */
 static void tell_of_nginx(void)
 {
-    if (hm_control_find_nginx(NULL)) {
+    if (hm_setup_nginx_is_in()) {
         hm_complain("nginx on this machine is still a member, and visitors are sent to it. It "
                     "leaves by\n  %s\n  nginx -s reload",
                     access(HM_SETUP_NGINX_NODE, F_OK) == 0

@@ -112,6 +112,8 @@ bool hm_setup_is_outside(void);
  * members that do not believe a restored control node: they go on as without a control plane. */
 bool hm_setup_is_cut_off(void);
 
+/* True if an nginx on this machine has a node that has neither left nor is refused. */
+bool hm_setup_nginx_is_in(void);
 /* True if the cluster has revoked the key of a node that runs on this machine. */
 bool hm_setup_is_revoked(void);
 
@@ -130,6 +132,9 @@ enum hm_status hm_setup_write_data_file(const char *name, const char *file, stru
  * announcements and drains go to the data directory of that name. */
 int hm_setup_move_out(const char *new_name);
 
+/* Waits until no other process sets this machine up, and keeps others waiting until this one ends.
+ * Call it before looking at the machine. It does nothing for another user than root. */
+void hm_setup_take_turn(void);
 /* Sets the machine up, and prints a line per step. Existing files and settings are kept: a second
  * run changes nothing, and an interrupted run is completed by the next one. Returns the exit code,
  * after printing the reason of a failure and the way out. */

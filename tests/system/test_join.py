@@ -195,6 +195,15 @@ def test_founder_without_data():
         assert "nothing to change" in host.run("hivemind init").stdout
 
 
+def test_two_joins_at_once():
+    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
+        install(first)
+        install(second)
+        join = re.search(r"hivemind join hm1-\w+@10.9.0.1", first.run("hivemind init").stdout)[0]
+        assert "waiting for another" in second.run(f"{join} & {join} && wait $!").stderr
+        assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["m1", "m2"]
+
+
 def test_moved():
     """`init` on the second machine by mistake: the way out that `join` prints, as it stands."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
@@ -252,7 +261,7 @@ def test_moved():
             assert "revoked" in second.run("hivemind init", check=False).stderr
             third.run("hivemind revoke --undo m2-nginx")
             until("it is back, and leaves once more", lambda: second.run(leave, check=False).returncode == 0, 60)
-            second.run("hivemind leave")
+            assert "still a member" not in second.run("hivemind leave").stderr
             until("its node has ended", lambda: second.run("systemctl is-active hivemind", check=False).stdout == "inactive\n")
             token = third.run("hivemind token create").stdout.strip()
             # As in an image with the packages: overlayfs renames no directory that is in a lower layer.

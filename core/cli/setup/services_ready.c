@@ -59,21 +59,15 @@ enum hm_status hm_setup_read_refusal(const struct hm_pair *fact)
                                                                     : HM_OK;
 }
 
-/* Asks the node for its verdict, as text in `why`. HM_UNREACHABLE: it does not run. HM_NAME_TAKEN,
- * HM_DENIED: see hm_setup_read_refusal. HM_NOT_FOUND: no member that it asks lets it in.
- * HM_REMOVED: it stops, or is that of an nginx which has left. */
-static enum hm_status ask_verdict_at(const char *socket, struct hm_buf *why)
+/* Asks the node for its verdict, as text in `why`. HM_NAME_TAKEN, HM_DENIED: see
+ * hm_setup_read_refusal. HM_NOT_FOUND: no member that it asks lets it in. HM_REMOVED: it stops, or
+ * is that of an nginx which has left. */
+static enum hm_status ask_and_close(struct hm_control_client *client, struct hm_buf *why)
 {
-    HM_LOCAL(hm_buf, error);
-    struct hm_message query = HM_MSG(status_query);
     struct hm_message reply;
     HM_LOCAL(hm_arena, arena);
-    struct hm_control_client client;
-    enum hm_status status = hm_control_connect(socket, &client, &error);
-    if (status != HM_OK) {
-        return HM_UNREACHABLE;
-    }
-    status = hm_control_ask(&client, &query, ANSWER_MS, HM_MSG_status_reply, &arena, &reply);
+    enum hm_status status = hm_control_ask(client, &HM_MSG(status_query), ANSWER_MS,
+                                           HM_MSG_status_reply, &arena, &reply);
     if (status == HM_OK) {
         hm_buf_set(why, reply.status_reply.verdict);
         status = (enum hm_status)reply.status_reply.status;
@@ -86,8 +80,17 @@ static enum hm_status ask_verdict_at(const char *socket, struct hm_buf *why)
                                                                                 : status;
         }
     }
-    hm_control_close(&client);
+    hm_control_close(client);
     return status;
+}
+
+/* The same of the node with this socket. HM_UNREACHABLE: it does not run. */
+static enum hm_status ask_verdict_at(const char *socket, struct hm_buf *why)
+{
+    HM_LOCAL(hm_buf, error);
+    struct hm_control_client client;
+    return hm_control_connect(socket, &client, &error) == HM_OK ? ask_and_close(&client, why)
+                                                                : HM_UNREACHABLE;
 }
 
 static enum hm_status ask_verdict(const struct hm_setup_plan *plan, struct hm_buf *why)
@@ -104,6 +107,15 @@ bool hm_setup_is_revoked(void)
     return HM_FIND(found.gl_pathv, found.gl_pathc, path,
                    ask_verdict_at(*path, &why) == HM_DENIED &&
                        strstr(hm_buf_text(&why), "hivemind revoke --undo"));
+}
+
+bool hm_setup_nginx_is_in(void)
+{
+    struct hm_control_client client;
+    HM_LOCAL(hm_buf, why);
+    enum hm_status status =
+        hm_control_find_nginx(&client) ? ask_and_close(&client, &why) : HM_REMOVED;
+    return status != HM_REMOVED && status != HM_DENIED;
 }
 
 bool hm_setup_is_cut_off(void)

@@ -9,12 +9,16 @@
 #include "core/io/text_file.h"
 #include "core/machine/program.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/file.h>
 #include <unistd.h>
 
-#define ZONES_MS 5000
+#define ZONES_MS  5000
+#define LOCK_FILE "/run/hivemind-setup.lock"
 
 /* ---- options ---- */
 
@@ -168,6 +172,16 @@ static int carry_out(struct hm_setup_plan *plan)
     }
     hm_buf_fini(&steps.advice);
     return code;
+}
+
+void hm_setup_take_turn(void)
+{
+    /* Only root can open the file, so no other user holds a run up. */
+    int fd = open(LOCK_FILE, O_RDONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
+        hm_complain("waiting for another `hivemind init` or `hivemind join` on this machine");
+        (void)flock(fd, LOCK_EX);
+    }
 }
 
 int hm_setup_run(const struct hm_setup *setup)
