@@ -163,14 +163,15 @@ enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_membe
     }
     bool is_in = hm_id_equal(&owner, &node->signer) &&
                  hm_permits_restrict(node->view, joiner, &kept, &allowed);
+    const struct hm_node_with_key asker = {joiner->id, node->signer, joiner->addr};
     if (!is_in && takes_letter(node, joiner, &refusal)) {
+        forget_silent(node, &asker);
         return HM_OK;
     }
     bool lacks = hm_permits_put_lacking(joiner, &allowed, &roles);
     /* Under the id of another key nobody waits: the answer makes the joiner take another id. */
     if (node->is_proved || hm_id_fits(&joiner->id, &node->signer) ||
         !hm_permits_find(node->view, "key", &owner, &arena, &permit)) {
-        const struct hm_node_with_key asker = {joiner->id, node->signer, joiner->addr};
         forget_silent(node, &asker);
         if ((lacks || !is_in) && hm_name_is_label(&joiner->name) &&
             !HM_FIND(joiner->roles, joiner->roles_count, role, !hm_name_is_label(&role->name))) {
