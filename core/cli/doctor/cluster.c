@@ -57,6 +57,10 @@ static void fix_name(struct hm_doctor *doctor, bool is_copy)
     char name[HM_NAME_MAX + 8];
     HM_LOCAL(hm_buf, aside);
     snprintf(name, sizeof name, "%.50s-2", doctor->place.name.text);
+    if (is_copy) {
+        hm_doctor_fix(doctor, "# Only if this machine is the copy. If it is the original, stop the "
+                              "other one instead.");
+    }
     if (line && line->origin.line) {
         char script[HM_NAME_MAX + 64]; /* of the whole line: `name: a` has the letter twice */
         snprintf(script, sizeof script, "%us/^name:.*/name: %s/", line->origin.line, name);

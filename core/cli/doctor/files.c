@@ -209,6 +209,16 @@ void hm_check_data_directory(struct hm_doctor *doctor)
         return; /* created at the first start */
     }
     int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    const char *secure = hm_doctor_fact(doctor, "secure");
+    if (secure && strcmp(secure, "yes") == 0 &&
+        faccessat(directory, HM_NODE_KEY_FILE, F_OK, 0) != 0 && errno == ENOENT) {
+        hm_doctor_note(
+            doctor,
+            "%s/" HM_NODE_KEY_FILE
+            " is gone, so the node is no member after its next start: put the file back, on a "
+            "control node from the daily backup; `hivemind help keys` has the other ways",
+            path);
+    }
     if (directory < 0) {
         hm_doctor_unseen(doctor, "only root and user %s can look into %s", doctor->user, path);
     } else if (!doctor->uid_known || doctor->uid == 0) {
