@@ -446,6 +446,11 @@ static int run_join(struct hm_given *given)
         enum standing standing = look_here(&token, &own->name, may_move);
         bool other = standing == ANOTHERS || standing == RENAMED || standing == REVOKED;
         bool moves = other && may_move;
+        HM_LOCAL(hm_buf, present);
+        if (standing == REVOKED && !own->name.size && hm_setup_is_member(&present)) {
+            own->name = hm_name_of(hm_buf_text(&present));
+            own->setup.name = own->name.text;
+        }
         if (other && !moves) {
             complain_of_another(standing, &own->name);
         } else if (standing == JOINED && has_made(addresses)) {

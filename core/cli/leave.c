@@ -1,7 +1,7 @@
 /* `hivemind leave`: removes a node from the cluster, and stops it. */
 #include "core/base/memory.h"
 #include "core/cli/cli.h"
-#include "core/cli/setup/choose_settings.h"
+#include "core/cli/setup/services_ready.h"
 #include "core/machine/program.h"
 #include "core/machine/systemd.h"
 #include "core/wire/role_ask.h"
@@ -45,7 +45,9 @@ static void tell_of_unit(void)
 /* Warns that nginx's own node is still a member, so that DNS sends visitors to it. */
 static void tell_of_nginx(void)
 {
-    if (hm_setup_nginx_is_in()) {
+    HM_LOCAL(hm_buf, why);
+    enum hm_status status = hm_setup_ask_any_nginx(&why);
+    if (status != HM_UNREACHABLE && status != HM_REMOVED && status != HM_DENIED) {
         hm_complain("nginx on this machine is still a member, and visitors are sent to it. It "
                     "leaves by\n  %s\n  nginx -s reload",
                     access(HM_SETUP_NGINX_NODE, F_OK) == 0

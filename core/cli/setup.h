@@ -112,8 +112,6 @@ bool hm_setup_is_outside(void);
  * members that do not believe a restored control node: they go on as without a control plane. */
 bool hm_setup_is_cut_off(void);
 
-/* True if an nginx on this machine has a node that has neither left nor is refused. */
-bool hm_setup_nginx_is_in(void);
 /* True if the cluster has revoked the key of a node that runs on this machine. */
 bool hm_setup_is_revoked(void);
 

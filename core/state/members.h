@@ -56,6 +56,8 @@ uint32_t hm_members_number(const struct hm_member *member);
 #define HM_MEMBER_CONSUMES      2u
 #define HM_MEMBER_GIVES_UP      4u /* role control, when another control node has its place */
 
+/* The words by which a joiner knows that another machine runs under its id. */
+#define HM_COPY_REFUSAL "does not let a copy in"
 /* Why the last control node may not leave; for its name, and for what is said if there are other
  * machines. */
 #define HM_LAST_CONTROL                                                                   \

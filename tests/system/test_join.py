@@ -361,8 +361,12 @@ def test_only_voter_renamed():
         assert first.run("hivemind names check printer").stdout == "alice\n"
 
 
-def test_the_copy_of_a_machine_with_nginx():
-    """What doctor proposes gives both of its nodes keys of their own."""
+def test_a_copy_is_renamed_by_hand():
+    test_the_copy_of_a_machine_with_nginx(by_hand=True)
+
+
+def test_the_copy_of_a_machine_with_nginx(by_hand=False):
+    """What doctor proposes gives both of its nodes keys of their own, and so does what status says."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as copy:
         for host in (first, copy):
             install(host, "nginx")
@@ -376,6 +380,10 @@ def test_the_copy_of_a_machine_with_nginx():
             copy.run("systemctl restart --no-block hivemind nginx")
             proposed = "hivemind join --move --name m3-2 -"
             until("doctor has the way out", lambda: proposed in copy.run("hivemind doctor", check=False).stdout)
+            assert "--move --name NEW TOKEN` does all that is needed, also for nginx" in copy.run("hivemind status", check=False).stdout
+            if by_hand:
+                copy.run("systemctl stop hivemind; sed -i 's/^name: .*/name: m3-2/' /etc/hivemind/hivemind.yaml; rm -r /var/lib/hivemind/*")
+                proposed = "hivemind join -"
             copy.run(f"echo {first.run('hivemind token create').stdout.strip()} | {proposed}")
             members = first.run("hivemind members --all").stdout
             assert all(f"\n{name} " in members for name in ("m3", "m3-nginx", "m3-2", "m3-2-nginx")), members
@@ -574,6 +582,7 @@ def test_life_of_keys():
         await_verdict(second, "hivemind allow m2")
         assert "hivemind allow m2" in second.run("hivemind join", check=False, timeout=20).stderr
         second.run(f"hivemind join {token()}")
+        assert "No node waits" in first.run("hivemind allow").stdout
         assert "web" in first.run("hivemind services").stdout
 
         # Root follows no link of the node's user.
@@ -607,6 +616,26 @@ def test_life_of_keys():
         assert "repeat each `hivemind announce --inside`" in said, said
         await_verdict(third, "healthy")
         until("it follows", lambda: read(third, "status")["facts"]["epoch"] == read(second, "status")["facts"]["epoch"], 60)
+
+
+def test_new_keys_under_a_chosen_name():
+    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
+        install(first)
+        install(second)
+        first.run("hivemind init")
+
+        def join(options=""):
+            second.run(f"hivemind join {options} " + first.run("hivemind token create --roles host").stdout)
+            assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["db1", "m1"]
+
+        join("--name db1")
+        first.run("hivemind revoke db1")
+        until("it knows", lambda: "has revoked" in second.run("hivemind status", check=False).stdout, 30)
+        join("--move")
+        second.run("rm /var/lib/hivemind/db1/node.key")
+        assert "node.key is gone" in second.run("hivemind doctor", check=False).stdout
+        second.run("systemctl stop hivemind")
+        join()
 
 
 def test_nginx_alone():

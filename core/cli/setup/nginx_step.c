@@ -109,8 +109,9 @@ int hm_setup_step_web_port(struct hm_setup_steps *steps)
     return !checks || is_port_free(plan) ? EXIT_OK : EXIT_FAILED;
 }
 
-/* Moves nginx's node data away if it belongs to another cluster, as after `apt purge hivemind`, or
- * has a key that the backup has revoked. With that data nginx could not join this one. */
+/* Moves nginx's node data away if it belongs to another cluster, as after `apt purge hivemind`,
+ * has a key that the backup has revoked, or is in use on another machine although the daemon here
+ * is a member. With that data nginx could not join this one. */
 static int leave_old_cluster(struct hm_setup_steps *steps)
 {
     const struct hm_setup_plan *plan = steps->plan;
@@ -124,7 +125,11 @@ static int leave_old_cluster(struct hm_setup_steps *steps)
                       hm_setup_read_node_key(HM_SETUP_NGINX_DATA "/node", &seed) &&
                       hm_restore_is_revoked(plan->asked->backup, &seed);
     hm_key_wipe(&seed);
-    if (!is_revoked && (was == 0 || is == 0 || was == is)) {
+    HM_LOCAL(hm_buf, why);
+    bool is_copy = hm_setup_has_daemon(plan) && hm_setup_ask_any_nginx(&why) == HM_NAME_TAKEN &&
+                   strstr(hm_buf_text(&why), HM_COPY_REFUSAL) &&
+                   !strstr(hm_buf_text(&why), "without proof");
+    if (!is_revoked && !is_copy && (was == 0 || is == 0 || was == is)) {
         return EXIT_OK;
     }
     /* first, because it would write the data again. */

@@ -109,13 +109,10 @@ bool hm_setup_is_revoked(void)
                        strstr(hm_buf_text(&why), "hivemind revoke --undo"));
 }
 
-bool hm_setup_nginx_is_in(void)
+enum hm_status hm_setup_ask_any_nginx(struct hm_buf *why)
 {
     struct hm_control_client client;
-    HM_LOCAL(hm_buf, why);
-    enum hm_status status =
-        hm_control_find_nginx(&client) ? ask_and_close(&client, &why) : HM_REMOVED;
-    return status != HM_REMOVED && status != HM_DENIED;
+    return hm_control_find_nginx(&client) ? ask_and_close(&client, why) : HM_UNREACHABLE;
 }
 
 bool hm_setup_is_cut_off(void)
@@ -148,8 +145,12 @@ bool hm_setup_is_outside(void)
         return false;
     }
     enum hm_status status = ask_verdict(&plan, &why);
+    struct hm_key seed;
+    bool has_key = hm_setup_read_node_key(hm_buf_text(&plan.place.data), &seed);
+    hm_key_wipe(&seed);
     bool may_be_member = status != HM_UNREACHABLE && status != HM_NAME_TAKEN;
     return plan.cluster ? status == HM_NOT_FOUND || status == HM_DENIED ||
+                              (status == HM_UNREACHABLE && !has_key) ||
                               (may_be_member && hm_setup_is_cut_off())
                         : plan.outside;
 }

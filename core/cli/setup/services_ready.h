@@ -21,6 +21,8 @@ bool hm_setup_hides_records(const struct hm_setup_plan *plan, const struct hm_ad
  * not run. HM_DENIED, HM_NAME_TAKEN: see hm_setup_read_refusal. HM_NOT_FOUND: nobody lets it in.
  * HM_REMOVED: it has left, or stops. */
 enum hm_status hm_setup_ask_nginx(const struct hm_setup_plan *plan, struct hm_buf *why);
+/* The same of the nginx that runs on this machine, under whatever name. */
+enum hm_status hm_setup_ask_any_nginx(struct hm_buf *why);
 /* Waits until nginx has the complete routing table. `any`: until it answers at all. */
 bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t timeout_ms);
 

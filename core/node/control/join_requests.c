@@ -141,7 +141,7 @@ static void refuse_copy(struct hm_node *node, const struct hm_join *join,
     char text[HM_COPY_TEXT_BYTES];
     char does[HM_COPY_TEXT_BYTES + 32];
     hm_changed_address_text(original, text);
-    snprintf(does, sizeof does, "does not let a copy in: %s", text);
+    snprintf(does, sizeof does, HM_COPY_REFUSAL ": %s", text);
     refuse_join(node, join, HM_DENIED, does);
 }
 
