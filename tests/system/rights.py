@@ -27,7 +27,7 @@ RULES = {
     "networks": "unshare --net --mount --propagation private sh -ec 'ip link add probe0 type veth peer name probe1; "
                 "ip link add probe2 type bridge; mount -t tmpfs none /mnt'",
     "machines": "unshare --net --mount --pid --fork --cgroup --uts --ipc sh -ec 'mount -t tmpfs none /mnt; cd /mnt; mkdir a b c d; "
-                "mount -t overlay -o lowerdir=a,upperdir=b,workdir=c none d; mount -t cgroup2 none a; mkdir a/probe$$; rmdir a/probe$$; "
+                "mount -t overlay -o lowerdir=a,upperdir=b,workdir=c none d; mount -t cgroup2 none a; rmdir $(mktemp -d a/probeXXXXXX); "
                 "ip link add probe0 type veth peer name probe1; ip link add probe2 type bridge'",
     "ptrace": "as=; [ $(id -u) != 0 ] || as='setpriv --reuid 65534 --clear-groups'; "  # to see memory and files of other processes
               "$as sh -c 'echo $$; exec tail -f /dev/null' | { read -r other; true </proc/$other/mem; code=$?; kill -PIPE $other; exit $code; }",
