@@ -643,6 +643,19 @@ def test_voters_go_one_after_the_other():
         done(nodes[0], "emit", "on")
 
 
+def test_a_voter_that_revokes_itself_gets_the_answer():
+    with Secure() as cluster:
+        c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
+        nodes = [c1] + [cluster.node(name, "control").start() for name in ("c2", "c3")]
+        until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
+        done(c1, "control secure", "--now")
+        until("all know", lambda: all(node.facts()["secure"] == "yes" for node in nodes))
+        follower = next(node for node in nodes if node.name != c1.facts()["control.leader"])
+        assert f"{follower.name} at 127.0.0.1 is out" in done(follower, "revoke", follower.name)
+        until("it knows", lambda: "has revoked" in said(follower))
+        assert [node.facts().get("net.forged", "0") for node in nodes if node is not follower] == ["0", "0"]
+
+
 def move(node, last, join):
     """Gives a node that is stopped the address 127.0.0.LAST, and this node under `join`."""
     text = re.sub(r"advertise: [\d.]+", f"advertise: 127.0.0.{last}", node.file.read_text())
