@@ -150,7 +150,8 @@ bool hm_shared_secret_look(struct hm_shared_secret *secret, struct hm_module_ctx
         bool replaces = secret->missing_at && now >= secret->missing_at + wait_ms &&
                         !secret->kind->misses(secret, ctx);
         secret->is_unsure = false;
-        secret->missing_at = lacks && !secret->missing_at ? now : secret->missing_at;
+        /* A node that is not complete has asked nobody yet. */
+        secret->missing_at = lacks && complete && !secret->missing_at ? now : secret->missing_at;
         /* A write may be committed before its record is known here. */
         if (complete && secret->wanted && (!lacks || is_past || replaces) &&
             (!secret->written_at || now >= secret->written_at + AGAIN_MS)) {

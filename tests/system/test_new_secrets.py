@@ -4,6 +4,7 @@
 import pathlib
 import re
 import shutil
+import signal
 import tempfile
 
 from cluster import free_ports, hivemind, main, until
@@ -130,6 +131,19 @@ def test_dns_server_is_revoked():
             check(resolver, server, "ns1", "A")
         finally:
             resolver.stop()
+
+
+def test_a_server_that_still_asks_calls_no_key_lost():
+    with Servers() as cluster:
+        first, second = cluster.begin(2)
+        second.stop()
+        (second.data / "dns-keys").unlink()
+        first.signal(signal.SIGSTOP)
+        second.start()
+        told = until("it has the zone", lambda: second.facts().get(f"dns.signed.{ZONE}"))
+        first.signal(signal.SIGCONT)
+        assert "asks the other DNS servers" in told, told
+        until("it has the keys", lambda: cluster.knows(second, "office"))
 
 
 def test_new_secret_is_lost():
