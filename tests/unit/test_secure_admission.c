@@ -2,6 +2,7 @@
  * and in the place of a machine that waits for `allow`. */
 #include "core/node/control/proposals.h"
 #include "core/node/control/propose_removals.h"
+#include "core/node/shared/envelope.h"
 #include "core/wire/enroll_frames.h"
 #include "tests/unit/secure_world.h"
 
@@ -444,5 +445,53 @@ TEST(test_a_member_gets_a_role_however_many_wait)
     command(&cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&host.key), "store");
     expect_answer(&cluster, HM_OK, "");
     assert_true(is_permitted(&cluster, host.key, "store"));
+    finish(&cluster);
+}
+
+/* The number that the leader has sent last to test an address. */
+static uint64_t last_reach_call(const struct cluster *cluster)
+{
+    HM_LOCAL(hm_arena, arena);
+    uint64_t call = 0;
+    HM_EACH(cluster->packets, cluster->packet_count, packet) {
+        struct hm_reader in = hm_reader_of(packet->bytes);
+        struct hm_message message;
+        if (hm_envelope_get(&in, &(struct hm_peer){0}) &&
+            hm_message_decode(&in, &arena, &message) == HM_OK &&
+            message.kind == HM_MSG_reach_stream) {
+            call = message.reach_stream.call;
+        }
+    }
+    assert_true(call);
+    return call;
+}
+
+/* The intruder asks under an id that is made of the next machine's key, with a letter that the
+ * leader takes and the log then refuses. He lets himself be reached when that machine has its
+ * permit. */
+TEST(test_no_join_counts_by_the_permit_of_another_key)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node_key his = make_token(&cluster, HOST, 1, 1), ours = make_token(&cluster, 0, 2, 1);
+    struct voice next = stranger(1), ghost = stranger(2);
+    size_t leader = leader_of(&cluster);
+    ghost.id = next.id;
+    ghost.id.bytes[0]++;
+    ghost.addr.port++;
+    const struct voice both[] = {stranger(3), ghost};
+    HM_EACH(both, HM_COUNT(both), one) { /* the first uses the token up */
+        struct hm_message join = join_of(&cluster, *one, "ghost", &host_role);
+        join.join.cluster = 0; /* no other member tests a newcomer */
+        say_both(&cluster, leader, *one, &join,
+                 &HM_MSG(signed_letter, letter_for(one->key, HM_LETTER_JOINS, &his, &arena)));
+    }
+    uint64_t call = last_reach_call(&cluster);
+    assert_true(token_counts(&cluster, next, "next", &ours));
+    say(&cluster, leader, ghost, &HM_MSG(reached, .call = call));
+    say(&cluster, leader, ghost, &HM_MSG(reached, .call = call, .stream = true));
+    run_for(&cluster, 500);
+    assert_null(member_with(&cluster, ghost.id));
     finish(&cluster);
 }

@@ -27,6 +27,7 @@
 /* A joiner whose request the leader keeps until it is committed or refused. */
 struct hm_waiting_join {
     struct hm_peer peer;
+    struct hm_id signer; /* the key that has signed the join; none: no key has */
     uint64_t call;
     uint64_t secret; /* of the tests at its address; 0: the cluster is open */
     bool is_probed;  /* false: the leader admits the joiner without testing whether it is reached */
@@ -382,6 +383,7 @@ static void let_wait(struct hm_node *node, const struct hm_join *join)
     waiting->join = hm_buf_view(&bytes); /* owned by `waiting` from here on */
     waiting->peer.addr = join->member.addr;
     waiting->call = join->call;
+    waiting->signer = node->signer;
     /* The question over TCP is sent again: it may have been lost with a connection. */
     waiting->reach.asked = false;
     waiting->is_probed = must_be_reached(node, &join->member);
@@ -448,6 +450,21 @@ static bool propose_batch(struct hm_node *node)
     return more;
 }
 
+/* The log finds the permit of a join by its id alone, so that id has to belong to the signer when
+ * the join is proposed. The log may have refused the letter that was to give him the id, or the
+ * join may be from before `control secure`. An honest joiner asks again. */
+static void drop_unproved(struct hm_node *node)
+{
+    struct hm_join_requests *joins = node->join_requests;
+    for (size_t i = joins->count; hm_state_is_secure(node->control.state) && i-- > 0;) {
+        struct hm_waiting_join *waiting = &joins->items[i];
+        struct hm_id owner = hm_permits_key_of(node->view, &waiting->peer.id);
+        if (waiting->reached && !waiting->batch && !hm_id_equal(&owner, &waiting->signer)) {
+            drop_waiting(joins, waiting);
+        }
+    }
+}
+
 static void tick_joins(struct hm_node *node)
 {
     struct hm_join_requests *joins = node->join_requests;
@@ -456,6 +473,7 @@ static void tick_joins(struct hm_node *node)
         return;
     }
     joins->flush_at = HM_NEVER;
+    drop_unproved(node);
     while (propose_batch(node)) {
     }
 }
