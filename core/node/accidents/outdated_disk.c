@@ -166,6 +166,15 @@ static hm_ms set_back_deadline(const struct hm_node *node)
     return is_leaving(node) ? node->outdated_disk->look_at : HM_NEVER;
 }
 
+/* Is this node one of two voters of the log? The other one cannot elect itself to remove it. */
+static bool is_one_of_two(const struct hm_node *node, const struct hm_named *named)
+{
+    size_t count;
+    const struct hm_voter *voters = hm_raft_voters(named->upkeep.raft, &count);
+    return hm_raft_votes(named->upkeep.raft, &node->id) &&
+           HM_SUM(voters, count, one, one->voting) == 2;
+}
+
 void hm_outdated_disk_answered(struct hm_node *node, struct hm_call *call,
                                const struct hm_message *message)
 {
@@ -185,7 +194,9 @@ void hm_outdated_disk_answered(struct hm_node *node, struct hm_call *call,
         others += other && one->voting;
         heard += other && one->voting && one->known && one->heard;
     }
-    if (2 * heard > others && !hm_named_logs_only_here(node)) {
+    if (2 * heard > others && !hm_named_logs_only_here(node) &&
+        !HM_FIND(node->named_logs->named, node->named_logs->named_count, named,
+                 is_one_of_two(node, *named))) {
         hm_outgoing_leave(node, 0, HM_STALE);
     } else {
         stay(node);
