@@ -569,6 +569,52 @@ def test_a_restored_backup_has_a_member_as_revoked():
         until("it is in", lambda: "h1" in c1.members() and host.is_healthy())
 
 
+def test_nodes_that_a_recovered_voter_never_knew_wait_there():
+    with Secure() as cluster:
+        c1, c2, c3 = cluster.found(), cluster.admit("c2", "control"), cluster.admit("c3", "control")
+        until("all vote", lambda: len(voters(c3)) == 3)
+        c3.kill()
+        until("it is gone", lambda: "c3" not in c1.members())
+        late = [cluster.admit(name, "host") for name in ("h1", "h2")]  # neither is alone
+        c1.kill()
+        c2.kill()
+        c3.start()
+        until("it recovers", lambda: c3.ask("control recover", "--yes").returncode == 0)
+        for host in late:
+            until("it waits", lambda: f"allow {host.name} " in c3.ask("allow").stdout, 40)
+        for host in late:
+            done(c3, "allow", host.name, "host")
+        until("they are in", lambda: {"h1", "h2"} <= set(c3.members()) and all(host.is_healthy() for host in late))
+
+
+def test_one_of_two_voters_of_a_log_comes_back_from_an_image():
+    with Secure() as cluster:
+        c1, image = cluster.found(), cluster.dir / "image"
+        c3 = [cluster.admit(name, "control") for name in ("c2", "c3")][-1]
+        until("all vote", lambda: len(voters(c1)) == 3)
+        done(c1, "log create", "a")
+        until("all vote there", lambda: c1.ask("log members a").stdout.count("voter") == 3)
+        done(c1, "log remove a c1")
+        until("two do", lambda: c3.ask("log members a").stdout.count("voter") == 2)
+        done(c3, "log append a first")
+        c3.stop()
+        shutil.copytree(c3.data, image)
+        until("it is back", c3.start().is_healthy)
+        done(c3, "log append a second")
+        until("its grace has ended", lambda: "stopping" not in done(c1, "members", "--all"))
+        c3.kill()
+        until("it is gone", lambda: "c3" not in c1.members() and c1.ask("log members a --timeout 3s").returncode)
+        shutil.rmtree(c3.data)
+        image.rename(c3.data)
+        c3.start()
+        until("it stays", lambda: c3.logged("keeps its id"))
+        if "restart this node" in c3.facts().get("failing log a", ""):  # it may have voted before it knew
+            c3.stop()
+            c3.start()
+        until("the log goes on", lambda: c1.ask("log append a third").returncode == 0)
+        assert "second" in done(c1, "log read a")
+
+
 def test_restores_over_a_cluster_that_runs():
     """The steps of the recipe after a break-in, twice. The backup is of another control node than the restored one."""
     with Secure() as cluster:

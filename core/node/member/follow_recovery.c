@@ -17,6 +17,7 @@
 
 #define ASK_EVERY_MS   500u
 #define ANSWER_KEPT_MS 60000u /* a node that is cut off asks again sooner */
+#define WAITING_MS     3000u  /* between two joins to `survivor` */
 #define DOUBT_MS       5000u  /* delay after an answer without a newer generation */
 #define SILENT_MS      2000u  /* after that the control plane may be on a machine that was a host */
 
@@ -32,6 +33,10 @@ struct hm_follow_recovery {
     uint64_t answered_in;
     hm_ms answered_at;
     bool is_revoked; /* a trusted control node has said so in that answer */
+    /* A trusted control node that may have been recovered. It is asked again while it refuses this
+     * node, since `hivemind allow` knows only nodes that go on asking. */
+    struct hm_peer survivor;
+    hm_ms again_at; /* 0: it is not asked */
 };
 
 static uint64_t number_of(uint64_t generation)
@@ -186,7 +191,7 @@ static void follow_generation(struct hm_node *node, const struct hm_joined *dige
     hm_act_log(node, HM_LOG_WARN, "control plane recovered",
                "epoch=%llu next=\"bootstraps anew, serving what it has\"",
                (unsigned long long)number_of(digest->generation));
-    node->follow_recovery->first_call = 0;
+    node->follow_recovery->first_call = node->follow_recovery->again_at = 0;
     node->stale = true;
     hm_joining_adopt(node, digest);
     tell_forgotten(node, neighbours, count);
@@ -200,15 +205,24 @@ static bool was_asked_for(const struct hm_follow_recovery *following, uint64_t c
 void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_peer *from,
                                     const struct hm_joined *digest)
 {
-    if (hm_trust_is_secure(node) && hm_joining_is_own_call(node, digest->call) &&
-        digest->cluster == node->cluster &&
-        (digest->status == HM_OK || digest->status == HM_REMOVED ||
-         digest->status == HM_CONFLICT)) {
-        node->follow_recovery->answered_by = from->addr;
-        node->follow_recovery->answered_in = digest->generation;
-        node->follow_recovery->answered_at = node->now;
-        node->follow_recovery->is_revoked =
-            digest->status == HM_CONFLICT && hm_trust_is_control(node, &node->signer);
+    struct hm_follow_recovery *following = node->follow_recovery;
+    bool is_refusal = digest->status == HM_REMOVED || digest->status == HM_CONFLICT;
+    if (!hm_trust_is_secure(node) || !hm_joining_is_own_call(node, digest->call) ||
+        digest->cluster != node->cluster || !(is_refusal || digest->status == HM_OK)) {
+        return;
+    }
+    bool is_trusted = hm_trust_is_control(node, &node->signer);
+    bool is_newer = number_of(digest->generation) > number_of(node->generation);
+    if (!is_trusted && !is_newer) {
+        return; /* a neighbour that was left behind, too */
+    }
+    following->answered_by = from->addr;
+    following->answered_in = digest->generation;
+    following->answered_at = node->now;
+    following->is_revoked = digest->status == HM_CONFLICT && is_trusted;
+    if (is_refusal && is_trusted && is_newer && !hm_recovery_has_log(node)) {
+        following->survivor = *from;
+        following->again_at = node->now + WAITING_MS;
     }
 }
 
@@ -261,4 +275,39 @@ bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_joined *
     return true;
 }
 
-const struct hm_part hm_part_follow_recovery = {.size = sizeof(struct hm_follow_recovery)};
+void hm_follow_recovery_ask_absent(struct hm_node *node)
+{
+    struct hm_follow_recovery *following = node->follow_recovery;
+    size_t count = 0;
+    if (following->again_at) {
+        return;
+    }
+    HM_EACH(node->trust->nodes, node->trust->count, one) {
+        if (one->control && !hm_members_find_addr(&node->view->members, &one->addr) &&
+            hm_random_below(&node->random, ++count) == 0) {
+            following->survivor = (struct hm_peer){.addr = one->addr};
+            following->again_at = node->now + WAITING_MS;
+        }
+    }
+}
+
+static hm_ms again_deadline(const struct hm_node *node)
+{
+    return node->follow_recovery->again_at ? node->follow_recovery->again_at : HM_NEVER;
+}
+
+static void ask_again(struct hm_node *node)
+{
+    struct hm_follow_recovery *following = node->follow_recovery;
+    if (node->now >= again_deadline(node)) {
+        following->again_at = 0; /* the next refusal sets it */
+        following->first_call = following->call = hm_joining_ask(node, &following->survivor);
+    }
+}
+
+const struct hm_part hm_part_follow_recovery = {
+    .size = sizeof(struct hm_follow_recovery),
+    .phases = HM_IN(MEMBER),
+    .tick = ask_again,
+    .deadline = again_deadline,
+};

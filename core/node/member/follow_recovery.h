@@ -21,3 +21,6 @@ void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_peer *
 /* The verdict of a member of a secure cluster that has asked a newer generation and does not follow
  * it: it is not let in there, or does not believe that control node. False: that is not so. */
 bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size);
+/* Soon sends a join to one of the trusted control nodes that are no members, unless one is planned.
+ * If that node was recovered, this one follows it, or waits there for `hivemind allow`. */
+void hm_follow_recovery_ask_absent(struct hm_node *node);

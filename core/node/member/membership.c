@@ -7,6 +7,7 @@
 #include "core/node/consumer/first_copy.h"
 #include "core/node/control/join_requests.h"
 #include "core/node/control/propose_removals.h"
+#include "core/node/member/follow_recovery.h"
 #include "core/node/member/joining.h"
 #include "core/node/member/known_members.h"
 #include "core/node/shared/act_queue.h"
@@ -128,6 +129,13 @@ static void repeat_reports(struct hm_node *node)
          * that it missed. */
         hm_swim_inquire(&node->swim, node->now,
                         &(struct hm_suspect){.target = control.id, .target_addr = control.addr});
+    }
+    /* All control nodes among the members are gone. One that was away may
+     * have been recovered, and not know this node. */
+    if (some && !node->is_control && hm_trust_is_secure(node) && node->phase == HM_PHASE_MEMBER &&
+        hm_peers_pick_control(node, 1, &control) &&
+        hm_swim_state(&node->swim, &control.id) == HM_SWIM_STATE_GONE) {
+        hm_follow_recovery_ask_absent(node);
     }
     struct hm_peer subjects[HM_RINGS_MAX];
     size_t count = hm_slice_subjects(&node->slice, subjects);
