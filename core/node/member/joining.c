@@ -628,7 +628,7 @@ static void hear_reason(struct hm_node *node, enum hm_status status, struct hm_b
          * that of another machine, too. */
         hm_buf_append_text(&why, "; if that is another machine, give this one a name of its "
                                  "own: `name: NAME` in its configuration (nginx: `name NAME;`)");
-    } else if (status == HM_DENIED && strstr(hm_buf_text(&why), HM_COPY_REFUSAL)) {
+    } else if (status == HM_DENIED && is_proved && strstr(hm_buf_text(&why), HM_COPY_REFUSAL)) {
         hm_buf_append_text(&why, "; on a clone `hivemind join --move --name NEW TOKEN` does all "
                                  "that is needed, also for nginx");
     }
