@@ -350,7 +350,8 @@ static int ask_cluster(struct hm_given *given, const struct hm_token *token,
         const struct hm_enrolled *told = &own->enrolled;
         if (ask.may_control && !told->becomes_control && told->control_total < 3 &&
             !told->role_count) {
-            hm_complain("this machine does not become a control node: others are about to, or the "
+            hm_complain("this machine does not become a control node: others are about to, it has "
+                        "asked a member that is none, or the "
                         "token has let in a machine that is none. If one is still missing: "
                         "`hivemind role add control` here");
         }

@@ -513,6 +513,16 @@ static bool allows_control(const struct hm_state *state, const struct hm_request
                         !hm_id_equal(&use.machine, &request->machine));
 }
 
+/* Only the member that submits a use has seen the token's signature. In a token without roles a use
+ * as a control node is a right to that role, so a secure cluster takes it from control nodes alone.
+ */
+static bool may_reserve_control(const struct hm_state *state, const struct hm_token_record *token)
+{
+    const struct hm_member *asked = hm_members_find(&state->view.members, &state->origin);
+    return !hm_state_is_secure(state) || token->roles_count ||
+           (asked && hm_member_has_role(asked, "control"));
+}
+
 void hm_decide_enroll(struct hm_state *state, const struct hm_request_enroll *request,
                       struct hm_outcome *out)
 {
@@ -524,7 +534,8 @@ void hm_decide_enroll(struct hm_state *state, const struct hm_request_enroll *re
         /* The decision stands, because the machine may have started as a control node. */
         bool decided = found.used && found.use.control;
         use.control = request->control && allows_control(state, request, &found) &&
-                      (decided || count_controls(state, request) < CONTROLS_WANTED);
+                      (decided || (may_reserve_control(state, &found.token) &&
+                                   count_controls(state, request) < CONTROLS_WANTED));
         use.time_ms = state->time_ms;
         out->index = found.index;
         if (!found.used || use.control != found.use.control ||

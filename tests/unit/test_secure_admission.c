@@ -301,6 +301,28 @@ TEST(test_a_use_that_a_revoked_host_has_reserved_ends)
     finish(&cluster);
 }
 
+/* He has only the public half of the token then, and gets the token later from a plain machine. */
+TEST(test_a_host_reserves_no_role_control_in_a_token)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct cluster cluster;
+    begin(&cluster);
+    struct hm_node_key token = make_token(&cluster, 0, 1, 2);
+    struct voice host = voice_of(&cluster, HOST), spare = stranger(2);
+    struct hm_message use =
+        HM_MSG(request_enroll, public_of(&token), hm_enroll_machine_of(spare.key),
+               cluster.configs[1].name, addr_of(1), .control = true);
+    submit(&cluster, leader_of(&cluster), host, host.id, &use);
+    run_for(&cluster, 100);
+    assert_true(token_counts(&cluster, stranger(1), "h8", &token));
+    struct hm_message join = join_of(&cluster, spare, "h9", &control);
+    say_both(&cluster, leader_of(&cluster), spare, &join,
+             &HM_MSG(signed_letter, letter_for(spare.key, HM_LETTER_JOINS, &token, &arena)));
+    run_for(&cluster, 100);
+    assert_false(is_permitted(&cluster, spare.key, "control"));
+    finish(&cluster);
+}
+
 /* The intruder has a host, and lets a key of his in with the id that he has seen in a join. */
 TEST(test_a_token_takes_the_id_of_nobody_who_waits)
 {
