@@ -27,6 +27,7 @@ static void tell_plan(FILE *out, const struct hm_message *plan)
             "  its log goes to entry %llu, of which it knows %llu to be committed; all of it is "
             "kept\n"
             "  its last event is %llu; whatever the others committed behind it is lost\n"
+            "  so is any later `hivemind revoke`: cut those machines off first, and repeat it\n"
             "  join tokens end: `hivemind token create` makes a new one\n",
             (unsigned long long)reply->next_epoch, (unsigned long long)reply->epoch,
             (unsigned long long)reply->last, (unsigned long long)reply->commit,

@@ -188,7 +188,10 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
         snprintf(text, size, "cut off: %s", node->trouble);
         return HM_NOT_READY;
     }
-    if (node->stale) {
+    /* A role that waits gets no state, so its copy on the disk stays stale until it is allowed. */
+    HM_LOCAL(hm_buf, roles);
+    bool waits = node->phase == HM_PHASE_MEMBER && hm_follow_trust_waits(node, &roles);
+    if (node->stale && !waits) {
         snprintf(text, size,
                  "stale: the control plane was recovered; what was known before stays served until "
                  "the new is here%s",
@@ -197,9 +200,6 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
                                           : "");
         return HM_NOT_READY;
     }
-    /* A role that waits gets no state, so its copy on the disk stays stale until it is allowed. */
-    HM_LOCAL(hm_buf, roles);
-    bool waits = node->phase == HM_PHASE_MEMBER && hm_follow_trust_waits(node, &roles);
     if (!waits && is_outside(node, text, size)) {
         return HM_NOT_READY;
     }

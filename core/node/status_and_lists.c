@@ -88,9 +88,11 @@ static void control_facts(struct hm_node *node)
         const struct hm_raft *log = (*named)->upkeep.raft;
         if (hm_raft_abstains(log) && !hm_raft_has_quorum(log, node->now)) {
             fact(node, key,
-                 "this machine's disk is an older copy, and no other node leads the log; # start "
-                 "its other voters; if they run, restart this node. If it has none: "
-                 "docs/RECOVERY.md, \"A named log\"");
+                 "this machine's disk is an older copy, and no other node leads the log; # %s: "
+                 "docs/RECOVERY.md, \"A named log\"",
+                 hm_raft_is_sole_voter(log)
+                     ? "it has no other voter"
+                     : "start its other voters; if they run, restart this node");
         } else if (hm_generation_knows_log(node) && hm_named_logs_is_stuck(node, *named)) {
             fact(
                 node, key,

@@ -572,9 +572,13 @@ def test_a_restored_backup_has_a_member_as_revoked():
 def test_nodes_that_a_recovered_voter_never_knew_wait_there():
     with Secure() as cluster:
         c1, c2, c3 = cluster.found(), cluster.admit("c2", "control"), cluster.admit("c3", "control")
-        until("all vote", lambda: len(voters(c3)) == 3)
+        known = cluster.admit("h0", "host")
+        until("it has all", lambda: len(voters(c3)) == 3 and "h0" in c3.members())
         c3.kill()
         until("it is gone", lambda: "c3" not in c1.members())
+        set_roles(known, "host, store")
+        allow_what_it_says(c1, known)
+        until("it has the role", known.is_healthy)
         late = [cluster.admit(name, "host") for name in ("h1", "h2")]  # neither is alone
         c1.kill()
         c2.kill()
@@ -582,6 +586,8 @@ def test_nodes_that_a_recovered_voter_never_knew_wait_there():
         until("it recovers", lambda: c3.ask("control recover", "--yes").returncode == 0)
         for host in late:
             until("it waits", lambda: f"allow {host.name} " in c3.ask("allow").stdout, 40)
+            until("it says so", lambda: "hivemind allow" in said(host))
+        allow_what_it_says(c3, known)
         for host in late:
             done(c3, "allow", host.name, "host")
         until("they are in", lambda: {"h1", "h2"} <= set(c3.members()) and all(host.is_healthy() for host in late))
