@@ -451,7 +451,7 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
 /* ---- letting a key in ---- */
 
 /* Has another key taken an id that was made of this new key? Streams of this one count under that
- * id, and would go on doing so after its revocation. */
+ * id at plain hosts, which have no records of ids. */
 static bool has_lost_an_id(const struct hm_view *view, const struct hm_id *key)
 {
     HM_LOCAL(hm_arena, arena);

@@ -456,7 +456,10 @@ static bool propose_batch(struct hm_node *node)
 static void drop_unproved(struct hm_node *node)
 {
     struct hm_join_requests *joins = node->join_requests;
-    for (size_t i = joins->count; hm_state_is_secure(node->control.state) && i-- > 0;) {
+    if (!hm_state_is_secure(node->control.state)) {
+        return;
+    }
+    for (size_t i = joins->count; i-- > 0;) {
         struct hm_waiting_join *waiting = &joins->items[i];
         struct hm_id owner = hm_permits_key_of(node->view, &waiting->peer.id);
         if (waiting->reached && !waiting->batch && !hm_id_equal(&owner, &waiting->signer)) {

@@ -64,8 +64,8 @@ static bool is_known(const struct hm_node *node, const struct hm_peer *peer)
 
 /* If an unknown address makes the claim, the known control nodes are asked instead, of which some
  * may be dead, and an address under join:. Names there are looked up again, since the control plane
- * may have moved. No timer repeats the question: nodes of the newer generation repeat the claim,
- * and each claim may ask again. */
+ * may have moved. Only a refusal sets a timer (ask_again): nodes of the newer generation repeat the
+ * claim, and each claim may ask again. */
 static void ask_for_digest(struct hm_node *node, const struct hm_peer *from)
 {
     struct hm_follow_recovery *following = node->follow_recovery;
