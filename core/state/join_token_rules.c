@@ -1,6 +1,7 @@
 /* The rules of join tokens: which machine may use one, and what it is told. */
 #include "core/state/join_token_rules.h"
 
+#include "core/state/permits.h"
 #include "core/state/state_internal.h"
 #include "core/wire/enroll_frames.h"
 
@@ -493,6 +494,19 @@ static void tell_of_use(struct hm_state *state, const struct hm_request_enroll *
     out->data = hm_buf_view(&state->outcome_data);
 }
 
+/* Is the machine of this use a control node, or on its way to be one? What it was told counts only
+ * until its key has a permit: its file may have had other roles, or it may have given the role up.
+ */
+static bool is_use_of_control(const struct hm_view *view, const struct hm_request_enroll *use)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit;
+    struct hm_id key = hm_key_id_in(&use->machine);
+    return use->control && (hm_permits_find(view, "key", &key, &arena, &permit)
+                                ? hm_roles_have(permit.roles, permit.roles_count, "control")
+                                : !has_come(use));
+}
+
 /* May the machine become a control node? By a token without roles in a secure cluster only while
  * all others that came by it are such: each of them may have kept it. */
 static bool allows_control(const struct hm_state *state, const struct hm_request_enroll *request,
@@ -507,9 +521,9 @@ static bool allows_control(const struct hm_state *state, const struct hm_request
     }
     struct hm_range uses = uses_of(
         view, find_record(view, key_of(&key, hm_state_token_id(request->public_key), NULL)));
-    return !hm_state_is_secure(state) || (found->used && found->use.control) ||
+    return !hm_state_is_secure(state) || (found->used && is_use_of_control(view, &found->use)) ||
            !HM_FIND(view->records.items + uses.first, uses.end - uses.first, one,
-                    read_use(*one, &arena, &use) && !use.control &&
+                    read_use(*one, &arena, &use) && !is_use_of_control(view, &use) &&
                         !hm_id_equal(&use.machine, &request->machine));
 }
 

@@ -323,6 +323,32 @@ TEST(test_a_host_reserves_no_role_control_in_a_token)
     finish(&cluster);
 }
 
+/* The machine was told to become a control node, but its file has role host alone. It has a new
+ * key, or is a member already. */
+TEST(test_a_token_gives_no_role_control_after_a_host_that_had_reserved_it)
+{
+    for (int is_member = 0; is_member < 2; is_member++) {
+        HM_LOCAL(hm_arena, arena);
+        struct cluster cluster;
+        begin(&cluster);
+        struct hm_node_key token = make_token(&cluster, 0, 1, 2);
+        struct voice asked = voice_of(&cluster, !leader_of(&cluster)), spare = stranger(2);
+        struct voice host = is_member ? voice_of(&cluster, HOST) : stranger(1);
+        /* With the name of a control node that one does not count, so a third is wanted. */
+        submit(&cluster, leader_of(&cluster), asked, asked.id,
+               &HM_MSG(request_enroll, public_of(&token), hm_enroll_machine_of(host.key),
+                       cluster.configs[1].name, addr_of(1), .control = true));
+        run_for(&cluster, 100);
+        assert_true(is_member || token_counts(&cluster, host, "h8", &token));
+        struct hm_message join = join_of(&cluster, spare, "h9", &control);
+        say_both(&cluster, leader_of(&cluster), spare, &join,
+                 &HM_MSG(signed_letter, letter_for(spare.key, HM_LETTER_JOINS, &token, &arena)));
+        run_for(&cluster, 100);
+        assert_false(is_permitted(&cluster, spare.key, "control"));
+        finish(&cluster);
+    }
+}
+
 /* The intruder has a host, and lets a key of his in with the id that he has seen in a join. */
 TEST(test_a_token_takes_the_id_of_nobody_who_waits)
 {
