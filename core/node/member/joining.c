@@ -740,11 +740,13 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_peer *from,
     bool is_led = node->control.raft && hm_peers_find_leader(node, &leader);
     /* Senders that are no control nodes share one line a second, as each can claim any address. */
     if (hm_recovery_may_claim(node) || hm_generation_may_tell(node, &node->id, HM_MSG_refusal)) {
+        HM_LOCAL(hm_buf, reason);
+        quote_reason(refusal->reason, hm_recovery_may_claim(node), &reason);
         hm_act_log(node, HM_LOG_WARN, "refused by another node",
                    "by=%s status=%s their_cluster=%016llx our_cluster=%016llx reason=\"%.*s\"",
                    HM_ADDR_TEXT(&from->addr), hm_status_name((enum hm_status)refusal->status),
                    (unsigned long long)refusal->cluster, (unsigned long long)node->cluster,
-                   HM_TEXT(refusal->reason));
+                   HM_TEXT(hm_buf_view(&reason)));
     }
     if (refusal->status == HM_REMOVED && refusal->cluster == node->cluster && node->is_itself &&
         hm_permissions_is_control(node, &from->id) && node->phase == HM_PHASE_MEMBER &&
