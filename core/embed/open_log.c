@@ -570,6 +570,7 @@ static void take_notice(struct hivemind_participant *participant,
         participant->changes_at = 0;
         break;
     case HM_RAFT_FORGOTTEN:
+    case HM_RAFT_CONTRADICTED:
         participant->set_back = true;
         break;
     case HM_RAFT_REMOVED:

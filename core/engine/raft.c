@@ -504,7 +504,8 @@ bool hm_raft_has_quorum(const struct hm_raft *raft, hm_ms now)
     if (raft->role == HM_RAFT_LEADER) {
         return now < raft_quorum_heard(raft, now) + raft_silence_ms(raft);
     }
-    return raft->hears_leader && now < raft->leader_heard + raft_silence_ms(raft);
+    return raft->hears_leader && now >= raft->silent_until &&
+           now < raft->leader_heard + raft_silence_ms(raft);
 }
 
 const struct hm_voter *hm_raft_voters(const struct hm_raft *raft, size_t *count)

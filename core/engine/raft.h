@@ -41,6 +41,8 @@ struct hm_raft_config {
     /* [none] of committed entries that are taken into memory while the disk has failed. Not for an
      * engine that is handed on (hm_raft_hand_on): its state may be ahead of its writes. */
     uint32_t unwritten_bytes_max;
+    /* Elections after a restart allow for several disks that were set back (raft_vote.c). */
+    bool doubts_disks;
 };
 
 enum hm_raft_role {
@@ -72,6 +74,10 @@ enum hm_raft_notice {
     /* This node has lost entries that it had acknowledged, up to `number`: its disk was set back to
      * an older copy. Until it has caught up it neither votes nor leads. */
     HM_RAFT_FORGOTTEN,
+    /* The leader, `peer`, has another entry than this node has committed at index `number`, and a
+     * quorum without this node. It can follow only with an empty log. Repeated every few seconds.
+     */
+    HM_RAFT_CONTRADICTED,
 };
 
 /* Never returns NULL; hm_raft_free frees the engine. `now` only starts the timers. */
@@ -246,6 +252,9 @@ void hm_raft_note_current(struct hm_raft *raft);
 void hm_raft_note_forgotten(struct hm_raft *raft);
 /* Is this node known to have lost durable data, so that it may not vote or lead yet? */
 bool hm_raft_abstains(const struct hm_raft *raft);
+/* Tells a node that abstains whether all other voters run. If they have elected no leader by the
+ * time that its lost votes are void, they need it: it votes then, and still does not campaign. */
+void hm_raft_note_all_present(struct hm_raft *raft, bool present);
 /* Has the only voter, which otherwise leads at once, wait for three election timeouts from `now`.
  * If its disk is an older copy, the log has other voters, and their leader is heard by then. Does
  * nothing on a leader, or where there are several voters. */
@@ -260,7 +269,8 @@ bool hm_raft_progress(const struct hm_raft *raft, hm_ms now, const struct hm_id 
 /* Does this node lead, and has the other one answered it later than `time`? A node that cannot
  * write its disk does not count as answering. */
 bool hm_raft_answered_after(const struct hm_raft *raft, const struct hm_id *id, hm_ms time);
-/* Leader: a quorum answered within the election time. Others: a leader is alive. */
+/* Leader: a quorum answered within the election time. Others: a leader is alive, and does not
+ * contradict what this node has committed. */
 bool hm_raft_has_quorum(const struct hm_raft *raft, hm_ms now);
 /* The configuration in force (the latest in the log), valid until the next call. */
 const struct hm_voter *hm_raft_voters(const struct hm_raft *raft, size_t *count);

@@ -62,6 +62,7 @@ enum hm_status raft_on_forgotten(struct hm_raft *raft, const struct hm_peer *fro
 void raft_restored(struct hm_raft *raft)
 {
     raft->current = false;
+    raft->wants_all_until = raft->now + DEFER_ELECTIONS * raft->config.election_ms;
     /* Does not vote at first, as if a leader had just been heard: a live one sends a heartbeat
      * sooner. */
     raft->votes_at = hm_raft_is_sole_voter(raft) ? 0 : raft->now + raft->config.election_ms;
@@ -90,6 +91,11 @@ void raft_note_commit(struct hm_raft *raft, uint64_t commit)
         term == raft->term) {
         raft->current = true;
     }
+}
+
+void hm_raft_note_all_present(struct hm_raft *raft, bool present)
+{
+    raft->all_present = present;
 }
 
 bool hm_raft_abstains(const struct hm_raft *raft)

@@ -96,9 +96,11 @@ struct hm_raft {
     bool failed;            /* a write to the disk failed */
     size_t unwritten_bytes; /* of the entries taken since then */
 
-    bool current;   /* see hm_raft_is_current */
-    bool forgot;    /* this node has lost votes or acknowledged entries; see hm_raft_abstains */
-    hm_ms votes_at; /* after a restart this node answers no candidate before this time */
+    bool current;     /* see hm_raft_is_current */
+    bool forgot;      /* this node has lost votes or acknowledged entries; see hm_raft_abstains */
+    bool all_present; /* see hm_raft_note_all_present */
+    hm_ms wants_all_until; /* see awaits_prevotes */
+    hm_ms votes_at;        /* after a restart this node answers no candidate before this time */
 
     struct raft_log log;
     struct hm_voter base_voters[HM_RAFT_VOTERS_MAX]; /* the configuration at the log's base */
@@ -145,7 +147,8 @@ struct hm_raft {
     bool asked;
     hm_ms campaigned_at; /* when this node asked for votes last, in a term of its own */
     bool by_transfer;
-    hm_ms depose_at; /* raft_depose does nothing before this time */
+    hm_ms silent_until; /* see is_contradicted; 0: this leader has contradicted nothing */
+    hm_ms depose_at;    /* raft_depose does nothing before this time */
 
     /* voters: a vote that is sent as soon as it is durable */
     bool vote_due;

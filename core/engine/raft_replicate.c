@@ -1,7 +1,11 @@
 /* Sends entries and heartbeats to followers, takes them there, and counts what is committed. */
+#include "core/base/assert.h"
 #include "core/engine/raft_internal.h"
 
 #define COMMIT_REST_MS 2u /* between messages that tell a follower of a commit and nothing else */
+#define SILENT_ELECTIONS                                                     \
+    8u /* longer than a leader lasts without a quorum, with all its patience \
+        */
 
 /* ---- the leader's side ---- */
 
@@ -328,6 +332,41 @@ static bool is_sound(struct hm_raft *raft, const struct hm_append *append)
     return true;
 }
 
+/* The first index at which the append differs from what this node has committed; 0: none. Of the
+ * entries in a snapshot it only knows that they have no later term than the last one. */
+static uint64_t find_contradiction(const struct hm_raft *raft, const struct hm_append *append)
+{
+    for (uint32_t i = 0; i <= append->entries_count && append->prev_index + i <= raft->commit;
+         i++) {
+        uint64_t index = append->prev_index + i;
+        uint64_t term = i ? append->entries[i - 1].term : append->prev_term;
+        if (index < raft->log.base_index ? term > raft->log.base_term
+                                         : term != raft_log_term_at(&raft->log, index)) {
+            return index;
+        }
+    }
+    return 0;
+}
+
+/* Committed entries differ after a majority of the disks were set back (raft_forgotten.c). The
+ * history of the majority has to win, so a follower does not answer such a leader for a while. One
+ * that needs this node for its quorum steps down meanwhile. If it still leads afterwards, and
+ * contradicts again, this node is in the minority. True: the append is to be dropped. */
+static bool is_contradicted(struct hm_raft *raft, const struct hm_append *append)
+{
+    uint64_t index = find_contradiction(raft, append);
+    if (index && raft->now >= raft->silent_until) {
+        if (raft->silent_until) {
+            hm_outbox_notify(&raft->outbox, HM_RAFT_CONTRADICTED, &raft->leader, index);
+        }
+        raft->silent_until = raft->now + SILENT_ELECTIONS * raft->config.election_ms;
+    }
+    if (append->commit < index) {
+        raft_depose(raft);
+    }
+    return index || raft->now < raft->silent_until;
+}
+
 /* Appends the new entries. Those that are in the log already stay, with all that follows: the
  * message may be old (paper, figure 2). */
 static enum hm_status take_entries(struct hm_raft *raft, const struct hm_append *append)
@@ -343,12 +382,7 @@ static enum hm_status take_entries(struct hm_raft *raft, const struct hm_append 
             if (term == entry->term) {
                 continue;
             }
-            if (index <= raft->commit) {
-                if (append->commit < index) {
-                    raft_depose(raft);
-                }
-                return HM_BAD_BYTES;
-            }
+            HM_ASSERT(index > raft->commit);
             raft_cut(raft, index);
         }
         if (index != raft_log_last(&raft->log) + 1 ||
@@ -384,6 +418,9 @@ enum hm_status raft_on_append(struct hm_raft *raft, const struct hm_peer *from,
         return HM_BAD_BYTES; /* a second leader in one term */
     }
     raft_follow(raft, append->term, from);
+    if (is_contradicted(raft, append)) {
+        return HM_BAD_BYTES;
+    }
     raft->ack_round = hm_max(append->round, raft->ack_round);
     uint64_t term;
     bool known = raft_log_term(&raft->log, append->prev_index, &term);

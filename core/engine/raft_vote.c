@@ -5,6 +5,7 @@
 #define PATIENCE_ELECTIONS 4u     /* the most that it adds, in election times */
 #define DEPOSE_ELECTIONS   10u
 #define HOLD_ELECTIONS     3u
+#define SKIPPED_TERMS_MAX  1000u
 
 void raft_default_times(struct hm_raft_config *config)
 {
@@ -59,6 +60,7 @@ static void forget_leader(struct hm_raft *raft)
     raft->hears_leader = false;
     raft->ack_match = raft->ack_sent = raft->ack_round = 0;
     raft->answer_due = false;
+    raft->silent_until = 0;
     hm_buf_fini(&raft->incoming);
     raft->incoming_index = 0;
 }
@@ -171,11 +173,30 @@ static void lead(struct hm_raft *raft)
     tell_role(raft);
 }
 
+/* Just after a restart a candidate wants the pre-votes of all voters. So the longest log wins among
+ * nodes that start together, even if most of their disks were set back. */
+static bool awaits_prevotes(const struct hm_raft *raft)
+{
+    return raft->config.doubts_disks && !raft->current && raft->now < raft->wants_all_until &&
+           HM_FIND(raft->voters, raft->voters_count, voter,
+                   voter->voting && !(raft->granted[1] >> (voter - raft->voters) & 1));
+}
+
+/* Voters that were set back have forgotten terms, and would give other entries the same index and
+ * term, which no follower could tell apart. So the first campaign after a restart skips some terms.
+ */
+static uint64_t next_term(struct hm_raft *raft)
+{
+    bool skips = raft->config.doubts_disks && !raft->current && raft->voters_count > 1 &&
+                 raft->term + SKIPPED_TERMS_MAX < RAFT_NUMBER_MAX;
+    return raft->term + 1 + (skips ? hm_random_below(&raft->random, SKIPPED_TERMS_MAX) : 0);
+}
+
 static void count_votes(struct hm_raft *raft)
 {
     if (raft->asked && raft_voters_won(raft->voters, raft->voters_count, raft->granted[0])) {
         lead(raft);
-    } else if (raft->role == HM_RAFT_PRECANDIDATE &&
+    } else if (raft->role == HM_RAFT_PRECANDIDATE && !awaits_prevotes(raft) &&
                raft_voters_won(raft->voters, raft->voters_count, raft->granted[1])) {
         raft_campaign(raft, false);
     }
@@ -202,7 +223,7 @@ void raft_campaign(struct hm_raft *raft, bool prevote)
         count_votes(raft);
         return;
     }
-    raft->term++;
+    raft->term = next_term(raft);
     raft->vote = raft->config.self.id;
     raft->vote_due = false;
     raft->asked = false;
@@ -326,7 +347,9 @@ enum hm_status raft_on_vote_request(struct hm_raft *raft, const struct hm_peer *
     if (!request->transfer && raft_lease_holds(raft)) {
         return HM_OK;
     }
-    if (hm_raft_abstains(raft) || (!request->transfer && raft->now < raft->votes_at)) {
+    bool is_needed = raft->all_present && raft->now >= raft->votes_at;
+    if ((hm_raft_abstains(raft) && !is_needed) ||
+        (!request->transfer && raft->now < raft->votes_at)) {
         answer_candidate(raft, from, raft->term, request->prevote, false);
         return HM_OK;
     }

@@ -688,8 +688,8 @@ void hm_commands_leave_submitted(struct hm_node *node, const struct hm_call *cal
         return;
     }
     /* A node that leaves and is a voter goes on until it is removed from the voters, or until a
-     * timeout. Not if its control data is outdated: then its votes do not count. */
-    bool stays = node->is_control && node->stop_status == HM_OK;
+     * timeout: a log may need its acknowledgement to commit that. */
+    bool stays = node->is_control && (node->stop_status == HM_OK || hm_named_logs_votes(node));
     node->stop_at = stays ? node->stop_at : node->now;
 }
 

@@ -352,6 +352,52 @@ TEST(test_a_leader_without_what_is_committed_is_deposed)
     hm_raft_free(raft);
 }
 
+/* How many messages does the follower send for this append? `told` counts HM_RAFT_CONTRADICTED. */
+static unsigned answers(struct hm_raft *raft, hm_ms now, struct hm_append append, unsigned *told)
+{
+    struct hm_effect effect;
+    unsigned sent = 0;
+    (void)!hm_raft_input(raft, now, &(struct hm_peer){.id = {{2}}},
+                         &(struct hm_message){.kind = HM_MSG_append, .append = append});
+    while (hm_raft_output(raft, &effect)) {
+        sent += effect.kind == HM_EFFECT_SEND;
+        *told += effect.kind == HM_EFFECT_NOTIFY && effect.notice == HM_RAFT_CONTRADICTED;
+        if (effect.kind == HM_EFFECT_PERSIST) {
+            hm_raft_durable(raft, now, effect.number);
+        }
+    }
+    return sent;
+}
+
+TEST(test_a_leader_with_another_history_gets_no_quorum_from_this_node)
+{
+    struct hm_voter voters[] = {{.id = {{1}}, .voting = true},
+                                {.id = {{2}}, .voting = true},
+                                {.id = {{3}}, .voting = true}};
+    struct hm_raft *raft = hm_raft_new(&(struct hm_raft_config){.self = {.id = {{1}}}}, 0);
+    struct hm_entry entry = {.term = 2, .kind = HM_RAFT_NOOP};
+    struct hm_append first = {.term = 2,
+                              .prev_index = 1,
+                              .prev_term = 1,
+                              .commit = 2,
+                              .round = 1,
+                              .entries = &entry,
+                              .entries_count = 1};
+    struct hm_append other = {.term = 5, .prev_index = 2, .prev_term = 5, .commit = 2, .round = 1};
+    unsigned told = 0;
+    assert_int_equal(hm_raft_found_with(raft, 0, 0, voters, 3), HM_OK);
+    assert_true(answers(raft, 1, first, &told) > 0);
+    assert_int_equal(answers(raft, 2, other, &told), 0);
+    assert_int_equal(answers(raft, 2000, (struct hm_append){.term = 5, .round = 2}, &told), 0);
+    assert_false(hm_raft_has_quorum(raft, 2000));
+    other.term = 6; /* each leader has its time to step down */
+    assert_int_equal(answers(raft, 3000, other, &told), 0);
+    assert_int_equal(told, 0);
+    assert_int_equal(answers(raft, 6000, other, &told), 0);
+    assert_int_equal(told, 1);
+    hm_raft_free(raft);
+}
+
 TEST(test_a_log_gives_back_what_it_does_not_use)
 {
     struct raft_log log = {0};

@@ -275,7 +275,8 @@ struct hivemind_state {
     bool set_back; /* the directory was an older copy when the server started: this participant
                       lacked entries that it had acknowledged, and got them again. Its earlier votes
                       are forgotten: where that is too great a risk, it is removed from the log and
-                      comes back under another id */
+                      comes back under another id. Also set if the others were set back, and have
+                      committed other entries: then `ready` stays false until that is done */
     uint64_t term;
     uint64_t index;   /* of the last entry applied here */
     uint64_t oldest;  /* of the oldest entry that can be read; index + 1: none */

@@ -13,11 +13,13 @@
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/data_directory.h"
 #include "core/node/shared/outgoing_requests.h"
+#include "core/node/shared/peers.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define LOOK_MS 1000u
+#define LOOK_MS    1000u
+#define LEADERS_MS 500u /* until the leaders of named logs are heard */
 
 /* This file lists the named logs that this node may not lead, though it is their only voter. The
  * next start needs it, because neither sign of an older copy comes again then. */
@@ -29,7 +31,7 @@ struct hm_outdated_disk {
     bool asked;    /* the leader was asked whether the others are a quorum without this node */
     bool checked;  /* its named logs were compared with the whole event log */
     bool marked;   /* MARK_FILE is there */
-    hm_ms look_at; /* until when it may answer */
+    hm_ms look_at; /* until when it may answer; before that, until when leaders may be heard */
 };
 
 /* Asks the leader which voters it hears. */
@@ -44,8 +46,21 @@ void hm_outdated_disk_note_set_back(struct hm_node *node, const char *sign)
     if (!node->outdated_disk->told) {
         node->outdated_disk->told = node->becomes_another = true;
         node->outdated_disk->checked = false;
+        node->outdated_disk->look_at = node->now + LEADERS_MS;
         hm_act_log(node, HM_LOG_WARN, "data directory is an older copy",
                    "sign=\"%s\" next=\"joins under another id\"", sign);
+    }
+}
+
+void hm_outdated_disk_give_way(struct hm_node *node, uint64_t index)
+{
+    if (node->phase <= HM_PHASE_MEMBER) {
+        hm_act_log(node, HM_LOG_ERROR, "the other control nodes have another history",
+                   "index=%llu cause=\"they came back from older images\" "
+                   "next=\"puts its control data aside, and joins under another id\" "
+                   "hint=\"repeat each revoke and allow that came after their images\"",
+                   (unsigned long long)index);
+        hm_phase_end(node, HM_PHASE_STOPPING, HM_STALE, node->now, "gives way");
     }
 }
 
@@ -79,6 +94,18 @@ static void recall_mark(struct hm_node *node, struct hm_bytes mark)
     }
 }
 
+/* Do all voters of the log run, as the control plane says now? One that has died has failed before
+ * this node may vote again. */
+static bool are_all_present(const struct hm_node *node, const struct hm_raft *raft)
+{
+    size_t count;
+    const struct hm_voter *voters = hm_raft_voters(raft, &count);
+    return hm_raft_has_quorum(node->control.raft, node->now) &&
+           !HM_FIND(voters, count, one,
+                    one->voting && (!hm_peers_is_control(node, &one->id) ||
+                                    hm_swim_state(&node->swim, &one->id) > HM_SWIM_STATE_ALIVE));
+}
+
 /* Compares the named logs with the members once, and keeps MARK_FILE for as long as it holds. */
 static void check_named_logs(struct hm_node *node)
 {
@@ -93,6 +120,10 @@ static void check_named_logs(struct hm_node *node)
         if (disk->told) {
             hm_named_logs_note_forgotten(node);
         }
+    }
+    HM_EACH(logs->named, logs->named_count, named) {
+        struct hm_raft *raft = (*named)->upkeep.raft;
+        hm_raft_note_all_present(raft, hm_raft_abstains(raft) && are_all_present(node, raft));
     }
     bool waits = HM_FIND(logs->named, logs->named_count, named, waits_alone(*named));
     if (waits && !(disk->checked && disk->marked)) {
@@ -110,6 +141,19 @@ static void check_named_logs(struct hm_node *node)
     disk->marked = waits;
 }
 
+/* Has each log in which this node votes a leader, which can remove it? The image may be older than
+ * a log, or than this node's vote in it, so the event log has to be up to date first. */
+static bool has_leaders(const struct hm_node *node)
+{
+    HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
+        struct hm_id leader = hm_raft_leader((*named)->upkeep.raft);
+        if (hm_raft_votes((*named)->upkeep.raft, &node->id) && hm_id_is_none(&leader)) {
+            return false;
+        }
+    }
+    return hm_raft_is_current(node->control.raft);
+}
+
 /* Asks the leader as soon as this node is a member. The older copy may have been noticed before,
  * while the node was starting or joining. */
 static void pump_set_back(struct hm_node *node)
@@ -121,7 +165,8 @@ static void pump_set_back(struct hm_node *node)
     if (node->phase < HM_PHASE_MEMBER) {
         node->outdated_disk->asked = false;
     } else if (node->becomes_another && !node->outdated_disk->asked &&
-               node->phase == HM_PHASE_MEMBER) {
+               node->phase == HM_PHASE_MEMBER &&
+               (has_leaders(node) || node->now >= disk->look_at)) {
         node->outdated_disk->asked = true;
         ask_leader(node);
     }
@@ -163,16 +208,8 @@ static void tick_set_back(struct hm_node *node)
 
 static hm_ms set_back_deadline(const struct hm_node *node)
 {
-    return is_leaving(node) ? node->outdated_disk->look_at : HM_NEVER;
-}
-
-/* Is this node one of two voters of the log? The other one cannot elect itself to remove it. */
-static bool is_one_of_two(const struct hm_node *node, const struct hm_named *named)
-{
-    size_t count;
-    const struct hm_voter *voters = hm_raft_voters(named->upkeep.raft, &count);
-    return hm_raft_votes(named->upkeep.raft, &node->id) &&
-           HM_SUM(voters, count, one, one->voting) == 2;
+    return node->phase == HM_PHASE_MEMBER && node->becomes_another ? node->outdated_disk->look_at
+                                                                   : HM_NEVER;
 }
 
 void hm_outdated_disk_answered(struct hm_node *node, struct hm_call *call,
@@ -194,9 +231,7 @@ void hm_outdated_disk_answered(struct hm_node *node, struct hm_call *call,
         others += other && one->voting;
         heard += other && one->voting && one->known && one->heard;
     }
-    if (2 * heard > others && !hm_named_logs_only_here(node) &&
-        !HM_FIND(node->named_logs->named, node->named_logs->named_count, named,
-                 is_one_of_two(node, *named))) {
+    if (2 * heard > others && !hm_named_logs_only_here(node) && has_leaders(node)) {
         hm_outgoing_leave(node, 0, HM_STALE);
     } else {
         stay(node);

@@ -229,6 +229,9 @@ static void take_notice(struct hm_node *node, const struct hm_log_effect *effect
     case HM_RAFT_FORGOTTEN:
         hm_outdated_disk_note_set_back(node, "the leader says so");
         break;
+    case HM_RAFT_CONTRADICTED:
+        hm_outdated_disk_give_way(node, effect->number);
+        break;
     case HM_RAFT_REMOVED:
         hm_act_log(node, HM_LOG_INFO, "removed from the voters", "name=%s", node->config.name.text);
         if (node->phase == HM_PHASE_LEAVING && !hm_named_logs_votes(node)) {
@@ -246,6 +249,10 @@ static void on_named_effect(struct hm_node *node, const struct hm_log_effect *ef
 {
     if (effect->kind == HM_LOG_NOTICE && effect->notice == HM_RAFT_FORGOTTEN) {
         hm_outdated_disk_note_set_back(node, "the leader of a named log says so");
+    }
+    if (effect->kind == HM_LOG_NOTICE && effect->notice == HM_RAFT_CONTRADICTED &&
+        hm_peers_is_control(node, &effect->peer.id)) {
+        hm_outdated_disk_note_set_back(node, "the leader of a named log has other entries");
     }
     if (effect->kind != HM_LOG_ANSWER) {
         hm_named_logs_on_effect(node, effect);
