@@ -6,6 +6,7 @@
 #include "core/node/control/founding.h"
 #include "core/node/control/recovery.h"
 #include "core/node/dispatch.h"
+#include "core/node/logs/named_logs.h"
 #include "core/node/member/joining.h"
 #include "core/node/modules.h"
 #include "core/node/parts.h"
@@ -184,10 +185,23 @@ static enum hm_status take_identity(struct hm_node *node, struct hm_bytes conten
     return HM_OK;
 }
 
+/* Are the other voters of this log no quorum without this node? */
+static bool is_needed(const struct hm_node *node, const struct hm_raft *raft)
+{
+    size_t count;
+    const struct hm_voter *voters = hm_raft_voters(raft, &count);
+    return hm_raft_votes(raft, &node->id) && HM_SUM(voters, count, one, one->voting) <= 2;
+}
+
 /* A node with a journal has lost its key. HM_STALE: it may go on without its control data.
  * HM_DAMAGED: those may be the only copy, and stay for the day when the key is back. */
-static enum hm_status refuse_without_key(const struct hm_node *node, struct hm_buf *error)
+static enum hm_status refuse_without_key(struct hm_node *node, const struct hm_disk_file *files,
+                                         size_t count, struct hm_buf *error)
 {
+    HM_LOCAL(hm_buf, ignored);
+    bool is_read =
+        !hm_id_is_none(&node->id) && hm_event_log_open(node, files, count, &ignored) == HM_OK;
+    const struct hm_named_logs *logs = node->named_logs;
     const struct hm_trust *trust = node->trust;
     const struct hm_module *const *with_log =
         HM_FIND(node->config.modules, node->config.module_count, one, (*one)->machine);
@@ -197,8 +211,13 @@ static enum hm_status refuse_without_key(const struct hm_node *node, struct hm_b
     hm_buf_append_text(error, "file " HM_NODE_KEY_FILE " is gone, or has another key");
     if (is_alone) {
         hm_buf_append_text(error, ", and no other control node could let this one in");
+    } else if (is_read && is_needed(node, node->control.raft)) {
+        hm_buf_append_text(error, ", and the control plane has no quorum without this node");
     } else if (with_log) {
         hm_buf_printf(error, ", and role %s may have its only copy here", (*with_log)->name);
+    } else if (is_read &&
+               HM_FIND(logs->named, logs->named_count, one, is_needed(node, (*one)->upkeep.raft))) {
+        hm_buf_append_text(error, ", and a named log has no quorum without this node");
     } else {
         hm_buf_append_text(error, ": the node joins with a new one, without its control data");
         return HM_STALE;
@@ -208,7 +227,8 @@ static enum hm_status refuse_without_key(const struct hm_node *node, struct hm_b
         ": copy the file from the daily backup, /var/backups/hivemind, for the node's user; %s",
         is_alone ? "without a copy move the directory away, and see `hivemind help restore`"
                  : "without a copy, or if that does not help, move journal-* and snapshot-* out of "
-                   "the data directory: that loses what no other node with the role has");
+                   "the data directory: that loses what no other node has, and may need `hivemind "
+                   "help recovery`");
     return HM_DAMAGED;
 }
 
@@ -254,7 +274,7 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
     enum hm_status status = was_put_aside ? take_identity(node, rejoins->content, error) : HM_OK;
     if (status == HM_OK && (hm_trust_has_lost_key(node) || hm_id_is_none(&node->id))) {
         if (journal) {
-            return refuse_without_key(node, error);
+            return refuse_without_key(node, files, count, error);
         }
         hm_act_log(node, HM_LOG_WARN, "key of the node is gone",
                    "file=" HM_NODE_KEY_FILE " next=\"joins under another id\"");
