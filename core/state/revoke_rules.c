@@ -366,6 +366,26 @@ static bool is_vouched_for(const struct hm_state *state, const struct machine *m
              (!by.revoked && hm_roles_have(by.roles, by.roles_count, "control"))));
 }
 
+/* Names the keys that were revoked at this time, and are not the machine's by their permits. */
+static void tell_revoked_along(const struct hm_view *view, const struct machine *machine,
+                               uint64_t time_ms, struct hm_buf *text)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_range keys = hm_permits_range(view, "key");
+    struct machine_key one;
+    size_t count = 0;
+    for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
+        if (hm_permits_read(view->records.items[i], &arena, &one.permit, &one.id) &&
+            one.permit.revoked && one.permit.away_ms == time_ms && !is_of(machine, &one.id) &&
+            count++ < HM_PERMITS_NAMED_MAX) {
+            hm_buf_printf(text,
+                          "%s at %s was revoked with it, and stays out; if it is yours: "
+                          "`hivemind revoke --undo %s`\n",
+                          one.permit.name.text, HM_IP_TEXT(&one.permit.addr), HM_ID_TEXT(&one.id));
+        }
+    }
+}
+
 /* Takes back the last revocation alone: an nginx that was revoked before its machine stays out. So
  * does one that went along by its name and address, which anybody can give a key. */
 static void take_back(struct hm_state *state, const struct hm_name *word, struct machine *machine,
@@ -394,6 +414,7 @@ static void take_back(struct hm_state *state, const struct hm_name *word, struct
                           key->permit.name.text, HM_IP_TEXT(&key->permit.addr));
         }
     }
+    tell_revoked_along(&state->view, machine, last_ms, text);
 }
 
 /* The key of the member with this name, or the key with this name that was there last. All zero:
@@ -498,7 +519,8 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
         hm_state_refuse(out, HM_NOT_FOUND,
                         request->undo
                             ? "no node %s is revoked under this name; if its machine is out, "
-                              "`hivemind status` there has the command"
+                              "`hivemind status` there has the command. A device comes back by "
+                              "`hivemind allow NAME lite`"
                             : "no node %s is known, or it is revoked already: `hivemind "
                               "members --all` and `hivemind events` have the names. For one that a "
                               "restored backup lacks: `hivemind revoke --secrets`",
@@ -530,6 +552,14 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
     if (request->undo) {
         take_back(state, &request->name, &machine, text, out);
     } else {
+        struct hm_name nginx = hm_permits_nginx_of(&request->name);
+        if (state->view.epoch > 1 && hm_id_is_none(&today.id) &&
+            hm_name_equal_nocase(&machine.keys[0].permit.name, &nginx)) {
+            hm_buf_printf(text,
+                          "Only an nginx has this name. If a backup of %s was restored, the "
+                          "restored node has its key, which is not out: `hivemind help recovery`\n",
+                          name);
+        }
         revoke_machine(state, &request->name, &machine, text, out);
     }
     hm_permits_tell_all(state, &request->name, request->undo ? "may join again" : "is revoked",

@@ -355,6 +355,39 @@ def test_the_only_copy_of_the_names_outlasts_a_lost_key():
         until("it votes again", lambda: c2.is_healthy() and voters(c1) == ["c1", "c2", "c3"])
 
 
+def test_a_voter_that_a_log_needs_keeps_its_data_without_its_key():
+    with Secure() as cluster:
+        c1, c2 = cluster.found(), cluster.admit("c2", "control")
+        refuses_to_start_without_key(c1, "the control plane has no quorum without this node")
+        until("it is back", c1.is_healthy)
+        cluster.admit("c3", "control")
+        until("all vote", lambda: len(voters(c1)) == 3)
+        done(c1, "log create", "a")
+        until("all vote there", lambda: c1.ask("log members a").stdout.count("voter") == 3)
+        done(c1, "log remove a c1")
+        until("two do", lambda: c2.ask("log members a").stdout.count("voter") == 2)
+        done(c2, "log append a first")
+        refuses_to_start_without_key(c2, "a named log has no quorum without this node")
+        until("the log goes on", lambda: c1.ask("log append a second").returncode == 0)
+
+
+def test_revoke_says_what_it_leaves_as_it_is():
+    with Secure() as cluster:
+        c1, backup = cluster.found(), cluster.dir / "backup"
+        nginx, host, _ = [cluster.admit(name, "host") for name in ("h1-nginx", "h1", "c1-nginx")]
+        assert "such as c1" not in refused(host, "revoke c1")
+        assert "h1-nginx at 127.0.0.1 is out" in done(c1, "revoke h1")
+        assert f"--undo {nginx.facts()['node_key']}" in done(c1, "revoke --undo", host.facts()["node_key"])
+        done(c1, "control backup", str(backup))
+        shutil.copy(c1.data / "node.key", cluster.dir)
+        c1.stop()
+        other = cluster.node("c4", "control", join=None)
+        subprocess.run([HIVEMIND, "control", "restore", backup, "-c", other.file, "--yes"], capture_output=True, check=True)
+        until("it is restored", other.start().is_healthy)
+        result = other.ask("revoke c1")
+        assert "the restored node has its key" in result.stdout, result
+
+
 def test_key_files():
     with Secure() as cluster:
         c1 = cluster.found()

@@ -533,6 +533,7 @@ void hm_key_commands_on_command(struct hm_node *node, const struct hm_request *r
         const struct hm_member *control = hm_peers_pick_control(node, 0, &other)
                                               ? hm_members_find(&node->view->members, &other.id)
                                               : NULL;
+        control = control && hm_name_equal_nocase(&control->name, &command->name) ? NULL : control;
         hm_incoming_answer_status(node, request->token, HM_DENIED,
                                   "this works on a control node alone%s%s",
                                   control ? ", such as " : "", control ? control->name.text : "");
