@@ -478,6 +478,11 @@ static int run_join(struct hm_given *given)
         if (code == EXIT_OK && moves) { /* only after the new cluster has accepted the machine */
             code = hm_setup_move_out(standing == RENAMED ? own->name.text : NULL);
         }
+        if (code == EXIT_OK && moves && standing == REVOKED) {
+            puts("  left to you:     if no other machine has role dns, store or nginx, copy "
+                 "dns-keys, store and\n"
+                 "                   nginx-keys back from the old files: `hivemind help joining`");
+        }
         take_token(own, &token);
         hm_token_wipe(&token);
     }
