@@ -51,6 +51,12 @@ save_key() {
     key=/var/lib/hivemind/$(about "$here/control.backup" | tail -n 1)/node.key
     dd if="$key" iflag=nofollow,nonblock bs=100 count=1 2>/dev/null | grep -xE '[0-9a-f]{64}' >"$here/key.new" ||
         { rm "$here/key.new" && echo "$key is not in the backup: after a restore each machine may need \`hivemind join TOKEN\`" && return; }
+    if [ -e "$here/node.key" ] && ! cmp -s "$here/key.new" "$here/node.key" &&
+        hivemind doctor 2>&1 | grep -v /var/lib/nginx/ | grep -q 'node.key is gone'; then
+        rm "$here/key.new"
+        echo "$key is not the key of the running node: the backup keeps the earlier one"
+        return
+    fi
     mv "$here/key.new" "$here/node.key"
 }
 

@@ -625,7 +625,8 @@ def test_new_keys_under_a_chosen_name():
         first.run("hivemind init")
 
         def join(options=""):
-            second.run(f"hivemind join {options} " + first.run("hivemind token create --roles host").stdout)
+            said = second.run(f"hivemind join {options} " + first.run("hivemind token create --roles host").stdout).stdout
+            assert ("copy dns-keys" in said) == (options == "--move"), said
             assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["db1", "m1"]
 
         join("--name db1")
@@ -636,6 +637,10 @@ def test_new_keys_under_a_chosen_name():
         assert "node.key is gone" in second.run("hivemind doctor", check=False).stdout
         second.run("systemctl stop hivemind")
         join()
+        first.run("systemctl start hivemind-backup")
+        saved = first.read("/var/backups/hivemind/node.key")
+        first.run("hivemind keygen >/var/lib/hivemind/m1/node.key; systemctl start hivemind-backup")
+        assert first.read("/var/backups/hivemind/node.key") == saved
 
 
 def test_nginx_alone():
@@ -663,6 +668,8 @@ def test_nginx_alone():
         proposed = re.search(r"hivemind doctor --socket \S+", proxy.run("systemctl enable hivemind; hivemind doctor", check=False).stdout)[0]
         assert "nothing is wrong" in proxy.run(proposed).stdout
         key = "/var/lib/nginx/hivemind/node/node.key"
+        assert "node.key" not in first.run("hivemind doctor", check=False).stdout
+        assert f"{key} is gone" in first.run(f"rm {key}; hivemind doctor", check=False).stdout
         before, move = proxy.read(key), f"hivemind join --move --role nginx --name edge {first.run('hivemind token create').stdout}"
         proxy.run(move)
         assert proxy.read(key) != before

@@ -171,6 +171,10 @@ void hm_doctor_fix_line(struct hm_doctor *doctor, const struct hm_conf_origin *a
 
 /* ---- the checks, by file ---- */
 
+/* Notes a key file in this data directory that has not the key with which `node` runs. */
+void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
+                              const char *directory);
+
 typedef void hm_doctor_run(struct hm_doctor *doctor);
 hm_doctor_run hm_check_configuration, hm_check_key_file, hm_check_data_directory,
     hm_check_disk_space, hm_check_disk_writable, hm_check_address, hm_check_port, hm_check_dns_port,

@@ -5,6 +5,7 @@
 #include "core/io/interface_addresses.h"
 #include "core/io/key_file.h"
 #include "core/io/text_file.h"
+#include "core/wire/node_key.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -200,6 +201,34 @@ static bool find_foreign(int directory, uid_t uid, char name[NAME_MAX + 1])
     return found;
 }
 
+void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
+                              const char *directory)
+{
+    HM_LOCAL(hm_buf, text);
+    struct hm_node_key key = {0};
+    struct hm_key seed;
+    const char *secure = hm_doctor_fact(node, "secure");
+    const char *running = hm_doctor_fact(node, "node_key");
+    if (!running || !secure || strcmp(secure, "yes") != 0 || access(directory, X_OK) != 0 ||
+        (!hm_text_read_in(directory, HM_NODE_KEY_FILE, &text) && errno != ENOENT)) {
+        return;
+    }
+    if (hm_key_parse(hm_buf_view(&text), &seed) == HM_OK) {
+        hm_node_key_init(&key, seed.bytes);
+    }
+    if (strcmp(running, HM_ID_TEXT(&key.id)) != 0) { /* systemd/backup.sh knows these words */
+        hm_doctor_note(
+            doctor,
+            "%s/" HM_NODE_KEY_FILE " is gone or has changed, so the node is no member after its "
+            "next start: put the file back, on a "
+            "control node from the daily backup; `hivemind help keys` has the other ways",
+            directory);
+    }
+    hm_node_key_fini(&key);
+    hm_key_wipe(&seed);
+    hm_wipe(text.data, text.size);
+}
+
 void hm_check_data_directory(struct hm_doctor *doctor)
 {
     const char *path = (const char *)doctor->place.data.data;
@@ -209,16 +238,7 @@ void hm_check_data_directory(struct hm_doctor *doctor)
         return; /* created at the first start */
     }
     int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    const char *secure = hm_doctor_fact(doctor, "secure");
-    if (secure && strcmp(secure, "yes") == 0 &&
-        faccessat(directory, HM_NODE_KEY_FILE, F_OK, 0) != 0 && errno == ENOENT) {
-        hm_doctor_note(
-            doctor,
-            "%s/" HM_NODE_KEY_FILE
-            " is gone, so the node is no member after its next start: put the file back, on a "
-            "control node from the daily backup; `hivemind help keys` has the other ways",
-            path);
-    }
+    hm_doctor_check_node_key(doctor, doctor, path);
     if (directory < 0) {
         hm_doctor_unseen(doctor, "only root and user %s can look into %s", doctor->user, path);
     } else if (!doctor->uid_known || doctor->uid == 0) {

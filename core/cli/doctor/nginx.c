@@ -3,6 +3,7 @@
 #include "core/cli/doctor/doctor.h"
 #include "core/cli/setup.h"
 
+#include "core/cli/setup/choose_settings.h"
 #include "core/io/text_file.h"
 #include "core/machine/nginx_install.h"
 #include "core/machine/program.h"
@@ -143,6 +144,9 @@ static void check_nginx_node(struct hm_doctor *doctor)
     bool is_asked = !doctor->found.count && hm_control_find_nginx(&node.client);
     node.answers = is_asked;
     hm_doctor_ask_status(&node);
+    if (access(HM_SETUP_NGINX_NODE, F_OK) == 0) {
+        hm_doctor_check_node_key(doctor, &node, HM_SETUP_NGINX_DATA "/node");
+    }
     if (is_asked && !node.verdict) { /* nginx has its socket */
         hm_doctor_find(doctor, "the node of nginx does not run: nginx serves sites as they were");
         hm_doctor_fix(doctor, "grep hivemind: /var/log/nginx/error.log | tail -n 3  # says why");
