@@ -14,6 +14,7 @@
 #include "core/node/shared/data_directory.h"
 #include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/peers.h"
+#include "core/node/shared/phase.h"
 
 #include <stdio.h>
 #include <string.h>
