@@ -18,7 +18,7 @@ enum rank {
     IMPOSTOR, /* its id belongs to another key */
 };
 
-/* The lowest rank that gets a message. rank_needed() has those that depend on the content. */
+/* The lowest rank that gets a message. may_receive() has those that depend on the content. */
 static const enum rank needs[] = {
     /* Why a node is not let in. */
     [HM_MSG_refusal] = IMPOSTOR,
@@ -55,33 +55,8 @@ static const enum rank needs[] = {
     [HM_MSG_submitted] = PERMITTED,
 };
 
-/* The first message of a payload stands for all: others are its extra, or of the same feed. */
-static enum rank rank_needed(struct hm_bytes payload, bool was_control)
+static enum rank rank_needed(enum hm_message_kind kind)
 {
-    struct hm_reader in = hm_reader_of(payload);
-    struct hm_peer sender;
-    if (!hm_envelope_get(&in, &sender)) {
-        return READER;
-    }
-    HM_LOCAL(hm_arena, arena);
-    struct hm_message message;
-    struct hm_reader whole = in;
-    enum hm_message_kind kind = (enum hm_message_kind)hm_get_varint(&in);
-    if (hm_act_is_feed_datagram(kind) || kind == HM_MSG_feed_range) {
-        return hm_act_feed_of(in) == HM_FEED_MEMBERS ? STRANGER : READER;
-    }
-    if ((kind == HM_MSG_joined || kind == HM_MSG_submitted) &&
-        hm_message_decode(&whole, &arena, &message) == HM_OK &&
-        (kind == HM_MSG_joined ? message.joined.status : message.submitted.status) != HM_OK) {
-        return IMPOSTOR;
-    }
-    if (was_control && (kind == HM_MSG_answer || kind == HM_MSG_submitted)) {
-        return REVOKED; /* it may have revoked itself */
-    }
-    if (kind == HM_MSG_answer && hm_message_decode(&whole, &arena, &message) == HM_OK &&
-        message.answer.status == HM_BUSY) {
-        return STRANGER; /* a control node that has just started knows no permits */
-    }
     if ((size_t)kind < HM_COUNT(needs) && needs[kind] != READER) {
         return needs[kind];
     }
@@ -89,6 +64,36 @@ static enum rank rank_needed(struct hm_bytes payload, bool was_control)
     return hm_message_class(kind) == HM_CLASS_DATAGRAM  ? STRANGER
            : hm_message_class(kind) == HM_CLASS_CONTROL ? PERMITTED
                                                         : READER;
+}
+
+/* The first message of a payload stands for all: others are its extra, or of the same feed. It is
+ * decoded only where the rank does not suffice for its kind. */
+static bool may_receive(enum rank rank, struct hm_bytes payload, bool was_control)
+{
+    struct hm_reader in = hm_reader_of(payload);
+    struct hm_peer sender;
+    if (!hm_envelope_get(&in, &sender)) {
+        return false;
+    }
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message message;
+    struct hm_reader whole = in;
+    enum hm_message_kind kind = (enum hm_message_kind)hm_get_varint(&in);
+    bool is_outcome = kind == HM_MSG_answer || kind == HM_MSG_submitted;
+    if (hm_act_is_feed_datagram(kind) || kind == HM_MSG_feed_range) {
+        return rank <= STRANGER && hm_act_feed_of(in) == HM_FEED_MEMBERS;
+    }
+    if (rank <= rank_needed(kind) || (was_control && is_outcome)) { /* it may have revoked itself */
+        return true;
+    }
+    if ((!is_outcome && kind != HM_MSG_joined) ||
+        hm_message_decode(&whole, &arena, &message) != HM_OK) {
+        return false;
+    }
+    if (kind == HM_MSG_answer) { /* a control node that has just started knows no permits */
+        return rank <= STRANGER && message.answer.status == HM_BUSY;
+    }
+    return (kind == HM_MSG_joined ? message.joined.status : message.submitted.status) != HM_OK;
 }
 
 /* `had` gets the roles of a revoked key, as HM_HAD_*. */
@@ -125,7 +130,7 @@ enum hm_status hm_node_judge_receiver(const struct hm_node *node, const struct h
 {
     uint8_t had = 0;
     enum rank rank = hm_trust_is_secure(node) ? rank_of(node, id, key_id, &had) : READER;
-    if (rank == READER || rank <= rank_needed(payload, had & HM_HAD_CONTROL)) {
+    if (rank == READER || may_receive(rank, payload, had & HM_HAD_CONTROL)) {
         return HM_OK;
     }
     return rank == IMPOSTOR ? HM_UNSEALED : HM_DENIED;
