@@ -592,6 +592,7 @@ TEST(test_another_key_gets_refusals_alone_after_a_removal)
     struct hm_node *node = cluster.nodes[leader_of(&cluster)];
     assert_null(member_with(&cluster, real.id));
     assert_true(gets(node, real, &HM_MSG(answer)));
+    assert_false(gets(node, real, &HM_MSG(append)));
     assert_false(gets(node, impostor, &HM_MSG(answer)));
     assert_false(gets(node, impostor, &HM_MSG(records_page)));
     assert_false(gets(node, impostor, &HM_MSG(joined)));

@@ -210,7 +210,7 @@ void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
     const char *secure = hm_doctor_fact(node, "secure");
     const char *running = hm_doctor_fact(node, "node_key");
     if (!running || !secure || strcmp(secure, "yes") != 0 || access(directory, X_OK) != 0 ||
-        (!hm_text_read_in(directory, HM_NODE_KEY_FILE, &text) && errno != ENOENT)) {
+        (!hm_text_read_in(directory, HM_NODE_KEY_FILE, &text) && errno == EACCES)) {
         return;
     }
     if (hm_key_parse(hm_buf_view(&text), &seed) == HM_OK) {
