@@ -112,11 +112,7 @@ static void check_allow(struct hm_given *given, struct argp_state *state)
         own->items[own->command.roles_count++].name =
             hm_option_name(state, hm_role_word(given->words[i]), "a role");
     }
-    if (own->command.undo && !all) {
-        argp_error(state, "--undo belongs to --all. A role of one node ends when that node gives "
-                          "it up, or by `hivemind revoke`");
-    }
-    if (own->command.roles_count == 0 && (all || given->words[0])) {
+    if (own->command.roles_count == 0 && (all || given->words[0] || own->command.undo)) {
         argp_error(state, "name the roles, too: `hivemind allow` alone shows who waits for which");
     }
 }
@@ -157,8 +153,7 @@ const struct hm_command hm_command_allow = {
         (const struct argp_option[]){
             {"all", KEY_ALL, NULL, 0,
              "Allow the roles to every member, now and later; without NAME"},
-            {"undo", KEY_UNDO, NULL, 0,
-             "With --all: take that back; members that have the roles keep them"},
+            {"undo", KEY_UNDO, NULL, 0, "Take that back; members that have the roles keep them"},
             {"force", KEY_FORCE, NULL, 0,
              "Also a role that no module here has, and no node waits for"},
             {0}},

@@ -378,6 +378,39 @@ static struct hm_id machine_of(const struct hm_state *state, const struct hm_nam
                : other;
 }
 
+/* Takes roles out of a key's permit, of which `rest` gets the others. Returns one that stays,
+ * because a node with the key has it; NULL: none. */
+static const struct hm_label *withdraw_roles(struct hm_state *state, const struct hm_id *key,
+                                             const struct hm_label *roles, uint32_t count,
+                                             struct hm_role_set *rest, struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit permit = {0};
+    (void)hm_permits_find(&state->view, "key", key, &arena, &permit);
+    const struct hm_label *held =
+        HM_FIND(roles, count, role, hm_roles_have(permit.held, permit.held_count, role->name.text));
+    HM_EACH(permit.roles, permit.roles_count, role) {
+        hm_role_set_add(rest, role, !hm_roles_have(roles, count, role->name.text));
+    }
+    if (!held && !permit.revoked && rest->count < permit.roles_count) {
+        put_permit(state, key, permit, rest, out);
+    }
+    return held;
+}
+
+void hm_permits_end_nginx(struct hm_state *state, const struct hm_permit *permit,
+                          struct hm_outcome *out)
+{
+    const struct hm_label nginx = {hm_name_of("nginx")};
+    if (hm_roles_have(permit->roles, permit->roles_count, "nginx")) {
+        const struct hm_id keys[] = {permit->by,
+                                     machine_of(state, &permit->name, &permit->addr, permit->by)};
+        HM_EACH(keys, HM_COUNT(keys), key) {
+            (void)withdraw_roles(state, key, &nginx, 1, &(struct hm_role_set){.count = 0}, out);
+        }
+    }
+}
+
 /* ---- secure ---- */
 
 void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *request,
@@ -594,6 +627,16 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
         }
         put_record(state, NULL, "secure", NULL,
                    &(struct hm_permit){.roles = roles.items, .roles_count = roles.count}, out);
+    } else if (request->undo) {
+        const struct hm_label *held =
+            is_lite ? request->roles
+                    : withdraw_roles(state, key, request->roles, request->roles_count, &roles, out);
+        if (held) {
+            hm_state_refuse(
+                out, HM_DENIED,
+                "%s has role %s: that ends when it gives the role up, or by `hivemind revoke`",
+                request->name.text, held->name.text);
+        }
     } else if (is_lite) {
         permit_lite(state, NULL,
                     &(struct hm_lite){request->node.id, request->name, request->node.addr}, out);

@@ -318,6 +318,9 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
         key->permit.away_ms = state->time_ms;
         hm_permits_put(state, "key", &key->id, &key->permit, out);
     }
+    HM_EACH(machine->keys, machine->count, key) {
+        hm_permits_end_nginx(state, &key->permit, out);
+    }
     remove_members(state, machine, text, out);
     hm_state_release_revoked(state, out);
     hm_buf_append_text(

@@ -88,6 +88,24 @@ def test_doctor_names_who_waits():
         assert "hivemind allow h1 control" in told(host) and "another machine" not in told(host), told(host)
 
 
+def test_roles_that_are_allowed_and_not_taken():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        host, _ = [cluster.admit(name, "host") for name in ("h1", "h1-nginx")]
+        done(c1, "allow h1 nginx dns")
+        done(c1, "allow h1-nginx nginx")
+        done(host, "token create --roles nginx")
+        done(c1, "revoke h1-nginx")
+        assert "lacks role nginx" in refused(host, "token create --roles nginx")
+        done(c1, "allow h1 control")
+        assert "h1 has role host" in refused(c1, "allow --undo h1 dns host")
+        proposed = re.search(r"# h1 may take .*: hivemind (.*)", done(c1, "allow"))[1]
+        assert done(c1, proposed).endswith("may have: host\n")
+        assert done(c1, "allow") == "No node waits\n"
+        set_roles(host, "host, control")
+        until("it waits", lambda: "hivemind allow h1 control" in said(host))
+
+
 def test_misspelt_roles():
     with Secure() as cluster:
         c1 = cluster.found()

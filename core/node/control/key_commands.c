@@ -10,6 +10,7 @@
 #include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/trusted_nodes.h"
+#include "core/state/permit_rules.h"
 #include "core/state/permits.h"
 #include "core/wire/limits.h"
 
@@ -237,6 +238,36 @@ static void list_orphans(const struct hm_view *view, struct hm_buf *text)
     }
 }
 
+/* Lists the roles that members may take and do not have, as `members` does not show them. */
+static void list_unused(const struct hm_view *view, struct hm_buf *text)
+{
+    size_t count = 0;
+    HM_EACH(view->members.items, view->members.count, member) {
+        HM_LOCAL(hm_arena, arena);
+        HM_LOCAL(hm_buf, unused);
+        struct hm_permit permit = {0};
+        struct hm_id key = hm_permits_key_of(view, &(*member)->id);
+        struct hm_name nginx = hm_permits_nginx_of(&(*member)->name);
+        const struct hm_member *beside = hm_members_find_name(&view->members, &nginx);
+        (void)hm_permits_find(view, "key", &key, &arena, &permit);
+        HM_EACH(permit.roles, permit.roles_count, role) {
+            if (!hm_roles_have(permit.held, permit.held_count, role->name.text) &&
+                !hm_name_is(&role->name, HM_ROLE_HOST) &&
+                !(beside && hm_member_has_role(beside, role->name.text))) {
+                hm_buf_printf(&unused, " %s", role->name.text);
+            }
+        }
+        if (unused.size && !hm_member_has_role(*member, "control") && count++ < ORPHANS_MAX) {
+            hm_buf_printf(text,
+                          "# %s may take more roles. To end that: hivemind allow --undo %s%s\n",
+                          (*member)->name.text, HM_ID_TEXT(&key), hm_buf_text(&unused));
+        }
+    }
+    if (count > ORPHANS_MAX) {
+        hm_buf_printf(text, "So may %zu more members\n", count - ORPHANS_MAX);
+    }
+}
+
 static void list_waiting(struct hm_node *node, const struct hm_request *request)
 {
     HM_LOCAL(hm_arena, arena);
@@ -254,6 +285,7 @@ static void list_waiting(struct hm_node *node, const struct hm_request *request)
     }
     hm_buf_append_text(&text, text.size ? "" : "No node waits\n");
     list_orphans(node->view, &text);
+    list_unused(node->view, &text);
     (void)hm_permits_find(node->view, "secure", NULL, &arena, &all);
     HM_EACH(all.roles, all.roles_count, role) {
         hm_buf_printf(&text, "Any %s may take role %s\n",
