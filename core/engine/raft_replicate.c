@@ -351,7 +351,7 @@ static uint64_t find_contradiction(const struct hm_raft *raft, const struct hm_a
 /* Committed entries differ after a majority of the disks were set back (raft_forgotten.c). The
  * history of the majority has to win, so a follower does not answer such a leader for a while. One
  * that needs this node for its quorum steps down meanwhile. If it still leads afterwards, and
- * contradicts again, this node is in the minority. True: the append is to be dropped. */
+ * contradicts again, a person has to choose. True: the append is to be dropped. */
 static bool is_contradicted(struct hm_raft *raft, const struct hm_append *append)
 {
     uint64_t index = find_contradiction(raft, append);

@@ -5,7 +5,7 @@
 #define PATIENCE_ELECTIONS 4u     /* the most that it adds, in election times */
 #define DEPOSE_ELECTIONS   10u
 #define HOLD_ELECTIONS     3u
-#define SKIPPED_TERMS_MAX  1000u
+#define CLOCK_TERM_MAX     0xf0000000u /* a later time is a wrong clock; see TERM_STEP in raft.c */
 
 void raft_default_times(struct hm_raft_config *config)
 {
@@ -183,13 +183,15 @@ static bool awaits_prevotes(const struct hm_raft *raft)
 }
 
 /* Voters that were set back have forgotten terms, and would give other entries the same index and
- * term, which no follower could tell apart. So the first campaign after a restart skips some terms.
- */
-static uint64_t next_term(struct hm_raft *raft)
+ * term, which no follower could tell apart. So a campaign after a restart takes the Unix time in
+ * seconds as its term, and the history that began later wins all elections. The only voter does
+ * not: its disk may be an image from before others voted, whom it would depose. */
+static uint64_t next_term(const struct hm_raft *raft)
 {
-    bool skips = raft->config.doubts_disks && !raft->current && raft->voters_count > 1 &&
-                 raft->term + SKIPPED_TERMS_MAX < RAFT_NUMBER_MAX;
-    return raft->term + 1 + (skips ? hm_random_below(&raft->random, SKIPPED_TERMS_MAX) : 0);
+    uint64_t seconds = raft_clock_read(raft, &raft->clock) / 1000;
+    bool skips = raft->config.doubts_disks && !raft->current && !hm_raft_is_sole_voter(raft) &&
+                 seconds < CLOCK_TERM_MAX;
+    return hm_max(raft->term + 1, skips ? seconds : 0);
 }
 
 static void count_votes(struct hm_raft *raft)

@@ -103,12 +103,17 @@ static const char *without_disk(const struct hm_node *node)
 static bool tell_of_claim(const struct hm_node *node, const char *begin, char *text, size_t size)
 {
     const struct hm_generation_claim *claim = hm_recovery_claim(node);
-    char what[128] =
+    char what[192] =
         "leads this cluster with other voters: it or this node runs on an older copy of its disk";
     if (!claim) {
         return false;
     }
-    if (claim->generation != node->generation) {
+    if (claim->log.size) {
+        snprintf(
+            what, sizeof what,
+            "leads log %s with another history: it or this node runs on an older copy of its disk",
+            claim->log.text);
+    } else if (claim->generation != node->generation) {
         snprintf(what, sizeof what,
                  "says that the control plane was recovered without this node, in epoch %llu",
                  (unsigned long long)claim->generation >> 32);
@@ -118,6 +123,8 @@ static bool tell_of_claim(const struct hm_node *node, const char *begin, char *t
              begin, HM_ADDR_TEXT(&claim->by), what,
              hm_peers_is_only_voter(node)
                  ? "; if this one does, `hivemind control recover` here goes beyond it"
+             : claim->log.size
+                 ? "; if this one does, stop that node, and see `hivemind help recovery`"
                  : "");
     return true;
 }

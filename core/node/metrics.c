@@ -257,7 +257,7 @@ static void tell_control_numbers(struct hm_node *node)
          hm_raft_has_quorum(raft, node->now), 0},
         {"hivemind_control_leader", "1 on the node that leads", hm_node_is_leader(node), 0},
         {"hivemind_control_term",
-         "Term of Raft: rises with every election, after a restart by up to 1,000",
+         "Term of Raft: rises with every election, after a restart to the Unix time",
          hm_raft_term(raft), 0},
         {"hivemind_control_log_index", "Last entry of the event log here", hm_raft_last_index(raft),
          0},

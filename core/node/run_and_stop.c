@@ -107,7 +107,7 @@ void hm_node_stop(struct hm_node *node, hm_ms now)
         hm_kept_state_write(node);
         hm_membership_tell_stopping(node);
         if (node->control.raft) {
-            hm_raft_keep_commit(node->control.raft);
+            hm_named_logs_keep_commits(node);
         }
         if (hm_node_is_leader(node) && hm_raft_transfer(node->control.raft, now, NULL) != HM_OK) {
             hm_act_log(node, HM_LOG_DEBUG, "leadership stays", "reason=\"nobody to hand it to\"");

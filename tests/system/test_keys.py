@@ -711,9 +711,35 @@ def test_the_newest_image_starts_last():
             until("they go on", lambda: c2.ask("revoke h1").returncode == 0)
             until("the log, too", lambda: c2.ask("log append a other").returncode == 0)
             c1.start()
+            until("it says so", lambda: "with another history" in said(c1))
+            assert not (c1.data / "aside-1").exists()
+            done(c1, "control rejoin --yes")
             until("it follows", lambda: c1.is_healthy() and "h1" not in c1.members() and voters(c2) == ["c1", "c2", "c3"])
             until("all have one history", lambda: c1.ask("events").stdout == done(c2, "events"))
             until("in the log, too", lambda: "other" in c1.ask("log read a").stdout)
+
+
+def test_an_image_of_the_only_voter_overwrites_nothing():
+    with Secure() as cluster:
+        c1, c2 = cluster.found(), cluster.admit("c2", "control")
+        done(c1, "log create", "a")
+        done(c1, "log append a old")
+        until("c2 has it", lambda: "old" in c2.ask("log read a --local").stdout)
+        c1.process.send_signal(signal.SIGSTOP)
+        image = shutil.copytree(c1.data, cluster.dir / "image")
+        c1.process.send_signal(signal.SIGCONT)
+        done(c1, "log append a new")
+        until("c2 has it", lambda: "new" in c2.ask("log read a --local").stdout)
+        c1.kill()
+        c2.stop()
+        shutil.rmtree(c1.data)
+        image.rename(c1.data)
+        c2.start()
+        c1.start()
+        until("it says so", lambda: "with another history" in said(c2))
+        c1.stop()
+        until("it is recovered", lambda: c2.ask("control recover --yes").returncode == 0)
+        until("nothing is lost", lambda: "new" in c2.ask("log read a").stdout)
 
 
 def test_images_of_different_ages_start_together():

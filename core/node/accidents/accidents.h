@@ -133,9 +133,6 @@ void hm_outdated_disk_note_set_back(struct hm_node *node, const char *sign);
 /* The log has recorded this start of a member. If it is a start of this node that its disk does not
  * know, the disk is an older copy. */
 void hm_outdated_disk_note_start(struct hm_node *node, const struct hm_id *id, uint64_t boot);
-/* A quorum of the others has committed another entry of the event log at this index, since their
- * disks were set back. This node puts its control data aside, and joins under another id. */
-void hm_outdated_disk_give_way(struct hm_node *node, uint64_t index);
 /* Hook of HM_CALL_CONTROL. */
 void hm_outdated_disk_answered(struct hm_node *node, struct hm_call *call,
                                const struct hm_message *message);

@@ -14,7 +14,6 @@
 #include "core/node/shared/data_directory.h"
 #include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/peers.h"
-#include "core/node/shared/phase.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -50,18 +49,6 @@ void hm_outdated_disk_note_set_back(struct hm_node *node, const char *sign)
         node->outdated_disk->look_at = node->now + LEADERS_MS;
         hm_act_log(node, HM_LOG_WARN, "data directory is an older copy",
                    "sign=\"%s\" next=\"joins under another id\"", sign);
-    }
-}
-
-void hm_outdated_disk_give_way(struct hm_node *node, uint64_t index)
-{
-    if (node->phase <= HM_PHASE_MEMBER) {
-        hm_act_log(node, HM_LOG_ERROR, "the other control nodes have another history",
-                   "index=%llu cause=\"they came back from older images\" "
-                   "next=\"puts its control data aside, and joins under another id\" "
-                   "hint=\"repeat each revoke and allow that came after their images\"",
-                   (unsigned long long)index);
-        hm_phase_end(node, HM_PHASE_STOPPING, HM_STALE, node->now, "gives way");
     }
 }
 

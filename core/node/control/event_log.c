@@ -230,7 +230,7 @@ static void take_notice(struct hm_node *node, const struct hm_log_effect *effect
         hm_outdated_disk_note_set_back(node, "the leader says so");
         break;
     case HM_RAFT_CONTRADICTED:
-        hm_outdated_disk_give_way(node, effect->number);
+        hm_recovery_meet_history(node, &effect->peer, &node->named_logs->events.name);
         break;
     case HM_RAFT_REMOVED:
         hm_act_log(node, HM_LOG_INFO, "removed from the voters", "name=%s", node->config.name.text);
@@ -250,9 +250,11 @@ static void on_named_effect(struct hm_node *node, const struct hm_log_effect *ef
     if (effect->kind == HM_LOG_NOTICE && effect->notice == HM_RAFT_FORGOTTEN) {
         hm_outdated_disk_note_set_back(node, "the leader of a named log says so");
     }
-    if (effect->kind == HM_LOG_NOTICE && effect->notice == HM_RAFT_CONTRADICTED &&
+    const struct hm_named *named =
+        effect->kind == HM_LOG_NOTICE ? hm_named_logs_at(node, effect->log) : NULL;
+    if (named && effect->notice == HM_RAFT_CONTRADICTED &&
         hm_peers_is_control(node, &effect->peer.id)) {
-        hm_outdated_disk_note_set_back(node, "the leader of a named log has other entries");
+        hm_recovery_meet_history(node, &effect->peer, &named->name);
     }
     if (effect->kind != HM_LOG_ANSWER) {
         hm_named_logs_on_effect(node, effect);
@@ -465,18 +467,21 @@ static bool is_outgrown(struct hm_node *node)
     return true;
 }
 
-/* Writes the commit index to disk, once a second at most. A control node that restarts without a
- * quorum then knows from its disk what was committed, and serves it. */
+/* Writes the commit indexes to disk, once a second at most. A control node that restarts without a
+ * quorum then knows from its disk what was committed, and serves it. Nor does it let a leader from
+ * an older image overwrite that. */
 static void keep_commit(struct hm_node *node)
 {
     struct hm_event_log *event_log = node->event_log;
-    uint64_t commit = hm_raft_commit(node->control.raft);
+    uint64_t commit = hm_raft_commit(node->control.raft) +
+                      HM_SUM(node->named_logs->named, node->named_logs->named_count, named,
+                             hm_raft_commit((*named)->upkeep.raft));
     if (event_log->commit_at == 0 && commit != event_log->commit) {
         event_log->commit_at = node->now + COMMIT_KEPT_MS;
     } else if (event_log->commit_at != 0 && node->now >= event_log->commit_at) {
         event_log->commit_at = 0;
         event_log->commit = commit;
-        hm_raft_keep_commit(node->control.raft);
+        hm_named_logs_keep_commits(node);
     }
 }
 

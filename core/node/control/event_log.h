@@ -10,7 +10,7 @@ struct hm_event_log {
     bool start_is_told;  /* this node has told the log of its start */
     hm_ms tell_start_at; /* when to tell the log of the start (again) */
     bool refused;        /* the log refused that once; logged only the first time */
-    uint64_t commit;     /* commit index of the event log that was written to disk last */
+    uint64_t commit;     /* sum of the commit indexes that were written to disk last */
     hm_ms commit_at;     /* when to write the commit index; 0: it has not changed */
     hm_ms silent_at;     /* when a node that has not heard that it is a member sends a join */
     /* The old address of this node, while it leads alone and asks there whether it is a copy. */

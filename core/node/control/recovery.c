@@ -166,9 +166,10 @@ static void note_claim(struct hm_node *node, const struct hm_peer *from, uint64_
 const struct hm_generation_claim *hm_recovery_claim(const struct hm_node *node)
 {
     const struct hm_generation_claim *claim = &node->recovery->claim;
-    bool stands =
-        node->now < claim->until && epoch_of(claim->generation) >= epoch_of(node->generation) &&
-        (claim->generation != node->generation || hm_raft_is_sole_voter(node->control.raft));
+    bool stands = node->now < claim->until &&
+                  epoch_of(claim->generation) >= epoch_of(node->generation) &&
+                  (claim->generation != node->generation || claim->log.size ||
+                   hm_raft_is_sole_voter(node->control.raft));
     return stands ? claim : NULL;
 }
 
@@ -210,6 +211,17 @@ bool hm_recovery_meets_other_leader(struct hm_node *node, const struct hm_peer *
         note_claim(node, from, node->generation, LEADER_MS);
     }
     return meets;
+}
+
+void hm_recovery_meet_history(struct hm_node *node, const struct hm_peer *leader,
+                              const struct hm_name *log)
+{
+    const struct hm_generation_claim *claim = hm_recovery_claim(node);
+    if (!claim || claim->log.size) {
+        node->recovery->claim.until = 0;
+        note_claim(node, leader, node->generation, LEADER_MS);
+        node->recovery->claim.log = *log;
+    }
 }
 
 void hm_recovery_meet_generation(struct hm_node *node, const struct hm_peer *from,
@@ -468,6 +480,15 @@ void hm_recovery_on_rejoin(struct hm_node *node, const struct hm_request *reques
             node, request->token, HM_OK,
             "Node %s puts its control data aside and joins the recovered control plane.",
             node->config.name.text);
+        return;
+    }
+    if (!request->message->rejoin.now && claim->log.size) {
+        const struct hm_name *only = hm_named_logs_only_here(node);
+        hm_incoming_answer_status(node, request->token, HM_OK,
+                                  "Node %s puts its control data aside, and takes the history of "
+                                  "%s. What only this node has committed is lost%s%s.",
+                                  node->config.name.text, HM_ADDR_TEXT(&claim->by),
+                                  only ? ", such as all of log " : "", only ? only->text : "");
         return;
     }
     if (!request->message->rejoin.now) {

@@ -9,8 +9,9 @@
 struct hm_generation_claim {
     uint64_t generation; /* the claimed one */
     struct hm_addr by;
-    hm_ms until;     /* it stands so long; 0: there is no claim */
-    bool first_hand; /* by a control node that this node knows, at its address */
+    hm_ms until;        /* it stands so long; 0: there is no claim */
+    bool first_hand;    /* by a control node that this node knows, at its address */
+    struct hm_name log; /* in which it has other entries; empty: the claim is not about that */
 };
 
 /* Does this node have an event log with entries? Then a recovery may have left it behind. */
@@ -26,6 +27,10 @@ void hm_recovery_meet_generation(struct hm_node *node, const struct hm_peer *fro
                                  uint64_t generation);
 /* The claim of another generation that was heard in the last 10 minutes; NULL: none. */
 const struct hm_generation_claim *hm_recovery_claim(const struct hm_node *node);
+/* The leader of this log contradicts what this node has committed. That becomes a claim, as only a
+ * person knows which disks were set back. */
+void hm_recovery_meet_history(struct hm_node *node, const struct hm_peer *leader,
+                              const struct hm_name *log);
 /* A member of a secure cluster says that it is in another generation, as one that has followed an
  * earlier restore. That is no claim: it fences nobody, and allows no `rejoin`. */
 void hm_recovery_note_stray(struct hm_node *node, const struct hm_peer *from, uint64_t generation);

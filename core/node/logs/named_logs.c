@@ -344,6 +344,14 @@ static hm_ms named_deadline(const struct hm_node *node)
     return soonest;
 }
 
+void hm_named_logs_keep_commits(struct hm_node *node)
+{
+    hm_raft_keep_commit(node->control.raft);
+    HM_EACH(node->named_logs->named, node->named_logs->named_count, named) {
+        hm_raft_keep_commit((*named)->upkeep.raft);
+    }
+}
+
 void hm_named_logs_defer(struct hm_node *node)
 {
     if (!node->caught_up && !hm_raft_is_sole_voter(node->control.raft)) {

@@ -68,6 +68,8 @@ void hm_named_logs_hand_over(struct hm_node *node);
 /* Keeps a node that is the only voter of a named log from leading it until the node has caught up
  * with the event log: its disk may be an older copy, from before the log had other voters. */
 void hm_named_logs_defer(struct hm_node *node);
+/* Writes the commit index of each log to disk, that of the event log included. */
+void hm_named_logs_keep_commits(struct hm_node *node);
 /* This node's disk is an older copy: it neither votes in a named log nor leads it before it has
  * caught up, unless no other node has that log. The members are asked beside the log's own
  * configuration, which does not know those that have come since the copy was made. */
