@@ -106,6 +106,7 @@ test('resolved', find_program('test_resolved.py'), args: [meson.project_build_ro
 foreach name : [
     'addresses',
     'keys',
+    'images',
     'backup',
     'brake',
     'checks',
