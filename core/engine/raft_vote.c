@@ -5,6 +5,8 @@
 #define PATIENCE_ELECTIONS 4u     /* the most that it adds, in election times */
 #define DEPOSE_ELECTIONS   10u
 #define HOLD_ELECTIONS     3u
+#define RANDOM_TERMS_MAX   1000u
+#define TERMS_AHEAD_MAX    10u         /* of a right clock, by elections in quick succession */
 #define CLOCK_TERM_MAX     0xf0000000u /* a later time is a wrong clock; see TERM_STEP in raft.c */
 
 void raft_default_times(struct hm_raft_config *config)
@@ -185,13 +187,19 @@ static bool awaits_prevotes(const struct hm_raft *raft)
 /* Voters that were set back have forgotten terms, and would give other entries the same index and
  * term, which no follower could tell apart. So a campaign after a restart takes the Unix time in
  * seconds as its term, and the history that began later wins all elections. The only voter does
- * not: its disk may be an image from before others voted, whom it would depose. */
-static uint64_t next_term(const struct hm_raft *raft)
+ * not: its disk may be an image from before others voted, whom it would depose. Where a clock is or
+ * was wrong, a random step makes the terms differ. */
+static uint64_t next_term(struct hm_raft *raft)
 {
     uint64_t seconds = raft_clock_read(raft, &raft->clock) / 1000;
-    bool skips = raft->config.doubts_disks && !raft->current && !hm_raft_is_sole_voter(raft) &&
-                 seconds < CLOCK_TERM_MAX;
-    return hm_max(raft->term + 1, skips ? seconds : 0);
+    if (!raft->config.doubts_disks || raft->current || hm_raft_is_sole_voter(raft)) {
+        return raft->term + 1;
+    }
+    if (seconds < CLOCK_TERM_MAX && raft->term < seconds + TERMS_AHEAD_MAX) {
+        return hm_max(raft->term + 1, seconds);
+    }
+    return hm_min(raft->term + 1 + hm_random_below(&raft->random, RANDOM_TERMS_MAX),
+                  RAFT_NUMBER_MAX);
 }
 
 static void count_votes(struct hm_raft *raft)

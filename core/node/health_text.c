@@ -240,7 +240,9 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
         return HM_NOT_READY;
     }
     if (!hm_node_is_ready(node) || (node->catalog && !hm_bootstrap_knows_state(node))) {
-        snprintf(text, size, "not ready: still fetching the hosts");
+        if (!tell_of_claim(node, "not ready:", text, size)) {
+            snprintf(text, size, "not ready: still fetching the hosts");
+        }
         return HM_NOT_READY;
     }
     if (!node->has_served && !hm_roles_all_serve(node)) {

@@ -398,6 +398,34 @@ TEST(test_a_leader_with_another_history_gets_no_quorum_from_this_node)
     hm_raft_free(raft);
 }
 
+/* The term in which a voter that has not caught up since its start campaigns after `term`. */
+static uint64_t term_after_restart(uint64_t term, uint64_t wall_s, uint64_t seed)
+{
+    struct hm_voter voters[] = {{.id = {{1}}, .voting = true}, {.id = {{2}}, .voting = true}};
+    struct hm_raft_config config = {.self = {.id = {{1}}}, .seed = seed, .doubts_disks = true};
+    struct hm_raft *raft = hm_raft_new(&config, 0);
+    assert_int_equal(hm_raft_found_with(raft, 0, 0, voters, 2), HM_OK);
+    (void)settle(raft, 0);
+    hm_raft_set_wall(raft, 0, wall_s * 1000);
+    raft_step_down(raft, term);
+    raft_restored(raft);
+    raft_campaign(raft, false);
+    term = hm_raft_term(raft);
+    hm_raft_free(raft);
+    return term;
+}
+
+TEST(test_two_starts_of_one_disk_take_different_terms)
+{
+    assert_int_equal(term_after_restart(2, 50000, 1), 50000);
+    assert_int_equal(term_after_restart(50000, 50000, 1), 50001);
+    /* A clock was ahead, or is. */
+    assert_int_not_equal(term_after_restart(90000, 50000, 1), term_after_restart(90000, 50000, 2));
+    assert_int_not_equal(term_after_restart(2, UINT32_MAX, 1),
+                         term_after_restart(2, UINT32_MAX, 2));
+    assert_true(term_after_restart(2, UINT32_MAX, 1) < 2000);
+}
+
 TEST(test_a_log_gives_back_what_it_does_not_use)
 {
     struct raft_log log = {0};

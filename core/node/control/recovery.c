@@ -217,10 +217,17 @@ void hm_recovery_meet_history(struct hm_node *node, const struct hm_peer *leader
                               const struct hm_name *log)
 {
     const struct hm_generation_claim *claim = hm_recovery_claim(node);
+    if (!claim) {
+        hm_act_log(node, HM_LOG_ERROR, "the leader has another history",
+                   "log=%s leader=%s next=\"takes no part in that log; see `hivemind status`\"",
+                   log->text, HM_ADDR_TEXT(&leader->addr));
+    }
     if (!claim || claim->log.size) {
-        node->recovery->claim.until = 0;
-        note_claim(node, leader, node->generation, LEADER_MS);
-        node->recovery->claim.log = *log;
+        node->recovery->claim = (struct hm_generation_claim){.generation = node->generation,
+                                                             .by = leader->addr,
+                                                             .until = node->now + LEADER_MS,
+                                                             .first_hand = true,
+                                                             .log = *log};
     }
 }
 
