@@ -228,6 +228,27 @@ static void tell_sponsors(const struct hm_state *state, const struct machine *ma
     }
 }
 
+/* Names the control nodes that miss the revocation of another one. They would follow it, and the
+ * members still believe them. */
+static void tell_absent_controls(const struct hm_view *view, struct hm_buf *text)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_range keys = hm_permits_range(view, "key");
+    struct machine_key one;
+    size_t count = 0;
+    for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
+        if (hm_permits_read(view->records.items[i], &arena, &one.permit, &one.id) &&
+            !one.permit.revoked && one.permit.away_ms &&
+            hm_roles_have(one.permit.roles, one.permit.roles_count, "control") &&
+            count++ < HM_PERMITS_NAMED_MAX) {
+            hm_buf_printf(text,
+                          "Control node %s at %s is away, and still believes it: start that one "
+                          "only while the revoked machine is off, or `hivemind revoke %s`\n",
+                          one.permit.name.text, HM_IP_TEXT(&one.permit.addr), HM_ID_TEXT(&one.id));
+        }
+    }
+}
+
 /* Appends a line with the first word of each record whose key begins with `kind`, unless there is a
  * record with the word `unless` in its place. */
 static void tell_exposed(const struct hm_records *records, const char *scope, const char *kind,
@@ -264,6 +285,7 @@ static void expose_secrets(struct hm_state *state, const struct hm_name *name, u
     const struct hm_permit exposure = {.name = *name, .away_ms = state->time_ms};
     if (had & HM_HAD_CONTROL) { /* for core/node/member/feed_checks.c */
         hm_permits_put(state, HM_EXPOSED_STATE, NULL, &exposure, out);
+        tell_absent_controls(&state->view, text);
     }
     if (had & HM_HAD_STATE) {
         hm_buf_append_text(text, "It may have written DNS records, keys and more, which stay: "
