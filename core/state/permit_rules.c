@@ -387,8 +387,12 @@ static const struct hm_label *withdraw_roles(struct hm_state *state, const struc
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit = {0};
     (void)hm_permits_find(&state->view, "key", key, &arena, &permit);
+    /* `permit.held` is of the id that came or went last. A voter that is away keeps its place. */
     const struct hm_label *held =
-        HM_FIND(roles, count, role, hm_roles_have(permit.held, permit.held_count, role->name.text));
+        HM_FIND(roles, count, role,
+                is_held_by_another(state, key, role->name.text) ||
+                    ((hm_name_is(&role->name, "control") || !permit.away_ms) &&
+                     hm_roles_have(permit.held, permit.held_count, role->name.text)));
     HM_EACH(permit.roles, permit.roles_count, role) {
         hm_role_set_add(rest, role, !hm_roles_have(roles, count, role->name.text));
     }
@@ -403,8 +407,8 @@ void hm_permits_end_nginx(struct hm_state *state, const struct hm_permit *permit
 {
     const struct hm_label nginx = {hm_name_of("nginx")};
     if (hm_roles_have(permit->roles, permit->roles_count, "nginx")) {
-        const struct hm_id keys[] = {permit->by,
-                                     machine_of(state, &permit->name, &permit->addr, permit->by)};
+        struct hm_id by = permit->token ? (struct hm_id){{0}} : permit->by;
+        const struct hm_id keys[] = {by, machine_of(state, &permit->name, &permit->addr, by)};
         HM_EACH(keys, HM_COUNT(keys), key) {
             (void)withdraw_roles(state, key, &nginx, 1, &(struct hm_role_set){.count = 0}, out);
         }
@@ -627,6 +631,12 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
         }
         put_record(state, NULL, "secure", NULL,
                    &(struct hm_permit){.roles = roles.items, .roles_count = roles.count}, out);
+    } else if (request->undo && !is_lite &&
+               !hm_permits_find(&state->view, "key", key, &arena, &permit)) {
+        hm_state_refuse(
+            out, HM_NOT_FOUND,
+            "the %s that waits has no roles yet: `hivemind allow` has the key of one that is away",
+            request->name.text);
     } else if (request->undo) {
         const struct hm_label *held =
             is_lite ? request->roles
@@ -658,6 +668,10 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
         hm_buf_printf(text, " %s", role->name.text);
     }
     hm_buf_append_text(text, roles.count ? "\n" : " none\n");
+    if (request->undo && !hm_id_is_none(key)) {
+        hm_buf_append_text(text, "Roles of `allow --all` stay, and those of its tokens and of the "
+                                 "keys that it has let in\n");
+    }
     out->data = hm_buf_view(text);
 }
 

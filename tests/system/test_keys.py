@@ -98,11 +98,40 @@ def test_roles_that_are_allowed_and_not_taken():
         assert "lacks role nginx" in refused(host, "token create --roles nginx")
         done(c1, "allow h1 control")
         assert "h1 has role host" in refused(c1, "allow --undo h1 dns host")
+        assert "# h1 may take" in done(c1, "allow")
+        host.kill()
+        until("it is gone", lambda: "h1" not in c1.members())
         proposed = re.search(r"# h1 may take .*: hivemind (.*)", done(c1, "allow"))[1]
-        assert done(c1, proposed).endswith("may have: host\n")
+        assert "may have: host\n" in done(c1, proposed)
         assert done(c1, "allow") == "No node waits\n"
+        until("it is back", host.start().is_healthy)
         set_roles(host, "host, control")
         until("it waits", lambda: "hivemind allow h1 control" in said(host))
+
+
+def test_a_second_id_hides_no_role():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        host, twin = cluster.admit("h1", "host"), cluster.node("twin", "dns")
+        done(c1, "allow h1 dns")
+        twin.data.mkdir(mode=0o700)
+        shutil.copy(host.data / "node.key", twin.data)
+        until("it is in", twin.start().is_healthy)
+        done(twin, "leave")
+        assert "# h1 may take" in done(c1, "allow")
+        done(c1, "allow --undo h1 dns")
+        assert "lacks role dns" in refused(host, "token create --roles dns")
+        cluster.node("new", "host").start()
+        until("it has nothing to lose", lambda: "has no roles yet" in refused(c1, "allow --undo new dns"))
+
+
+def test_revoke_names_control_nodes_that_miss_it():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        cluster.admit("c2", "control").kill()
+        until("it is gone", lambda: "c2" not in c1.members())
+        cluster.admit("c3", "control")
+        assert "Control node c2 at 127.0.0.1 is away" in done(c1, "revoke c3")
 
 
 def test_misspelt_roles():

@@ -238,33 +238,54 @@ static void list_orphans(const struct hm_view *view, struct hm_buf *text)
     }
 }
 
-/* Lists the roles that members may take and do not have, as `members` does not show them. */
+/* Appends a line if the key may have more roles than this member has, or without one than it had.
+ * Role nginx of a machine is that of the node beside it, which is away when the machine is. */
+static void put_unused(const struct hm_view *view, struct hm_id key, const struct hm_member *member,
+                       size_t *count, struct hm_buf *text)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, unused);
+    struct hm_permit permit = {0};
+    (void)hm_permits_find(view, "key", &key, &arena, &permit);
+    struct hm_role_set held = member ? hm_permits_wanted(member) : (struct hm_role_set){.count = 0};
+    const struct hm_name *name = member ? &member->name : &permit.name;
+    struct hm_name nginx = hm_permits_nginx_of(name);
+    const struct hm_member *beside = hm_members_find_name(&view->members, &nginx);
+    bool has_nginx = !member || (beside && hm_member_has_role(beside, "nginx"));
+    hm_role_set_add(&held, permit.held, member ? 0 : permit.held_count);
+    HM_EACH(permit.roles, permit.roles_count, role) {
+        if (!hm_roles_have(held.items, held.count, role->name.text) &&
+            !hm_name_is(&role->name, HM_ROLE_HOST) &&
+            !(has_nginx && hm_name_is(&role->name, "nginx"))) {
+            hm_buf_printf(&unused, " %s", role->name.text);
+        }
+    }
+    if (unused.size && !hm_roles_have(held.items, held.count, "control") &&
+        (*count)++ < ORPHANS_MAX) {
+        hm_buf_printf(text, "# %s may take more roles. To end that: hivemind allow --undo %s%s\n",
+                      name->text, HM_ID_TEXT(&key), hm_buf_text(&unused));
+    }
+}
+
+/* Lists the roles that nodes may take and do not have, as `members` does not show them. */
 static void list_unused(const struct hm_view *view, struct hm_buf *text)
 {
+    HM_LOCAL(hm_arena, arena);
+    struct hm_range keys = hm_permits_range(view, "key");
     size_t count = 0;
     HM_EACH(view->members.items, view->members.count, member) {
-        HM_LOCAL(hm_arena, arena);
-        HM_LOCAL(hm_buf, unused);
-        struct hm_permit permit = {0};
-        struct hm_id key = hm_permits_key_of(view, &(*member)->id);
-        struct hm_name nginx = hm_permits_nginx_of(&(*member)->name);
-        const struct hm_member *beside = hm_members_find_name(&view->members, &nginx);
-        (void)hm_permits_find(view, "key", &key, &arena, &permit);
-        HM_EACH(permit.roles, permit.roles_count, role) {
-            if (!hm_roles_have(permit.held, permit.held_count, role->name.text) &&
-                !hm_name_is(&role->name, HM_ROLE_HOST) &&
-                !(beside && hm_member_has_role(beside, role->name.text))) {
-                hm_buf_printf(&unused, " %s", role->name.text);
-            }
-        }
-        if (unused.size && !hm_member_has_role(*member, "control") && count++ < ORPHANS_MAX) {
-            hm_buf_printf(text,
-                          "# %s may take more roles. To end that: hivemind allow --undo %s%s\n",
-                          (*member)->name.text, HM_ID_TEXT(&key), hm_buf_text(&unused));
+        put_unused(view, hm_permits_key_of(view, &(*member)->id), *member, &count, text);
+    }
+    for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
+        struct hm_permit permit;
+        struct hm_id key;
+        if (hm_permits_read(view->records.items[i], &arena, &permit, &key) && permit.away_ms &&
+            !permit.revoked) {
+            put_unused(view, key, NULL, &count, text);
         }
     }
     if (count > ORPHANS_MAX) {
-        hm_buf_printf(text, "So may %zu more members\n", count - ORPHANS_MAX);
+        hm_buf_printf(text, "So may %zu more nodes\n", count - ORPHANS_MAX);
     }
 }
 
@@ -359,6 +380,13 @@ static void allow(struct hm_node *node, const struct hm_request *request)
     bool is_id = hm_id_parse(command->name.text, command->name.size, &id);
     size_t count =
         command->name.size ? find_named(node, &command->name, &id, &body.request_allow, &found) : 1;
+    HM_LOCAL(hm_arena, arena);
+    struct hm_permit away;
+    if (count == 0 && command->undo && hm_permits_find(node->view, "key", &id, &arena, &away)) {
+        body.request_allow.node = (struct hm_node_with_key){id, id, away.addr};
+        body.request_allow.name = away.name;
+        count = 1;
+    }
     if (node->now < node->key_commands->crowded_until && command->name.size &&
         (count != 1 || (needs_proof(command) && !is_proved_by(&id, &body.request_allow.node)))) {
         node->key_commands->sought = is_id ? id : node->key_commands->sought;
