@@ -118,7 +118,10 @@ struct cluster {
     size_t records_count;
     struct cluster_list *lists; /* by position */
     size_t list_count;
-    struct hm_id *leaders; /* by term */
+    struct term_leader {
+        uint64_t term;
+        struct hm_id id;
+    } * leaders;
     size_t leader_count;
     struct hm_id joined[256]; /* ids that some control node knew as members */
     size_t joined_count;

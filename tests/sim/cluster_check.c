@@ -11,7 +11,7 @@
 
 #include <string.h>
 
-#define TERMS_MAX 100000u
+#define ELECTIONS_MAX 10000u
 
 static void check_leader(struct cluster_node *node)
 {
@@ -20,19 +20,18 @@ static void check_leader(struct cluster_node *node)
         return;
     }
     uint64_t term = hm_node_term(node->node);
-    if (term >= TERMS_MAX) {
+    if (cluster->leader_count >= ELECTIONS_MAX) {
         sim_fail(&cluster->world, "term %llu: elections without end", (unsigned long long)term);
         return;
     }
-    cluster->leaders =
-        sim_reach(cluster->leaders, &cluster->leader_count, term, sizeof *cluster->leaders);
-    struct hm_id *leader = &cluster->leaders[term];
-    if (hm_id_is_none(leader)) {
-        *leader = node->id;
+    const struct term_leader *leader =
+        HM_FIND(cluster->leaders, cluster->leader_count, one, one->term == term);
+    if (!leader) {
+        HM_APPEND(cluster->leaders, cluster->leader_count) = (struct term_leader){term, node->id};
         cluster->elections++;
         sim_trace(&cluster->world, "%s: leads in term %llu", node->config.name.text,
                   (unsigned long long)term);
-    } else if (!hm_id_equal(leader, &node->id)) {
+    } else if (!hm_id_equal(&leader->id, &node->id)) {
         sim_fail(&cluster->world, "two leaders in term %llu", (unsigned long long)term);
     }
 }

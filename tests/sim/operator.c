@@ -71,7 +71,7 @@ void operator_begin_generation(struct cluster *cluster, uint64_t generation, uin
     for (size_t i = position + 1; i < cluster->list_count; i++) {
         cluster->lists[i] = (struct cluster_list){0};
     }
-    memset(cluster->leaders, 0, cluster->leader_count * sizeof *cluster->leaders);
+    cluster->leader_count = 0;
 }
 
 /* False: it cannot, not yet or not at all. */

@@ -322,7 +322,7 @@ static void recover(size_t survivor)
     uint64_t had = hm_node_view(node->node)->index;
     cluster_ask(node, 1, &(struct hm_message){.kind = HM_MSG_recover, .recover = {.now = true}});
     cluster.generation = hm_node_generation(node->node);
-    memset(cluster.leaders, 0, cluster.leader_count * sizeof *cluster.leaders);
+    cluster.leader_count = 0;
     cluster_run(&cluster, cluster.world.now + 8000);
     const struct hm_view *view = hm_node_view(node->node);
     if (!cluster.world.failed && (view->epoch <= HM_EPOCH_RECOVERY || view->index <= had)) {
