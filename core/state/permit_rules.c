@@ -396,21 +396,30 @@ static const struct hm_label *withdraw_roles(struct hm_state *state, const struc
     HM_EACH(permit.roles, permit.roles_count, role) {
         hm_role_set_add(rest, role, !hm_roles_have(roles, count, role->name.text));
     }
-    if (!held && !permit.revoked && rest->count < permit.roles_count) {
+    if (!held && rest->count < permit.roles_count) {
         put_permit(state, key, permit, rest, out);
     }
     return held;
 }
 
-void hm_permits_end_nginx(struct hm_state *state, const struct hm_permit *permit,
+void hm_permits_end_nginx(struct hm_state *state, const struct hm_permit *revoked,
                           struct hm_outcome *out)
 {
+    HM_LOCAL(hm_arena, arena);
     const struct hm_label nginx = {hm_name_of("nginx")};
-    if (hm_roles_have(permit->roles, permit->roles_count, "nginx")) {
-        struct hm_id by = permit->token ? (struct hm_id){{0}} : permit->by;
-        const struct hm_id keys[] = {by, machine_of(state, &permit->name, &permit->addr, by)};
-        HM_EACH(keys, HM_COUNT(keys), key) {
-            (void)withdraw_roles(state, key, &nginx, 1, &(struct hm_role_set){.count = 0}, out);
+    struct hm_id member = machine_of(state, &revoked->name, &revoked->addr, (struct hm_id){{0}});
+    struct hm_range keys = hm_permits_range(&state->view, "key");
+    for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
+        struct hm_permit permit;
+        struct hm_id key;
+        if (!hm_permits_read(state->view.records.items[i], &arena, &permit, &key) ||
+            permit.revoked) {
+            continue;
+        }
+        struct hm_name its = hm_permits_nginx_of(&permit.name);
+        if (hm_name_equal_nocase(&its, &revoked->name) || hm_id_equal(&key, &member) ||
+            (!revoked->token && hm_id_equal(&key, &revoked->by))) { /* this moves no record */
+            (void)withdraw_roles(state, &key, &nginx, 1, &(struct hm_role_set){.count = 0}, out);
         }
     }
 }

@@ -340,8 +340,11 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
         key->permit.away_ms = state->time_ms;
         hm_permits_put(state, "key", &key->id, &key->permit, out);
     }
-    HM_EACH(machine->keys, machine->count, key) {
-        hm_permits_end_nginx(state, &key->permit, out);
+    const struct machine_key *nginx =
+        HM_FIND(machine->keys, machine->count, key,
+                hm_roles_have(key->permit.roles, key->permit.roles_count, "nginx"));
+    if (nginx) {
+        hm_permits_end_nginx(state, &nginx->permit, out);
     }
     remove_members(state, machine, text, out);
     hm_state_release_revoked(state, out);

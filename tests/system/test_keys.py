@@ -109,6 +109,23 @@ def test_roles_that_are_allowed_and_not_taken():
         until("it waits", lambda: "hivemind allow h1 control" in said(host))
 
 
+def test_roles_end_while_a_machine_is_out():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        host = cluster.admit("h1", "host")
+        key = host.facts()["node_key"]
+        done(c1, "allow h1 nginx dns")
+        done(host, "leave")
+        assert "nginx" in done(c1, "allow")
+        cluster.admit("h1-nginx", "host")
+        done(c1, "allow h1-nginx nginx")
+        done(c1, "revoke h1-nginx")
+        done(c1, "revoke", key)
+        done(c1, "allow --undo", key, "dns")
+        done(c1, "revoke --undo", key)
+        assert "may take" not in done(c1, "allow")
+
+
 def test_a_second_id_hides_no_role():
     with Secure() as cluster:
         c1 = cluster.found()

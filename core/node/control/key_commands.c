@@ -239,7 +239,7 @@ static void list_orphans(const struct hm_view *view, struct hm_buf *text)
 }
 
 /* Appends a line if the key may have more roles than this member has, or without one than it had.
- * Role nginx of a machine is that of the node beside it, which is away when the machine is. */
+ * Role nginx of a machine is that of the node beside it. */
 static void put_unused(const struct hm_view *view, struct hm_id key, const struct hm_member *member,
                        size_t *count, struct hm_buf *text)
 {
@@ -251,7 +251,7 @@ static void put_unused(const struct hm_view *view, struct hm_id key, const struc
     const struct hm_name *name = member ? &member->name : &permit.name;
     struct hm_name nginx = hm_permits_nginx_of(name);
     const struct hm_member *beside = hm_members_find_name(&view->members, &nginx);
-    bool has_nginx = !member || (beside && hm_member_has_role(beside, "nginx"));
+    bool has_nginx = member && beside && hm_member_has_role(beside, "nginx");
     hm_role_set_add(&held, permit.held, member ? 0 : permit.held_count);
     HM_EACH(permit.roles, permit.roles_count, role) {
         if (!hm_roles_have(held.items, held.count, role->name.text) &&
