@@ -100,20 +100,6 @@ static void send_answer(struct hm_transport *transport, const struct hm_enroll_s
     }
 }
 
-/* Decodes the message request_enroll. Its signatures are not checked yet. */
-static bool read_request(const struct hm_addr *from, struct hm_bytes body, struct hm_arena *arena,
-                         struct hm_message *out)
-{
-    if (hm_message_decode_only(body, HM_MSG_request_enroll, arena, out) != HM_OK ||
-        !hm_message_is_plain(out)) {
-        return false;
-    }
-    out->request_enroll.addr = *from;
-    out->request_enroll.addr.port = 0;
-    out->request_enroll.time_ms = 0;
-    return true;
-}
-
 /* Have a token and the machine signed the request? */
 static bool is_signed(struct hm_bytes frame, const struct hm_message *request)
 {
@@ -128,7 +114,8 @@ void hm_enrollment_take(struct hm_transport *transport, const struct hm_addr *fr
     struct hm_enroll_question question;
     struct hm_bytes body;
     HM_LOCAL(hm_arena, arena);
-    struct hm_message request;
+    const struct hm_message shown = HM_MSG(request_shown_token, frame, *from);
+    struct hm_message request = shown;
     hm_ms now = hm_transport_now(transport);
     enum hm_status status = hm_enroll_read(enrollment->key_hash, frame, &question, &body);
     if (status != HM_OK || transport->events.enroll == NULL) {
@@ -144,7 +131,7 @@ void hm_enrollment_take(struct hm_transport *transport, const struct hm_addr *fr
         }
         return;
     }
-    if (!read_request(from, body, &arena, &request)) {
+    if (!hm_enroll_unwrap(&request, &arena)) {
         transport->counters.unsealed++;
     } else if (!may_check(transport, &request, now)) {
         transport->counters.dropped++;
@@ -156,7 +143,7 @@ void hm_enrollment_take(struct hm_transport *transport, const struct hm_addr *fr
                                         .from = *from,
                                         .asked_at = now};
         transport->counters.frames_in++;
-        transport->events.enroll(transport->events.context, seat->number, &request);
+        transport->events.enroll(transport->events.context, seat->number, &shown);
     }
 }
 

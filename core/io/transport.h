@@ -35,11 +35,11 @@ struct hm_transport_events {
      * TCP connection was refused as well. */
     void (*refused)(void *context, const struct hm_addr *addr);
     /* A machine without the cluster key asks for it with a join token, whose signature was checked.
-     * `request` is a message request_enroll, valid during the call. Answer with
+     * `request` is a message request_shown_token, valid during the call. Answer with
      * hm_transport_enrolled within some seconds. May be NULL: such requests are ignored then. */
     void (*enroll)(void *context, uint64_t number, const struct hm_message *request);
-    /* Would the cluster accept this request, whose signature was not checked yet? False also if
-     * this node does not know that. May be NULL. */
+    /* Would the cluster accept this request_enroll, whose signature was not checked yet? False also
+     * if this node does not know that. May be NULL. */
     bool (*expects)(void *context, const struct hm_message *request);
     /* Another cluster asks, over a stream that is sealed with the federation key. Answer with
      * hm_transport_answer. These two may be NULL if there is no such key. */

@@ -226,10 +226,10 @@ void hm_node_cluster_asked(struct hm_node *node, hm_ms now, uint64_t connection,
 void hm_node_cluster_answered(struct hm_node *node, hm_ms now, uint64_t number,
                               enum hm_status status, struct hm_bytes message);
 /* A machine without the cluster key has a join token, whose signature is checked: `request` is a
- * message request_enroll. Ends with HM_ACT_ENROLLED for this number, within some seconds. */
+ * message request_shown_token. Ends with HM_ACT_ENROLLED for this number, within some seconds. */
 void hm_node_enroll(struct hm_node *node, hm_ms now, uint64_t number,
                     const struct hm_message *request);
-/* Would the cluster accept this request? False also if this node does not know that. */
+/* Would the cluster accept this request_enroll? False also if this node does not know that. */
 bool hm_node_expects(const struct hm_node *node, hm_ms now, const struct hm_message *request);
 void hm_node_control_closed(struct hm_node *node, hm_ms now, uint64_t connection);
 void hm_node_disk_done(struct hm_node *node, hm_ms now, uint64_t number, enum hm_status status);

@@ -527,9 +527,8 @@ static bool allows_control(const struct hm_state *state, const struct hm_request
                         !hm_id_equal(&use.machine, &request->machine));
 }
 
-/* Only the member that submits a use has seen the token's signature. In a token without roles a use
- * as a control node is a right to that role, so a secure cluster takes it from control nodes alone.
- */
+/* In a token without roles a use as a control node is a right to that role, so a secure cluster
+ * takes it from control nodes alone. */
 static bool may_reserve_control(const struct hm_state *state, const struct hm_token_record *token)
 {
     const struct hm_member *asked = hm_members_find(&state->view.members, &state->origin);

@@ -76,8 +76,11 @@ static inline bool hm_enroll_is_question(struct hm_bytes frame)
 HM_MUST_USE enum hm_status hm_enroll_read(const uint8_t key_hash[HM_TOKEN_HASH_BYTES],
                                           struct hm_bytes frame, struct hm_enroll_question *out,
                                           struct hm_bytes *body);
+/* Replaces a message request_shown_token by the request_enroll in it, whose signatures are not
+ * checked yet. False, with the message unchanged: it is another, or malformed. */
+bool hm_enroll_unwrap(struct hm_message *message, struct hm_arena *arena);
 /* Some 100 us of work: has the token with this public key (32 bytes) signed what hm_enroll_read
- * took? */
+ * or hm_enroll_unwrap took? */
 HM_MUST_USE bool hm_enroll_is_signed(struct hm_bytes frame, struct hm_bytes public_key);
 /* Has the machine with this id sent the frame? True also for ids of releases before 0.5. */
 HM_MUST_USE bool hm_enroll_is_of(struct hm_bytes frame, const struct hm_id *machine);

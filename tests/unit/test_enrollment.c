@@ -45,9 +45,12 @@ static void on_down(void *context, const struct hm_addr *addr, enum hm_status wh
     (void)context, (void)addr, (void)why;
 }
 
-static void on_enroll(void *context, uint64_t number, const struct hm_message *request)
+static void on_enroll(void *context, uint64_t number, const struct hm_message *shown)
 {
+    HM_LOCAL(hm_arena, arena);
     struct world *world = context;
+    struct hm_message request[] = {*shown};
+    assert_true(hm_enroll_unwrap(request, &arena));
     world->asked++;
     world->number = number;
     world->name = request->request_enroll.name;

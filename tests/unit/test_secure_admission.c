@@ -14,10 +14,31 @@ static struct hm_bytes public_of(const struct hm_node_key *key)
     return (struct hm_bytes){key->public_key, sizeof key->public_key};
 }
 
+static struct hm_token token_of(uint16_t number)
+{
+    return (struct hm_token){.seed = {(uint8_t)number, (uint8_t)(number >> 8)}};
+}
+
+/* A member passes on the request of a machine, which the token with this number has signed. */
+static void show_token(struct cluster *cluster, struct voice member, uint16_t number,
+                       const struct hm_message *use)
+{
+    HM_LOCAL(hm_buf, body);
+    struct hm_token token = token_of(number);
+    uint8_t frame[HM_ENROLL_FRAME_BYTES];
+    hm_message_encode(&body, use);
+    hm_enroll_ask(&token, (uint8_t[HM_ENROLL_SECRET_BYTES]){1}, hm_buf_view(&body), frame);
+    submit(cluster, leader_of(cluster), member, member.id,
+           &HM_MSG(request_shown_token, {frame, sizeof frame}, use->request_enroll.addr));
+}
+
 static struct hm_node_key make_token(struct cluster *cluster, size_t on, uint16_t number,
                                      uint32_t uses)
 {
-    struct hm_node_key token = new_key(0x8000 | number);
+    struct hm_token text = token_of(number);
+    struct hm_node_key token;
+    hm_token_sign_keys(&text, token.public_key, token.secret);
+    token.id = hm_key_id_of_public(token.public_key);
     tell(cluster, on,
          &HM_MSG(token_change, .token = hm_state_token_id(public_of(&token)),
                  .public_key = public_of(&token), .uses = uses, .lasts_ms = 3600000,
@@ -108,9 +129,16 @@ TEST(test_a_forged_use_of_a_token_lets_nobody_in)
     struct voice host = voice_of(&cluster, HOST);
     struct voice outside = stranger(1);
     uint64_t before = entries(&cluster);
-    submit(&cluster, leader_of(&cluster), host, host.id,
-           &HM_MSG(request_enroll, public_of(&token), hm_enroll_machine_of(outside.key),
-                   hm_name_of("new"), outside.addr, .control = true));
+    struct hm_message use =
+        HM_MSG(request_enroll, public_of(&token), hm_enroll_machine_of(outside.key),
+               hm_name_of("new"), outside.addr, .control = true);
+    submit(&cluster, leader_of(&cluster), host, host.id, &use);
+    submit(&cluster, !leader_of(&cluster), host, host.id, &use);
+    submit(&cluster, leader_of(&cluster), host, host.id, &HM_MSG(request_shown_token));
+    show_token(&cluster, host, 2, &use);
+    run_for(&cluster, 100);
+    assert_int_equal(entries(&cluster), before);
+    show_token(&cluster, host, 1, &use);
     run_for(&cluster, 100);
     assert_int_equal(entries(&cluster), before + 1);
     assert_false(letter_counts(
@@ -291,9 +319,9 @@ TEST(test_a_use_that_a_revoked_host_has_reserved_ends)
     struct hm_node_key token = make_token(&cluster, 0, 1, 2);
     struct voice host = voice_of(&cluster, HOST), first = stranger(1), spare = stranger(2);
     assert_true(token_counts(&cluster, first, "h8", &token));
-    submit(&cluster, leader_of(&cluster), host, host.id,
-           &HM_MSG(request_enroll, .public_key = public_of(&token),
-                   .machine = hm_enroll_machine_of(spare.key), .name = hm_name_of("h9")));
+    show_token(&cluster, host, 1,
+               &HM_MSG(request_enroll, .public_key = public_of(&token),
+                       .machine = hm_enroll_machine_of(spare.key), .name = hm_name_of("h9")));
     run_for(&cluster, 100);
     command(&cluster, HM_KEYS_REVOKE, "h8", NULL);
     expect_answer(&cluster, HM_OK, "");
@@ -301,7 +329,6 @@ TEST(test_a_use_that_a_revoked_host_has_reserved_ends)
     finish(&cluster);
 }
 
-/* He has only the public half of the token then, and gets the token later from a plain machine. */
 TEST(test_a_host_reserves_no_role_control_in_a_token)
 {
     HM_LOCAL(hm_arena, arena);
@@ -312,7 +339,7 @@ TEST(test_a_host_reserves_no_role_control_in_a_token)
     struct hm_message use =
         HM_MSG(request_enroll, public_of(&token), hm_enroll_machine_of(spare.key),
                cluster.configs[1].name, addr_of(1), .control = true);
-    submit(&cluster, leader_of(&cluster), host, host.id, &use);
+    show_token(&cluster, host, 1, &use);
     run_for(&cluster, 100);
     assert_true(token_counts(&cluster, stranger(1), "h8", &token));
     struct hm_message join = join_of(&cluster, spare, "h9", &control);
@@ -335,9 +362,9 @@ TEST(test_a_token_gives_no_role_control_after_a_host_that_had_reserved_it)
         struct voice asked = voice_of(&cluster, !leader_of(&cluster)), spare = stranger(2);
         struct voice host = is_member ? voice_of(&cluster, HOST) : stranger(1);
         /* With the name of a control node that one does not count, so a third is wanted. */
-        submit(&cluster, leader_of(&cluster), asked, asked.id,
-               &HM_MSG(request_enroll, public_of(&token), hm_enroll_machine_of(host.key),
-                       cluster.configs[1].name, addr_of(1), .control = true));
+        show_token(&cluster, asked, 1,
+                   &HM_MSG(request_enroll, public_of(&token), hm_enroll_machine_of(host.key),
+                           cluster.configs[1].name, addr_of(1), .control = true));
         run_for(&cluster, 100);
         assert_true(is_member || token_counts(&cluster, host, "h8", &token));
         struct hm_message join = join_of(&cluster, spare, "h9", &control);

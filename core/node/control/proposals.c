@@ -9,6 +9,7 @@
 #include "core/node/shared/peers.h"
 #include "core/state/join_token_rules.h"
 #include "core/state/permits.h"
+#include "core/wire/enroll_frames.h"
 
 #include <stdio.h>
 
@@ -89,7 +90,8 @@ static bool pass_on(struct hm_node *node, const struct hm_message *submit)
 }
 
 /* Adds the duration of the removal brake to a request that removes hosts of hivemind-lite: the
- * leader's configuration has it, the node that sends the request does not know it. */
+ * leader's configuration has it, the node that sends the request does not know it. Of a shown
+ * join token the log gets the request alone. */
 static struct hm_bytes complete(const struct hm_node *node, struct hm_bytes request,
                                 struct hm_buf *completed)
 {
@@ -97,10 +99,33 @@ static struct hm_bytes complete(const struct hm_node *node, struct hm_bytes requ
     struct hm_message message;
     if (hm_message_decode_only(request, HM_MSG_request_lapse, &arena, &message) == HM_OK) {
         message.request_lapse.brake_ms = (uint32_t)node->config.removal_brake_ms;
-        hm_message_encode(completed, &message);
-        request = hm_buf_view(completed);
+    } else if (hm_message_decode_only(request, HM_MSG_request_shown_token, &arena, &message) !=
+                   HM_OK ||
+               !hm_enroll_unwrap(&message, &arena)) {
+        return request;
     }
-    return request;
+    hm_message_encode(completed, &message);
+    return hm_buf_view(completed);
+}
+
+/* Every member can read the public key of a join token, so in a secure cluster a use needs the
+ * token's signature. `request` becomes the request_enroll that is signed. */
+static bool refuses_unsigned_use(const struct hm_node *node, struct hm_message *request,
+                                 struct hm_arena *arena, struct hm_outcome *out)
+{
+    bool refuses =
+        request->kind == HM_MSG_request_enroll && hm_state_is_secure(node->control.state);
+    if (request->kind == HM_MSG_request_shown_token) {
+        struct hm_bytes question = request->request_shown_token.question;
+        refuses = !hm_enroll_unwrap(request, arena) ||
+                  !hm_enroll_is_signed(question, request->request_enroll.public_key);
+    }
+    if (refuses) {
+        out->status = HM_DENIED;
+        snprintf(out->reason, sizeof out->reason,
+                 "the asked member has not passed the token's signature on: try again");
+    }
+    return refuses;
 }
 
 /* No plain host takes the sites of machines that are away: an intruder's would wait for each
@@ -231,6 +256,9 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
     if (hm_state_is_secure(node->control.state) && !hm_id_equal(&asker.id, &node->id) &&
         !hm_permits_restrict(node->view, &asker, &roles, &asker)) {
         out->status = knows_log ? HM_REMOVED : HM_BUSY; /* its permit may be on its way */
+        return true;
+    }
+    if (refuses_unsigned_use(node, &message, &arena, out)) {
         return true;
     }
     if (!knows_log) {

@@ -3,7 +3,9 @@
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/incoming_requests.h"
 #include "core/node/shared/outgoing_requests.h"
+#include "core/node/shared/trusted_nodes.h"
 #include "core/state/join_token_rules.h"
+#include "core/wire/enroll_frames.h"
 
 #define ENROLL_MS        4000u /* a machine that joins waits some seconds longer */
 #define REFUSAL_EVERY_MS 60000u
@@ -75,7 +77,12 @@ void hm_node_enroll(struct hm_node *node, hm_ms now, uint64_t number,
             node, number, HM_NOT_READY,
             hm_bytes_of_text("this node does not serve joins (serve_joins: false); ask another"));
     } else {
-        hm_outgoing_submit(node, request, HM_CALL_ENROLL, number, now + ENROLL_MS);
+        HM_LOCAL(hm_arena, arena);
+        struct hm_message sent = *request;
+        if (!hm_trust_is_secure(node)) { /* the leader may run release 0.6 */
+            hm_enroll_unwrap(&sent, &arena);
+        }
+        hm_outgoing_submit(node, &sent, HM_CALL_ENROLL, number, now + ENROLL_MS);
     }
 }
 
@@ -105,8 +112,8 @@ static void log_enrolled(struct hm_node *node, const struct hm_call *call,
     struct hm_message request;
     if (hm_message_decode_only(hm_buf_view(&call->message), HM_MSG_submit, &arena, &submit) ==
             HM_OK &&
-        hm_message_decode_only(submit.submit.request, HM_MSG_request_enroll, &arena, &request) ==
-            HM_OK) {
+        hm_message_decode_first(submit.submit.request, &arena, &request) == HM_OK &&
+        (request.kind == HM_MSG_request_enroll || hm_enroll_unwrap(&request, &arena))) {
         const struct hm_request_enroll *asked = &request.request_enroll;
         bool given = submitted->status == HM_OK;
         uint32_t token = hm_state_token_id(asked->public_key);

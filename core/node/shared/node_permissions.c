@@ -35,7 +35,7 @@ static const struct rule {
     {HM_MSG_request_token, MEMBER},  {HM_MSG_request_enroll, MEMBER},
     {HM_MSG_request_lapse, READER}, /* core/state checks that the sender keeps the host */
     {HM_MSG_request_allow, LEADER},  {HM_MSG_request_revoke, LEADER},
-    {HM_MSG_request_secure, LEADER},
+    {HM_MSG_request_secure, LEADER}, {HM_MSG_request_shown_token, MEMBER},
 };
 
 static enum who who_may(enum hm_message_kind kind)
