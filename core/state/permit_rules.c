@@ -640,16 +640,17 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
         }
         put_record(state, NULL, "secure", NULL,
                    &(struct hm_permit){.roles = roles.items, .roles_count = roles.count}, out);
-    } else if (request->undo && !is_lite &&
-               !hm_permits_find(&state->view, "key", key, &arena, &permit)) {
+    } else if (request->undo && is_lite) {
+        hm_state_refuse(out, HM_BAD_ARGUMENT,
+                        "`lite` is for devices, whose permits end by `hivemind revoke NAME`");
+    } else if (request->undo && !hm_permits_find(&state->view, "key", key, &arena, &permit)) {
         hm_state_refuse(
             out, HM_NOT_FOUND,
             "the %s that waits has no roles yet: `hivemind allow` has the key of one that is away",
             request->name.text);
     } else if (request->undo) {
         const struct hm_label *held =
-            is_lite ? request->roles
-                    : withdraw_roles(state, key, request->roles, request->roles_count, &roles, out);
+            withdraw_roles(state, key, request->roles, request->roles_count, &roles, out);
         if (held) {
             hm_state_refuse(
                 out, HM_DENIED,

@@ -113,9 +113,11 @@ static void remove_members(struct hm_state *state, const struct machine *machine
                               HM_IP_TEXT(&member->addr));
             }
             if (hm_member_has_role(member, "control")) {
-                hm_buf_append_text(text, "An intruder on a control node can take this back: if it "
-                                         "still runs, switch it off, and run this again; then "
-                                         "\"revoked already\" means that it is out\n");
+                hm_buf_append_text(text,
+                                   "An intruder on a control node can take this back: if it "
+                                   "still runs, switch it off, and run this again; then "
+                                   "\"revoked already\" means that it is out. Keep it off while "
+                                   "`hivemind control status` shows another one with a lag\n");
             }
             hm_state_remove_member(state, &member->id, HM_GOING_LEFT, out);
         }
@@ -241,10 +243,11 @@ static void tell_absent_controls(const struct hm_view *view, struct hm_buf *text
             !one.permit.revoked && one.permit.away_ms &&
             hm_roles_have(one.permit.roles, one.permit.roles_count, "control") &&
             count++ < HM_PERMITS_NAMED_MAX) {
-            hm_buf_printf(text,
-                          "Control node %s at %s is away, and still believes it: start that one "
-                          "only while the revoked machine is off, or `hivemind revoke %s`\n",
-                          one.permit.name.text, HM_IP_TEXT(&one.permit.addr), HM_ID_TEXT(&one.id));
+            hm_buf_printf(
+                text,
+                "%s at %s may be a control node, is away, and still believes it: start that one "
+                "only while the revoked machine is off, or `hivemind revoke %s`\n",
+                one.permit.name.text, HM_IP_TEXT(&one.permit.addr), HM_ID_TEXT(&one.id));
         }
     }
 }

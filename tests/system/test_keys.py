@@ -101,6 +101,7 @@ def test_roles_that_are_allowed_and_not_taken():
         assert "# h1 may take" in done(c1, "allow")
         host.kill()
         until("it is gone", lambda: "h1" not in c1.members())
+        assert "by its key" in refused(c1, "allow --undo h1 dns")
         proposed = re.search(r"# h1 may take .*: hivemind (.*)", done(c1, "allow"))[1]
         assert "may have: host\n" in done(c1, proposed)
         assert done(c1, "allow") == "No node waits\n"
@@ -148,7 +149,7 @@ def test_revoke_names_control_nodes_that_miss_it():
         cluster.admit("c2", "control").kill()
         until("it is gone", lambda: "c2" not in c1.members())
         cluster.admit("c3", "control")
-        assert "Control node c2 at 127.0.0.1 is away" in done(c1, "revoke c3")
+        assert "c2 at 127.0.0.1 may be a control node, is away" in done(c1, "revoke c3")
 
 
 def test_misspelt_roles():

@@ -395,6 +395,12 @@ static void allow(struct hm_node *node, const struct hm_request *request)
                                   ". That keeps its place when it asks next, within a minute: then "
                                   "run the command again",
                                   WAITING_MAX, command->name.text);
+    } else if (count == 0 && command->undo) {
+        hm_incoming_answer_status(
+            node, request->token, HM_NOT_FOUND,
+            "no node %s is a member: name one that is away by its key, which `hivemind allow` "
+            "lists if it has unused roles. The permit of a device ends by `hivemind revoke`",
+            command->name.text);
     } else if (count == 0) {
         hm_incoming_answer_status(
             node, request->token, HM_NOT_FOUND,
