@@ -227,17 +227,26 @@ static bool make_room(struct hm_state *state, struct hm_id by, struct hm_outcome
 
 /* ---- members come and go ---- */
 
+static bool has_key(const struct hm_view *view, const struct hm_member *member,
+                    const struct hm_id *key)
+{
+    struct hm_id its = hm_permits_key_of(view, &member->id);
+    return hm_id_equal(&its, key);
+}
+
 static bool is_held_by_another(const struct hm_state *state, const struct hm_id *key,
                                const char *role)
 {
+    const struct hm_members *members = &state->view.members;
     struct hm_members_walk walk = {0};
-    for (const struct hm_member *one; (one = hm_members_next(&state->view.members, role, &walk));) {
-        struct hm_id its = hm_permits_key_of(&state->view, &one->id);
-        if (hm_id_equal(&its, key)) {
+    for (const struct hm_member *one; (one = hm_members_next(members, role, &walk));) {
+        if (has_key(&state->view, one, key)) {
             return true;
         }
     }
-    return false;
+    return strcmp(role, HM_ROLE_STATE) == 0 &&
+           HM_FIND(members->items, members->count, one,
+                   hm_permits_needs_state(*one) && has_key(&state->view, *one, key));
 }
 
 void hm_state_note_permit(struct hm_state *state, const struct hm_member *member, bool is_in,
@@ -403,23 +412,36 @@ static const struct hm_label *withdraw_roles(struct hm_state *state, const struc
 }
 
 void hm_permits_end_nginx(struct hm_state *state, const struct hm_permit *revoked,
-                          struct hm_outcome *out)
+                          struct hm_buf *text, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_label nginx = {hm_name_of("nginx")};
     struct hm_id member = machine_of(state, &revoked->name, &revoked->addr, (struct hm_id){{0}});
+    size_t count = 0;
     struct hm_range keys = hm_permits_range(&state->view, "key");
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
         struct hm_permit permit;
         struct hm_id key;
         if (!hm_permits_read(state->view.records.items[i], &arena, &permit, &key) ||
-            permit.revoked) {
+            permit.revoked || !hm_roles_have(permit.roles, permit.roles_count, "nginx")) {
             continue;
         }
         struct hm_name its = hm_permits_nginx_of(&permit.name);
-        if (hm_name_equal_nocase(&its, &revoked->name) || hm_id_equal(&key, &member) ||
-            (!revoked->token && hm_id_equal(&key, &revoked->by))) { /* this moves no record */
-            (void)withdraw_roles(state, &key, &nginx, 1, &(struct hm_role_set){.count = 0}, out);
+        /* Anybody can choose a name, so that counts only together with the address. */
+        bool is_machine = (hm_name_equal_nocase(&its, &revoked->name) &&
+                           hm_addr_same_ip(&permit.addr, &revoked->addr)) ||
+                          hm_id_equal(&key, &member) ||
+                          (!revoked->token && hm_id_equal(&key, &revoked->by));
+        /* This moves no record. */
+        bool ends = is_machine && !hm_roles_have(permit.held, permit.held_count, "nginx") &&
+                    !withdraw_roles(state, &key, &nginx, 1, &(struct hm_role_set){.count = 0}, out);
+        if ((is_machine || hm_name_equal_nocase(&its, &revoked->name)) && !may_control(&permit) &&
+            count++ < HM_PERMITS_NAMED_MAX) {
+            hm_buf_printf(
+                text,
+                "%s at %s %s role nginx. If an intruder had root there: `hivemind revoke %s`\n",
+                permit.name.text, HM_IP_TEXT(&permit.addr), ends ? "loses" : "keeps",
+                HM_ID_TEXT(&key));
         }
     }
 }
@@ -651,7 +673,13 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
     } else if (request->undo) {
         const struct hm_label *held =
             withdraw_roles(state, key, request->roles, request->roles_count, &roles, out);
-        if (held) {
+        if (held && hm_name_is(&held->name, "control")) {
+            hm_state_refuse(
+                out, HM_DENIED,
+                "%s has or last had role control, which only it can give up. Otherwise revoke it, "
+                "and have it join with new keys by `hivemind join --move TOKEN`",
+                request->name.text);
+        } else if (held) {
             hm_state_refuse(
                 out, HM_DENIED,
                 "%s has role %s: that ends when it gives the role up, or by `hivemind revoke`",
@@ -678,7 +706,9 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
         hm_buf_printf(text, " %s", role->name.text);
     }
     hm_buf_append_text(text, roles.count ? "\n" : " none\n");
-    if (request->undo && !hm_id_is_none(key)) {
+    if (request->undo && hm_roles_have(roles.items, roles.count, "control")) {
+        hm_buf_append_text(text, "With role control it may take any other\n");
+    } else if (request->undo && !hm_id_is_none(key)) {
         hm_buf_append_text(text, "Roles of `allow --all` stay, and those of its tokens and of the "
                                  "keys that it has let in\n");
     }

@@ -36,6 +36,7 @@ bool hm_permits_revoke_lite(struct hm_state *state, const struct hm_name *name,
 struct hm_name hm_permits_nginx_of(const struct hm_name *machine);
 /* Revokes the join tokens that this key has made, and returns their number. */
 size_t hm_permits_end_tokens(struct hm_state *state, struct hm_id maker, struct hm_outcome *out);
-/* The permit of an nginx was revoked: its machine may let no other one in. Reads all permits. */
+/* The permit of an nginx was revoked: its machine may let no other one in, as `text` says. Reads
+ * all permits. */
 void hm_permits_end_nginx(struct hm_state *state, const struct hm_permit *revoked,
-                          struct hm_outcome *out);
+                          struct hm_buf *text, struct hm_outcome *out);

@@ -6,8 +6,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define FEED_STATE "state"
-
 bool hm_roles_have(const struct hm_label *roles, uint32_t count, const char *role)
 {
     return HM_FIND(roles, count, one, hm_name_is(&one->name, role)) != NULL;
@@ -30,12 +28,17 @@ static bool is_plain_host(const struct hm_member *member)
                     !hm_name_is(&role->name, HM_ROLE_HOST));
 }
 
+bool hm_permits_needs_state(const struct hm_member *member)
+{
+    return member->feeds && is_plain_host(member);
+}
+
 struct hm_role_set hm_permits_wanted(const struct hm_member *member)
 {
     struct hm_role_set wanted = {.count = 0};
     hm_role_set_add(&wanted, member->roles, member->roles_count);
-    if (member->feeds && is_plain_host(member)) {
-        wanted.items[wanted.count++].name = hm_name_of(FEED_STATE);
+    if (hm_permits_needs_state(member)) {
+        wanted.items[wanted.count++].name = hm_name_of(HM_ROLE_STATE);
     }
     return wanted;
 }
@@ -47,7 +50,7 @@ bool hm_permits_put_lacking(const struct hm_member *wanted, const struct hm_memb
     size_t before = out->size;
     HM_EACH(roles.items, roles.count, role) {
         const char *name = role->name.text;
-        if (!hm_member_has_role(has, name) && !(has->feeds && strcmp(name, FEED_STATE) == 0)) {
+        if (!hm_member_has_role(has, name) && !(has->feeds && strcmp(name, HM_ROLE_STATE) == 0)) {
             hm_buf_printf(out, " %s", name);
         }
     }
@@ -161,7 +164,7 @@ bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *ask
     *out = *asker;
     out->roles = roles->items;
     out->roles_count = roles->count;
-    if (is_plain_host(out) && !hm_roles_have(allowed.items, allowed.count, FEED_STATE)) {
+    if (is_plain_host(out) && !hm_roles_have(allowed.items, allowed.count, HM_ROLE_STATE)) {
         out->feeds = 0;
     }
     return true;

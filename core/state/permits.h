@@ -17,6 +17,7 @@
 #include "core/wire/role_records.h"
 
 #define HM_ROLE_LITE        "lite" /* the word of `hivemind allow` for lite hosts; no member has it */
+#define HM_ROLE_STATE       "state" /* that for a plain host which carries feed `state` */
 #define HM_EXPOSED_STATE    HM_EXPOSED "state"
 #define HM_PERMITS_MAX      16384u
 #define HM_PERMIT_ROLES_MAX 64u
@@ -30,6 +31,8 @@ struct hm_role_set {
 bool hm_roles_have(const struct hm_label *roles, uint32_t count, const char *role);
 /* Adds those that the set lacks, as many as fit. */
 void hm_role_set_add(struct hm_role_set *set, const struct hm_label *roles, uint32_t count);
+/* Does the member need the word HM_ROLE_STATE in its permit? */
+bool hm_permits_needs_state(const struct hm_member *member);
 /* What has to be allowed for the member to be as it is described. */
 struct hm_role_set hm_permits_wanted(const struct hm_member *member);
 /* Appends what `wanted` needs and `has` lacks, each word behind a space. False: nothing. */

@@ -343,13 +343,15 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
         key->permit.away_ms = state->time_ms;
         hm_permits_put(state, "key", &key->id, &key->permit, out);
     }
-    const struct machine_key *nginx =
-        HM_FIND(machine->keys, machine->count, key,
-                hm_roles_have(key->permit.roles, key->permit.roles_count, "nginx"));
-    if (nginx) {
-        hm_permits_end_nginx(state, &nginx->permit, out);
-    }
     remove_members(state, machine, text, out);
+    /* If the machine of an nginx goes along, another key with that name is its successor. */
+    size_t looked = 0;
+    HM_EACH(machine->keys, machine->count, key) {
+        if (hm_permits_roles_had(&key->permit) & HM_HAD_NGINX && !is_of(machine, &key->permit.by) &&
+            looked++ < HM_PERMITS_NAMED_MAX) {
+            hm_permits_end_nginx(state, &key->permit, text, out);
+        }
+    }
     hm_state_release_revoked(state, out);
     hm_buf_append_text(
         text, HM_SUM(machine->keys, machine->count, key, hm_permits_end_tokens(state, key->id, out))

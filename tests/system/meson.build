@@ -107,6 +107,7 @@ foreach name : [
     'addresses',
     'keys',
     'images',
+    'roles_end',
     'backup',
     'brake',
     'checks',

@@ -87,62 +87,6 @@ def test_doctor_names_who_waits():
         assert "hivemind allow h1 control" in told(host) and "another machine" not in told(host), told(host)
 
 
-def test_roles_that_are_allowed_and_not_taken():
-    with Secure() as cluster:
-        c1 = cluster.found()
-        host, _ = [cluster.admit(name, "host") for name in ("h1", "h1-nginx")]
-        done(c1, "allow h1 nginx dns")
-        done(c1, "allow h1-nginx nginx")
-        done(host, "token create --roles nginx")
-        done(c1, "revoke h1-nginx")
-        assert "lacks role nginx" in refused(host, "token create --roles nginx")
-        done(c1, "allow h1 control")
-        assert "h1 has role host" in refused(c1, "allow --undo h1 dns host")
-        assert "# h1 may take" in done(c1, "allow")
-        host.kill()
-        until("it is gone", lambda: "h1" not in c1.members())
-        assert "by its key" in refused(c1, "allow --undo h1 dns")
-        proposed = re.search(r"# h1 may take .*: hivemind (.*)", done(c1, "allow"))[1]
-        assert "may have: host\n" in done(c1, proposed)
-        assert done(c1, "allow") == "No node waits\n"
-        until("it is back", host.start().is_healthy)
-        set_roles(host, "host, control")
-        until("it waits", lambda: "hivemind allow h1 control" in said(host))
-
-
-def test_roles_end_while_a_machine_is_out():
-    with Secure() as cluster:
-        c1 = cluster.found()
-        host = cluster.admit("h1", "host")
-        key = host.facts()["node_key"]
-        done(c1, "allow h1 nginx dns")
-        done(host, "leave")
-        assert "nginx" in done(c1, "allow")
-        cluster.admit("h1-nginx", "host")
-        done(c1, "allow h1-nginx nginx")
-        done(c1, "revoke h1-nginx")
-        done(c1, "revoke", key)
-        done(c1, "allow --undo", key, "dns")
-        done(c1, "revoke --undo", key)
-        assert "may take" not in done(c1, "allow")
-
-
-def test_a_second_id_hides_no_role():
-    with Secure() as cluster:
-        c1 = cluster.found()
-        host, twin = cluster.admit("h1", "host"), cluster.node("twin", "dns")
-        done(c1, "allow h1 dns")
-        twin.data.mkdir(mode=0o700)
-        shutil.copy(host.data / "node.key", twin.data)
-        until("it is in", twin.start().is_healthy)
-        done(twin, "leave")
-        assert "# h1 may take" in done(c1, "allow")
-        done(c1, "allow --undo h1 dns")
-        assert "lacks role dns" in refused(host, "token create --roles dns")
-        cluster.node("new", "host").start()
-        until("it has nothing to lose", lambda: "has no roles yet" in refused(c1, "allow --undo new dns"))
-
-
 def test_revoke_names_control_nodes_that_miss_it():
     with Secure() as cluster:
         c1 = cluster.found()

@@ -862,3 +862,20 @@ TEST(test_undo_brings_a_key_back_whose_nginx_was_revoked_later)
     assert_int_equal(join_as(state, node_id(2, 2), "h2", &host, 1).status, HM_OK);
     free_state(state);
 }
+
+TEST(test_a_second_id_ends_no_right_to_the_records)
+{
+    struct hm_state *state = secured();
+    struct hm_label word = {hm_name_of("state")};
+    admit(state, 2, 2, "h2");
+    allow(state, node_id(2, 2), 2, "h2", &word);
+    struct hm_member reader = *find(state, node_id(2, 2));
+    reader.roles = &host;
+    reader.feeds = 1;
+    assert_int_equal(decide(state, &HM_MSG(request_join, reader)).status, HM_OK);
+    assert_int_equal(join_as(state, node_id(2, 3), "copy", &host, 1).status, HM_OK);
+    struct hm_message undo = HM_MSG(request_allow, {reader.id, key_id(2)}, .roles = &word,
+                                    .roles_count = 1, .undo = true);
+    assert_int_equal(decide(state, &undo).status, HM_DENIED);
+    free_state(state);
+}

@@ -251,19 +251,23 @@ static void put_unused(const struct hm_view *view, struct hm_id key, const struc
     const struct hm_name *name = member ? &member->name : &permit.name;
     struct hm_name nginx = hm_permits_nginx_of(name);
     const struct hm_member *beside = hm_members_find_name(&view->members, &nginx);
-    bool has_nginx = member && beside && hm_member_has_role(beside, "nginx");
+    bool has_nginx = member && beside && hm_member_has_role(beside, "nginx") &&
+                     hm_addr_same_ip(&beside->addr, &member->addr);
     hm_role_set_add(&held, permit.held, member ? 0 : permit.held_count);
     HM_EACH(permit.roles, permit.roles_count, role) {
         if (!hm_roles_have(held.items, held.count, role->name.text) &&
-            !hm_name_is(&role->name, HM_ROLE_HOST) &&
+            !hm_name_is(&role->name, HM_ROLE_HOST) && !hm_name_is(&role->name, HM_ROLE_LITE) &&
             !(has_nginx && hm_name_is(&role->name, "nginx"))) {
             hm_buf_printf(&unused, " %s", role->name.text);
         }
     }
     if (unused.size && !hm_roles_have(held.items, held.count, "control") &&
         (*count)++ < ORPHANS_MAX) {
-        hm_buf_printf(text, "# %s may take more roles. To end that: hivemind allow --undo %s%s\n",
-                      name->text, HM_ID_TEXT(&key), hm_buf_text(&unused));
+        hm_buf_printf(
+            text, "# %s may take more roles%s. To end that: hivemind allow --undo %s%s\n",
+            name->text,
+            !member && strstr(hm_buf_text(&unused), " nginx") ? ", or is away with its nginx" : "",
+            HM_ID_TEXT(&key), hm_buf_text(&unused));
     }
 }
 
@@ -361,6 +365,28 @@ static size_t find_named(const struct hm_node *node, const struct hm_name *word,
     return count;
 }
 
+/* As find_named(), among the permits: by `id`, or if that is NULL by the first name of a key. */
+static size_t find_away(const struct hm_view *view, const struct hm_name *word,
+                        const struct hm_id *id, struct hm_request_allow *allow,
+                        struct hm_buf *found)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_range keys = hm_permits_range(view, "key");
+    struct hm_id sought = id ? hm_permits_key_of(view, id) : (struct hm_id){{0}}, key;
+    struct hm_permit permit;
+    size_t count = 0;
+    for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
+        if (hm_permits_read(view->records.items[i], &arena, &permit, &key) &&
+            (id ? hm_id_equal(&key, &sought) : hm_name_equal_nocase(&permit.name, word)) &&
+            count++ < 3) {
+            allow->node = (struct hm_node_with_key){key, key, permit.addr};
+            allow->name = permit.name;
+            hm_buf_printf(found, "; %s was at %s", HM_ID_TEXT(&key), HM_IP_TEXT(&permit.addr));
+        }
+    }
+    return count;
+}
+
 /* An intruder may have pushed the node that is meant out of the list, and have taken its name or
  * its id. Roles host and lite are allowed all the same: hundreds of machines may wait for them. */
 static bool needs_proof(const struct hm_key_command *command)
@@ -380,12 +406,9 @@ static void allow(struct hm_node *node, const struct hm_request *request)
     bool is_id = hm_id_parse(command->name.text, command->name.size, &id);
     size_t count =
         command->name.size ? find_named(node, &command->name, &id, &body.request_allow, &found) : 1;
-    HM_LOCAL(hm_arena, arena);
-    struct hm_permit away;
-    if (count == 0 && command->undo && hm_permits_find(node->view, "key", &id, &arena, &away)) {
-        body.request_allow.node = (struct hm_node_with_key){id, id, away.addr};
-        body.request_allow.name = away.name;
-        count = 1;
+    if (count == 0 && command->undo) {
+        count =
+            find_away(node->view, &command->name, is_id ? &id : NULL, &body.request_allow, &found);
     }
     if (node->now < node->key_commands->crowded_until && command->name.size &&
         (count != 1 || (needs_proof(command) && !is_proved_by(&id, &body.request_allow.node)))) {
@@ -396,11 +419,11 @@ static void allow(struct hm_node *node, const struct hm_request *request)
                                   "run the command again",
                                   WAITING_MAX, command->name.text);
     } else if (count == 0 && command->undo) {
-        hm_incoming_answer_status(
-            node, request->token, HM_NOT_FOUND,
-            "no node %s is a member: name one that is away by its key, which `hivemind allow` "
-            "lists if it has unused roles. The permit of a device ends by `hivemind revoke`",
-            command->name.text);
+        hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
+                                  "no node %s is a member, or was let in under this name: "
+                                  "`hivemind events --format json` has the ids of those that are "
+                                  "away. The permit of a device ends by `hivemind revoke`",
+                                  command->name.text);
     } else if (count == 0) {
         hm_incoming_answer_status(
             node, request->token, HM_NOT_FOUND,
@@ -418,7 +441,7 @@ static void allow(struct hm_node *node, const struct hm_request *request)
                                   "a control node decides everything, so role control is allowed "
                                   "to each by its name");
     } else {
-        forget_silent(node, &body.request_allow.node);
+        forget_silent(node, command->undo ? NULL : &body.request_allow.node);
         hm_outgoing_command(node, request->token, HM_CALL_COMMAND, &body, command->timeout_ms);
     }
 }

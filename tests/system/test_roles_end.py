@@ -1,0 +1,116 @@
+#!/usr/bin/env python3
+"""Roles of a secure cluster that are allowed, and end: by `allow --undo`, or with a revoked nginx (docs/KEYS.md)."""
+
+import re
+import shutil
+import signal
+
+import dnsquery
+from cluster import main, until
+from secure import Secure, allow_what_it_says, done, is_served, refused, said, set_roles
+
+SERVFAIL = 2
+
+
+def test_roles_that_are_allowed_and_not_taken():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        host, _ = [cluster.admit(name, "host") for name in ("h1", "h1-nginx")]
+        done(c1, "allow h1 nginx dns")
+        done(c1, "allow h1-nginx nginx")
+        done(host, "token create --roles nginx")
+        done(c1, "allow --undo h1-nginx nginx")
+        assert "h1 at 127.0.0.1 loses role nginx" in done(c1, "revoke h1-nginx")
+        assert "lacks role nginx" in refused(host, "token create --roles nginx")
+        done(c1, "allow h1 control")
+        assert "h1 has role host" in refused(c1, "allow --undo h1 dns host")
+        assert "# h1 may take" in done(c1, "allow")
+        host.kill()
+        until("it is gone", lambda: "h1" not in c1.members())
+        assert "dns" not in done(c1, "allow --undo h1 dns")
+        assert "has the ids" in refused(c1, "allow --undo h2 dns")
+        proposed = re.search(r"# h1 may take .*: hivemind (.*)", done(c1, "allow"))[1]
+        assert "may have: host\n" in done(c1, proposed)
+        assert done(c1, "allow") == "No node waits\n"
+        until("it is back", host.start().is_healthy)
+        set_roles(host, "host, control")
+        until("it waits", lambda: "hivemind allow h1 control" in said(host))
+
+
+def test_roles_end_while_a_machine_is_out():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        host = cluster.admit("h1", "host")
+        key = host.facts()["node_key"]
+        done(c1, "allow h1 nginx dns")
+        done(host, "leave")
+        assert "nginx" in done(c1, "allow")
+        cluster.admit("h1-nginx", "host")
+        done(c1, "allow h1-nginx nginx")
+        done(c1, "revoke h1-nginx")
+        done(c1, "revoke", key)
+        done(c1, "allow --undo", key, "dns")
+        done(c1, "revoke --undo", key)
+        assert "may take" not in done(c1, "allow")
+
+
+def test_a_second_id_hides_no_role():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        host, twin = cluster.admit("h1", "host"), cluster.node("twin", "dns")
+        done(c1, "allow h1 dns")
+        twin.data.mkdir(mode=0o700)
+        shutil.copy(host.data / "node.key", twin.data)
+        until("it is in", twin.start().is_healthy)
+        done(twin, "leave")
+        assert "# h1 may take" in done(c1, "allow")
+        done(c1, "allow --undo h1 dns")
+        assert "lacks role dns" in refused(host, "token create --roles dns")
+        cluster.node("new", "host").start()
+        until("it has nothing to lose", lambda: "has no roles yet" in refused(c1, "allow --undo new dns"))
+
+
+def test_a_dns_server_without_its_role_stops_answering():
+    for restarts in True, False:
+        with Secure() as cluster:
+            c1 = cluster.found()
+            cluster.admit("h1", "host", "services: [{name: web, port: 8080}]\n")
+            server = cluster.admit("d1", "host, dns")
+            key = server.facts()["node_key"]
+            until("it has a copy", lambda: is_served(server, "web") and (server.data / "state").exists())
+            server.process.send_signal(signal.SIGSTOP)
+            until("it is gone", lambda: "d1" not in c1.members())
+            done(c1, "allow --undo", key, "dns")
+            if restarts:
+                server.kill()
+                server.start()
+            else:
+                server.process.send_signal(signal.SIGCONT)
+            until("it knows", lambda: server.logged("records not allowed"))
+            until("it is back", lambda: "hivemind allow d1 dns" in said(server) and not (server.data / "state").exists())
+            until("resolvers ask another", lambda: (dnsquery.ask(("127.0.0.1", server.dns_port), "web.home.arpa", dnsquery.A) or [0])[0] == SERVFAIL)
+            allow_what_it_says(c1, server)
+            until("it answers again", lambda: is_served(server, "web"))
+
+
+def test_a_successor_keeps_its_right_to_an_nginx():
+    """The keys of a machine and its nginx come in either order."""
+    with Secure() as cluster:
+        c1 = cluster.found()
+        for name in "b1", "b2", "b3", "b4", "b5", "b6":
+            former = [cluster.admit(one, "host") for one in (name, f"{name}-nginx")]
+            key = former[0].facts()["node_key"]
+            for node in former:
+                done(c1, "allow", node.name, "nginx")
+                done(node, "leave")
+                node.kill()
+                shutil.rmtree(node.data)
+            successor = former[0].start()
+            allow_what_it_says(c1, successor)
+            until("it is in", successor.is_healthy)
+            done(c1, "allow", name, "nginx")
+            done(c1, "revoke", key)
+            done(successor, "token create --roles nginx")
+
+
+main()
