@@ -427,11 +427,11 @@ void hm_permits_end_nginx(struct hm_state *state, const struct hm_permit *revoke
             continue;
         }
         struct hm_name its = hm_permits_nginx_of(&permit.name);
-        /* Anybody can choose a name, so that counts only together with the address. */
-        bool is_machine = (hm_name_equal_nocase(&its, &revoked->name) &&
-                           hm_addr_same_ip(&permit.addr, &revoked->addr)) ||
-                          hm_id_equal(&key, &member) ||
-                          (!revoked->token && hm_id_equal(&key, &revoked->by));
+        /* Who has a token can choose both name and address. */
+        bool is_machine =
+            !revoked->token && (hm_id_equal(&key, &revoked->by) || hm_id_equal(&key, &member) ||
+                                (hm_name_equal_nocase(&its, &revoked->name) &&
+                                 hm_addr_same_ip(&permit.addr, &revoked->addr)));
         /* This moves no record. */
         bool ends = is_machine && !hm_roles_have(permit.held, permit.held_count, "nginx") &&
                     !withdraw_roles(state, &key, &nginx, 1, &(struct hm_role_set){.count = 0}, out);
@@ -666,10 +666,7 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
         hm_state_refuse(out, HM_BAD_ARGUMENT,
                         "`lite` is for devices, whose permits end by `hivemind revoke NAME`");
     } else if (request->undo && !hm_permits_find(&state->view, "key", key, &arena, &permit)) {
-        hm_state_refuse(
-            out, HM_NOT_FOUND,
-            "the %s that waits has no roles yet: `hivemind allow` has the key of one that is away",
-            request->name.text);
+        hm_state_refuse(out, HM_NOT_FOUND, "%s has no permit any more", request->name.text);
     } else if (request->undo) {
         const struct hm_label *held =
             withdraw_roles(state, key, request->roles, request->roles_count, &roles, out);
@@ -706,6 +703,12 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
         hm_buf_printf(text, " %s", role->name.text);
     }
     hm_buf_append_text(text, roles.count ? "\n" : " none\n");
+    if (request->undo && !hm_id_is_none(key) && hm_id_equal(key, &request->node.id)) {
+        hm_buf_printf(text,
+                      "That is key %s, which is away. It may have had another name since: compare "
+                      "the address\n",
+                      HM_ID_TEXT(key));
+    }
     if (request->undo && hm_roles_have(roles.items, roles.count, "control")) {
         hm_buf_append_text(text, "With role control it may take any other\n");
     } else if (request->undo && !hm_id_is_none(key)) {

@@ -347,8 +347,10 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
     /* If the machine of an nginx goes along, another key with that name is its successor. */
     size_t looked = 0;
     HM_EACH(machine->keys, machine->count, key) {
-        if (hm_permits_roles_had(&key->permit) & HM_HAD_NGINX && !is_of(machine, &key->permit.by) &&
-            looked++ < HM_PERMITS_NAMED_MAX) {
+        bool is_nginx =
+            (hm_permits_roles_had(&key->permit) & (HM_HAD_NGINX | HM_HAD_CONTROL)) == HM_HAD_NGINX;
+        if (is_nginx && !is_of(machine, &key->permit.by) &&
+            (hm_name_equal_nocase(&key->permit.name, name) || looked++ < HM_PERMITS_NAMED_MAX)) {
             hm_permits_end_nginx(state, &key->permit, text, out);
         }
     }

@@ -66,8 +66,19 @@ def test_a_second_id_hides_no_role():
         assert "# h1 may take" in done(c1, "allow")
         done(c1, "allow --undo h1 dns")
         assert "lacks role dns" in refused(host, "token create --roles dns")
-        cluster.node("new", "host").start()
-        until("it has nothing to lose", lambda: "has no roles yet" in refused(c1, "allow --undo new dns"))
+
+
+def test_who_waits_under_a_name_saves_no_role():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        server = cluster.admit("d1", "host, dns")
+        key = server.facts()["node_key"]
+        done(server, "leave")
+        server.kill()
+        shutil.rmtree(server.data)
+        server.start()
+        until("it waits", lambda: "hivemind allow d1" in done(c1, "allow"))
+        assert f"may have: host\nThat is key {key}" in done(c1, "allow --undo d1 dns")
 
 
 def test_a_dns_server_without_its_role_stops_answering():

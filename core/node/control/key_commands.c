@@ -336,7 +336,8 @@ static size_t find_named(const struct hm_node *node, const struct hm_name *word,
     const struct hm_key_commands *commands = node->key_commands;
     const struct hm_members *members = &node->view->members;
     size_t count = 0;
-    for (size_t i = 0; i < members->count + commands->waiting_count; i++) {
+    /* Nothing proves the name or the address of one that waits, and it has no role to lose. */
+    for (size_t i = 0; i < members->count + (allow->undo ? 0 : commands->waiting_count); i++) {
         const struct hm_member *member = i < members->count ? members->items[i] : NULL;
         struct waiting one =
             member ? (struct waiting){{member->id, .addr = member->addr}, member->name}
