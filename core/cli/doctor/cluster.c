@@ -356,7 +356,7 @@ static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbo
         is_reached && quorum ? ""
         : !doctor->has_control && doctor->status.status != HM_OK
             ? "; if the cluster was restored at another address, write that under `join` here, and "
-              "restart the node"
+              "restart the node; if without its node.key: `hivemind join TOKEN` here"
         : !doctor->has_control ? "; `hivemind doctor` on another control node says whether there "
                                  "is a quorum, and how to replace this one"
         : quorum ? "; if it is gone for good, let another machine join, which takes its place"

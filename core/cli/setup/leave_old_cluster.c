@@ -61,7 +61,7 @@ static bool is_no_member(struct hm_client *client, bool is_nginx)
 
 static int leave_one(struct hm_client *client, bool is_nginx)
 {
-    struct hm_message reply;
+    struct hm_message reply = {0};
     bool alone;
     /* nginx is revoked with its machine, and may not have heard of that yet. */
     if (is_no_member(client, is_nginx) || (is_nginx && hm_setup_is_revoked())) {
@@ -74,6 +74,11 @@ static int leave_one(struct hm_client *client, bool is_nginx)
     code = hm_client_leave(client, &reply);
     if (code == EXIT_OK && !is_nginx) {
         hm_client_await_end(client);
+    } else if (code != EXIT_OK && reply.kind == HM_MSG_answer &&
+               reply.answer.status == HM_NO_QUORUM) {
+        hm_complain("if that cluster is gone for good: `systemctl stop hivemind%s`, then this "
+                    "command again",
+                    access(HM_SETUP_NGINX_NODE, F_OK) == 0 ? " nginx" : "");
     }
     return code;
 }
