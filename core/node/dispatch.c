@@ -499,6 +499,9 @@ void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
         }
     } else if (!hm_permissions_sends(node, &from->id, message, row->from)) {
         node->dropped++;
+        if (message->kind == HM_MSG_records_pull) {
+            hm_bootstrap_deny(node, from, message->records_pull.call);
+        }
     } else if (row->message) {
         row->message(node, from, message);
     } else if (own && message->kind == HM_MSG_role_ask && message->role_ask.role.size == 0) {

@@ -6,7 +6,7 @@ import shutil
 import signal
 
 import dnsquery
-from cluster import main, until
+from cluster import hivemind, main, until
 from secure import Secure, allow_what_it_says, done, is_served, refused, said, set_roles
 
 SERVFAIL = 2
@@ -102,6 +102,25 @@ def test_a_dns_server_without_its_role_stops_answering():
             until("resolvers ask another", lambda: (dnsquery.ask(("127.0.0.1", server.dns_port), "web.home.arpa", dnsquery.A) or [0])[0] == SERVFAIL)
             allow_what_it_says(c1, server)
             until("it answers again", lambda: is_served(server, "web"))
+
+
+def test_a_role_that_came_after_the_backup_ends():
+    """The server has seen more events than the restored log has."""
+    with Secure() as cluster:
+        c1 = cluster.found()
+        server = cluster.admit("d1", "host", "services: [{name: web, port: 8080}]\n")
+        done(c1, "control backup", cluster.dir / "backup")
+        set_roles(server, "host, dns", f"dns: {{listen: ['127.0.0.1:{server.dns_port}'], zones: [{{name: home.arpa}}]}}\n")
+        allow_what_it_says(c1, server)
+        for number in range(5):
+            done(cluster.admit(f"h{number}", "host"), "leave")
+        until("it answers", lambda: is_served(server, "web"))
+        server.stop()
+        c1.kill()
+        assert hivemind("control", "restore", cluster.dir / "backup", "-c", c1.file, "--yes", "--replace").returncode == 0
+        until("it is restored", c1.start().is_healthy)
+        server.start()
+        until("it knows", lambda: server.logged("records not allowed") and not (server.data / "state").exists())
 
 
 def test_a_successor_keeps_its_right_to_an_nginx():

@@ -17,6 +17,7 @@
 #define PULL_AGAIN_MS 20u        /* doubles after each second source that could not help */
 #define CONTROL_TRIES 2u         /* before a secure cluster asks another consumer */
 #define KEPT_TRIES    6u         /* before it goes on from the copy on its disk */
+#define DENIALS       3u         /* a role that is allowed already is committed by then */
 #define LOOK_CALL     UINT64_MAX /* see look_for_control */
 #define ASKED_AT_ONCE 256u
 #define ASK_MORE_MS   20u
@@ -196,7 +197,7 @@ void hm_bootstrap_start(struct hm_node *node, bool behind)
         begin_to_ask(node);
         return;
     }
-    bootstrap->tries = 0;
+    bootstrap->tries = bootstrap->denials = 0;
     bootstrap->after_scope = (struct hm_name){0};
     hm_buf_clear(&bootstrap->after_key);
     choose_source(node);
@@ -245,6 +246,20 @@ bool hm_bootstrap_is_proved(const struct hm_node *node)
            (!hm_bootstrap_borrows(node) && node->bootstrap->done && !node->bootstrap->loads);
 }
 
+static bool follows_quorum(const struct hm_node *node)
+{
+    const struct hm_raft *raft = node->control.raft;
+    return raft && hm_raft_has_quorum(raft, node->now) && hm_raft_is_current(raft);
+}
+
+void hm_bootstrap_deny(struct hm_node *node, const struct hm_peer *from, uint64_t call)
+{
+    if (hm_trust_is_secure(node) && follows_quorum(node) &&
+        !hm_permissions_has_rights(node, &from->id)) {
+        hm_act_send(node, from, &HM_MSG(records_page, .call = call, .status = HM_DENIED));
+    }
+}
+
 void hm_bootstrap_on_pull(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_records_pull *query = &request->message->records_pull;
@@ -252,13 +267,11 @@ void hm_bootstrap_on_pull(struct hm_node *node, const struct hm_request *request
     struct hm_message reply = HM_MSG(records_page);
     struct hm_records_page *page = &reply.records_page;
     const struct hm_bootstrap *bootstrap = node->bootstrap;
-    const struct hm_raft *raft = node->control.raft;
     /* A control node without a quorum may still give its records: the cluster goes on from them. */
     bool ready =
         node->is_control ? node->caught_up : node->consumes && bootstrap->done && !bootstrap->loads;
     if (node->phase != HM_PHASE_MEMBER || !ready ||
-        (query->call == LOOK_CALL &&
-         !(raft && hm_raft_has_quorum(raft, node->now) && hm_raft_is_current(raft)))) {
+        (query->call == LOOK_CALL && !follows_quorum(node))) {
         page->status = HM_NOT_READY;
         hm_incoming_answer(node, request->token, &reply);
         return;
@@ -402,6 +415,12 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     if ((page->call != bootstrap->call && (!is_late || page->status != HM_OK)) ||
         bootstrap->retry_at == HM_NEVER || node->is_control ||
         (is_borrowed && needs_control(node))) {
+        return;
+    }
+    if (page->status == HM_DENIED) {
+        if (!is_borrowed && hm_trust_is_secure(node) && ++bootstrap->denials >= DENIALS) {
+            hm_kept_state_drop(node);
+        }
         return;
     }
     /* A control node without a quorum may be far behind, so the consumers are asked before it. */

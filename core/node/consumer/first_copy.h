@@ -25,6 +25,7 @@ struct hm_bootstrap {
     /* The loaded records and their position; the other fields are not used. */
     struct hm_view loaded;
     uint32_t tries;        /* number of sources that were asked */
+    uint32_t denials;      /* number of those that answered by hm_bootstrap_deny() */
     struct hm_peer source; /* the source that was asked last */
     uint64_t first_call;   /* for this page; each source may still answer until one has */
     uint64_t call;         /* the last one */
@@ -65,3 +66,6 @@ void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_peer *fr
 /* A hint that a member is suspect, or no longer is, from another node or from this one's SWIM. */
 void hm_suspicion_hints_on_hint(struct hm_node *node, const struct hm_peer *from,
                                 const struct hm_message *message);
+/* Answers a records_pull of a member that may not read. Only a control node with a quorum does so:
+ * others may not know of its roles yet. */
+void hm_bootstrap_deny(struct hm_node *node, const struct hm_peer *from, uint64_t call);

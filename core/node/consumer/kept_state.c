@@ -19,8 +19,7 @@
 #define BYTES_PER_S   16384u
 #define WAIT_LEAST_MS 2000u
 /* Without changes the copy is renewed, as it says how old it is. */
-#define RENEW_MS     (UINT64_C(12) * 3600 * 1000)
-#define DENIED_TRIES 3u /* of a bootstrap; a role that is allowed already is committed by then */
+#define RENEW_MS (UINT64_C(12) * 3600 * 1000)
 
 /* ---- writing ---- */
 
@@ -112,7 +111,6 @@ static const char *take_copy(struct hm_node *node, struct hm_bytes content)
     } else {
         hm_view_restore(&node->own_view, snapshot);
         node->state_as_of_ms = snapshot->time_ms;
-        node->kept_state->members = node->own_view.members_position;
     }
     return why;
 }
@@ -174,20 +172,13 @@ void hm_kept_state_end(struct hm_node *node)
     }
 }
 
-void hm_kept_state_drop_if_denied(struct hm_node *node)
+void hm_kept_state_drop(struct hm_node *node)
 {
-    struct hm_kept_state *kept = node->kept_state;
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
-    /* Members that are borrowed, or no newer than the copy, say nothing of today's roles. */
-    if (node->is_control || !own || own->feeds ||
-        !(node->bootstrap->done || node->state_as_of_ms) || node->bootstrap->retry_at == HM_NEVER ||
-        node->bootstrap->tries < DENIED_TRIES || node->borrowing.members ||
-        node->view->members_position <= kept->members) {
-        kept->is_dropped = false;
-    } else if (!kept->is_dropped) {
-        kept->is_dropped = true;
-        hm_data_drop_file(node, HM_NODE_STATE_FILE);
-    } else if (hm_data_last_write(node, HM_NODE_STATE_FILE) == 0) {
+    bool serves = node->bootstrap->done || node->state_as_of_ms;
+    if (node->phase == HM_PHASE_MEMBER && own && !own->feeds && serves &&
+        (!node->config.durable ||
+         hm_data_keep_copy(node, HM_NODE_STATE_FILE, &(struct hm_buf){0}))) {
         hm_act_log(node, HM_LOG_WARN, "records not allowed any more",
                    "next=\"starts again without them\"");
         hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now, "drops its records");

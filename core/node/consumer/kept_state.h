@@ -11,7 +11,6 @@ struct hm_kept_state {
     /* A role of this node starts from the copy, and the node is no control node, which has a
      * log. */
     bool is_wanted;
-    bool is_dropped;      /* the removal of the file was asked for */
     struct hm_place last; /* position of the last copy in feed `state` */
     uint64_t members;     /* and in feed `members` */
     hm_ms write_at;       /* the next copy of a change is written no earlier */
@@ -30,7 +29,7 @@ bool hm_kept_state_text(const struct hm_node *node, struct hm_bytes why, char *t
  * again. */
 void hm_kept_state_end(struct hm_node *node);
 /* A member whose roles wait for `hivemind allow` gets no records, and would serve its last ones
- * without an end. One call removes the copy, and a later one starts the node again. */
-void hm_kept_state_drop_if_denied(struct hm_node *node);
+ * without an end. Removes the copy and starts the node again, unless a copy is being written. */
+void hm_kept_state_drop(struct hm_node *node);
 /* Writes a copy now, because the node stops. */
 void hm_kept_state_write(struct hm_node *node);

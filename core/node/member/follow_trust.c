@@ -1,7 +1,6 @@
 #include "core/node/member/follow_trust.h"
 
 #include "core/node/consumer/first_copy.h"
-#include "core/node/consumer/kept_state.h"
 #include "core/node/control/event_log.h"
 #include "core/node/control/recovery.h"
 #include "core/node/member/joining.h"
@@ -273,9 +272,6 @@ static void tick_trust(struct hm_node *node)
         hm_known_members_want_fresh(node, 0);
     } else if (hm_trust_is_secure(node) && !trust->is_confirmed) {
         hm_known_members_want_fresh(node, LOOK_MS);
-    }
-    if (hm_trust_is_secure(node)) {
-        hm_kept_state_drop_if_denied(node);
     }
 }
 

@@ -52,7 +52,8 @@ bool hm_data_keep_copy(struct hm_node *node, const char *file, struct hm_buf *co
         return false;
     }
     struct hm_file_write *write = &disk->copy_write;
-    *write = (struct hm_file_write){.op = {.kind = HM_DISK_REPLACE, .bytes = hm_buf_view(content)},
+    enum hm_disk_op_kind kind = content->size ? HM_DISK_REPLACE : HM_DISK_REMOVE;
+    *write = (struct hm_file_write){.op = {.kind = kind, .bytes = hm_buf_view(content)},
                                     .content = *content};
     snprintf(write->op.file, sizeof write->op.file, "%s", file);
     *content = (struct hm_buf){0};

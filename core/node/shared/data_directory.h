@@ -37,7 +37,7 @@ struct hm_disk_queue {
 void hm_data_keep_file(struct hm_node *node, const char *file, struct hm_bytes content);
 /* Replaces a large file that the node can do without. It is written besides all others, so that
  * none waits for it; after a failure the caller tries again. Takes `content` over. False: the last
- * copy is still being written, and `content` was freed. */
+ * copy is still being written, and `content` was freed. An empty `content` removes the file. */
 bool hm_data_keep_copy(struct hm_node *node, const char *file, struct hm_buf *content);
 /* Removes a small file that is not needed any more; its name must not be in use for another. */
 void hm_data_drop_file(struct hm_node *node, const char *file);

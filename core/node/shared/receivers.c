@@ -86,9 +86,12 @@ static bool may_receive(enum rank rank, struct hm_bytes payload, bool was_contro
     if (rank <= rank_needed(kind) || (was_control && is_outcome)) { /* it may have revoked itself */
         return true;
     }
-    if ((!is_outcome && kind != HM_MSG_joined) ||
+    if ((!is_outcome && kind != HM_MSG_joined && kind != HM_MSG_records_page) ||
         hm_message_decode(&whole, &arena, &message) != HM_OK) {
         return false;
+    }
+    if (kind == HM_MSG_records_page) {
+        return rank <= PERMITTED && message.records_page.status == HM_DENIED;
     }
     if (kind == HM_MSG_answer) { /* a control node that has just started knows no permits */
         return rank <= STRANGER && message.answer.status == HM_BUSY;
