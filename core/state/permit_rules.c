@@ -705,7 +705,7 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
     hm_buf_append_text(text, roles.count ? "\n" : " none\n");
     if (request->undo && !hm_id_is_none(key) && hm_id_equal(key, &request->node.id)) {
         hm_buf_printf(text,
-                      "That is key %s, which is away. It may have had another name since: compare "
+                      "That is key %s, by its first name. It may have another one by now: compare "
                       "the address\n",
                       HM_ID_TEXT(key));
     }

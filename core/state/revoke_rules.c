@@ -220,9 +220,7 @@ static void tell_sponsors(const struct hm_state *state, const struct machine *ma
     size_t count = 0;
     HM_EACH(machine->keys, machine->count, key) {
         if (hm_permits_find(&state->view, "key", &key->permit.by, &arena, &by) && !by.revoked &&
-            !hm_roles_have(by.roles, by.roles_count, "control") &&
-            !strstr(hm_buf_text(text), HM_ID_TEXT(&key->permit.by)) &&
-            count++ < HM_PERMITS_NAMED_MAX) {
+            !hm_roles_have(by.roles, by.roles_count, "control") && count++ < HM_PERMITS_NAMED_MAX) {
             hm_buf_printf(text,
                           "%s was let in by %s at %s, which is not out; if that is his, too: "
                           "`hivemind revoke %s`\n",
