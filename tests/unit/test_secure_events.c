@@ -224,6 +224,24 @@ TEST(test_what_is_borrowed_is_replaced_when_a_control_node_answers)
     finish(&cluster);
 }
 
+TEST(test_a_node_that_a_quorum_denies_the_records_borrows_none)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    set_control_down(&cluster, true);
+    lend_members(&cluster);
+    struct hm_message denial = HM_MSG(records_page, .call = UINT64_MAX, .status = HM_DENIED);
+    say(&cluster, DNS, voice_of(&cluster, OTHER_DNS), &denial);
+    assert_int_equal(cluster.nodes[DNS]->bootstrap->retry_at, HM_NEVER);
+    say(&cluster, DNS, voice_of(&cluster, 0), &denial);
+    for (int i = 0; i < 100; i++) {
+        give_false_copy(&cluster);
+        run_for(&cluster, 50);
+        assert_int_not_equal(cluster.nodes[DNS]->bootstrap->retry_at, HM_NEVER);
+    }
+    finish(&cluster);
+}
+
 /* The records of such a control node may be older than the borrowed ones. */
 TEST(test_a_control_node_without_a_quorum_replaces_no_borrowed_copy)
 {

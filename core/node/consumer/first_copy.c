@@ -84,7 +84,7 @@ static hm_ms look_deadline(const struct hm_node *node)
     return looks ? node->bootstrap->look_at : HM_NEVER;
 }
 
-/* Asks for a page behind all records, which a control node gives only if it has a quorum. */
+/* Asks for a page behind all records, which a control node gives or denies only with a quorum. */
 static void look_for_control(struct hm_node *node, const struct hm_peer *control)
 {
     if (look_deadline(node) != HM_NEVER) {
@@ -256,7 +256,10 @@ void hm_bootstrap_deny(struct hm_node *node, const struct hm_peer *from, uint64_
 {
     if (hm_trust_is_secure(node) && follows_quorum(node) &&
         !hm_permissions_has_rights(node, &from->id)) {
-        hm_act_send(node, from, &HM_MSG(records_page, .call = call, .status = HM_DENIED));
+        struct hm_place place =
+            hm_feed_place_at(&node->feeds[HM_FEED_STATE], node->view->state_position);
+        hm_act_send(node, from,
+                    &HM_MSG(records_page, .call = call, .status = HM_DENIED, .state_place = place));
     }
 }
 
@@ -406,8 +409,8 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     bool is_borrowed = hm_trust_is_secure(node) && !hm_trust_is_control(node, &node->signer);
     bool is_late = page->call >= bootstrap->first_call && page->call < bootstrap->call;
     if (page->call == LOOK_CALL) {
-        if (!is_borrowed && page->status == HM_OK && !node->borrowing.has_quorum &&
-            !node->is_control) {
+        if (!is_borrowed && (page->status == HM_OK || page->status == HM_DENIED) &&
+            !node->borrowing.has_quorum && !node->is_control) {
             find_control(node, page);
         }
         return;
