@@ -280,15 +280,17 @@ bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t t
     hm_ms end = hm_now_ms() + timeout_ms;
     hm_ms joins_until = hm_now_ms() + REFUSED_MS;
     struct hm_http_reply reply;
-    /* An nginx that has left keeps its table while its next node joins. */
+    /* An nginx keeps its table while its next node joins, which may yet be refused. */
+    hm_ms doubts_until = hm_min(end, joins_until);
     bool is_out = false;
     do { /* a server block of another site may answer during the reload */
         enum hm_status status = hm_setup_ask_nginx(plan, NULL);
-        is_out = status == HM_REMOVED ||
-                 (is_out &&
-                  (status == HM_UNREACHABLE || status == HM_NOT_READY || status == HM_NOT_FOUND));
+        bool may_join =
+            status == HM_UNREACHABLE || status == HM_NOT_READY || status == HM_NOT_FOUND;
+        is_out = status == HM_REMOVED || status == HM_DENIED || status == HM_NAME_TAKEN ||
+                 (is_out && may_join);
         joins_until = status == HM_DENIED ? joins_until : hm_now_ms() + REFUSED_MS;
-        if (status != HM_DENIED && status != HM_NAME_TAKEN && !is_out &&
+        if (!is_out && (!may_join || hm_now_ms() >= doubts_until) &&
             hm_http_get_status(&local, HM_SETUP_NGINX_STATUS, "/", ANSWER_MS, &reply) == HM_OK &&
             (any || (reply.code == HTTP_OK && reply.json))) {
             return true;
