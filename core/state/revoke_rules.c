@@ -366,6 +366,10 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
         hm_state_end_token_of(state, key->id, text, out);
     }
     expose_secrets(state, name, had, text, out);
+    if (had & HM_HAD_DNS) {
+        hm_buf_append_text(text, "A DNS server there goes on with old answers: take it out of "
+                                 "resolvers and NS records\n");
+    }
     hm_buf_append_text(text, "It can still read and send datagrams until you change the cluster "
                              "key, which has time: `hivemind help cluster-key`\n");
 }

@@ -433,9 +433,9 @@ static void allow(struct hm_node *node, const struct hm_request *request)
             "revoke --undo`",
             command->name.text);
     } else if (count > 1) {
-        hm_incoming_answer_status(node, request->token, HM_CONFLICT,
-                                  "%zu nodes say that they are %s: " BY_KEY "%s", count,
-                                  command->name.text, hm_buf_text(&found));
+        hm_incoming_answer_status(
+            node, request->token, HM_CONFLICT, "%zu nodes say that they are %s: %s%s", count,
+            command->name.text, command->undo ? "name one by its id" : BY_KEY, hm_buf_text(&found));
     } else if (!command->name.size && !command->undo &&
                hm_roles_have(command->roles, command->roles_count, "control")) {
         hm_incoming_answer_status(node, request->token, HM_DENIED,
