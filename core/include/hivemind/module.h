@@ -80,7 +80,7 @@ enum hm_change_kind {
     HM_CHANGE_RECORD,  /* a record of another scope: `scope`, `key` */
     HM_CHANGE_MEMBERS, /* nodes of a role were added, removed or moved: `name` */
     HM_CHANGE_ALL,     /* everything: after a bootstrap */
-    HM_CHANGE_ENDED,   /* the state is no longer valid: this node is fenced, and serves nothing */
+    HM_CHANGE_ENDED,   /* the state is no longer valid: this node is fenced, or lost its roles */
 };
 
 struct hm_change_note {

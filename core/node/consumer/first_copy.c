@@ -407,15 +407,15 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     const struct hm_records_page *page = &message->records_page;
     struct hm_bootstrap *bootstrap = node->bootstrap;
     bool is_borrowed = hm_trust_is_secure(node) && !hm_trust_is_control(node, &node->signer);
+    bool is_answer = page->status == HM_OK || page->status == HM_DENIED;
     bool is_late = page->call >= bootstrap->first_call && page->call < bootstrap->call;
     if (page->call == LOOK_CALL) {
-        if (!is_borrowed && (page->status == HM_OK || page->status == HM_DENIED) &&
-            !node->borrowing.has_quorum && !node->is_control) {
+        if (!is_borrowed && is_answer && !node->borrowing.has_quorum && !node->is_control) {
             find_control(node, page);
         }
         return;
     }
-    if ((page->call != bootstrap->call && (!is_late || page->status != HM_OK)) ||
+    if ((page->call != bootstrap->call && (!is_late || !is_answer)) ||
         bootstrap->retry_at == HM_NEVER || node->is_control ||
         (is_borrowed && needs_control(node))) {
         return;

@@ -138,6 +138,15 @@ void hm_kept_state_recall(struct hm_node *node, const struct hm_disk_file *files
     }
 }
 
+static void tell_roles(struct hm_node *node, enum hm_change_kind kind)
+{
+    HM_EACH(node->modules, node->config.module_count, ctx) {
+        if (ctx->module->feeds & HM_FEEDS_KEPT && ctx->module->change) {
+            ctx->module->change(ctx, &(struct hm_change_note){.kind = kind});
+        }
+    }
+}
+
 void hm_kept_state_tell(struct hm_node *node)
 {
     if (node->state_as_of_ms == 0) {
@@ -145,11 +154,7 @@ void hm_kept_state_tell(struct hm_node *node)
     }
     hm_act_log(node, HM_LOG_INFO, "serves a copy of the state", "as_of=%s records=%zu",
                HM_TIME_TEXT(node->state_as_of_ms), node->view->records.count);
-    HM_EACH(node->modules, node->config.module_count, ctx) {
-        if (ctx->module->feeds & HM_FEEDS_KEPT && ctx->module->change) {
-            ctx->module->change(ctx, &(struct hm_change_note){.kind = HM_CHANGE_ALL});
-        }
-    }
+    tell_roles(node, HM_CHANGE_ALL);
 }
 
 bool hm_kept_state_text(const struct hm_node *node, struct hm_bytes why, char *text, size_t size)
@@ -166,6 +171,10 @@ bool hm_kept_state_text(const struct hm_node *node, struct hm_bytes why, char *t
 
 void hm_kept_state_end(struct hm_node *node)
 {
+    if (node->kept_state->is_dropped) {
+        node->kept_state->is_dropped = false;
+        node->kept_state->renew_at = node->now;
+    }
     if (node->state_as_of_ms) {
         node->state_as_of_ms = 0;
         hm_catalog_drop(node->catalog, false);
@@ -176,9 +185,14 @@ void hm_kept_state_drop(struct hm_node *node)
 {
     const struct hm_member *own = hm_members_find(&node->view->members, &node->id);
     bool serves = node->bootstrap->done || node->state_as_of_ms;
-    if (node->phase == HM_PHASE_MEMBER && own && !own->feeds && serves &&
-        (!node->config.durable ||
-         hm_data_keep_copy(node, HM_NODE_STATE_FILE, &(struct hm_buf){0}))) {
+    if (node->phase != HM_PHASE_MEMBER || !own || own->feeds || !serves || node->disk_queue->copy) {
+        return;
+    }
+    if (!node->kept_state->is_dropped) {
+        node->kept_state->is_dropped = true;
+        tell_roles(node, HM_CHANGE_ENDED);
+        (void)hm_data_keep_copy(node, HM_NODE_STATE_FILE, &(struct hm_buf){0});
+    } else if (!node->disk_queue->copy_failed) { /* or the start would load the copy again */
         hm_act_log(node, HM_LOG_WARN, "records not allowed any more",
                    "next=\"starts again without them\"");
         hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now, "drops its records");

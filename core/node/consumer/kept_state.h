@@ -11,6 +11,7 @@ struct hm_kept_state {
     /* A role of this node starts from the copy, and the node is no control node, which has a
      * log. */
     bool is_wanted;
+    bool is_dropped;      /* the roles serve nothing, and the removal of the file was asked for */
     struct hm_place last; /* position of the last copy in feed `state` */
     uint64_t members;     /* and in feed `members` */
     hm_ms write_at;       /* the next copy of a change is written no earlier */
@@ -29,7 +30,7 @@ bool hm_kept_state_text(const struct hm_node *node, struct hm_bytes why, char *t
  * again. */
 void hm_kept_state_end(struct hm_node *node);
 /* A member whose roles wait for `hivemind allow` gets no records, and would serve its last ones
- * without an end. Removes the copy and starts the node again, unless a copy is being written. */
+ * without an end. One call ends that and removes the copy; a later one starts the node again. */
 void hm_kept_state_drop(struct hm_node *node);
 /* Writes a copy now, because the node stops. */
 void hm_kept_state_write(struct hm_node *node);

@@ -249,7 +249,7 @@ static void stop_answering(struct hm_dns *dns)
     dns->follow_catalog->stale = false;
     rebuild(dns);
     hm_module_log(dns->ctx, HM_LOG_WARN, "zones ended",
-                  "reason=\"this node is fenced\" answers=SERVFAIL");
+                  "reason=\"this node is fenced, or has lost its role\" answers=SERVFAIL");
 }
 
 static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
