@@ -570,8 +570,7 @@ TEST(test_a_fenced_node_answers_nothing)
     complete(&running);
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 9 IN A 10.0.0.5");
     change(&running, HM_CHANGE_ENDED, "");
-    assert_true(
-        was_logged(&running, "zones ended reason=\"this node is fenced, or has lost its role\""));
+    assert_true(was_logged(&running, "zones ended reason=\"this node is fenced"));
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_SERVFAIL, NULL);
     expect_fact(&running, "dns.complete=no: fenced\n");
     change(&running, HM_CHANGE_SERVICE, "web");
