@@ -444,6 +444,10 @@ void hm_permits_end_nginx(struct hm_state *state, const struct hm_permit *revoke
                 HM_ID_TEXT(&key));
         }
     }
+    if (count > HM_PERMITS_NAMED_MAX) {
+        hm_buf_append_text(
+            text, "More keys have had that name: `hivemind allow` lists who keeps role nginx\n");
+    }
 }
 
 /* ---- secure ---- */

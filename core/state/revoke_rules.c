@@ -99,6 +99,14 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
     }
 }
 
+/* Ends a list of `count` entries. An intruder can fill any list, so none is cut off silently. */
+static void tell_more(size_t count, const char *rest, struct hm_buf *text)
+{
+    if (count > HM_PERMITS_NAMED_MAX) {
+        hm_buf_printf(text, "%zu more %s\n", count - HM_PERMITS_NAMED_MAX, rest);
+    }
+}
+
 static void remove_members(struct hm_state *state, const struct machine *machine,
                            struct hm_buf *text, struct hm_outcome *out)
 {
@@ -175,6 +183,8 @@ static void tell_other_keys(struct hm_state *state, const struct machine *machin
                           permit.name.text, HM_IP_TEXT(&permit.addr), word.text);
         }
     }
+    tell_more(others, "have the name of its nginx: `hivemind revoke` of that name tells their ids",
+              text);
     if (count > HM_PERMITS_NAMED_MAX) {
         hm_buf_printf(text,
                       "It has let %zu more in: `hivemind members --all` has those that are there, "
@@ -211,16 +221,18 @@ static void tell_token_siblings(const struct hm_state *state, const struct machi
 }
 
 /* Names the key that has let the machine in, unless it is a control node's: an intruder may have
- * passed his name on to a new key, and kept the first one. */
-static void tell_sponsors(const struct hm_state *state, const struct machine *machine,
-                          struct hm_buf *text)
+ * passed his name on to a new key, and kept the first one. One key with the very name has a sponsor
+ * that is not out (refuses_name), and no crowd of nginx takes its place. */
+static void tell_sponsors(const struct hm_state *state, const struct hm_name *name,
+                          const struct machine *machine, struct hm_buf *text)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit by;
     size_t count = 0;
     HM_EACH(machine->keys, machine->count, key) {
         if (hm_permits_find(&state->view, "key", &key->permit.by, &arena, &by) && !by.revoked &&
-            !hm_roles_have(by.roles, by.roles_count, "control") && count++ < HM_PERMITS_NAMED_MAX) {
+            !hm_roles_have(by.roles, by.roles_count, "control") &&
+            (hm_name_equal_nocase(&key->permit.name, name) || count++ < HM_PERMITS_NAMED_MAX)) {
             hm_buf_printf(text,
                           "%s was let in by %s at %s, which is not out; if that is his, too: "
                           "`hivemind revoke %s`\n",
@@ -228,6 +240,7 @@ static void tell_sponsors(const struct hm_state *state, const struct machine *ma
                           HM_ID_TEXT(&key->permit.by));
         }
     }
+    tell_more(count, "were let in by others: `hivemind allow` lists who of these is away", text);
 }
 
 /* Names the control nodes that miss the revocation of another one. They would follow it, and the
@@ -250,6 +263,7 @@ static void tell_absent_controls(const struct hm_view *view, struct hm_buf *text
                 one.permit.name.text, HM_IP_TEXT(&one.permit.addr), HM_ID_TEXT(&one.id));
         }
     }
+    tell_more(count, "control nodes are away", text);
 }
 
 /* Appends a line with the first word of each record whose key begins with `kind`, unless there is a
@@ -361,14 +375,15 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
                   : "");
     tell_other_keys(state, machine, text);
     tell_token_siblings(state, machine, text);
-    tell_sponsors(state, machine, text);
+    tell_sponsors(state, name, machine, text);
     HM_EACH(machine->keys, machine->count, key) {
         hm_state_end_token_of(state, key->id, text, out);
     }
     expose_secrets(state, name, had, text, out);
     if (had & HM_HAD_DNS) {
-        hm_buf_append_text(text, "A DNS server there goes on with old answers: take it out of "
-                                 "resolvers and NS records\n");
+        hm_buf_append_text(
+            text, "If a DNS server runs there, it goes on with old answers: take it out of "
+                  "resolvers and NS records\n");
     }
     hm_buf_append_text(text, "It can still read and send datagrams until you change the cluster "
                              "key, which has time: `hivemind help cluster-key`\n");
@@ -423,6 +438,7 @@ static void tell_revoked_along(const struct hm_view *view, const struct machine 
                           one.permit.name.text, HM_IP_TEXT(&one.permit.addr), HM_ID_TEXT(&one.id));
         }
     }
+    tell_more(count, "stay out; `hivemind status` on each has the command", text);
 }
 
 /* Takes back the last revocation alone: an nginx that was revoked before its machine stays out. So

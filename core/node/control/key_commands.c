@@ -196,36 +196,49 @@ static int compare_tokens(const void *a, const void *b)
     return memcmp(a, b, sizeof(uint32_t));
 }
 
-/* The keys that a revoked machine has let in, or may have by the token that it came by, and that no
- * list of members shows. The permit of that machine may have made room for others. */
+static int compare_keys(const void *a, const void *b)
+{
+    return hm_id_compare(a, b);
+}
+
+/* The keys that a revoked machine has let in, or may have by the token that it came by, or that
+ * have let it in, and that no list of members shows. The permit of that machine may have made room
+ * for others. */
 static void list_orphans(const struct hm_view *view, struct hm_buf *text)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_range keys = hm_permits_range(view, "key");
     HM_AUTO_FREE uint32_t *tokens = hm_alloc(keys.end - keys.first + 1, sizeof *tokens);
+    HM_AUTO_FREE struct hm_id *sponsors = hm_alloc(keys.end - keys.first + 1, sizeof *sponsors);
     struct hm_permit permit;
-    size_t count = 0, token_count = 0;
+    size_t count = 0, revoked = 0;
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
-        if (hm_permits_read(view->records.items[i], &arena, &permit, NULL) && permit.revoked &&
-            permit.token) {
-            tokens[token_count++] = permit.token;
+        if (hm_permits_read(view->records.items[i], &arena, &permit, NULL) && permit.revoked) {
+            sponsors[revoked] = permit.by;
+            tokens[revoked++] = permit.token;
         }
     }
-    HM_SORT(tokens, token_count, compare_tokens);
+    HM_SORT(tokens, revoked, compare_tokens);
+    HM_SORT(sponsors, revoked, compare_keys);
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
-        struct hm_permit by = {.name = hm_name_of("?"), .revoked = true};
         struct hm_id key;
         if (!hm_permits_read(view->records.items[i], &arena, &permit, &key) || permit.revoked ||
-            !permit.away_ms || hm_id_is_none(&permit.by)) {
+            !permit.away_ms) {
             continue;
         }
+        struct hm_permit by = {.name = hm_name_of("?"), .revoked = !hm_id_is_none(&permit.by)};
+        bool is_sponsor = !hm_roles_have(permit.roles, permit.roles_count, "control") &&
+                          bsearch(&key, sponsors, revoked, sizeof *sponsors, compare_keys);
         (void)hm_permits_find(view, "key", &permit.by, &arena, &by);
-        if ((by.revoked ||
-             bsearch(&permit.token, tokens, token_count, sizeof *tokens, compare_tokens)) &&
+        if ((by.revoked || is_sponsor ||
+             (permit.token &&
+              bsearch(&permit.token, tokens, revoked, sizeof *tokens, compare_tokens))) &&
             count++ < ORPHANS_MAX) {
             hm_buf_printf(text, "# %s at %s is away; ", permit.name.text, HM_IP_TEXT(&permit.addr));
             if (by.revoked) {
                 hm_buf_printf(text, "the revoked %s let it in", by.name.text);
+            } else if (is_sponsor) {
+                hm_buf_append_text(text, "it has let a revoked machine in");
             } else {
                 hm_buf_printf(text, "it came by token %08x, as a revoked machine did",
                               permit.token);
@@ -234,7 +247,8 @@ static void list_orphans(const struct hm_view *view, struct hm_buf *text)
         }
     }
     if (count > ORPHANS_MAX) {
-        hm_buf_printf(text, "Revoked machines have let %zu more in\n", count - ORPHANS_MAX);
+        hm_buf_printf(text, "So it is with %zu more, which are listed when these are revoked\n",
+                      count - ORPHANS_MAX);
     }
 }
 
