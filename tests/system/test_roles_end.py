@@ -31,7 +31,7 @@ def test_roles_that_are_allowed_and_not_taken():
         assert "has the ids" in refused(c1, "allow --undo h2 dns")
         proposed = re.search(r"# h1 may take .*: hivemind (.*)", done(c1, "allow"))[1]
         assert "may have: host\n" in done(c1, proposed)
-        assert done(c1, "allow") == "No node waits\n"
+        assert "may take" not in done(c1, "allow")
         until("it is back", host.start().is_healthy)
         set_roles(host, "host, control")
         until("it waits", lambda: "hivemind allow h1 control" in said(host))
@@ -102,6 +102,38 @@ def test_a_dns_server_without_its_role_stops_answering():
             until("resolvers ask another", lambda: (dnsquery.ask(("127.0.0.1", server.dns_port), "web.home.arpa", dnsquery.A) or [0])[0] == SERVFAIL)
             allow_what_it_says(c1, server)
             until("it answers again", lambda: is_served(server, "web"))
+
+
+def test_a_copy_that_cannot_be_removed_is_not_served():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        server = cluster.admit("d1", "host, dns", "services: [{name: web, port: 8080}]\n")
+        copy = server.data / "state"
+        until("it has a copy", lambda: is_served(server, "web") and copy.exists())
+        server.process.send_signal(signal.SIGSTOP)
+        for file in copy, copy.with_suffix(".new"):
+            file.unlink(missing_ok=True)
+            file.mkdir()
+        until("it is gone", lambda: "d1" not in c1.members())
+        done(c1, "allow --undo d1 dns")
+        server.process.send_signal(signal.SIGCONT)
+        until("it knows", lambda: server.logged("zones ended") and not is_served(server, "web"))
+        cluster.admit("d2", "dns")
+        assert not is_served(server, "web") and not server.logged("records not allowed")
+        copy.rmdir()
+        until("it starts again", lambda: server.logged("records not allowed"))
+
+
+def test_who_has_let_a_revoked_machine_in_is_listed_while_away():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        first, token = cluster.admit("h1", "host"), cluster.dir / "token"
+        key = first.facts()["node_key"]
+        token.write_text(done(first, "token create"))
+        until("it is in", cluster.node("h2", "host", f"token: {token}\n").start().is_healthy)
+        done(first, "leave")
+        assert key not in done(c1, "allow")
+        assert key in done(c1, "revoke h2") and key in done(c1, "allow")
 
 
 def test_a_role_that_came_after_the_backup_ends():

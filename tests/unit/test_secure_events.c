@@ -233,6 +233,7 @@ TEST(test_a_node_that_a_quorum_denies_the_records_borrows_none)
     struct hm_message denial = HM_MSG(records_page, .call = UINT64_MAX, .status = HM_DENIED);
     say(&cluster, DNS, voice_of(&cluster, OTHER_DNS), &denial);
     assert_int_equal(cluster.nodes[DNS]->bootstrap->retry_at, HM_NEVER);
+    cluster.nodes[DNS]->borrowing.records = false; /* as when it has gone on from its disk */
     say(&cluster, DNS, voice_of(&cluster, 0), &denial);
     for (int i = 0; i < 100; i++) {
         give_false_copy(&cluster);

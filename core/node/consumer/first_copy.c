@@ -37,7 +37,7 @@
 
 void hm_bootstrap_reload_catalog(struct hm_node *node)
 {
-    if (node->catalog) {
+    if (node->catalog && !node->kept_state->is_dropped) {
         hm_catalog_reload(node->catalog);
     }
     hm_reconcile_admit(&node->reconcile, node->now, NULL);
@@ -394,7 +394,7 @@ static void find_control(struct hm_node *node, const struct hm_records_page *pag
     struct hm_bootstrap *bootstrap = node->bootstrap;
     node->borrowing.has_quorum = true;
     bootstrap->floor = page->state_place;
-    if (node->borrowing.records) {
+    if (node->borrowing.records || (page->status == HM_DENIED && bootstrap->retry_at == HM_NEVER)) {
         hm_act_log(node, HM_LOG_INFO, "a control node answers again",
                    "next=\"takes the records from there\"");
         hm_bootstrap_start(node, false);

@@ -16,8 +16,9 @@
 
 /* A copy is written whole. So that a busy cluster does not wear the disk out, a large one is
  * written more seldom: never more than this on average, or 56 MiB an hour. */
-#define BYTES_PER_S   16384u
-#define WAIT_LEAST_MS 2000u
+#define BYTES_PER_S     16384u
+#define REMOVE_AGAIN_MS 5000u
+#define WAIT_LEAST_MS   2000u
 /* Without changes the copy is renewed, as it says how old it is. */
 #define RENEW_MS (UINT64_C(12) * 3600 * 1000)
 
@@ -188,9 +189,13 @@ void hm_kept_state_drop(struct hm_node *node)
     if (node->phase != HM_PHASE_MEMBER || !own || own->feeds || !serves || node->disk_queue->copy) {
         return;
     }
-    if (!node->kept_state->is_dropped) {
-        node->kept_state->is_dropped = true;
+    struct hm_kept_state *kept = node->kept_state;
+    if (!kept->is_dropped) {
         tell_roles(node, HM_CHANGE_ENDED);
+    }
+    if (!kept->is_dropped || (node->disk_queue->copy_failed && node->now >= kept->write_at)) {
+        kept->is_dropped = true;
+        kept->write_at = node->now + REMOVE_AGAIN_MS;
         (void)hm_data_keep_copy(node, HM_NODE_STATE_FILE, &(struct hm_buf){0});
     } else if (!node->disk_queue->copy_failed) { /* or the start would load the copy again */
         hm_act_log(node, HM_LOG_WARN, "records not allowed any more",
