@@ -25,10 +25,16 @@ static void machine_fini(struct machine *machine)
 }
 
 /* `keys` are in the order of their ids. */
-static bool is_of(const struct machine *machine, const struct hm_id *key)
+static const struct machine_key *find_key(const struct machine *machine, const struct hm_id *key)
 {
     size_t at = HM_SEARCH(machine->count, i, hm_id_compare(&machine->keys[i].id, key) < 0);
-    return at < machine->count && hm_id_equal(&machine->keys[at].id, key);
+    return at < machine->count && hm_id_equal(&machine->keys[at].id, key) ? &machine->keys[at]
+                                                                          : NULL;
+}
+
+static bool is_of(const struct machine *machine, const struct hm_id *key)
+{
+    return find_key(machine, key) != NULL;
 }
 
 /* A key, and the nginx that it has let in. One that is a member without it belongs to today's
@@ -183,8 +189,8 @@ static void tell_other_keys(struct hm_state *state, const struct machine *machin
                           permit.name.text, HM_IP_TEXT(&permit.addr), word.text);
         }
     }
-    tell_more(others, "have the name of its nginx: `hivemind revoke` of that name tells their ids",
-              text);
+    tell_more(others,
+              "have the name of its nginx: revoke these, then that name, until none is left", text);
     if (count > HM_PERMITS_NAMED_MAX) {
         hm_buf_printf(text,
                       "It has let %zu more in: `hivemind members --all` has those that are there, "
@@ -221,18 +227,23 @@ static void tell_token_siblings(const struct hm_state *state, const struct machi
 }
 
 /* Names the key that has let the machine in, unless it is a control node's: an intruder may have
- * passed his name on to a new key, and kept the first one. One key with the very name has a sponsor
- * that is not out (refuses_name), and no crowd of nginx takes its place. */
+ * passed his name on to a new key, and kept the first one. That of the first ancestor of the named
+ * key is always told. */
 static void tell_sponsors(const struct hm_state *state, const struct hm_name *name,
                           const struct machine *machine, struct hm_buf *text)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit by;
     size_t count = 0;
+    const struct machine_key *first =
+        HM_FIND(machine->keys, machine->count, key, hm_name_equal_nocase(&key->permit.name, name));
+    for (size_t i = 0; first && i < machine->count && is_of(machine, &first->permit.by); i++) {
+        first = find_key(machine, &first->permit.by);
+    }
     HM_EACH(machine->keys, machine->count, key) {
         if (hm_permits_find(&state->view, "key", &key->permit.by, &arena, &by) && !by.revoked &&
             !hm_roles_have(by.roles, by.roles_count, "control") &&
-            (hm_name_equal_nocase(&key->permit.name, name) || count++ < HM_PERMITS_NAMED_MAX)) {
+            (key == first || count++ < HM_PERMITS_NAMED_MAX)) {
             hm_buf_printf(text,
                           "%s was let in by %s at %s, which is not out; if that is his, too: "
                           "`hivemind revoke %s`\n",

@@ -536,6 +536,24 @@ TEST(test_a_revocation_names_the_key_that_has_let_it_in)
     free_state(state);
 }
 
+/* Key 2 has let in 20, and that one 21. The ten before them are of key 3. */
+TEST(test_no_crowd_hides_the_first_sponsor)
+{
+    struct hm_state *state = secured();
+    struct hm_id first = key_id(2);
+    admit(state, 2, 2, "h2");
+    admit(state, 3, 3, "h3");
+    for (uint32_t i = 10; i <= 21; i++) {
+        struct hm_id key = key_id(i);
+        struct hm_permit permit = {.name = hm_name_of(i == 21 ? "w" : "w-nginx"),
+                                   .by = i == 20 ? first : key_id(i < 20 ? 3 : 20)};
+        hm_permits_put(state, "key", &key, &permit, &(struct hm_outcome){0});
+    }
+    struct hm_outcome outcome = revoke_name(state, "w", false);
+    assert_true(says(outcome, HM_ID_TEXT(&first)) && says(outcome, "2 more were let in"));
+    free_state(state);
+}
+
 TEST(test_no_name_takes_back_one_of_several_revocations)
 {
     struct hm_state *state = secured();
