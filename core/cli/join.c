@@ -463,6 +463,10 @@ static int run_join(struct hm_given *given)
             bool was_begun = standing == HALF && access(HM_SETUP_FILE, F_OK) == 0 &&
                              access(HM_SETUP_SECRET, F_OK) == 0;
             code = done ? EXIT_OK : ask_cluster(given, &token, addresses, moves);
+            if (standing == JOINED && hm_setup_is_member(&present)) {
+                puts("the token is not used: this machine stays with its control plane. If the "
+                     "token is\nof a restored one, switch the former control nodes off first");
+            }
             /* The token's member may be off, or the node of the earlier run has just come in. */
             if (code != EXIT_OK && was_begun && !own->setup.dry_run) {
                 hm_complain("going on without that, with the files of an earlier run");

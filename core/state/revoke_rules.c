@@ -413,7 +413,8 @@ static bool refuses_undo(const struct hm_name *word, const struct machine *machi
         hm_state_refuse(
             out, HM_CONFLICT,
             "this name or its nginx was revoked more than once: name one by the `node_key` that "
-            "`hivemind status` shows on its machine");
+            "`hivemind status` shows on its machine, for nginx with `--socket "
+            "/run/hivemind/NAME-nginx.sock`");
     }
     return refuses;
 }

@@ -243,7 +243,10 @@ int hm_setup_step_nginx(struct hm_setup_steps *steps)
         if (status == HM_DENIED) {
             hm_complain("%s", hm_buf_text(&why));
         } else if (status == HM_NAME_TAKEN || status == HM_NOT_FOUND) {
-            hm_complain("the node of nginx is not let in: %s", hm_buf_text(&why));
+            hm_complain("the node of nginx is not let in: %s%s", hm_buf_text(&why),
+                        plan->asked->backup && status == HM_NAME_TAKEN
+                            ? ". If that is the lost machine's nginx, `hivemind revoke` it"
+                            : "");
         } else {
             hm_complain(
                 "nginx runs, but does not know the cluster's services after %d s; its error "

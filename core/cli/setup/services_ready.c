@@ -271,7 +271,11 @@ enum hm_status hm_setup_ask_nginx(const struct hm_setup_plan *plan, struct hm_bu
     HM_LOCAL(hm_buf, path);
     HM_LOCAL(hm_buf, verdict);
     hm_control_path(hm_setup_name_nginx(plan).text, &path);
-    return ask_verdict_at(hm_buf_text(&path), why ? why : &verdict);
+    why = why ? why : &verdict;
+    enum hm_status status = ask_verdict_at(hm_buf_text(&path), why);
+    /* It is still a member of the cluster as that was before a restore. */
+    bool is_left = status == HM_NOT_READY && strstr(hm_buf_text(why), "control plane was restored");
+    return is_left ? HM_DENIED : status;
 }
 
 bool hm_setup_await_nginx(const struct hm_setup_plan *plan, bool any, uint32_t timeout_ms)

@@ -658,9 +658,13 @@ void hm_key_commands_on_command(struct hm_node *node, const struct hm_request *r
     } else if (node->phase == HM_PHASE_LEAVING) {
         hm_incoming_answer_status(node, request->token, HM_BUSY, "the leader leaves");
     } else if (!hm_node_is_leader(node) || !may_decide(node)) {
-        hm_incoming_answer_status(node, request->token, HM_NO_QUORUM,
-                                  "nothing was changed: the control plane has no quorum; `hivemind "
-                                  "control status` tells who is missing");
+        hm_incoming_answer_status(
+            node, request->token, HM_NO_QUORUM,
+            node->phase == HM_PHASE_JOINING
+                ? "nothing was changed: this node is no member now, as `hivemind status` explains: "
+                  "run this on another control node"
+                : "nothing was changed: the control plane has no quorum; `hivemind "
+                  "control status` tells who is missing");
     } else if (hm_state_is_secure(node->control.state) == secures) {
         if (secures) {
             hm_buf_append_text(&text, "The cluster is secure already\n");
