@@ -643,6 +643,36 @@ def test_new_keys_under_a_chosen_name():
         assert first.read("/var/backups/hivemind/node.key") == saved
 
 
+def test_a_token_leads_to_its_own_control_plane():
+    """The stolen control node answers first, at the address that the machine knows."""
+    with contextlib.ExitStack() as stack:
+        stolen, member, restored = (stack.enter_context(machine.Machine(f"m{i}", f"10.9.0.{i}")) for i in (1, 2, 3))
+        install(stolen)
+        install(member, "nginx")
+        install(restored)
+        stolen.run("hivemind init")
+        member.run("hivemind join --no-control " + stolen.run("hivemind token create").stdout)
+        stolen.run("systemctl start hivemind-backup; systemctl stop hivemind; rm /var/backups/hivemind/node.key")
+        restored.put(stolen.root / "var/backups/hivemind", "/root/backup")
+        restored.run("hivemind init --restore /root/backup --key -", text=stolen.read("/etc/hivemind/cluster.key"))
+        join = "hivemind join --no-control " + restored.run("hivemind token create").stdout
+        member.write("/etc/systemd/system/hivemind.service.d/hold.conf", "[Service]\nExecStartPre=test -e /run/go\n")
+        assert member.run("systemctl daemon-reload; " + join, check=False).returncode == 1
+        restored.run("systemctl stop hivemind")
+        stolen.run("systemctl start hivemind")
+        member.run("touch /run/go; systemctl reset-failed; systemctl restart --no-block hivemind")
+        until("it runs", lambda: "phase" in member.run("hivemind status --socket /run/hivemind/m2.sock", check=False).stdout)
+        restored.run("systemctl start hivemind")
+
+        def follows(name):
+            said = member.run(f"hivemind status --socket /run/hivemind/{name}.sock", check=False).stdout
+            return re.search(r"epoch +\d{5}", said) and re.search("secure +yes", said)
+
+        until("it follows the restored one", lambda: follows("m2"))
+        stolen.run("systemctl stop hivemind")
+        until("so does its nginx", lambda: member.run(join, check=False).returncode == 0 and follows("m2-nginx"), 60)
+
+
 def test_nginx_alone():
     """A proxy needs no daemon beside nginx."""
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as proxy:

@@ -8,6 +8,7 @@
 #include "core/io/key_file.h"
 #include "core/io/process.h"
 #include "core/io/text_file.h"
+#include "core/node/shared/data_directory.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -112,27 +113,66 @@ static enum hm_status find_key(const char *name, const struct hm_key *seed, stru
     return status;
 }
 
+/* Replaces the trusted nodes by those of the machine's `daemon`, which may be NULL, or by the
+ * addresses that the token's member has told. A node without the file would believe whoever answers
+ * at its former addresses. */
+static enum hm_status renew_trusted(const struct data *data, struct hm_id own,
+                                    const struct hm_setup *asked, const struct data *daemon,
+                                    struct hm_buf *error)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, theirs);
+    HM_LOCAL(hm_buf, bytes);
+    struct hm_message message;
+    struct hm_trusted_nodes *list = &message.trusted_nodes;
+    if (!daemon || !hm_text_read_in(daemon->path, HM_NODE_TRUSTED_FILE, &theirs) ||
+        !hm_data_get_checked(hm_buf_view(&theirs), HM_MSG_trusted_nodes, &arena, &message)) {
+        message = HM_MSG(trusted_nodes, .nodes = hm_arena_alloc(&arena, asked->join_count + 1,
+                                                                sizeof *list->nodes));
+        HM_EACH(asked->join, asked->join_count, text) {
+            list->nodes_count +=
+                hm_addr_parse(*text, HM_DAEMON_PORT, &list->nodes[list->nodes_count].addr);
+        }
+    }
+    if (list->nodes_count == 0) {
+        (void)unlinkat(data->fd, HM_NODE_TRUSTED_FILE, 0);
+        return HM_OK;
+    }
+    list->own = own;
+    hm_data_put_checked(&bytes, &message);
+    return write_file(
+        data, (struct hm_disk_op){.file = HM_NODE_TRUSTED_FILE, .bytes = hm_buf_view(&bytes)},
+        error);
+}
+
 /* Writes the letter, unless it is there. The next step restarts a node that is older than its
- * letter. `forgets`: the node is to believe the first control node that answers; but the file of
- * trusted nodes stays beside a new key, since it tells the node that it needs another id. */
-static enum hm_status put_letter(const struct data *data, const struct hm_node_key *signer,
-                                 enum hm_letter_kind kind, bool forgets, struct hm_buf *error)
+ * letter. `forgets`: see renew_trusted(); but the file of trusted nodes stays beside a new key,
+ * since it tells the node that it needs another id. The `daemon` signs for its nginx, and with NULL
+ * the token does. */
+static enum hm_status put_letter(const struct data *data, const struct hm_setup *asked,
+                                 const struct data *daemon, enum hm_letter_kind kind, bool forgets,
+                                 struct hm_buf *error)
 {
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, bytes);
     HM_LOCAL(hm_buf, before);
     HM_LOCAL(hm_node_key, key);
+    HM_LOCAL(hm_node_key, signer);
     hm_node_key_init(&key, data->seed.bytes);
+    if (daemon) {
+        hm_node_key_init(&signer, daemon->seed.bytes);
+    }
     struct hm_message message = HM_MSG(signed_letter, {.kind = (uint8_t)kind, .key = key.id});
-    hm_letter_sign(signer, &message.signed_letter.letter, &arena);
+    hm_letter_sign(daemon ? &signer : asked->token, &message.signed_letter.letter, &arena);
     hm_message_encode(&bytes, &message);
     (void)hm_text_read_in(data->path, HM_NODE_LETTER_FILE, &before);
     bool is_same = hm_bytes_equal(hm_buf_view(&before), hm_buf_view(&bytes));
     /* The daemon has another key than before, as after `control restore`. */
     forgets = forgets || (kind == HM_LETTER_NGINX && before.size && !is_same);
-    if (!(forgets && data->had_key && unlinkat(data->fd, HM_NODE_TRUSTED_FILE, 0) == 0) &&
-        is_same) {
-        return HM_OK;
+    forgets = forgets && data->had_key && faccessat(data->fd, HM_NODE_TRUSTED_FILE, F_OK, 0) == 0;
+    enum hm_status status = forgets ? renew_trusted(data, key.id, asked, daemon, error) : HM_OK;
+    if (status != HM_OK || (is_same && !forgets)) {
+        return status;
     }
     return write_file(
         data, (struct hm_disk_op){.file = HM_NODE_LETTER_FILE, .bytes = hm_buf_view(&bytes)},
@@ -161,9 +201,9 @@ int hm_setup_step_node_key(struct hm_setup_steps *steps)
     enum hm_status status = make_for(directory, steps->uid, steps->gid, &error);
     status = status == HM_OK ? find_key(directory, asked->seed, &data, &error) : status;
     if (status == HM_OK && asked->token && (asked->key || plan->cluster == 0)) {
-        status = put_letter(&data, asked->token,
-                            has_nginx ? HM_LETTER_JOINS_WITH_NGINX : HM_LETTER_JOINS,
-                            asked->key != NULL, &error);
+        status =
+            put_letter(&data, asked, NULL, has_nginx ? HM_LETTER_JOINS_WITH_NGINX : HM_LETTER_JOINS,
+                       asked->key != NULL, &error);
     }
     return hm_went_well(status, &error) ? EXIT_OK : EXIT_FAILED;
 }
@@ -176,7 +216,6 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
     bool forgets = (asked->key && !plan->votes) || (is_refused && (asked->token || asked->backup));
     HM_LOCAL(data, data);
     HM_LOCAL(data, daemon);
-    HM_LOCAL(hm_node_key, signer);
     struct hm_buf error = {0};
     uid_t uid;
     gid_t gid;
@@ -190,13 +229,12 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
     }
     if (status == HM_OK && !is_alone) {
         status = find_key((const char *)plan->place.data.data, NULL, &daemon, &error);
-        hm_node_key_init(&signer, daemon.seed.bytes);
     }
     if (status == HM_OK && !is_alone) {
-        status = put_letter(&data, &signer, HM_LETTER_NGINX, forgets, &error);
+        status = put_letter(&data, asked, &daemon, HM_LETTER_NGINX, forgets, &error);
     } else if (status == HM_OK && asked->token &&
                (forgets || hm_setup_read_cluster(data.path) == 0)) {
-        status = put_letter(&data, asked->token, HM_LETTER_JOINS, forgets, &error);
+        status = put_letter(&data, asked, NULL, HM_LETTER_JOINS, forgets, &error);
     }
     return hm_went_well(status, &error) ? EXIT_OK : EXIT_FAILED;
 }

@@ -39,7 +39,7 @@ void hm_data_keep_file(struct hm_node *node, const char *file, struct hm_bytes c
  * none waits for it; after a failure the caller tries again. Takes `content` over. False: the last
  * copy is still being written, and `content` was freed. An empty `content` removes the file. */
 bool hm_data_keep_copy(struct hm_node *node, const char *file, struct hm_buf *content);
-/* Removes a small file that is not needed any more; its name must not be in use for another. */
+/* Removes a small file that is not needed any more. */
 void hm_data_drop_file(struct hm_node *node, const char *file);
 /* True when every small file is durable. */
 bool hm_data_files_are_kept(const struct hm_node *node);

@@ -23,6 +23,7 @@ static const struct hm_disk_file *find_file(const struct hm_disk_file *files, si
 
 static void set_list(struct hm_trust *trust, const struct hm_trusted_nodes *list)
 {
+    trust->way_count = 0;
     trust->nodes = hm_resize(trust->nodes, list->nodes_count, sizeof *trust->nodes);
     memcpy(trust->nodes, list->nodes, list->nodes_count * sizeof *trust->nodes);
     trust->count = list->nodes_count;
@@ -59,6 +60,10 @@ static bool recall_list(struct hm_trust *trust, struct hm_bytes content)
         set_list(trust, &message.trusted_nodes);
         trust->owner = message.trusted_nodes.own;
     }
+    if (good && hm_id_is_none(&trust->nodes[0].key)) {
+        trust->way_count = trust->count;
+        trust->count = 0;
+    }
     return good;
 }
 
@@ -83,6 +88,7 @@ enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *
                       "copy it from the daily backup first, or else move the directory away");
         return HM_DAMAGED;
     }
+    HM_KEEP(trust->nodes, trust->way_count, way, !hm_addr_equal(&way->addr, &node->config.addr));
     if (node->config.token) {
         message = HM_MSG(signed_letter, {.kind = HM_LETTER_JOINS, .key = trust->key.id});
         hm_letter_sign(node->config.token, &message.signed_letter.letter, &arena);

@@ -13,6 +13,9 @@ struct hm_trust {
     struct hm_buf letter;           /* message signed_letter, which goes with joins; may be empty */
     struct hm_node_with_key *nodes; /* the list; none: the cluster is open, or none was told yet */
     uint32_t count;
+    /* Without a list: so many of `nodes` have an address and no key. `hivemind join` has learnt
+     * them by its token, and no other address is asked until this node is in. */
+    uint32_t way_count;
     struct hm_node_ref revoked[64]; /* on a control node: revoked keys that had role control */
     uint32_t revoked_count;
     uint64_t cluster;
