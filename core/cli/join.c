@@ -299,6 +299,7 @@ static void take_enrolled(struct join *own)
     }
     own->setup.join = own->join;
     own->setup.join_count = told->control_count;
+    own->setup.join_keys = hm_id_is_none(told->keys) ? NULL : told->keys;
     own->setup.zones = own->zones;
 }
 
@@ -463,7 +464,7 @@ static int run_join(struct hm_given *given)
             bool was_begun = standing == HALF && access(HM_SETUP_FILE, F_OK) == 0 &&
                              access(HM_SETUP_SECRET, F_OK) == 0;
             code = done ? EXIT_OK : ask_cluster(given, &token, addresses, moves);
-            if (standing == JOINED && hm_setup_is_member(&present)) {
+            if (done && !may_move && (standing == HALF || hm_setup_is_member(&present))) {
                 puts("the token is not used: this machine stays with its control plane. If the "
                      "token is\nof a restored one, switch the former control nodes off first");
             }

@@ -61,6 +61,7 @@ struct hm_setup {
     size_t zone_count;
     const char *const *join; /* members, as "10.0.0.1:9610"; none: this machine founds a cluster */
     size_t join_count;
+    const struct hm_id *join_keys; /* their key ids, as a token has got them; NULL: not known */
     uint64_t cluster;         /* id of the cluster to join; 0: the machine founds one, or has joined
                                  already */
     const struct hm_key *key; /* cluster key; NULL: the present one, else a new one */

@@ -180,6 +180,11 @@ static void take_over(const struct hm_enroll_answer *answer, const struct peer *
                                 .seen = answer->seen};
     for (uint32_t i = 0; i < answer->controls_count && i < HM_ENROLL_CONTROLS_MAX; i++) {
         out->controls[out->control_count++] = answer->controls[i].addr;
+        const size_t digits = 2 * sizeof out->keys[i].bytes;
+        if (answer->reason.size == digits * answer->controls_count) {
+            (void)!hm_id_parse((const char *)answer->reason.data + i * digits, digits,
+                               &out->keys[i]);
+        }
     }
     for (uint32_t i = 0; i < answer->roles_count && i < HM_ENROLL_ROLES_MAX; i++) {
         out->roles[out->role_count++] = answer->roles[i].name;

@@ -703,6 +703,17 @@ static bool lacks_signature(const struct hm_node *node, const struct hm_id *from
                           hm_permissions_has_rights(node, from)));
 }
 
+/* A node that waits for its first control nodes is not in an open cluster. From others it takes
+ * only probes, as a later leader sends them, and reasons (hm_follow_trust_takes_digest). */
+static bool is_premature(const struct hm_node *node, const struct hm_message *message, bool stream)
+{
+    enum hm_message_kind kind = message->kind;
+    return hm_trust_awaits_another(node) && !is_about_life(node, message) &&
+           kind != HM_MSG_reach_datagram && kind != HM_MSG_reach_stream &&
+           kind != HM_MSG_moved_ask && kind != HM_MSG_joined &&
+           (stream || kind != HM_MSG_trusted_nodes);
+}
+
 /* Reads what belongs to the message that `in` stands behind, into `extra`: who asks a role's
  * question, if a control node says so, or the letter of a joiner or of a lite host. False: the
  * sender passes a question on, and this node cannot tell whether it is a control node. */
@@ -776,6 +787,7 @@ static void receive(struct hm_node *node, const struct hm_addr *from, bool strea
         }
         if ((!stream && hm_message_class(message.kind) != HM_CLASS_DATAGRAM) ||
             lacks_signature(node, &peer.id, stream, message.kind) ||
+            is_premature(node, &message, stream) ||
             (!node->is_itself && !is_for_anybody(message.kind))) {
             node->dropped++; /* it is only sent to pretend another address or name */
         } else if (is_of_our_cluster(node, cluster, &message)) {

@@ -24,6 +24,7 @@
 
 #define PUBLIC_KEY_BYTES 32u
 #define ID_DIGITS        8u
+#define KEYS_BYTES       160u /* more key ids in the answer take the room of zones */
 #define ZONES_BYTES      400u /* most bytes of zone names in the answer */
 
 /* The message has the same limits. */
@@ -446,7 +447,8 @@ void hm_state_note_arrival(struct hm_state *state, const struct hm_member *membe
 }
 
 static void list_controls(const struct hm_view *view, const struct hm_request_enroll *request,
-                          struct hm_arena *arena, struct hm_enroll_answer *answer)
+                          struct hm_arena *arena, struct hm_buf *keys,
+                          struct hm_enroll_answer *answer)
 {
     answer->controls = hm_arena_alloc(arena, CONTROLS_MAX, sizeof *answer->controls);
     for (size_t i = 0; i < view->members.count; i++) {
@@ -458,6 +460,8 @@ static void list_controls(const struct hm_view *view, const struct hm_request_en
         answer->control_total++;
         if (answer->controls_count < CONTROLS_MAX) {
             answer->controls[answer->controls_count++].addr = member->addr;
+            struct hm_id key = hm_permits_key_of(view, &member->id);
+            hm_buf_append_text(keys, HM_ID_TEXT(&key));
         }
     }
 }
@@ -467,7 +471,7 @@ static void list_zones(const struct hm_state *state, struct hm_arena *arena,
 {
     const struct hm_view *view = &state->view;
     struct hm_range range = hm_records_range(&view->records, HM_SCOPE_ZONES);
-    size_t bytes = 0;
+    size_t bytes = answer->reason.size > KEYS_BYTES ? answer->reason.size - KEYS_BYTES : 0;
     answer->zones = hm_arena_alloc(arena, ZONES_MAX, sizeof *answer->zones);
     for (size_t i = range.first; i < range.end && answer->zones_count < ZONES_MAX; i++) {
         struct hm_bytes zone = view->records.items[i]->key;
@@ -487,7 +491,11 @@ static void tell_of_use(struct hm_state *state, const struct hm_request_enroll *
     struct hm_message message = HM_MSG(enroll_answer, .cluster = state->view.cluster,
                                        .seen = use->addr, .becomes_control = use->control,
                                        .roles = token->roles, .roles_count = token->roles_count);
-    list_controls(&state->view, use, &arena, &message.enroll_answer);
+    HM_LOCAL(hm_buf, keys);
+    list_controls(&state->view, use, &arena, &keys, &message.enroll_answer);
+    if (hm_state_is_secure(state)) {
+        message.enroll_answer.reason = hm_buf_view(&keys);
+    }
     list_zones(state, &arena, &message.enroll_answer);
     hm_buf_clear(&state->outcome_data);
     hm_message_encode(&state->outcome_data, &message);

@@ -374,9 +374,10 @@ def test_the_copy_of_a_machine_with_nginx(by_hand=False):
             install(original, "nginx")
             first.run("hivemind init")
             original.run("hivemind join " + first.run("hivemind token create").stdout)
-            files = subprocess.check_output(["tar", "c", "--numeric-owner", "-C", original.root, "etc/hivemind", "etc/nginx", "var/lib/hivemind",
-                                             "var/lib/nginx/hivemind", "etc/passwd", "etc/group"])
-            subprocess.run(["tar", "x", "--numeric-owner", "-C", copy.root], input=files, check=True)
+            files = subprocess.run(["tar", "c", "--numeric-owner", "-C", original.root, "etc/hivemind", "etc/nginx", "var/lib/hivemind",
+                                       "var/lib/nginx/hivemind", "etc/passwd", "etc/group"], stdout=subprocess.PIPE)
+            assert files.returncode <= 1 # 1: the running node has changed a file
+            subprocess.run(["tar", "x", "--numeric-owner", "-C", copy.root], input=files.stdout, check=True)
             copy.run("systemctl restart --no-block hivemind nginx")
             proposed = "hivemind join --move --name m3-2 -"
             until("doctor has the way out", lambda: proposed in copy.run("hivemind doctor", check=False).stdout)
@@ -657,7 +658,7 @@ def test_a_token_leads_to_its_own_control_plane():
         restored.run("hivemind init --restore /root/backup --key -", text=stolen.read("/etc/hivemind/cluster.key"))
         join = "hivemind join --no-control " + restored.run("hivemind token create").stdout
         member.write("/etc/systemd/system/hivemind.service.d/hold.conf", "[Service]\nExecStartPre=test -e /run/go\n")
-        assert member.run("systemctl daemon-reload; " + join, check=False).returncode == 1
+        assert member.run("rm /var/lib/hivemind/m2/trusted; systemctl daemon-reload; " + join, check=False).returncode == 1
         restored.run("systemctl stop hivemind")
         stolen.run("systemctl start hivemind")
         member.run("touch /run/go; systemctl reset-failed; systemctl restart --no-block hivemind")

@@ -205,6 +205,30 @@ TEST(test_a_control_node_with_a_token_founds_no_cluster)
     }
 }
 
+/* The intruder has read the number of a join in a datagram. */
+TEST(test_only_its_first_control_nodes_lead_a_new_node)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    size_t number = start(&cluster, "new", &control_module, false);
+    struct hm_node *node = cluster.nodes[number];
+    struct voice control = voice_of(&cluster, 0), intruder = stranger(1);
+    HM_APPEND(node->trust->nodes, node->trust->first_count) =
+        (struct hm_node_with_key){.key = control.key, .addr = control.addr};
+    run_for(&cluster, 500);
+    struct hm_node_with_key his = {intruder.id, intruder.key, intruder.addr, true};
+    uint64_t call = hm_joining_ask(node, &(struct hm_peer){.addr = control.addr});
+    struct hm_message list = HM_MSG(trusted_nodes, .call = call, .cluster = 7, .date = {1, 1},
+                                    .nodes = &his, .nodes_count = 1);
+    say(&cluster, number, intruder, &list);
+    say(&cluster, number, intruder, &HM_MSG(joined, .call = call, .cluster = 7, .whole = true));
+    assert_false(hm_trust_is_secure(node));
+    assert_int_equal(node->cluster, 0);
+    say(&cluster, number, control, &list);
+    assert_true(hm_trust_is_secure(node));
+    finish(&cluster);
+}
+
 static bool status_has(struct hm_node *node, const char *text)
 {
     char verdict[1024];

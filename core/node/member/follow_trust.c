@@ -134,9 +134,15 @@ bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_peer *fr
     if (is_control && hm_joining_is_own_call(node, digest->call)) {
         hear_control(node, digest);
     }
+    if (hm_trust_awaits_another(node) && digest->status == HM_OK) {
+        if (digest->whole && hm_joining_is_own_call(node, digest->call)) {
+            hm_joining_distrust(node, &from->addr);
+        }
+        return false;
+    }
     /* Others that have missed `control secure` still take this node for a member. */
-    if (node->trust->was_refused && !hm_trust_is_secure(node) && digest->status == HM_OK &&
-        !digest->whole) {
+    if ((node->trust->was_refused || node->trust->first_count) && !hm_trust_is_secure(node) &&
+        digest->status == HM_OK && !digest->whole) {
         return false;
     }
     if (!hm_trust_is_secure(node) || digest->status != HM_OK || is_control) {

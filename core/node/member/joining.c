@@ -57,7 +57,6 @@ struct hm_joining {
     struct hm_buf why;    /* why the join was refused, by the last answer; empty: no answer yet */
     const char *obstacle; /* the same as a word; NULL: it has none */
     uint32_t next_lender; /* counts from the end of the trusted nodes */
-    uint32_t next_way;    /* see `way_count` of struct hm_trust */
     hm_ms proved_until;   /* see PROVED_MS */
 };
 
@@ -138,7 +137,7 @@ bool hm_joining_answers_another(const struct hm_node *node, const struct hm_join
     return digest->status == HM_OK && !hm_bytes_equal(digest->reason, hm_buf_view(&roles));
 }
 
-static uint64_t send_join(struct hm_node *node, const struct hm_peer *to)
+uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
 {
     struct hm_label roles[HM_NODE_ROLES_MAX];
     struct hm_label wanted[WANTED_MAX];
@@ -156,16 +155,6 @@ static uint64_t send_join(struct hm_node *node, const struct hm_peer *to)
     }
     hm_act_send_bytes(node, to, hm_buf_view(&bytes));
     return join.join.call;
-}
-
-uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
-{
-    const struct hm_trust *trust = node->trust;
-    if (trust->way_count) {
-        uint32_t next = node->joining->next_way++ % trust->way_count;
-        return send_join(node, &(struct hm_peer){.addr = trust->nodes[next].addr});
-    }
-    return send_join(node, to);
 }
 
 /* The address that was asked cannot help now, so the next one of join: is asked at once. After one
@@ -248,6 +237,10 @@ static bool next_known(struct hm_node *node, struct hm_addr *out)
     struct hm_peer leader;
     if (node->control.raft && hm_peers_find_leader(node, &leader)) {
         *out = hm_moved_voters_whereabouts(node, &leader).addr;
+        return true;
+    }
+    if (node->trust->first_count) {
+        *out = node->trust->nodes[node->joining->next_known++ % node->trust->first_count].addr;
         return true;
     }
     size_t count = node->known_count + node->trust->count + node->view->members.count;
@@ -432,7 +425,7 @@ void hm_joining_on_moved_ask(struct hm_node *node, const struct hm_peer *from,
     }
     hm_act_send(node, from, &HM_MSG(moved_tell, .call = call, .same = same));
     if (same) { /* a leader takes a member's roles from itself alone */
-        (void)send_join(node, from);
+        (void)hm_joining_ask(node, from);
     }
 }
 
@@ -548,8 +541,8 @@ void hm_joining_become_member(struct hm_node *node)
     hm_founding_end_mark(node);
     hm_buf_fini(&node->joining->why);
     node->trust->was_refused = false;
-    if (node->trust->way_count) { /* the cluster is open */
-        node->trust->way_count = 0;
+    if (node->trust->first_count) { /* the cluster is open */
+        node->trust->first_count = 0;
         hm_data_drop_file(node, HM_NODE_TRUSTED_FILE);
     }
     hm_act_log(node, HM_LOG_INFO, "member", "name=%s cluster=%016llx members=%llu",

@@ -23,7 +23,7 @@ static const struct hm_disk_file *find_file(const struct hm_disk_file *files, si
 
 static void set_list(struct hm_trust *trust, const struct hm_trusted_nodes *list)
 {
-    trust->way_count = 0;
+    trust->first_count = 0;
     trust->nodes = hm_resize(trust->nodes, list->nodes_count, sizeof *trust->nodes);
     memcpy(trust->nodes, list->nodes, list->nodes_count * sizeof *trust->nodes);
     trust->count = list->nodes_count;
@@ -60,8 +60,8 @@ static bool recall_list(struct hm_trust *trust, struct hm_bytes content)
         set_list(trust, &message.trusted_nodes);
         trust->owner = message.trusted_nodes.own;
     }
-    if (good && hm_id_is_none(&trust->nodes[0].key)) {
-        trust->way_count = trust->count;
+    if (good && trust->cluster == 0) {
+        trust->first_count = trust->count;
         trust->count = 0;
     }
     return good;
@@ -88,7 +88,6 @@ enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *
                       "copy it from the daily backup first, or else move the directory away");
         return HM_DAMAGED;
     }
-    HM_KEEP(trust->nodes, trust->way_count, way, !hm_addr_equal(&way->addr, &node->config.addr));
     if (node->config.token) {
         message = HM_MSG(signed_letter, {.kind = HM_LETTER_JOINS, .key = trust->key.id});
         hm_letter_sign(node->config.token, &message.signed_letter.letter, &arena);
@@ -109,8 +108,8 @@ bool hm_trust_has_lost_key(struct hm_node *node)
         trust->date = (struct hm_place){0};
     }
     /* An id that is made of the key shows that the right one is back. */
-    return trust->count && !hm_id_equal(&trust->owner, &trust->key.id) &&
-           !hm_id_fits(&node->id, &trust->key.id);
+    return (trust->count || (trust->first_count && node->cluster)) &&
+           !hm_id_equal(&trust->owner, &trust->key.id) && !hm_id_fits(&node->id, &trust->key.id);
 }
 
 struct hm_message hm_trust_list(const struct hm_node *node, uint64_t call)
@@ -227,6 +226,13 @@ bool hm_trust_is_control(const struct hm_node *node, const struct hm_id *key)
 {
     const struct hm_node_with_key *found = hm_trust_find_key(node, key);
     return found && found->control;
+}
+
+bool hm_trust_awaits_another(const struct hm_node *node)
+{
+    const struct hm_trust *trust = node->trust;
+    return trust->first_count &&
+           !HM_FIND(trust->nodes, trust->first_count, one, hm_id_equal(&one->key, &node->signer));
 }
 
 bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out)

@@ -13,9 +13,9 @@ struct hm_trust {
     struct hm_buf letter;           /* message signed_letter, which goes with joins; may be empty */
     struct hm_node_with_key *nodes; /* the list; none: the cluster is open, or none was told yet */
     uint32_t count;
-    /* Without a list: so many of `nodes` have an address and no key. `hivemind join` has learnt
-     * them by its token, and no other address is asked until this node is in. */
-    uint32_t way_count;
+    /* Without a list: so many of `nodes` are the first control nodes, which `hivemind join` has
+     * written into the file, with cluster 0. No other node lets this one in, or leads it. */
+    uint32_t first_count;
     struct hm_node_ref revoked[64]; /* on a control node: revoked keys that had role control */
     uint32_t revoked_count;
     uint64_t cluster;
@@ -68,6 +68,8 @@ const struct hm_node_with_key *hm_trust_find_key(const struct hm_node *node,
                                                  const struct hm_id *key);
 /* May this key have role control? */
 bool hm_trust_is_control(const struct hm_node *node, const struct hm_id *key);
+/* Has this node only its first control nodes, and none of them has signed the present message? */
+bool hm_trust_awaits_another(const struct hm_node *node);
 /* As hm_peers_pick_control(), but in a secure cluster one of the list: borrowed members may be
  * false. */
 bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out);
