@@ -429,6 +429,7 @@ static int run_join(struct hm_given *given)
         return EXIT_FAILED;
     }
     int code = EXIT_FAILED;
+    bool stays = false;
     struct hm_addr addr;
     struct hm_buf error = {0};
     /* The address is checked now, before --move takes the machine out of its cluster. */
@@ -460,14 +461,12 @@ static int run_join(struct hm_given *given)
         } else {
             bool done =
                 standing == JOINED || (standing == HALF && own->setup.roles == HM_SETUP_NGINX &&
+                                       hm_setup_read_cluster(HM_SETUP_NGINX_DATA "/node") &&
                                        !hm_setup_is_cut_off() && read_nginx_files(own));
             bool was_begun = standing == HALF && access(HM_SETUP_FILE, F_OK) == 0 &&
                              access(HM_SETUP_SECRET, F_OK) == 0;
             code = done ? EXIT_OK : ask_cluster(given, &token, addresses, moves);
-            if (done && !may_move && (standing == HALF || hm_setup_is_member(&present))) {
-                puts("the token is not used: this machine stays with its control plane. If the "
-                     "token is\nof a restored one, switch the former control nodes off first");
-            }
+            stays = done && !may_move;
             /* The token's member may be off, or the node of the earlier run has just come in. */
             if (code != EXIT_OK && was_begun && !own->setup.dry_run) {
                 hm_complain("going on without that, with the files of an earlier run");
@@ -494,6 +493,10 @@ static int run_join(struct hm_given *given)
     hm_wipe(own->text, sizeof own->text);
     if (code == EXIT_OK) {
         code = hm_setup_run(&own->setup);
+    }
+    if (code == EXIT_OK && stays) {
+        puts("the token is not used: this machine stays with its control plane. If the "
+             "token is\nof a restored one, switch the former control nodes off first");
     }
     if (code == EXIT_OK && !own->setup.dry_run) {
         unlink(HM_SETUP_SECRET);

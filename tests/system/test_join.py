@@ -707,6 +707,9 @@ def test_nginx_alone():
         assert "nothing to change" in proxy.run(move).stdout
         assert [m["name"] for m in read(first, "members --all")["members"] if m["name"][:2] != "m1"] == ["edge-nginx"]
         assert fetch("web.home.arpa", proxy.address)[0] == 200
+        # Without its data it needs the keys of the control nodes again.
+        proxy.run("hivemind leave; systemctl stop nginx; rm -r /var/lib/nginx/hivemind/node")
+        assert "got the cluster key" in proxy.run(f"hivemind join --role nginx --name edge {first.run('hivemind token create').stdout}").stdout
 
 
 if __name__ == "__main__":
