@@ -31,6 +31,8 @@
 #define ANSWER_MS        1000u /* an address that has not answered by then is skipped */
 #define APPLY_MS         10u   /* gap between two looks whether the log is applied */
 #define PROVED_MS        5000u /* how long no reason of others replaces that of a trusted control node */
+#define FIRST_AGAIN_MS   200u
+#define FIRST_ALONE_MS   60000u
 #define WANTED_MAX       32u
 
 struct hm_joining {
@@ -57,6 +59,7 @@ struct hm_joining {
     struct hm_buf why;    /* why the join was refused, by the last answer; empty: no answer yet */
     const char *obstacle; /* the same as a word; NULL: it has none */
     uint32_t next_lender; /* counts from the end of the trusted nodes */
+    hm_ms named_at;       /* no address under join: is asked before; see hm_joining_distrust() */
     hm_ms proved_until;   /* see PROVED_MS */
 };
 
@@ -281,7 +284,7 @@ static bool ask_next(struct hm_node *node)
     struct hm_joining *joining = node->joining;
     struct hm_addr known = {0};
     bool is_known = next_known(node, &known);
-    bool is_named = next_named(node, &joining->asked);
+    bool is_named = node->now >= joining->named_at && next_named(node, &joining->asked);
     if (is_named) {
         (void)hm_joining_ask(node, &(struct hm_peer){.addr = joining->asked});
     }
@@ -320,13 +323,21 @@ bool hm_joining_is_unanswered(const struct hm_node *node)
 void hm_joining_distrust(struct hm_node *node, const struct hm_addr *addr)
 {
     char text[320];
-    snprintf(text, sizeof text,
-             "%s answers as a control node, but none that this node knew has introduced it; if the "
-             "cluster was restored there without the key of a control node: `hivemind join TOKEN` "
-             "here, with a token from there",
-             HM_ADDR_TEXT(addr));
+    snprintf(
+        text, sizeof text,
+        "%s answers as a control node, but none that this node knew has introduced it; if %sthe "
+        "cluster was restored there without the key of a control node: `hivemind join TOKEN` "
+        "here, with a token from there",
+        HM_ADDR_TEXT(addr), node->trust->first_count ? "those are gone, or " : "");
+    /* A later leader has let this node in, which a first control node confirms until the node is
+     * found dead. If none runs, other addresses would only have it admitted and removed again. */
+    if (node->trust->first_count) {
+        node->joining->backoff_ms = BACKOFF_FIRST_MS;
+        node->joining->ask_at = hm_min(node->joining->ask_at, node->now + FIRST_AGAIN_MS);
+        node->joining->named_at = node->now + FIRST_ALONE_MS;
+    }
     node->joining->by_datagram = node->joining->by_stream = true; /* so no firewall is blamed */
-    if (hm_joining_is_unanswered(node)) {
+    if (hm_joining_is_unanswered(node) || node->trust->first_count) {
         keep_reason(node, hm_bytes_of_text(text), "trust");
     }
 }
@@ -541,7 +552,7 @@ void hm_joining_become_member(struct hm_node *node)
     hm_founding_end_mark(node);
     hm_buf_fini(&node->joining->why);
     node->trust->was_refused = false;
-    if (node->trust->first_count) { /* the cluster is open */
+    if (node->trust->first_count) { /* the cluster is open, or this node goes by its log */
         node->trust->first_count = 0;
         hm_data_drop_file(node, HM_NODE_TRUSTED_FILE);
     }
