@@ -33,6 +33,7 @@
 #define PROVED_MS        5000u /* how long no reason of others replaces that of a trusted control node */
 #define FIRST_AGAIN_MS   200u
 #define FIRST_ALONE_MS   60000u
+#define NAMED_MS         5000u /* join: is asked for so long between two such pauses */
 #define WANTED_MAX       32u
 
 struct hm_joining {
@@ -334,7 +335,10 @@ void hm_joining_distrust(struct hm_node *node, const struct hm_addr *addr)
     if (node->trust->first_count) {
         node->joining->backoff_ms = BACKOFF_FIRST_MS;
         node->joining->ask_at = hm_min(node->joining->ask_at, node->now + FIRST_AGAIN_MS);
-        node->joining->named_at = node->now + FIRST_ALONE_MS;
+        hm_ms *named_at = &node->joining->named_at;
+        if (*named_at == 0 || node->now >= *named_at + NAMED_MS) { /* the answer has no proof */
+            *named_at = node->now + FIRST_ALONE_MS;
+        }
     }
     node->joining->by_datagram = node->joining->by_stream = true; /* so no firewall is blamed */
     if (hm_joining_is_unanswered(node) || node->trust->first_count) {
