@@ -172,8 +172,13 @@ def test_founder_without_data():
         until("it is a member", lambda: len(read(hosts[0], "members --all")["members"]) == 3)
 
         # An unfinished run goes on without the member that its token names.
-        hosts[2].run("systemctl stop hivemind; rm -r /var/lib/hivemind/*; hivemind keygen -o /etc/hivemind-join.secret")
-        token = hosts[0].run("hivemind token create").stdout.strip().replace("@10.9.0.1", "@10.9.0.99")
+        hosts[2].run("systemctl stop hivemind; rm -r /var/lib/hivemind/*")
+        hold = "/etc/systemd/system/hivemind.service.d/hold.conf"
+        hosts[2].write(hold, "[Service]\nExecStartPre=false\n")
+        token = hosts[0].run("hivemind token create").stdout.strip()
+        assert "not finished" in hosts[2].run(f"systemctl daemon-reload; hivemind join {token}", check=False).stderr
+        hosts[2].run(f"systemctl stop hivemind; rm {hold}; systemctl daemon-reload")
+        token = token.replace("@10.9.0.1", "@10.9.0.99")
         assert "going on without that" in hosts[2].run(f"hivemind join {token}").stderr
 
         # A host that has its data, when all that it knows have other addresses since.
@@ -637,6 +642,12 @@ def test_new_keys_under_a_chosen_name():
         second.run("rm /var/lib/hivemind/db1/node.key")
         assert "node.key is gone" in second.run("hivemind doctor", check=False).stdout
         second.run("systemctl stop hivemind")
+        join()
+        # A run without an answer is nothing to go on from, although the addresses under `join` would let it in.
+        unanswered = f"hivemind join {first.run('hivemind token create --roles host').stdout.strip()}:1"
+        second.run("systemctl stop hivemind; rm -r /var/lib/hivemind/db1")
+        for _ in range(2):
+            assert second.run(unanswered, check=False).returncode != 0
         join()
         first.run("systemctl start hivemind-backup")
         saved = first.read("/var/backups/hivemind/node.key")

@@ -214,6 +214,12 @@ int hm_setup_step_node_key(struct hm_setup_steps *steps)
     }
     enum hm_status status = make_for(directory, steps->uid, steps->gid, &error);
     status = status == HM_OK ? find_key(directory, asked->seed, &data, &error) : status;
+    if (status == HM_OK && asked->token && !asked->key && plan->outside &&
+        faccessat(data.fd, HM_NODE_LETTER_FILE, F_OK, 0) != 0) {
+        hm_buf_append_text(&error, "no earlier run has got an answer, so the node would not know "
+                                   "its control nodes: take a token of a member that runs");
+        status = HM_NOT_READY;
+    }
     if (status == HM_OK && asked->token && (asked->key || plan->cluster == 0)) {
         status =
             put_letter(&data, asked, NULL, has_nginx ? HM_LETTER_JOINS_WITH_NGINX : HM_LETTER_JOINS,
