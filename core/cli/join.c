@@ -495,8 +495,8 @@ static int run_join(struct hm_given *given)
         code = hm_setup_run(&own->setup);
     }
     if (code == EXIT_OK && stays) {
-        puts("the token is not used: this machine stays with its control plane. If the "
-             "token is\nof a restored one, switch the former control nodes off first");
+        puts("the token is not used: this machine stays with its control plane. If the token is\n"
+             "of a restored one, switch the former control nodes off first");
     }
     if (code == EXIT_OK && !own->setup.dry_run) {
         unlink(HM_SETUP_SECRET);

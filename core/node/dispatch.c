@@ -703,7 +703,7 @@ static bool lacks_signature(const struct hm_node *node, const struct hm_id *from
                           hm_permissions_has_rights(node, from)));
 }
 
-/* A node that waits for its first control nodes is not in an open cluster. From others it takes
+/* A node that knows only its first control nodes drops the messages of other senders. It takes
  * only probes, as a later leader sends them, and reasons (hm_follow_trust_takes_digest). */
 static bool is_premature(const struct hm_node *node, const struct hm_message *message, bool stream)
 {

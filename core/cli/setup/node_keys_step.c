@@ -149,7 +149,7 @@ static enum hm_status renew_trusted(const struct data *data, struct hm_id own,
             list.nodes_count += hm_addr_parse(asked->join[i], HM_DAEMON_PORT, &one->addr);
         }
     }
-    if (list.nodes_count == 0) { /* the cluster is open */
+    if (list.nodes_count == 0) { /* the cluster is open, or this run has not asked it */
         return forgets && data->had_key && unlinkat(data->fd, HM_NODE_TRUSTED_FILE, 0) == 0
                    ? HM_OK
                    : HM_NOT_FOUND;
@@ -185,8 +185,11 @@ static enum hm_status put_letter(const struct data *data, const struct hm_setup 
     /* The daemon has another key than before, as after `control restore`. */
     forgets = forgets || (kind == HM_LETTER_NGINX && before.size && !is_same);
     enum hm_status status = renew_trusted(data, key.id, asked, daemon, forgets, error);
-    if (status == HM_NOT_FOUND ? is_same : status != HM_OK) {
-        return status == HM_NOT_FOUND ? HM_OK : status;
+    if (status != HM_OK && status != HM_NOT_FOUND) {
+        return status;
+    }
+    if (status == HM_NOT_FOUND && is_same) {
+        return HM_OK;
     }
     return write_file(
         data, (struct hm_disk_op){.file = HM_NODE_LETTER_FILE, .bytes = hm_buf_view(&bytes)},

@@ -17,7 +17,7 @@
 #define PULL_AGAIN_MS 20u        /* doubles after each second source that could not help */
 #define CONTROL_TRIES 2u         /* before a secure cluster asks another consumer */
 #define KEPT_TRIES    6u         /* before it goes on from the copy on its disk */
-#define DENIALS       3u         /* a role that is allowed already is committed by then */
+#define DENIALS       3u         /* before it drops its records; a role may be on its way */
 #define LOOK_CALL     UINT64_MAX /* see look_for_control */
 #define ASKED_AT_ONCE 256u
 #define ASK_MORE_MS   20u

@@ -16,11 +16,12 @@
 
 /* A copy is written whole. So that a busy cluster does not wear the disk out, a large one is
  * written more seldom: never more than this on average, or 56 MiB an hour. */
-#define BYTES_PER_S     16384u
-#define REMOVE_AGAIN_MS 5000u
-#define WAIT_LEAST_MS   2000u
+#define BYTES_PER_S   16384u
+#define WAIT_LEAST_MS 2000u
 /* Without changes the copy is renewed, as it says how old it is. */
 #define RENEW_MS (UINT64_C(12) * 3600 * 1000)
+
+#define REMOVE_AGAIN_MS 5000u /* delay before a failed removal of the copy is repeated */
 
 /* ---- writing ---- */
 

@@ -31,9 +31,9 @@
 #define ANSWER_MS        1000u /* an address that has not answered by then is skipped */
 #define APPLY_MS         10u   /* gap between two looks whether the log is applied */
 #define PROVED_MS        5000u /* how long no reason of others replaces that of a trusted control node */
-#define FIRST_AGAIN_MS   200u
-#define FIRST_ALONE_MS   60000u
-#define NAMED_MS         5000u /* join: is asked for so long between two such pauses */
+#define FIRST_AGAIN_MS   200u   /* longest delay before a first control node is asked again */
+#define FIRST_ALONE_MS   60000u /* pause in which no address under join: is asked */
+#define NAMED_MS         5000u  /* join: is asked for so long between two such pauses */
 #define WANTED_MAX       32u
 
 struct hm_joining {
@@ -60,7 +60,7 @@ struct hm_joining {
     struct hm_buf why;    /* why the join was refused, by the last answer; empty: no answer yet */
     const char *obstacle; /* the same as a word; NULL: it has none */
     uint32_t next_lender; /* counts from the end of the trusted nodes */
-    hm_ms named_at;       /* no address under join: is asked before; see hm_joining_distrust() */
+    hm_ms named_at;       /* no address under join: is asked before; see prefer_first_controls() */
     hm_ms proved_until;   /* see PROVED_MS */
 };
 
@@ -321,6 +321,18 @@ bool hm_joining_is_unanswered(const struct hm_node *node)
     return node->phase == HM_PHASE_JOINING && node->now >= node->joining->began_at + ANSWER_MS;
 }
 
+/* An unknown leader has admitted this node. A first control node confirms that only until the node
+ * is found dead, so it is asked soon. The addresses under join: pause, since they would have the
+ * node admitted and removed again. The answer may be forged, so it never extends a pause. */
+static void prefer_first_controls(struct hm_joining *joining, hm_ms now)
+{
+    joining->backoff_ms = BACKOFF_FIRST_MS;
+    joining->ask_at = hm_min(joining->ask_at, now + FIRST_AGAIN_MS);
+    if (joining->named_at == 0 || now >= joining->named_at + NAMED_MS) {
+        joining->named_at = now + FIRST_ALONE_MS;
+    }
+}
+
 void hm_joining_distrust(struct hm_node *node, const struct hm_addr *addr)
 {
     char text[320];
@@ -330,15 +342,8 @@ void hm_joining_distrust(struct hm_node *node, const struct hm_addr *addr)
         "cluster was restored there without the key of a control node: `hivemind join TOKEN` "
         "here, with a token from there",
         HM_ADDR_TEXT(addr), node->trust->first_count ? "those are gone, or " : "");
-    /* A later leader has let this node in, which a first control node confirms until the node is
-     * found dead. If none runs, other addresses would only have it admitted and removed again. */
     if (node->trust->first_count) {
-        node->joining->backoff_ms = BACKOFF_FIRST_MS;
-        node->joining->ask_at = hm_min(node->joining->ask_at, node->now + FIRST_AGAIN_MS);
-        hm_ms *named_at = &node->joining->named_at;
-        if (*named_at == 0 || node->now >= *named_at + NAMED_MS) { /* the answer has no proof */
-            *named_at = node->now + FIRST_ALONE_MS;
-        }
+        prefer_first_controls(node->joining, node->now);
     }
     node->joining->by_datagram = node->joining->by_stream = true; /* so no firewall is blamed */
     if (hm_joining_is_unanswered(node) || node->trust->first_count) {

@@ -38,7 +38,7 @@ void hm_data_keep_file(struct hm_node *node, const char *file, struct hm_bytes c
     if (!write) {
         write = add_write(disk, HM_DISK_REPLACE, file);
     }
-    write->op.kind = HM_DISK_REPLACE; /* its removal may have waited */
+    write->op.kind = HM_DISK_REPLACE; /* the queued operation may be a removal */
     hm_buf_set(&write->content, content);
     if (disk->retry_at != HM_NEVER) {
         disk->retry_at = hm_min(node->now, disk->retry_at); /* the disk may have room again */
