@@ -561,6 +561,7 @@ void hm_joining_become_member(struct hm_node *node)
     hm_founding_end_mark(node);
     hm_buf_fini(&node->joining->why);
     node->trust->was_refused = false;
+    node->joining->named_at = 0;
     if (node->trust->first_count) { /* the cluster is open, or this node goes by its log */
         node->trust->first_count = 0;
         hm_data_drop_file(node, HM_NODE_TRUSTED_FILE);
