@@ -51,6 +51,8 @@ struct join {
     struct hm_setup setup;
     struct hm_setup_service services[SERVICES_MAX];
     struct hm_name name;
+    struct hm_setup_present present;
+    bool is_unanswered;          /* the run goes on although the token has got nothing */
     char text[TOKEN_TEXT_BYTES]; /* the token with its addresses; wiped after use */
     struct hm_enrolled enrolled; /* wiped after use */
     struct hm_key secret;        /* of this machine; wiped after use */
@@ -58,7 +60,8 @@ struct join {
     struct hm_node_key signer; /* of the token; wiped after use */
     struct hm_key seed;        /* wiped after use */
     const char *zones[HM_SETUP_ZONES_MAX];
-    char controls[HM_ENROLL_CONTROLS_MAX][HM_ADDR_TEXT_BYTES];
+    char controls[HM_ENROLL_CONTROLS_MAX][HM_SETUP_WORD_BYTES];
+    char advertise[HM_SETUP_WORD_BYTES];
     const char *join[HM_ENROLL_CONTROLS_MAX];
 };
 
@@ -123,43 +126,33 @@ static bool read_token(struct join *own, struct hm_token *token, struct hm_bytes
 /* ---- the present state of this machine ---- */
 
 enum standing {
-    NEW,     /* no key and configuration yet: ask the cluster */
-    HALF,    /* the key alone, as on a machine with nginx alone */
-    JOINED,  /* key and configuration are there: the remaining steps need no token */
-    RENAMED, /* the same, but --name has another name than the node */
+    NEW,  /* it has no cluster key */
+    SAME, /* it has the key of the token's cluster */
+    /* The following need --move. */
+    RENAMED, /* as SAME, but --name has another name than the node */
     REVOKED, /* the cluster has put this machine out */
     ANOTHERS /* the key belongs to another cluster */
 };
 
-/* Has this machine nginx alone, and another name than `name`? */
-static bool is_nginx_renamed(const struct hm_name *name)
+static bool has_other_name(const struct join *own)
 {
-    HM_LOCAL(hm_buf, text);
-    HM_LOCAL(hm_buf, line);
-    hm_buf_printf(&line, " name %s;",
-                  hm_setup_name_nginx(&(struct hm_setup_plan){.name = *name}).text);
-    return access(HM_SETUP_FILE, F_OK) != 0 && hm_text_read(HM_SETUP_NGINX_NODE, &text) &&
-           !strcasestr(hm_buf_text(&text), hm_buf_text(&line));
+    return own->name.size && own->present.name.size &&
+           !hm_name_equal_nocase(&own->name, &own->present.name);
 }
 
-/* Without `moves` an nginx alone takes another name in place, and keeps its key. */
-static enum standing look_here(const struct hm_token *token, const struct hm_name *name, bool moves)
+/* Without `may_move` an nginx alone takes another name in place, and keeps its key. */
+static enum standing look_here(const struct join *own, const struct hm_token *token, bool may_move)
 {
     struct hm_key key;
-    HM_LOCAL(hm_buf, error);
-    HM_LOCAL(hm_buf, who);
+    HM_LOCAL(hm_buf, text);
     uint8_t hash[HM_TOKEN_HASH_BYTES];
     enum standing standing = NEW;
-    if (hm_keyfile_read(HM_SETUP_KEY, &key, &error) == HM_OK) {
+    if (hm_keyfile_read(HM_SETUP_KEY, &key, &text) == HM_OK) {
         hm_token_hash_key(&key, hash);
         hm_key_wipe(&key);
-        standing = memcmp(hash, token->key_hash, sizeof hash) != 0              ? ANOTHERS
-                   : access(HM_SETUP_FILE, F_OK) == 0 && !hm_setup_is_outside() ? JOINED
-                                                                                : HALF;
+        standing = memcmp(hash, token->key_hash, sizeof hash) == 0 ? SAME : ANOTHERS;
     }
-    if ((standing == JOINED || standing == HALF) && name->size &&
-        (hm_setup_is_member(&who) ? strcasecmp(hm_buf_text(&who), name->text) != 0
-                                  : moves && is_nginx_renamed(name))) {
+    if (standing == SAME && has_other_name(own) && (may_move || hm_setup_is_member(&text))) {
         standing = RENAMED;
     }
     return standing != ANOTHERS && hm_setup_is_revoked() ? REVOKED : standing;
@@ -174,29 +167,33 @@ static bool has_made(struct hm_bytes addresses)
            hm_addr_parse(text, HM_DAEMON_PORT, &addr) && hm_route_is_own(&addr);
 }
 
-/* Takes members and zones from the files that an earlier run wrote for nginx. False: there are
- * none. */
-static bool read_nginx_files(struct join *own)
+/* Can the machine be set up without an answer of the cluster? For nginx alone this takes members
+ * and zones from the files of an earlier run. */
+static bool has_files(struct join *own)
 {
-    HM_LOCAL(hm_buf, text);
-    struct hm_bytes line;
-    (void)hm_text_read(HM_SETUP_NGINX_NODE, &text);
-    struct hm_bytes rest = hm_buf_view(&text);
-    while (hm_text_line(&rest, &line)) {
-        struct hm_bytes word = hm_text_word(&line);
-        bool members = hm_text_is(word, "join");
-        while (members && own->setup.join_count < HM_ENROLL_CONTROLS_MAX &&
-               (word = hm_text_word(&line)).size > 1) {
-            char *out = own->controls[own->setup.join_count];
-            word.size -= word.data[word.size - 1] == ';';
-            (void)hm_text_copy(word, out, sizeof *own->controls);
-            own->join[own->setup.join_count++] = out;
-        }
+    struct hm_setup *setup = &own->setup;
+    if (access(HM_SETUP_FILE, F_OK) == 0) {
+        return true;
     }
-    own->setup.zone_count = hm_setup_read_nginx_zones(own->enrolled.zones, own->zones);
-    own->setup.join = own->join;
-    own->setup.zones = own->zones;
-    return own->setup.join_count > 0 && own->setup.zone_count > 0;
+    setup->join_count = hm_setup_read_nginx_node("join", own->controls, HM_ENROLL_CONTROLS_MAX);
+    setup->zone_count = hm_setup_read_nginx_zones(own->enrolled.zones, own->zones);
+    return setup->roles == HM_SETUP_NGINX && setup->join_count && setup->zone_count;
+}
+
+/* A machine keeps its name, and an nginx alone the address that was chosen for it. */
+static void keep_choices(struct join *own)
+{
+    struct hm_addr addr;
+    HM_LOCAL(hm_buf, error);
+    if (!own->name.size && own->present.name.size) {
+        own->name = own->present.name;
+        own->setup.name = own->name.text;
+    }
+    if (!own->setup.advertise && access(HM_SETUP_FILE, F_OK) != 0 &&
+        hm_setup_read_nginx_node("advertise", &own->advertise, 1) &&
+        hm_setup_parse_address(own->advertise, &addr, &error) == HM_OK) {
+        own->setup.advertise = own->advertise;
+    }
 }
 
 static void complain_of_another(enum standing standing, const struct hm_name *name)
@@ -226,7 +223,7 @@ static void complain_of_another(enum standing standing, const struct hm_name *na
 
 /* ---- the secret of this machine ---- */
 
-static int keep_secret(const struct hm_key *secret)
+static enum hm_status keep_secret(const struct hm_key *secret)
 {
     const struct hm_file_owner root = {0, 0, 0600};
     struct hm_buf error = {0};
@@ -236,16 +233,16 @@ static int keep_secret(const struct hm_key *secret)
         hm_file_write(HM_SETUP_SECRET, hm_bytes_of_text(text), &root, true, &error);
     (void)hm_went_well(status, &error);
     hm_wipe(text, sizeof text);
-    return hm_status_exit_code(status);
+    return status;
 }
 
 /* By its secret the cluster knows this machine when it asks again, as after --dry-run or an
  * interruption. It is removed when the machine is set up. */
-static int find_secret(struct hm_key *secret)
+static enum hm_status find_secret(struct hm_key *secret)
 {
     HM_LOCAL(hm_buf, error);
     if (hm_keyfile_read(HM_SETUP_SECRET, secret, &error) == HM_OK) {
-        return EXIT_OK;
+        return HM_OK;
     }
     hm_key_draw(secret);
     return keep_secret(secret);
@@ -279,17 +276,25 @@ static void take_roles(struct join *own)
     }
 }
 
-static void take_enrolled(struct join *own)
+/* `is_configured`: the machine has a daemon, and keeps its roles. */
+static void take_enrolled(struct join *own, bool is_configured)
 {
     struct hm_enrolled *told = &own->enrolled;
-    take_roles(own);
+    if (!is_configured) {
+        take_roles(own);
+    } else if (own->setup.roles == 0 && told->role_count) {
+        bool gets_nginx = HM_FIND(told->roles, told->role_count, role, hm_name_is(role, "nginx"));
+        own->setup.roles = own->present.roles | (gets_nginx ? HM_SETUP_NGINX : 0u);
+        own->setup.roles &= has_nginx() ? ~0u : ~(unsigned)HM_SETUP_NGINX;
+    }
+    own->setup.zone_count = 0;
     own->setup.key = &told->key;
     own->setup.cluster = told->cluster;
     own->setup.control = told->becomes_control;
     for (size_t i = 0; i < told->control_count; i++) {
         const struct hm_addr *addr = &told->controls[i];
-        own->join[i] = addr->port == HM_DAEMON_PORT ? hm_addr_format_ip(addr, own->controls[i])
-                                                    : hm_addr_format(addr, own->controls[i]);
+        (void)(addr->port == HM_DAEMON_PORT ? hm_addr_format_ip(addr, own->controls[i])
+                                            : hm_addr_format(addr, own->controls[i]));
     }
     for (size_t i = 0; i < told->zone_count && i < HM_SETUP_ZONES_MAX; i++) {
         /* A zone such as _msdcs.ZONE has no sites, and `doctor` names DNS servers that lack it. */
@@ -297,71 +302,58 @@ static void take_enrolled(struct join *own)
             own->zones[own->setup.zone_count++] = told->zones[i];
         }
     }
-    own->setup.join = own->join;
     own->setup.join_count = told->control_count;
     own->setup.join_keys = hm_id_is_none(told->keys) ? NULL : told->keys;
-    own->setup.zones = own->zones;
 }
 
-static struct hm_name name_of(const struct join *own)
-{
-    return own->name.size ? own->name : hm_setup_default_name();
-}
-
-/* A node gets the key with which its machine has asked, also in an interrupted run, so that both
- * take one use of the token. */
-static void take_token(struct join *own, const struct hm_token *token)
-{
-    HM_LOCAL(hm_buf, error);
-    const struct hm_enroll_ask ask = {.token = token, .secret = &own->secret, .name = name_of(own)};
-    hm_token_sign_keys(token, own->signer.public_key, own->signer.secret);
-    own->setup.token = &own->signer;
-    if (hm_keyfile_read(HM_SETUP_SECRET, &own->secret, &error) == HM_OK) {
-        hm_enroll_derive_key(&ask, own->seed.bytes);
-        own->setup.seed = &own->seed;
-    }
-}
-
-/* `moves`: the present key of the node will be put aside. */
-static int ask_cluster(struct hm_given *given, const struct hm_token *token,
-                       struct hm_bytes addresses, bool moves)
+/* Gives the setup the token together with the answer, and without one nothing. `moves`: the present
+ * files will be put aside. Complains of a failure, which is one of hm_enroll(). */
+static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token *token,
+                                  struct hm_bytes addresses, bool moves)
 {
     struct join *own = given->own;
+    const struct hm_enrolled *told = &own->enrolled;
     struct hm_buf error = {0};
-    struct hm_enroll_ask ask = {.token = token,
-                                .secret = &own->secret,
-                                .addresses = addresses,
-                                .name = name_of(own),
-                                .may_control = own->setup.roles == 0 &&
-                                               !hm_given_option(given, KEY_NO_CONTROL)};
-    int code = find_secret(&own->secret);
-    if (code != EXIT_OK) {
-        return code;
+    bool is_configured = !moves && access(HM_SETUP_FILE, F_OK) == 0;
+    struct hm_enroll_ask ask = {
+        .token = token,
+        .secret = &own->secret,
+        .addresses = addresses,
+        .name = own->name.size ? own->name : hm_setup_default_name(),
+        .may_control = own->setup.roles == 0 && !hm_given_option(given, KEY_NO_CONTROL) &&
+                       (!is_configured || own->present.roles & HM_SETUP_CONTROL)};
+    enum hm_status status = find_secret(&own->secret);
+    if (status != HM_OK) {
+        return status;
     }
     struct hm_key present;
     if (!moves && hm_setup_find_node_key(&ask.name, own->setup.roles, &present)) {
         ask.node_key = &present;
     }
-    enum hm_status status = hm_enroll(&ask, &own->enrolled, &error);
+    status = hm_enroll(&ask, &own->enrolled, &error);
     hm_key_wipe(&present);
-    if (hm_went_well(status, &error)) {
-        take_enrolled(own);
-        fprintf(own->setup.dry_run ? stderr : stdout, "  got the cluster key from %s\n",
-                HM_ADDR_TEXT(&own->enrolled.member));
-        const struct hm_enrolled *told = &own->enrolled;
-        if (ask.may_control && !told->becomes_control && told->control_total < 3 &&
-            !told->role_count) {
-            hm_complain("this machine does not become a control node: others are about to, it has "
-                        "asked a member that is none, or the "
-                        "token has let in a machine that is none. If one is still missing: "
-                        "`hivemind role add control` here");
-        }
-        if (own->setup.zone_count == HM_SETUP_ZONES_MAX) {
-            hm_setup_tell_zones(&own->setup);
-        }
-        fflush(stdout);
+    if (!hm_went_well(status, &error)) {
+        return status;
     }
-    return hm_status_exit_code(status);
+    take_enrolled(own, is_configured);
+    hm_token_sign_keys(token, own->signer.public_key, own->signer.secret);
+    /* A new node gets the key with which its machine has asked, so that both take one use. */
+    hm_enroll_derive_key(&ask, own->seed.bytes);
+    own->setup.token = &own->signer;
+    own->setup.seed = &own->seed;
+    fprintf(own->setup.dry_run ? stderr : stdout, "  got the cluster key from %s\n",
+            HM_ADDR_TEXT(&told->member));
+    if (ask.may_control && !is_configured && !told->becomes_control && told->control_total < 3 &&
+        !told->role_count) {
+        hm_complain("this machine does not become a control node: others are about to, it has "
+                    "asked a member that is none, or the token has let in a machine that is none. "
+                    "If one is still missing: `hivemind role add control` here");
+    }
+    if (own->setup.zone_count == HM_SETUP_ZONES_MAX) {
+        hm_setup_tell_zones(&own->setup);
+    }
+    fflush(stdout);
+    return HM_OK;
 }
 
 /* A machine that gets another name needs a control node elsewhere, which lets it in again. */
@@ -410,6 +402,75 @@ static int go_on(void)
     return EXIT_USAGE;
 }
 
+/* The token has got nothing: it may be that of an earlier run, or its member is off. That is no
+ * failure if the node has come in meanwhile, or is only stopped and knows whom to believe. */
+static bool may_go_on_unanswered(struct join *own)
+{
+    if (own->setup.dry_run || !has_files(own)) {
+        return false;
+    }
+    struct hm_setup_present now = hm_setup_look_at_node();
+    own->is_unanswered = now.is_inside || (!now.runs && now.has_trusted);
+    if (own->is_unanswered) {
+        hm_complain("going on without that, with the files of an earlier run");
+    } else if (now.has_trusted && now.roles != HM_SETUP_NGINX) {
+        hm_complain("after an interrupted run `hivemind join` goes on without a token");
+    }
+    return own->is_unanswered;
+}
+
+/* Takes the machine out of its cluster, but only after the token's has accepted it. */
+static int move_machine(struct hm_given *given, const struct hm_token *token,
+                        struct hm_bytes addresses, enum standing standing)
+{
+    struct join *own = given->own;
+    int code = hm_status_exit_code(ask_cluster(given, token, addresses, true));
+    code = code == EXIT_OK && standing == RENAMED ? check_other_control(&own->enrolled) : code;
+    code = code == EXIT_OK ? check_roles(&own->setup, true) : code;
+    code = code == EXIT_OK ? hm_setup_move_out(standing == RENAMED ? own->name.text : NULL) : code;
+    if (code == EXIT_OK && standing == REVOKED) {
+        puts("  left to you:     if no other machine has role dns, store or nginx, copy "
+             "dns-keys, store and\n"
+             "                   nginx-keys back from the old files: `hivemind help joining`");
+    }
+    return code;
+}
+
+/* Asks the cluster, unless the node of this machine shows that it is inside. Files show nothing:
+ * the cluster may have been restored, or have revoked the machine, since they were written. */
+static int use_token(struct hm_given *given, const struct hm_token *token,
+                     struct hm_bytes addresses)
+{
+    struct join *own = given->own;
+    bool may_move = hm_given_option(given, KEY_MOVE);
+    bool is_configured = access(HM_SETUP_FILE, F_OK) == 0;
+    own->present = hm_setup_look_at_node();
+    enum standing standing = look_here(own, token, may_move);
+    if (standing != ANOTHERS && (standing != NEW || is_configured)) {
+        keep_choices(own);
+    }
+    if (standing == SAME && own->present.is_inside && is_configured && has_made(addresses)) {
+        hm_complain("this machine has made the token, for another one: run the command there");
+        return EXIT_FAILED;
+    }
+    if (standing <= SAME) {
+        bool stays = standing == SAME && own->present.is_inside && has_files(own);
+        enum hm_status status = stays ? HM_OK : ask_cluster(given, token, addresses, false);
+        if (status == HM_CONFLICT) {
+            standing = REVOKED;
+        } else if (status == HM_OK || (standing == SAME && may_go_on_unanswered(own))) {
+            return is_configured ? EXIT_OK : check_roles(&own->setup, false);
+        } else {
+            return hm_status_exit_code(status);
+        }
+    }
+    if (!may_move) {
+        complain_of_another(standing, &own->name);
+        return EXIT_FAILED;
+    }
+    return move_machine(given, token, addresses, standing);
+}
+
 static int run_join(struct hm_given *given)
 {
     struct join *own = given->own;
@@ -420,6 +481,11 @@ static int run_join(struct hm_given *given)
     own->setup.command = "hivemind join";
     own->setup.again = (char *)hm_buf_text(&again);
     own->setup.services = own->services;
+    own->setup.zones = own->zones;
+    own->setup.join = own->join;
+    for (size_t i = 0; i < HM_ENROLL_CONTROLS_MAX; i++) {
+        own->join[i] = own->controls[i];
+    }
     own->setup.name = own->name.size ? own->name.text : NULL;
     own->setup.advertise = hm_given_option(given, KEY_ADDRESS);
     own->setup.dry_run = hm_given_option(given, KEY_DRY_RUN) != NULL;
@@ -429,7 +495,6 @@ static int run_join(struct hm_given *given)
         return EXIT_FAILED;
     }
     int code = EXIT_FAILED;
-    bool stays = false;
     struct hm_addr addr;
     struct hm_buf error = {0};
     /* The address is checked now, before --move takes the machine out of its cluster. */
@@ -445,56 +510,19 @@ static int run_join(struct hm_given *given)
         code = go_on();
     } else if (read_token(own, &token, &addresses)) {
         hm_setup_take_turn(); /* not while a person is asked for the token */
-        bool may_move = hm_given_option(given, KEY_MOVE);
-        enum standing standing = look_here(&token, &own->name, may_move);
-        bool other = standing == ANOTHERS || standing == RENAMED || standing == REVOKED;
-        bool moves = other && may_move;
-        HM_LOCAL(hm_buf, present);
-        if (standing == REVOKED && !own->name.size && hm_setup_is_member(&present)) {
-            own->name = hm_name_of(hm_buf_text(&present));
-            own->setup.name = own->name.text;
-        }
-        if (other && !moves) {
-            complain_of_another(standing, &own->name);
-        } else if (standing == JOINED && has_made(addresses)) {
-            hm_complain("this machine has made the token, for another one: run the command there");
-        } else {
-            bool done =
-                standing == JOINED || (standing == HALF && own->setup.roles == HM_SETUP_NGINX &&
-                                       hm_setup_read_cluster(HM_SETUP_NGINX_DATA "/node") &&
-                                       !hm_setup_is_cut_off() && read_nginx_files(own));
-            bool was_begun = standing == HALF && access(HM_SETUP_FILE, F_OK) == 0 &&
-                             access(HM_SETUP_SECRET, F_OK) == 0;
-            code = done ? EXIT_OK : ask_cluster(given, &token, addresses, moves);
-            stays = done && !may_move;
-            /* The token's member may be off, or the node of the earlier run has just come in. */
-            if (code != EXIT_OK && was_begun && !own->setup.dry_run) {
-                hm_complain("going on without that, with the files of an earlier run");
-                code = EXIT_OK;
-            }
-        }
-        if (code == EXIT_OK && standing == RENAMED) {
-            code = check_other_control(&own->enrolled);
-        }
-        if (code == EXIT_OK && (moves || access(HM_SETUP_FILE, F_OK) != 0)) {
-            code = check_roles(&own->setup, moves);
-        }
-        if (code == EXIT_OK && moves) { /* only after the new cluster has accepted the machine */
-            code = hm_setup_move_out(standing == RENAMED ? own->name.text : NULL);
-        }
-        if (code == EXIT_OK && moves && standing == REVOKED) {
-            puts("  left to you:     if no other machine has role dns, store or nginx, copy "
-                 "dns-keys, store and\n"
-                 "                   nginx-keys back from the old files: `hivemind help joining`");
-        }
-        take_token(own, &token);
+        code = use_token(given, &token, addresses);
         hm_token_wipe(&token);
     }
     hm_wipe(own->text, sizeof own->text);
     if (code == EXIT_OK) {
         code = hm_setup_run(&own->setup);
     }
-    if (code == EXIT_OK && stays) {
+    if (code == EXIT_OK && own->is_unanswered && !hm_setup_look_at_node().is_inside) {
+        hm_complain("the node reaches no control node, and the token has not helped: see above");
+        code = EXIT_FAILED;
+    }
+    if (code == EXIT_OK && given->words[0] && !own->setup.token &&
+        !hm_given_option(given, KEY_MOVE)) {
         puts("the token is not used: this machine stays with its control plane. If the token is\n"
              "of a restored one, switch the former control nodes off first");
     }

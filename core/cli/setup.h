@@ -65,7 +65,9 @@ struct hm_setup {
     uint64_t cluster;         /* id of the cluster to join; 0: the machine founds one, or has joined
                                  already */
     const struct hm_key *key; /* cluster key; NULL: the present one, else a new one */
-    const struct hm_node_key *token; /* the signing key of a join token; NULL: none was given */
+    /* The signing key of the join token that has got `key`; NULL: the cluster was not asked, or has
+     * not answered. */
+    const struct hm_node_key *token;
     const struct hm_key
         *seed; /* for a node that has no key yet, or is restored; NULL: a random one */
     /* The backup of a lost cluster, checked with its content, which this machine brings back; NULL:
@@ -105,13 +107,18 @@ void hm_setup_tell_zones(const struct hm_setup *setup);
  * its node. For commands that would otherwise ask for a key. */
 bool hm_setup_is_member(struct hm_buf *who);
 
-/* True if this machine is set up and in no cluster, as when it has lost its data or finds none of
- * the members that it knew, or a `join` has not finished. It needs the addresses of members. */
-bool hm_setup_is_outside(void);
-
-/* True if nodes run on this machine, and none of them reaches a control node. So it is with
- * members that do not believe a restored control node: they go on as without a control plane. */
-bool hm_setup_is_cut_off(void);
+/* The node of a machine that is set up: its daemon, or without one that of nginx. */
+struct hm_setup_present {
+    struct hm_name name; /* of the machine; empty: it is not set up, or its file has an error */
+    unsigned roles;      /* of enum hm_setup_role */
+    bool has_trusted;    /* the node has the file that says which control nodes it believes */
+    bool runs;
+    /* It is a member, and reaches a control node. Members that do not believe a restored control
+     * node reach none, although they may call themselves healthy. */
+    bool is_inside;
+};
+/* Reads the files of this machine, and asks its node, for up to 6 s. */
+struct hm_setup_present hm_setup_look_at_node(void);
 
 /* True if the cluster has revoked the key of a node that runs on this machine. */
 bool hm_setup_is_revoked(void);

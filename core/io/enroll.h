@@ -58,6 +58,7 @@ struct hm_enrolled {
  *   HM_NO_QUORUM     the control plane has no quorum: try again later
  *   HM_DENIED        the token is used up, has expired, was revoked, or is unknown in the cluster
  *   HM_NAME_TAKEN    another machine has a node of that name
+ *   HM_CONFLICT      the key of the node was revoked
  *   HM_IO            the system gives no socket
  *
  * The process should hide its memory before (hm_process_hide_memory). */

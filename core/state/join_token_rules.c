@@ -329,7 +329,7 @@ static bool has_joined(const struct hm_view *view, const struct found *found)
     return found->used && (has_come(&found->use) || (member && member->joined > found->index));
 }
 
-/* `strict`: the machine gets nothing once its node has joined. */
+/* `strict`: the machine gets nothing once its node has joined, or its key was revoked. */
 static bool is_refused(const struct hm_state *state, const struct hm_request_enroll *request,
                        uint64_t time_ms, bool strict, struct hm_arena *arena, struct found *found,
                        struct hm_outcome *out)
@@ -362,6 +362,12 @@ static bool is_refused(const struct hm_state *state, const struct hm_request_enr
                         : time_ms >= found->token.until_ms ? "has"
                                                            : "is",
                         end);
+        return true;
+    }
+    struct hm_permit permit;
+    struct hm_id asker = hm_key_id_in(&request->machine);
+    if (strict && hm_permits_find(view, "key", &asker, arena, &permit) && permit.revoked) {
+        hm_state_refuse(out, HM_CONFLICT, "the key of this machine was revoked");
         return true;
     }
     if (strict && has_joined(view, found)) {

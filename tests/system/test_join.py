@@ -154,6 +154,11 @@ def test_founder_without_data():
         for command in (f"hivemind join {token}", "hivemind init"):
             assert "nothing to change" in hosts[0].run(command).stdout, command
 
+        before = read(hosts[1], "status")["facts"]["id"]
+        hosts[1].run(f"systemctl stop hivemind; hivemind join {hosts[2].run('hivemind token create').stdout}")
+        facts = read(hosts[1], "status")["facts"]
+        assert (facts["id"], facts["secure"]) == (before, "yes"), "a stopped voter stays what it was"
+
         # A member whose key is gone gets that of its cluster again.
         hosts[2].run("rm /etc/hivemind/cluster.key")
         assert "copy it from another member" in hosts[2].run("hivemind init", check=False).stderr
@@ -263,7 +268,8 @@ def test_moved():
             assert "reloaded nginx" in second.run("hivemind init").stdout
             until("nginx is back, and leaves again", lambda: second.run(leave, check=False).returncode == 0)
             third.run("hivemind revoke m2-nginx")
-            assert "revoked" in second.run("hivemind init", check=False).stderr
+            said = second.run("hivemind init", check=False)
+            assert "revoked" in said.stderr, said
             third.run("hivemind revoke --undo m2-nginx")
             until("it is back, and leaves once more", lambda: second.run(leave, check=False).returncode == 0, 60)
             assert "still a member" not in second.run("hivemind leave").stderr
@@ -592,9 +598,9 @@ def test_life_of_keys():
         assert "web" in first.run("hivemind services").stdout
 
         # Root follows no link of the node's user.
-        third.run("cd /var/lib/hivemind/m3; mv node.key /root; ln -s /etc/hivemind/cluster.key node.key")
+        third.run("systemctl stop hivemind; cd /var/lib/hivemind/m3; mv node.key /root; ln -s /etc/hivemind/cluster.key node.key")
         assert "node.key: Too many levels" in third.run(f"hivemind join {token()}", check=False).stderr
-        third.run("mv /root/node.key /var/lib/hivemind/m3")
+        third.run("mv /root/node.key /var/lib/hivemind/m3; hivemind join")
 
         said = first.run("hivemind revoke m2", check=False).stderr  # the lost key had this name, too
         first.run(re.search("several keys have had this name: `(.*?)`", said)[1])
@@ -683,6 +689,52 @@ def test_a_token_leads_to_its_own_control_plane():
         until("it follows the restored one", lambda: follows("m2"))
         stolen.run("systemctl stop hivemind")
         until("so does its nginx", lambda: member.run(join, check=False).returncode == 0 and follows("m2-nginx"), 60)
+
+
+def test_stopped_nodes():
+    """One run is enough, and the machine keeps its name and roles: files do not show that it is a member."""
+    with contextlib.ExitStack() as stack:
+        first, host, proxy = (stack.enter_context(machine.Machine(f"m{i}", f"10.9.0.{i}")) for i in (1, 2, 3))
+        install(first)
+        install(host)
+        install(proxy, "nginx")
+        first.run("hivemind init")
+
+        def token():
+            return first.run("hivemind token create --roles dns,host,nginx").stdout.strip()
+
+        def check_members():
+            members = {m["name"]: m["roles"] for m in read(first, "members --all")["members"]}
+            assert sorted(members) == ["db", "edge-nginx", "m1"] and members["db"] == ["host"], members
+            assert len({read(one, "status")["facts"]["epoch"] for one in (first, host, proxy)}) == 1
+
+        def stop():
+            host.run("systemctl stop hivemind")
+            proxy.run("systemctl stop nginx")
+
+        joins = {host: f"hivemind join --role host --name db {token()}",
+                 proxy: f"hivemind join --role nginx --name edge {token()}"}
+        for is_used in False, True:
+            for one, join in joins.items():
+                assert ("going on without that" in one.run(join).stderr) == is_used
+            check_members()
+            stop()
+
+        first.run("hivemind control backup /root/backup; systemctl stop hivemind; rm -r /var/lib/hivemind/m1")
+        first.run("hivemind init --restore /root/backup")
+        assert proxy.run(joins[proxy], check=False).returncode == 1
+        proxy.run("test -s /var/lib/nginx/hivemind/node/trusted && systemctl stop nginx")
+        host.run(f"hivemind join {token()}")
+        proxy.run(f"hivemind join --role nginx {token()}")
+        check_members()
+
+        stop()
+        first.run("hivemind revoke db && hivemind revoke edge-nginx")
+        for one, role in (host, "host"), (proxy, "nginx"):
+            join = f"hivemind join --role {role} {token()}"
+            assert "has revoked this machine" in one.run(join, check=False).stderr
+            one.run(join + " --move")
+        check_members()
 
 
 def test_nginx_alone():

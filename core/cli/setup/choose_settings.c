@@ -62,7 +62,7 @@ uint64_t hm_setup_read_cluster(const char *directory)
 }
 
 /* Reads from the data directory which cluster the node was in, and its last address. Sets
- * `outside` if it was in none, and `lost` if it can neither join nor found one. */
+ * `lost` if it can neither join nor found one. */
 static struct hm_addr read_past(struct hm_setup_plan *plan)
 {
     const struct hm_conf_node *control = hm_settings_section(&plan->settings, "control");
@@ -71,9 +71,9 @@ static struct hm_addr read_past(struct hm_setup_plan *plan)
     (void)hm_text_read_in(directory, HM_NODE_IDENTITY_FILE, &identity);
     struct hm_addr last = hm_node_last_address(hm_buf_view(&identity));
     plan->cluster = hm_node_last_cluster(hm_buf_view(&identity));
-    plan->outside = plan->cluster == 0 && !(control && hm_conf_flag(control, "bootstrap")) &&
-                    !hm_text_read_in(directory, HM_NODE_FOUNDER_FILE, &identity);
-    plan->lost = plan->outside && plan->settings.join_count == 0;
+    plan->lost = plan->cluster == 0 && plan->settings.join_count == 0 &&
+                 !(control && hm_conf_flag(control, "bootstrap")) &&
+                 !hm_text_read_in(directory, HM_NODE_FOUNDER_FILE, &identity);
     return last;
 }
 
@@ -119,6 +119,41 @@ static enum hm_status read_configuration(struct hm_setup_plan *plan, struct hm_b
                                        plan->settings.join_count, &last, 0)
                     : plan->place.advertise;
     return HM_OK;
+}
+
+size_t hm_setup_read_nginx_node(const char *directive, char (*out)[HM_SETUP_WORD_BYTES], size_t max)
+{
+    HM_LOCAL(hm_buf, text);
+    (void)hm_text_read(HM_SETUP_NGINX_NODE, &text);
+    struct hm_bytes rest = hm_buf_view(&text), line, word;
+    size_t count = 0;
+    while (hm_text_line(&rest, &line)) {
+        bool has_more = hm_text_is(hm_text_word(&line), directive);
+        while (has_more && count < max && (word = hm_text_word(&line)).size > 1) {
+            has_more = word.data[word.size - 1] != ';';
+            word.size -= !has_more;
+            count += hm_text_copy(word, out[count], sizeof *out);
+        }
+    }
+    return count;
+}
+
+bool hm_setup_read_present(struct hm_setup_plan *plan)
+{
+    HM_LOCAL(hm_buf, error);
+    char name[HM_SETUP_WORD_BYTES];
+    plan->roles = access(HM_SETUP_NGINX_NODE, F_OK) == 0 ? HM_SETUP_NGINX : 0;
+    if (access(HM_SETUP_FILE, F_OK) == 0) {
+        return read_configuration(plan, &error) == HM_OK;
+    }
+    if (hm_setup_read_nginx_node("name", &name, 1) == 0) {
+        return false;
+    }
+    const char *suffix = strrchr(name, '-');
+    bool has_suffix = suffix && strcmp(suffix, "-nginx") == 0;
+    hm_control_path(name, &plan->place.control);
+    hm_buf_append_text(&plan->place.data, HM_SETUP_NGINX_DATA "/node");
+    return hm_name_set(&plan->name, name, has_suffix ? (size_t)(suffix - name) : strlen(name));
 }
 
 bool hm_setup_is_member(struct hm_buf *who)

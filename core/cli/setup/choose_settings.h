@@ -33,8 +33,7 @@ unsigned hm_setup_role_of(const struct hm_name *name);
 struct hm_setup_plan {
     const struct hm_setup *asked;
     bool configured;  /* HM_SETUP_FILE exists, and decides everything below */
-    bool outside;     /* configured, but the node has no data of a cluster, and founds none */
-    bool lost;        /* the same, and no member to ask */
+    bool lost;        /* configured, but the node was in no cluster, and has no member to ask */
     bool returns;     /* configured, and now joins with addresses of members that its files lack */
     uint64_t cluster; /* last cluster of the node, from its data; 0: none */
     bool votes;       /* the node has control data of that cluster, and keeps it */
@@ -66,6 +65,14 @@ struct hm_setup_plan {
 HM_MUST_USE enum hm_status hm_setup_plan_make(const struct hm_setup *asked,
                                               struct hm_setup_plan *out, struct hm_buf *error);
 void hm_setup_plan_fini(struct hm_setup_plan *plan);
+/* Reads name, roles and place of the daemon into an empty plan, or without one those of nginx's
+ * node. False: the machine is not set up, or its file has an error. */
+bool hm_setup_read_present(struct hm_setup_plan *plan);
+
+#define HM_SETUP_WORD_BYTES 264 /* a host name with a port */
+/* Reads up to `max` values of a directive in HM_SETUP_NGINX_NODE, and returns their count. */
+size_t hm_setup_read_nginx_node(const char *directive, char (*out)[HM_SETUP_WORD_BYTES],
+                                size_t max);
 
 /* A port for the node's DNS server, where another one has port 53. */
 uint16_t hm_setup_free_dns_port(void);

@@ -149,8 +149,10 @@ static enum hm_status renew_trusted(const struct data *data, struct hm_id own,
             list.nodes_count += hm_addr_parse(asked->join[i], HM_DAEMON_PORT, &one->addr);
         }
     }
-    if (list.nodes_count == 0) { /* the cluster is open, or this run has not asked it */
-        return forgets && data->had_key && unlinkat(data->fd, HM_NODE_TRUSTED_FILE, 0) == 0
+    if (list.nodes_count == 0) {
+        bool is_open = asked->key != NULL; /* as the cluster's answer, or its backup, has said */
+        return is_open && forgets && data->had_key &&
+                       unlinkat(data->fd, HM_NODE_TRUSTED_FILE, 0) == 0
                    ? HM_OK
                    : HM_NOT_FOUND;
     }
@@ -217,16 +219,9 @@ int hm_setup_step_node_key(struct hm_setup_steps *steps)
     }
     enum hm_status status = make_for(directory, steps->uid, steps->gid, &error);
     status = status == HM_OK ? find_key(directory, asked->seed, &data, &error) : status;
-    if (status == HM_OK && asked->token && !asked->key && plan->outside &&
-        faccessat(data.fd, HM_NODE_LETTER_FILE, F_OK, 0) != 0) {
-        hm_buf_append_text(&error, "no earlier run has got an answer, so the node would not know "
-                                   "its control nodes: take a token of a member that runs");
-        status = HM_NOT_READY;
-    }
-    if (status == HM_OK && asked->token && (asked->key || plan->cluster == 0)) {
-        status =
-            put_letter(&data, asked, NULL, has_nginx ? HM_LETTER_JOINS_WITH_NGINX : HM_LETTER_JOINS,
-                       asked->key != NULL, &error);
+    if (status == HM_OK && asked->token) {
+        status = put_letter(&data, asked, NULL,
+                            has_nginx ? HM_LETTER_JOINS_WITH_NGINX : HM_LETTER_JOINS, true, &error);
     }
     return hm_went_well(status, &error) ? EXIT_OK : EXIT_FAILED;
 }
@@ -235,8 +230,6 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
 {
     const struct hm_setup *asked = plan->asked;
     bool is_alone = !hm_setup_has_daemon(plan);
-    bool is_refused = hm_setup_ask_nginx(plan, NULL) == HM_DENIED;
-    bool forgets = (asked->key && !plan->votes) || (is_refused && (asked->token || asked->backup));
     HM_LOCAL(data, data);
     HM_LOCAL(data, daemon);
     struct hm_buf error = {0};
@@ -254,10 +247,10 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
         status = find_key((const char *)plan->place.data.data, NULL, &daemon, &error);
     }
     if (status == HM_OK && !is_alone) {
+        bool forgets = (asked->key && !plan->votes) || hm_setup_ask_nginx(plan, NULL) == HM_DENIED;
         status = put_letter(&data, asked, &daemon, HM_LETTER_NGINX, forgets, &error);
-    } else if (status == HM_OK && asked->token &&
-               (forgets || hm_setup_read_cluster(data.path) == 0)) {
-        status = put_letter(&data, asked, NULL, HM_LETTER_JOINS, forgets, &error);
+    } else if (status == HM_OK && asked->token) {
+        status = put_letter(&data, asked, NULL, HM_LETTER_JOINS, true, &error);
     }
     return hm_went_well(status, &error) ? EXIT_OK : EXIT_FAILED;
 }

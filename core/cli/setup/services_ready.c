@@ -79,6 +79,8 @@ static enum hm_status ask_and_close(struct hm_control_client *client, struct hm_
                      : hm_text_is(fact->value, "stopping")                      ? HM_REMOVED
                                                                                 : status;
         }
+    } else {
+        status = HM_NOT_READY; /* no answer, as of a node that is just ending, is no verdict */
     }
     hm_control_close(client);
     return status;
@@ -115,44 +117,38 @@ enum hm_status hm_setup_ask_any_nginx(struct hm_buf *why)
     return hm_control_find_nginx(&client) ? ask_and_close(&client, why) : HM_UNREACHABLE;
 }
 
-bool hm_setup_is_cut_off(void)
+static bool reaches_control(const char *socket)
 {
-    HM_AUTO(globfree) glob_t found = hm_control_list();
     HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, error);
-    bool runs = false;
-    bool reaches = false;
-    for (size_t i = 0; i < found.gl_pathc && !reaches; i++) {
-        struct hm_control_client client;
-        struct hm_message reply;
-        if (hm_control_connect(found.gl_pathv[i], &client, &error) == HM_OK) {
-            runs = true;
-            reaches = hm_control_ask(&client, &HM_MSG(control_query), REFUSED_MS,
-                                     HM_MSG_control_reply, &arena, &reply) == HM_OK &&
-                      reply.control_reply.teller.size;
-            hm_control_close(&client);
-        }
-    }
-    return runs && !reaches;
-}
-
-bool hm_setup_is_outside(void)
-{
-    static const struct hm_setup nothing;
-    HM_LOCAL(hm_setup_plan, plan);
-    HM_LOCAL(hm_buf, why);
-    if (hm_setup_plan_make(&nothing, &plan, &why) != HM_OK) {
+    struct hm_control_client client;
+    struct hm_message reply;
+    if (hm_control_connect(socket, &client, &error) != HM_OK) {
         return false;
     }
-    enum hm_status status = ask_verdict(&plan, &why);
-    struct hm_key seed;
-    bool has_key = hm_setup_read_node_key(hm_buf_text(&plan.place.data), &seed);
-    hm_key_wipe(&seed);
-    bool may_be_member = status != HM_UNREACHABLE && status != HM_NAME_TAKEN;
-    return plan.cluster ? status == HM_NOT_FOUND || status == HM_DENIED ||
-                              (status == HM_UNREACHABLE && !has_key) ||
-                              (may_be_member && hm_setup_is_cut_off())
-                        : plan.outside;
+    bool reaches = hm_control_ask(&client, &HM_MSG(control_query), REFUSED_MS, HM_MSG_control_reply,
+                                  &arena, &reply) == HM_OK &&
+                   reply.control_reply.teller.size;
+    hm_control_close(&client);
+    return reaches;
+}
+
+struct hm_setup_present hm_setup_look_at_node(void)
+{
+    HM_LOCAL(hm_setup_plan, plan);
+    HM_LOCAL(hm_buf, text);
+    if (!hm_setup_read_present(&plan)) {
+        return (struct hm_setup_present){0};
+    }
+    const char *socket = hm_buf_text(&plan.place.control);
+    enum hm_status status = ask_verdict_at(socket, &text);
+    bool is_joining = status == HM_NOT_FOUND || status == HM_DENIED || status == HM_NAME_TAKEN;
+    return (struct hm_setup_present){
+        .name = plan.name,
+        .roles = plan.roles,
+        .has_trusted = hm_text_read_in(hm_buf_text(&plan.place.data), HM_NODE_TRUSTED_FILE, &text),
+        .runs = status != HM_UNREACHABLE && status != HM_REMOVED,
+        .is_inside = !is_joining && status != HM_REMOVED && reaches_control(socket)};
 }
 
 /* Appends the last line that the node has logged. */

@@ -1,6 +1,7 @@
 /* Runs the steps that make this machine a node, and prints the result. */
 #include "core/cli/setup.h"
 
+#include "core/base/assert.h"
 #include "core/base/json_text.h"
 #include "core/cli/print_serving_report.h"
 #include "core/cli/setup/node_and_nginx_config.h"
@@ -189,6 +190,7 @@ int hm_setup_run(const struct hm_setup *setup)
     HM_LOCAL(hm_setup_plan, plan);
     HM_LOCAL(hm_buf, error);
     int code = EXIT_OK;
+    HM_ASSERT(!setup->token || setup->key);
     if (!setup->dry_run && geteuid() != 0) {
         hm_complain("only root sets a machine up: `sudo %s`; --dry-run shows the files to anybody",
                     setup->again);
