@@ -180,7 +180,17 @@ static bool has_files(struct join *own)
     return setup->roles == HM_SETUP_NGINX && setup->join_count && setup->zone_count;
 }
 
-/* A machine keeps its name, and an nginx alone the address that was chosen for it. */
+/* Was this machine set up with nginx alone? Beside a daemon nginx joins on loopback, too. */
+static bool has_nginx_alone(void)
+{
+    char members[2][HM_SETUP_WORD_BYTES];
+    size_t count = hm_setup_read_nginx_node("join", members, HM_COUNT(members));
+    return access(HM_SETUP_FILE, F_OK) != 0 && count &&
+           !HM_FIND(members, count, one, strncmp(*one, "127.", 4) == 0);
+}
+
+/* A machine keeps its name. With nginx alone it has no file that also keeps its roles and the
+ * address that was chosen for it. */
 static void keep_choices(struct join *own)
 {
     struct hm_addr addr;
@@ -189,7 +199,10 @@ static void keep_choices(struct join *own)
         own->name = own->present.name;
         own->setup.name = own->name.text;
     }
-    if (!own->setup.advertise && access(HM_SETUP_FILE, F_OK) != 0 &&
+    if (!own->setup.roles && has_nginx_alone()) {
+        own->setup.roles = HM_SETUP_NGINX;
+    }
+    if (!own->setup.advertise && has_nginx_alone() &&
         hm_setup_read_nginx_node("advertise", &own->advertise, 1) &&
         hm_setup_parse_address(own->advertise, &addr, &error) == HM_OK) {
         own->setup.advertise = own->advertise;
@@ -202,7 +215,8 @@ static void complain_of_another(enum standing standing, const struct hm_name *na
     bool member = hm_setup_is_member(&who);
     if (standing == REVOKED) {
         hm_complain(
-            "the cluster has revoked this machine. If that was a mistake, on a control node: "
+            "a node here is told that the cluster has revoked this machine. If that was a mistake, "
+            "on a control node: "
             "`hivemind revoke --undo NAME`. If somebody has broken in, install the machine anew. "
             "Otherwise `hivemind join --move TOKEN` has it join with new keys");
     } else if (standing == RENAMED) {
@@ -283,7 +297,9 @@ static void take_enrolled(struct join *own, bool is_configured)
     if (!is_configured) {
         take_roles(own);
     } else if (own->setup.roles == 0 && told->role_count) {
-        bool gets_nginx = HM_FIND(told->roles, told->role_count, role, hm_name_is(role, "nginx"));
+        /* An interrupted run has written the service of nginx, but not yet its files. */
+        bool gets_nginx = access(HM_SETUP_NGINX_SERVICE, F_OK) == 0 &&
+                          HM_FIND(told->roles, told->role_count, role, hm_name_is(role, "nginx"));
         own->setup.roles = own->present.roles | (gets_nginx ? HM_SETUP_NGINX : 0u);
         own->setup.roles &= has_nginx() ? ~0u : ~(unsigned)HM_SETUP_NGINX;
     }
@@ -340,7 +356,7 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
     /* A new node gets the key with which its machine has asked, so that both take one use. */
     hm_enroll_derive_key(&ask, own->seed.bytes);
     own->setup.token = &own->signer;
-    own->setup.seed = &own->seed;
+    own->setup.seed = ask.node_key ? NULL : &own->seed;
     fprintf(own->setup.dry_run ? stderr : stdout, "  got the cluster key from %s\n",
             HM_ADDR_TEXT(&told->member));
     if (ask.may_control && !is_configured && !told->becomes_control && told->control_total < 3 &&
@@ -446,29 +462,41 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
     bool is_configured = access(HM_SETUP_FILE, F_OK) == 0;
     own->present = hm_setup_look_at_node();
     enum standing standing = look_here(own, token, may_move);
-    if (standing != ANOTHERS && (standing != NEW || is_configured)) {
+    if (standing != ANOTHERS && (standing != NEW || is_configured || has_nginx_alone())) {
         keep_choices(own);
     }
     if (standing == SAME && own->present.is_inside && is_configured && has_made(addresses)) {
         hm_complain("this machine has made the token, for another one: run the command there");
         return EXIT_FAILED;
     }
-    if (standing <= SAME) {
-        bool stays = standing == SAME && own->present.is_inside && has_files(own);
-        enum hm_status status = stays ? HM_OK : ask_cluster(given, token, addresses, false);
-        if (status == HM_CONFLICT) {
-            standing = REVOKED;
-        } else if (status == HM_OK || (standing == SAME && may_go_on_unanswered(own))) {
-            return is_configured ? EXIT_OK : check_roles(&own->setup, false);
-        } else {
-            return hm_status_exit_code(status);
-        }
+    if (standing > SAME && may_move) {
+        return move_machine(given, token, addresses, standing);
     }
-    if (!may_move) {
+    if (standing > SAME) {
         complain_of_another(standing, &own->name);
         return EXIT_FAILED;
     }
-    return move_machine(given, token, addresses, standing);
+    if (is_configured && !own->present.name.size) {
+        return EXIT_OK; /* the setup names the error in the file, and the token stays unused */
+    }
+    if (may_move && standing == SAME && !own->present.runs && own->present.has_trusted &&
+        access(HM_SETUP_SECRET, F_OK) != 0) {
+        hm_complain("nothing was changed: only nodes that run can tell whether they were revoked. "
+                    "Leave --move out, or first `systemctl start%s%s`",
+                    is_configured ? " --no-block hivemind" : "",
+                    own->present.roles & HM_SETUP_NGINX ? " nginx" : "");
+        return EXIT_FAILED;
+    }
+    bool stays = standing == SAME && own->present.is_inside && has_files(own);
+    /* Whoever has seen a token can forge a refusal, so none changes anything here. */
+    enum hm_status status = stays ? HM_OK : ask_cluster(given, token, addresses, false);
+    if (status == HM_NAME_TAKEN && standing == SAME) {
+        hm_complain(
+            "if this machine is a copy of that one: `hivemind join --move --name NEW TOKEN`");
+    } else if (status == HM_OK || (standing == SAME && may_go_on_unanswered(own))) {
+        return is_configured ? EXIT_OK : check_roles(&own->setup, false);
+    }
+    return hm_status_exit_code(status);
 }
 
 static int run_join(struct hm_given *given)
@@ -521,7 +549,7 @@ static int run_join(struct hm_given *given)
         hm_complain("the node reaches no control node, and the token has not helped: see above");
         code = EXIT_FAILED;
     }
-    if (code == EXIT_OK && given->words[0] && !own->setup.token &&
+    if (code == EXIT_OK && given->words[0] && !own->setup.token && !own->is_unanswered &&
         !hm_given_option(given, KEY_MOVE)) {
         puts("the token is not used: this machine stays with its control plane. If the token is\n"
              "of a restored one, switch the former control nodes off first");

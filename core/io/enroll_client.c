@@ -209,6 +209,8 @@ static enum hm_status judge_answer(struct asking *asking, struct peer *peer,
              HM_TEXT(reason.size ? reason : hm_bytes_of_text(hm_status_text(peer->said))),
              peer->said == HM_NO_QUORUM
                  ? ": `hivemind control status` on a member tells which control nodes are missing"
+             : peer->said == HM_CONFLICT
+                 ? ": if you have revoked it, `hivemind help joining` has the ways back"
              : peer->said == HM_NOT_FOUND || peer->said == HM_DENIED
                  ? ": `hivemind token create` on a member makes another token"
                  : "");

@@ -286,14 +286,33 @@ void hm_decide_token(struct hm_state *state, const struct hm_request_token *requ
 
 /* ---- using one ---- */
 
+/* A machine with nginx alone asks as NAME, with the key of its node NAME-nginx. Returns that member
+ * of a secure cluster, or NULL. */
+static const struct hm_member *find_own_nginx(const struct hm_state *state,
+                                              const struct hm_request_enroll *request)
+{
+    char text[HM_NAME_MAX + 1];
+    if (!hm_state_is_secure(state) ||
+        snprintf(text, sizeof text, "%s-nginx", request->name.text) > HM_NAME_MAX) {
+        return NULL;
+    }
+    struct hm_name name = hm_name_of(text);
+    const struct hm_member *nginx = hm_members_find_name(&state->view.members, &name);
+    struct hm_id asker = hm_key_id_in(&request->machine);
+    struct hm_id key = nginx ? hm_permits_key_of(&state->view, &nginx->id) : (struct hm_id){0};
+    return hm_id_equal(&key, &asker) ? nginx : NULL;
+}
+
 /* Does a member or lite host of another machine have the name? Not if it has the asker's address:
  * then this machine was set up again. */
-static bool is_name_taken(const struct hm_view *view, const struct hm_request_enroll *request,
+static bool is_name_taken(const struct hm_state *state, const struct hm_request_enroll *request,
                           struct hm_outcome *out)
 {
+    const struct hm_view *view = &state->view;
     struct hm_lite lite;
     const struct hm_member *holder = hm_members_find_name(&view->members, &request->name);
     struct hm_addr addr = {0};
+    holder = holder ? holder : find_own_nginx(state, request);
     if (holder) {
         addr = holder->addr;
     } else if (hm_view_lite(view, &request->name, &lite)) {
@@ -378,7 +397,7 @@ static bool is_refused(const struct hm_state *state, const struct hm_request_enr
         return true;
     }
     bool same_name = found->used && hm_name_equal_nocase(&found->use.name, &request->name);
-    return !same_name && is_name_taken(view, request, out);
+    return !same_name && is_name_taken(state, request, out);
 }
 
 bool hm_state_refuses_enroll(const struct hm_state *state, const struct hm_request_enroll *request,

@@ -696,7 +696,7 @@ def test_stopped_nodes():
     with contextlib.ExitStack() as stack:
         first, host, proxy = (stack.enter_context(machine.Machine(f"m{i}", f"10.9.0.{i}")) for i in (1, 2, 3))
         install(first)
-        install(host)
+        install(host, "nginx")
         install(proxy, "nginx")
         first.run("hivemind init")
 
@@ -725,16 +725,29 @@ def test_stopped_nodes():
         assert proxy.run(joins[proxy], check=False).returncode == 1
         proxy.run("test -s /var/lib/nginx/hivemind/node/trusted && systemctl stop nginx")
         host.run(f"hivemind join {token()}")
-        proxy.run(f"hivemind join --role nginx {token()}")
+        proxy.run(f"hivemind join {token()}")
         check_members()
 
         stop()
         first.run("hivemind revoke db && hivemind revoke edge-nginx")
         for one, role in (host, "host"), (proxy, "nginx"):
             join = f"hivemind join --role {role} {token()}"
-            assert "has revoked this machine" in one.run(join, check=False).stderr
+            assert "first `systemctl start" in one.run(join + " --move", check=False).stderr
+            assert "has revoked the key" in one.run(join, check=False).stderr
             one.run(join + " --move")
         check_members()
+
+        # A copy of the proxy is refused before it takes the use.
+        with machine.Machine("m4", "10.9.0.4") as copy:
+            install(copy, "nginx")
+            proxy.run("tar cf /root/copy.tar /etc/hivemind /etc/nginx /var/lib/nginx/hivemind/node/node.key")
+            copy.put(proxy.root / "root/copy.tar", "/root/copy.tar")
+            assert "is a copy of that one" in copy.run(f"tar xf /root/copy.tar -C /; hivemind join {token()}", check=False).stderr
+
+        # Only nginx's data is left of an earlier installation. The token still ends with the machine.
+        proxy.run("hivemind leave; systemctl stop nginx; rm -r /etc/hivemind /etc/nginx/*/80-hivemind.conf /etc/nginx/conf.d/hivemind.conf")
+        proxy.run("hivemind join " + first.run("hivemind token create --roles nginx --uses 9").stdout)
+        assert "by which it came, has ended" in first.run("hivemind revoke m3-nginx").stdout
 
 
 def test_nginx_alone():

@@ -95,13 +95,14 @@ enum hm_status hm_setup_write_data_file(const char *name, const char *file, stru
     return status == HM_OK || lacks_key ? write_file(&data, op, error) : status;
 }
 
-/* Opens the directory. A node without a key gets `seed`, or with NULL a random one. */
-static enum hm_status find_key(const char *name, const struct hm_key *seed, struct data *data,
-                               struct hm_buf *error)
+/* Opens the directory. A node without a key gets `seed`, or with NULL a random one. With
+ * `replaces` so does one that has a key. */
+static enum hm_status find_key(const char *name, const struct hm_key *seed, bool replaces,
+                               struct data *data, struct hm_buf *error)
 {
     char text[HM_KEY_TEXT_BYTES];
     enum hm_status status = open_data(name, data, error);
-    if (status == HM_NOT_FOUND) {
+    if (status == HM_NOT_FOUND || (status == HM_OK && replaces)) {
         hm_key_draw(&data->seed);
         data->seed = seed ? *seed : data->seed;
         hm_key_format(&data->seed, text);
@@ -218,7 +219,7 @@ int hm_setup_step_node_key(struct hm_setup_steps *steps)
         return EXIT_OK;
     }
     enum hm_status status = make_for(directory, steps->uid, steps->gid, &error);
-    status = status == HM_OK ? find_key(directory, asked->seed, &data, &error) : status;
+    status = status == HM_OK ? find_key(directory, asked->seed, false, &data, &error) : status;
     if (status == HM_OK && asked->token) {
         status = put_letter(&data, asked, NULL,
                             has_nginx ? HM_LETTER_JOINS_WITH_NGINX : HM_LETTER_JOINS, true, &error);
@@ -240,11 +241,13 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
         getpwnam("hivemind-nginx") ? "hivemind-nginx" : "www-data", &uid, &gid, &error);
     status = status == HM_OK ? make_for(HM_SETUP_NGINX_DATA, uid, gid, &error) : status;
     if (status == HM_OK) {
-        status =
-            find_key(HM_SETUP_NGINX_DATA "/node", is_alone ? asked->seed : NULL, &data, &error);
+        /* An earlier installation may have left a key. `revoke` ends a token only for the key that
+         * has asked with it. */
+        const struct hm_key *seed = is_alone ? asked->seed : NULL;
+        status = find_key(HM_SETUP_NGINX_DATA "/node", seed, seed != NULL, &data, &error);
     }
     if (status == HM_OK && !is_alone) {
-        status = find_key((const char *)plan->place.data.data, NULL, &daemon, &error);
+        status = find_key((const char *)plan->place.data.data, NULL, false, &daemon, &error);
     }
     if (status == HM_OK && !is_alone) {
         bool forgets = (asked->key && !plan->votes) || hm_setup_ask_nginx(plan, NULL) == HM_DENIED;
