@@ -105,6 +105,16 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
     }
 }
 
+/* Has the key this IP address? Its permit may have that of a copy which has joined later. */
+static bool is_at(const struct hm_view *view, const struct machine_key *key,
+                  const struct hm_addr *addr)
+{
+    const struct hm_member *member = hm_members_find_name(&view->members, &key->permit.name);
+    struct hm_id its = member ? hm_permits_key_of(view, &member->id) : (struct hm_id){0};
+    return hm_addr_same_ip(&key->permit.addr, addr) ||
+           (member && hm_id_equal(&its, &key->id) && hm_addr_same_ip(&member->addr, addr));
+}
+
 /* Ends a list of `count` entries. An intruder can fill any list, so none is cut off silently. */
 static void tell_more(size_t count, const char *rest, struct hm_buf *text)
 {
@@ -607,7 +617,7 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
         HM_KEEP(machine.keys, machine.count, one,
                 hm_name_equal_nocase(&one->permit.name, &request->name) ||
                     hm_id_equal(&one->permit.by, &today.id) ||
-                    hm_addr_same_ip(&one->permit.addr, &today.permit.addr));
+                    is_at(&state->view, one, &today.permit.addr));
     }
     if (is_of(&machine, &own)) {
         hm_state_refuse(out, HM_DENIED,
