@@ -140,7 +140,8 @@ static bool has_other_name(const struct join *own)
            !hm_name_equal_nocase(&own->name, &own->present.name);
 }
 
-/* Without `may_move` an nginx alone takes another name in place, and keeps its key. */
+/* Without `may_move` an nginx alone takes another name in place, and keeps its key. But one that
+ * was a member and is not inside may be a copy, which needs a key of its own. */
 static enum standing look_here(const struct join *own, const struct hm_token *token, bool may_move)
 {
     struct hm_key key;
@@ -152,7 +153,10 @@ static enum standing look_here(const struct join *own, const struct hm_token *to
         hm_key_wipe(&key);
         standing = memcmp(hash, token->key_hash, sizeof hash) == 0 ? SAME : ANOTHERS;
     }
-    if (standing == SAME && has_other_name(own) && (may_move || hm_setup_is_member(&text))) {
+    bool may_be_copy =
+        !own->present.is_inside && hm_setup_read_cluster(HM_SETUP_NGINX_DATA "/node") != 0;
+    if (standing == SAME && has_other_name(own) &&
+        (may_move || may_be_copy || hm_setup_is_member(&text))) {
         standing = RENAMED;
     }
     return standing != ANOTHERS && hm_setup_is_revoked() ? REVOKED : standing;
@@ -209,7 +213,7 @@ static void keep_choices(struct join *own)
     }
 }
 
-static void complain_of_another(enum standing standing, const struct hm_name *name)
+static void complain_of_another(const struct join *own, enum standing standing)
 {
     HM_LOCAL(hm_buf, who);
     bool member = hm_setup_is_member(&who);
@@ -222,7 +226,7 @@ static void complain_of_another(enum standing standing, const struct hm_name *na
     } else if (standing == RENAMED) {
         hm_complain("this machine is node %s of this cluster; to have it join as a new one: "
                     "`hivemind join --move --name %s TOKEN`",
-                    hm_buf_text(&who), name->text);
+                    own->present.name.text, own->name.text);
     } else if (member) {
         hm_complain(
             "this machine is node %s of another cluster than the token's; to move it: "
@@ -351,7 +355,15 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
     if (!hm_went_well(status, &error)) {
         return status;
     }
+    bool was_for_nginx = own->setup.roles == HM_SETUP_NGINX;
     take_enrolled(own, is_configured);
+    /* `revoke` ends a token for the key that has asked, so that is to be the key that joins. */
+    if (ask.node_key && !is_configured && !was_for_nginx && own->setup.roles == HM_SETUP_NGINX) {
+        hm_complain("the token is for nginx alone, and the key of a former daemon here has taken a "
+                    "use: asking again for nginx, as `--role nginx` does at once");
+        own->setup.key = NULL;
+        return ask_cluster(given, token, addresses, moves);
+    }
     hm_token_sign_keys(token, own->signer.public_key, own->signer.secret);
     /* A new node gets the key with which its machine has asked, so that both take one use. */
     hm_enroll_derive_key(&ask, own->seed.bytes);
@@ -473,7 +485,7 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
         return move_machine(given, token, addresses, standing);
     }
     if (standing > SAME) {
-        complain_of_another(standing, &own->name);
+        complain_of_another(own, standing);
         return EXIT_FAILED;
     }
     if (is_configured && !own->present.name.size) {
@@ -482,7 +494,8 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
     if (may_move && standing == SAME && !own->present.runs && own->present.has_trusted &&
         access(HM_SETUP_SECRET, F_OK) != 0) {
         hm_complain("nothing was changed: only nodes that run can tell whether they were revoked. "
-                    "Leave --move out, or first `systemctl start%s%s`",
+                    "Leave --move out, or first `systemctl start%s%s`, and wait until `hivemind "
+                    "status` says so",
                     is_configured ? " --no-block hivemind" : "",
                     own->present.roles & HM_SETUP_NGINX ? " nginx" : "");
         return EXIT_FAILED;
@@ -491,8 +504,8 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
     /* Whoever has seen a token can forge a refusal, so none changes anything here. */
     enum hm_status status = stays ? HM_OK : ask_cluster(given, token, addresses, false);
     if (status == HM_NAME_TAKEN && standing == SAME) {
-        hm_complain(
-            "if this machine is a copy of that one: `hivemind join --move --name NEW TOKEN`");
+        hm_complain("if this machine is a copy of that one: `hivemind join --move --name NEW "
+                    "TOKEN`; if it only has another address now, start its node");
     } else if (status == HM_OK || (standing == SAME && may_go_on_unanswered(own))) {
         return is_configured ? EXIT_OK : check_roles(&own->setup, false);
     }

@@ -740,14 +740,23 @@ def test_stopped_nodes():
         # A copy of the proxy is refused before it takes the use.
         with machine.Machine("m4", "10.9.0.4") as copy:
             install(copy, "nginx")
-            proxy.run("tar cf /root/copy.tar /etc/hivemind /etc/nginx /var/lib/nginx/hivemind/node/node.key")
+            proxy.run("tar cf /root/copy.tar /etc/hivemind /etc/nginx /var/lib/nginx/hivemind/node/node.key /var/lib/nginx/hivemind/node/identity")
             copy.put(proxy.root / "root/copy.tar", "/root/copy.tar")
             assert "is a copy of that one" in copy.run(f"tar xf /root/copy.tar -C /; hivemind join {token()}", check=False).stderr
+            assert "--move --name g" in copy.run(f"hivemind join --name g {token()}", check=False).stderr
+            # An image with the key alone is let in, and its address does not hide the proxy from `revoke`.
+            copy.run(f"rm /var/lib/nginx/hivemind/node/identity; hivemind join --name g {token()} && hivemind leave")
+        proxy.run(f"hivemind join --role host,nginx {token()}")
+        said = first.run("hivemind revoke edge").stdout
+        assert "edge-nginx at 10.9.0.3 is out" in said, said
+        proxy.run("systemctl disable --now hivemind")
 
-        # Only nginx's data is left of an earlier installation. The token still ends with the machine.
-        proxy.run("hivemind leave; systemctl stop nginx; rm -r /etc/hivemind /etc/nginx/*/80-hivemind.conf /etc/nginx/conf.d/hivemind.conf")
-        proxy.run("hivemind join " + first.run("hivemind token create --roles nginx --uses 9").stdout)
-        assert "by which it came, has ended" in first.run("hivemind revoke m3-nginx").stdout
+        # Only nginx's key is left of an earlier installation, then also a daemon's. The token ends with the machine.
+        for left in "true", "mkdir -p /var/lib/hivemind/m3; hivemind keygen -o /var/lib/hivemind/m3/node.key":
+            proxy.run("hivemind leave; systemctl stop nginx; rm -r /etc/hivemind /etc/nginx/*/80-hivemind.conf "
+                      f"/etc/nginx/conf.d/hivemind.conf && {left}")
+            proxy.run("hivemind join " + first.run("hivemind token create --roles nginx --uses 9").stdout)
+        assert first.run("hivemind revoke m3-nginx").stdout.count("by which it came, has ended") == 2
 
 
 def test_nginx_alone():

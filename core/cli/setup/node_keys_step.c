@@ -243,7 +243,7 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
     if (status == HM_OK) {
         /* An earlier installation may have left a key. `revoke` ends a token only for the key that
          * has asked with it. */
-        const struct hm_key *seed = is_alone ? asked->seed : NULL;
+        const struct hm_key *seed = is_alone && !plan->configured ? asked->seed : NULL;
         status = find_key(HM_SETUP_NGINX_DATA "/node", seed, seed != NULL, &data, &error);
     }
     if (status == HM_OK && !is_alone) {
