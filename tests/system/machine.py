@@ -125,8 +125,16 @@ class Machine:
     def __exit__(self, *_):
         self.close()
 
+    def writable(self, path):
+        """The path as seen from outside. There an absolute link would lead to a file of the host."""
+        file = self.root
+        for part in pathlib.Path(path.lstrip("/")).parts:
+            file /= part
+            assert not (file.is_symlink() and file.readlink().is_absolute()), f"{path} has an absolute link"
+        return file
+
     def write(self, path, text):
-        file = self.root / path.lstrip("/")
+        file = self.writable(path)
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text, encoding="utf-8")
 
@@ -135,7 +143,7 @@ class Machine:
 
     def put(self, source, path):
         """Copies a file or a directory into the machine."""
-        target = self.root / path.lstrip("/")
+        target = self.writable(path)
         target.parent.mkdir(parents=True, exist_ok=True)
         if pathlib.Path(source).is_dir():
             shutil.copytree(source, target, dirs_exist_ok=True)
