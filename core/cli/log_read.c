@@ -1,4 +1,5 @@
 /* `hivemind log read` and `log follow`: print the entries of a log. */
+#include "core/base/utf8.h"
 #include "core/cli/log.h"
 
 #include <stdio.h>
@@ -41,11 +42,14 @@ static void print_json_item(const struct hm_log_item *item, const char *when)
 /* Prints data on one line, with control characters escaped. */
 static void print_escaped(struct hm_bytes data)
 {
-    json_auto_t *text = json_stringn((const char *)data.data, data.size);
-    for (size_t i = 0; i < data.size; i++) {
-        uint8_t byte = data.data[i];
-        bool plain = byte >= ' ' && byte != 0x7f && byte != '\\' && (byte < 0x80 || text);
-        printf(plain ? "%c" : "\\x%02x", byte);
+    for (size_t at = 0; at < data.size;) {
+        size_t size = hm_utf8_shown_size((struct hm_bytes){data.data + at, data.size - at});
+        if (size == 0 || data.data[at] == '\\') {
+            printf("\\x%02x", data.data[at++]);
+        } else {
+            fwrite(data.data + at, 1, size, stdout);
+            at += size;
+        }
     }
 }
 

@@ -143,6 +143,9 @@ def test_bytes_of_any_kind():
         assert items(nodes[1], "blobs")[1]["data"] == ""
         line = good(nodes[1], "read", "blobs", "--to", 1).split("  ")[2]
         assert line.startswith("\\x00\\x01"), line[:20]
+        good(nodes[0], "create", "text")
+        good(nodes[0], "append", "text", "\u00e4\u009b")
+        assert good(nodes[0], "read", "text").rstrip().endswith("  \u00e4\\xc2\\x9b")
 
         # A large read comes in pages.
         for number in range(3):
