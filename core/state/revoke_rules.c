@@ -74,6 +74,7 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
     const struct hm_view *view = &state->view;
     struct hm_name names[3] = {*name, hm_permits_nginx_of(name), hm_permits_nginx_of(name)};
     struct hm_id members[2] = {{{0}}};
+    const struct hm_member *present[2];
     struct hm_range keys = hm_permits_range(view, "key");
     struct machine_key one;
     struct hm_id id;
@@ -85,8 +86,8 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
         }
     }
     for (size_t i = 0; i < HM_COUNT(members); i++) {
-        const struct hm_member *member = hm_members_find_name(&view->members, &names[i]);
-        members[i] = member ? hm_permits_key_of(view, &member->id) : members[i];
+        present[i] = hm_members_find_name(&view->members, &names[i]);
+        members[i] = present[i] ? hm_permits_key_of(view, &present[i]->id) : members[i];
     }
     if (hm_permits_find(view, "key", &members[0], &machine->arena, &one.permit)) {
         machine->first_nginx = names[2] = hm_permits_nginx_of(&one.permit.name);
@@ -100,19 +101,15 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
             if (!hm_name_equal_nocase(&one.permit.name, name)) { /* so that --undo finds it */
                 one.permit.name = hm_id_equal(&one.id, &members[0]) ? *name : names[1];
             }
+            /* The permit may have the address of a copy of the key, which has joined later. */
+            const struct hm_id *own =
+                HM_FIND(members, HM_COUNT(members), its, hm_id_equal(its, &one.id));
+            if (own && present[own - members]) {
+                one.permit.addr = present[own - members]->addr;
+            }
             HM_APPEND(machine->keys, machine->count) = one;
         }
     }
-}
-
-/* Has the key this IP address? Its permit may have that of a copy which has joined later. */
-static bool is_at(const struct hm_view *view, const struct machine_key *key,
-                  const struct hm_addr *addr)
-{
-    const struct hm_member *member = hm_members_find_name(&view->members, &key->permit.name);
-    struct hm_id its = member ? hm_permits_key_of(view, &member->id) : (struct hm_id){0};
-    return hm_addr_same_ip(&key->permit.addr, addr) ||
-           (member && hm_id_equal(&its, &key->id) && hm_addr_same_ip(&member->addr, addr));
 }
 
 /* Ends a list of `count` entries. An intruder can fill any list, so none is cut off silently. */
@@ -179,6 +176,9 @@ static void tell_other_keys(struct hm_state *state, const struct machine *machin
     struct hm_id successor =
         member ? hm_permits_key_of(&state->view, &member->id) : (struct hm_id){{0}};
     struct hm_name nginx = hm_permits_nginx_of(name);
+    const struct hm_member *renamed = hm_members_find_name(&state->view.members, &nginx);
+    struct hm_id renamed_key =
+        renamed ? hm_permits_key_of(&state->view, &renamed->id) : (struct hm_id){{0}};
     struct hm_range keys = hm_permits_range(&state->view, "key");
     size_t count = 0, others = 0;
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
@@ -188,7 +188,7 @@ static void tell_other_keys(struct hm_state *state, const struct machine *machin
             continue;
         }
         if (!is_of(machine, &permit.by) &&
-            (hm_name_equal_nocase(&permit.name, &nginx) ||
+            (hm_name_equal_nocase(&permit.name, &nginx) || hm_id_equal(&key, &renamed_key) ||
              hm_name_equal_nocase(&permit.name, &machine->first_nginx)) &&
             !(member && hm_id_equal(&permit.by, &successor)) && others++ < HM_PERMITS_NAMED_MAX) {
             hm_buf_printf(text, "%s at %s is not out; if that is its nginx: `hivemind revoke %s`\n",
@@ -617,7 +617,7 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
         HM_KEEP(machine.keys, machine.count, one,
                 hm_name_equal_nocase(&one->permit.name, &request->name) ||
                     hm_id_equal(&one->permit.by, &today.id) ||
-                    is_at(&state->view, one, &today.permit.addr));
+                    hm_addr_same_ip(&one->permit.addr, &today.permit.addr));
     }
     if (is_of(&machine, &own)) {
         hm_state_refuse(out, HM_DENIED,

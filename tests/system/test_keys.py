@@ -11,7 +11,7 @@ import signal
 import subprocess
 import sys
 
-from cluster import BUILD, HIVEMIND, hivemind, main, until
+from cluster import BUILD, HIVEMIND, free_ports, hivemind, main, until
 from secure import (Secure, allow_what_it_says, done, is_served, refused, roles_of, said, set_roles,
                     voters)
 
@@ -377,6 +377,23 @@ def test_a_voter_that_a_log_needs_keeps_its_data_without_its_key():
         done(c2, "log append a first")
         refuses_to_start_without_key(c2, "a named log has no quorum without this node")
         until("the log goes on", lambda: c1.ask("log append a second").returncode == 0)
+
+
+def test_a_copy_of_a_key_hides_no_nginx():
+    with Secure() as cluster:
+        c1 = cluster.found()
+
+        def start_copy(original, name, host):
+            copy = cluster.add(name, free_ports(1)[0], "host", f"join: ['127.0.0.1:{c1.port}']\n", host=host)
+            copy.data.mkdir(mode=0o700)
+            shutil.copy(original.data / "node.key", copy.data)
+            until(f"{name} is in", copy.start().is_healthy)
+
+        _, host, _, old = [cluster.admit(name, "host") for name in ("h1-nginx", "h1", "h2", "old")]
+        start_copy(host, "z", "127.0.0.3")
+        assert "h1-nginx at 127.0.0.1 is out" in done(c1, "revoke h1")
+        start_copy(old, "h2-nginx", "127.0.0.4")
+        assert f"its nginx: `hivemind revoke {old.facts()['node_key']}`" in done(c1, "revoke h2")
 
 
 def test_revoke_says_what_it_leaves_as_it_is():
