@@ -217,7 +217,14 @@ static void complain_of_another(const struct join *own, enum standing standing)
 {
     HM_LOCAL(hm_buf, who);
     bool member = hm_setup_is_member(&who);
-    if (standing == REVOKED) {
+    if (standing == REVOKED && member && own->present.is_inside) {
+        hm_complain(
+            "node %s is a member, and only its nginx is told that it was revoked. If that was a "
+            "mistake, on a control node: `hivemind revoke --undo %s-nginx`. Otherwise take "
+            "nginx out: `hivemind help maintenance`; or `hivemind join --move TOKEN` has "
+            "the whole machine join anew, without its services",
+            own->present.name.text, own->present.name.text);
+    } else if (standing == REVOKED) {
         hm_complain(
             "a node here is told that the cluster has revoked this machine. If that was a mistake, "
             "on a control node: "
@@ -300,12 +307,6 @@ static void take_enrolled(struct join *own, bool is_configured)
     struct hm_enrolled *told = &own->enrolled;
     if (!is_configured) {
         take_roles(own);
-    } else if (own->setup.roles == 0 && told->role_count) {
-        /* An interrupted run has written the service of nginx, but not yet its files. */
-        bool gets_nginx = access(HM_SETUP_NGINX_SERVICE, F_OK) == 0 &&
-                          HM_FIND(told->roles, told->role_count, role, hm_name_is(role, "nginx"));
-        own->setup.roles = own->present.roles | (gets_nginx ? HM_SETUP_NGINX : 0u);
-        own->setup.roles &= has_nginx() ? ~0u : ~(unsigned)HM_SETUP_NGINX;
     }
     own->setup.zone_count = 0;
     own->setup.key = &told->key;
@@ -359,10 +360,14 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
     take_enrolled(own, is_configured);
     /* `revoke` ends a token for the key that has asked, so that is to be the key that joins. */
     if (ask.node_key && !is_configured && !was_for_nginx && own->setup.roles == HM_SETUP_NGINX) {
-        hm_complain("the token is for nginx alone, and the key of a former daemon here has taken a "
-                    "use: asking again for nginx, as `--role nginx` does at once");
         own->setup.key = NULL;
-        return ask_cluster(given, token, addresses, moves);
+        status = ask_cluster(given, token, addresses, moves);
+        if (status != HM_OK) {
+            hm_complain(
+                "the key of a former daemon here has taken a use of this token, which is for "
+                "nginx alone: with the next one run `hivemind join --role nginx TOKEN`");
+        }
+        return status;
     }
     hm_token_sign_keys(token, own->signer.public_key, own->signer.secret);
     /* A new node gets the key with which its machine has asked, so that both take one use. */
@@ -504,8 +509,9 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
     /* Whoever has seen a token can forge a refusal, so none changes anything here. */
     enum hm_status status = stays ? HM_OK : ask_cluster(given, token, addresses, false);
     if (status == HM_NAME_TAKEN && standing == SAME) {
-        hm_complain("if this machine is a copy of that one: `hivemind join --move --name NEW "
-                    "TOKEN`; if it only has another address now, start its node");
+        hm_complain(
+            "if this machine is a copy of that one: `hivemind join --move --name NEW "
+            "TOKEN`; if it only has another address now, its node joins by itself once it runs");
     } else if (status == HM_OK || (standing == SAME && may_go_on_unanswered(own))) {
         return is_configured ? EXIT_OK : check_roles(&own->setup, false);
     }
@@ -522,6 +528,7 @@ static int run_join(struct hm_given *given)
     own->setup.command = "hivemind join";
     own->setup.again = (char *)hm_buf_text(&again);
     own->setup.services = own->services;
+    own->setup.keeps_roles = true;
     own->setup.zones = own->zones;
     own->setup.join = own->join;
     for (size_t i = 0; i < HM_ENROLL_CONTROLS_MAX; i++) {

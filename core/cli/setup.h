@@ -55,6 +55,7 @@ struct hm_setup {
     unsigned roles;   /* of enum hm_setup_role; 0: dns and host, nginx if it is installed, and
                          control and http if the machine founds a cluster or `control` is set */
     unsigned former;  /* with a backup: the roles that this machine had; 0: unknown */
+    bool keeps_roles; /* without `roles` a machine that is set up does not get nginx */
     bool control;     /* the cluster has too few control nodes */
     const char *const *zones; /* zones that DNS serves, with their sites in nginx; none: those of
                                  the present configuration, else of the cluster, else home.arpa */

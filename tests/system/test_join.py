@@ -432,6 +432,24 @@ def test_nginx_comes_later():
         assert r"corp\.test" in second.run("nginx -T").stdout
 
 
+def test_a_repeated_join_adds_no_nginx():
+    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
+        install(first)
+        install(second, "nginx")
+        first.run("hivemind init")
+        join = "hivemind join " + first.run("hivemind token create --roles control,dns,host").stdout
+        second.run(join)
+        assert "nothing to change" in second.run(join).stdout
+        # But it finishes what an earlier run has begun.
+        second.write("/etc/nginx/conf.d/bad.conf", "nonsense;")
+        assert "not finished" in second.run("hivemind join --role nginx", check=False).stderr
+        assert "nginx run" in second.run("rm /etc/nginx/conf.d/bad.conf; hivemind join").stdout
+        first.run("hivemind revoke m2-nginx")
+        until("it knows", lambda: "only its nginx" in second.run(join, check=False).stderr, 60)
+        second.run("rm /etc/nginx/*/80-hivemind.conf /etc/nginx/conf.d/hivemind.conf; systemctl restart nginx")
+        assert "nothing to change" in second.run(join).stdout
+
+
 def test_no_vip_for_an_nginx_that_waits():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first, "nginx")

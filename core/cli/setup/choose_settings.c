@@ -464,8 +464,13 @@ static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *er
             found ? "nginx lacks hivemind's module" : "role nginx needs nginx");
         return HM_NOT_FOUND;
     }
-    bool lacks_it = plan->configured && access(HM_SETUP_NGINX_NODE, F_OK) != 0 &&
-                    ~plan->roles & (HM_SETUP_DNS | HM_SETUP_HOST);
+    /* An interrupted run has written the service of nginx. One that was taken out has left data. */
+    bool is_begun =
+        access(HM_SETUP_NGINX_SERVICE, F_OK) == 0 && access(HM_SETUP_NGINX_DATA "/node", F_OK) != 0;
+    bool lacks_it =
+        plan->configured && access(HM_SETUP_NGINX_NODE, F_OK) != 0 &&
+        (plan->asked->keeps_roles ? !is_begun
+                                  : (~plan->roles & (HM_SETUP_DNS | HM_SETUP_HOST)) != 0);
     plan->roles |= able && (chosen == 0 ? !lacks_it : chosen & HM_SETUP_NGINX) ? HM_SETUP_NGINX : 0;
     return HM_OK;
 }

@@ -169,7 +169,8 @@ void hm_setup_print_result(const struct hm_setup_steps *steps)
             "makes it one\n");
     } else {
         printf("  no web sites:    nginx with hivemind's module is not here; install nginx and "
-               "libnginx-mod-http-hivemind from the same source as hivemind, then `%s` again\n",
-               plan->asked->again);
+               "libnginx-mod-http-hivemind from the same source as hivemind, then `%s`%s\n",
+               plan->asked->keeps_roles ? "hivemind init --roles nginx" : plan->asked->again,
+               plan->asked->keeps_roles ? "" : " again");
     }
 }
