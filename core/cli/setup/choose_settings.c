@@ -464,9 +464,7 @@ static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *er
             found ? "nginx lacks hivemind's module" : "role nginx needs nginx");
         return HM_NOT_FOUND;
     }
-    /* An interrupted run has written the service of nginx. One that was taken out has left data. */
-    bool is_begun =
-        access(HM_SETUP_NGINX_SERVICE, F_OK) == 0 && access(HM_SETUP_NGINX_DATA "/node", F_OK) != 0;
+    bool is_begun = access(HM_SETUP_NGINX_SERVICE, F_OK) == 0; /* by an interrupted run */
     bool lacks_it =
         plan->configured && access(HM_SETUP_NGINX_NODE, F_OK) != 0 &&
         (plan->asked->keeps_roles ? !is_begun
