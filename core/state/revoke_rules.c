@@ -14,6 +14,7 @@ struct machine {
         struct hm_permit permit;
     } * keys;
     size_t count;
+    struct hm_name name;        /* as it was asked for, or that of the key that was */
     struct hm_name first_nginx; /* name of the nginx, by the first name of the machine's member */
     struct hm_arena arena;
 };
@@ -47,12 +48,16 @@ static void find_by_key(const struct hm_view *view, struct hm_id key, bool revok
     if (!hm_permits_find(view, "key", &key, &machine->arena, &own) || own.revoked != revoked) {
         return;
     }
+    machine->name = own.name;
     bool is_member = !own.away_ms; /* that is also set when another id of the key has gone */
     HM_EACH(view->members.items, view->members.count, member) {
         struct hm_id its = hm_permits_key_of(view, &(*member)->id);
-        is_member = is_member || hm_id_equal(&its, &key);
+        if (hm_id_equal(&its, &key)) {
+            is_member = true;
+            machine->name = (*member)->name;
+        }
     }
-    struct hm_name nginx = hm_permits_nginx_of(&own.name);
+    struct hm_name nginx = machine->first_nginx = hm_permits_nginx_of(&own.name);
     struct hm_range keys = hm_permits_range(view, "key");
     for (size_t i = keys.first; i < keys.end; i++) {
         if (hm_permits_read(view->records.items[i], &machine->arena, &one.permit, &one.id) &&
@@ -85,6 +90,7 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
             return;
         }
     }
+    machine->name = *name;
     for (size_t i = 0; i < HM_COUNT(members); i++) {
         present[i] = hm_members_find_name(&view->members, &names[i]);
         members[i] = present[i] ? hm_permits_key_of(view, &present[i]->id) : members[i];
@@ -169,9 +175,7 @@ static void tell_other_keys(struct hm_state *state, const struct machine *machin
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
-    const struct machine_key *own =
-        HM_FIND(machine->keys, machine->count, one, !is_of(machine, &one->permit.by));
-    const struct hm_name *name = &(own ? own : machine->keys)->permit.name;
+    const struct hm_name *name = &machine->name;
     const struct hm_member *member = hm_members_find_name(&state->view.members, name);
     struct hm_id successor =
         member ? hm_permits_key_of(&state->view, &member->id) : (struct hm_id){{0}};
@@ -180,7 +184,7 @@ static void tell_other_keys(struct hm_state *state, const struct machine *machin
     struct hm_id renamed_key =
         renamed ? hm_permits_key_of(&state->view, &renamed->id) : (struct hm_id){{0}};
     struct hm_range keys = hm_permits_range(&state->view, "key");
-    size_t count = 0, others = 0;
+    size_t count = 0, others = 0, away = 0;
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
         struct hm_id key;
         if (!hm_permits_read(state->view.records.items[i], &arena, &permit, &key) ||
@@ -197,7 +201,13 @@ static void tell_other_keys(struct hm_state *state, const struct machine *machin
             struct hm_name word = word_for(state, &key, &permit.name);
             hm_buf_printf(text, "It has let %s at %s in; if you did not: `hivemind revoke %s`\n",
                           permit.name.text, HM_IP_TEXT(&permit.addr), word.text);
+        } else {
+            away += hm_permits_is_absent_nginx(&permit);
         }
+    }
+    if (away) { /* whatever their names and addresses, which an intruder chooses */
+        hm_buf_append_text(text, "`hivemind allow` lists the other nginx that are away: revoke "
+                                 "each that may have been on this machine\n");
     }
     tell_more(others,
               "have the name of its nginx: revoke these, then that name, until none is left", text);

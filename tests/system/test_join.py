@@ -432,6 +432,23 @@ def test_nginx_comes_later():
         assert r"corp\.test" in second.run("nginx -T").stdout
 
 
+def test_an_nginx_that_is_away_is_listed():
+    """It may be that of the revoked machine, under another name."""
+    with contextlib.ExitStack() as stack:
+        first, host, proxy = (stack.enter_context(machine.Machine(f"m{i}", f"10.9.0.{i}")) for i in (1, 2, 3))
+        install(first)
+        install(host)
+        install(proxy, "nginx")
+        first.run("hivemind init")
+        for one, role in (host, "host"), (proxy, "nginx"):
+            one.run("hivemind join " + first.run(f"hivemind token create --roles {role}").stdout)
+        key = read(proxy, "status")["facts"]["node_key"]
+        proxy.run("hivemind leave")
+        assert key not in first.run("hivemind allow").stdout
+        assert "the other nginx that are away" in first.run("hivemind revoke m2").stdout
+        assert f"hivemind revoke {key}" in first.run("hivemind allow").stdout
+
+
 def test_a_repeated_join_adds_no_nginx():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first)
@@ -446,7 +463,8 @@ def test_a_repeated_join_adds_no_nginx():
         assert "nginx run" in second.run("rm /etc/nginx/conf.d/bad.conf; hivemind join").stdout
         first.run("hivemind revoke m2-nginx")
         until("it knows", lambda: "only its nginx" in second.run(join, check=False).stderr, 60)
-        second.run("rm /etc/nginx/*/80-hivemind.conf /etc/nginx/conf.d/hivemind.conf; systemctl restart nginx")
+        second.run("rm /etc/nginx/*/80-hivemind.conf /etc/nginx/conf.d/hivemind.conf /etc/hivemind/*.d/nginx.yaml; "
+                   "systemctl restart nginx hivemind")
         assert "nothing to change" in second.run(join).stdout
 
 

@@ -394,6 +394,11 @@ def test_a_copy_of_a_key_hides_no_nginx():
         assert "h1-nginx at 127.0.0.1 is out" in done(c1, "revoke h1")
         start_copy(old, "h2-nginx", "127.0.0.4")
         assert f"its nginx: `hivemind revoke {old.facts()['node_key']}`" in done(c1, "revoke h2")
+        nginx = cluster.admit("h3-nginx", "host")
+        for node in old, cluster.nodes["h2-nginx"]:
+            done(node, "leave")
+        start_copy(old, "h3", "127.0.0.5")
+        assert nginx.facts()["node_key"] in done(c1, "revoke", cluster.nodes["h3"].facts()["node_key"])
 
 
 def test_revoke_says_what_it_leaves_as_it_is():

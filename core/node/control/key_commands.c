@@ -203,7 +203,7 @@ static int compare_keys(const void *a, const void *b)
 
 /* The keys that a revoked machine has let in, or may have by the token that it came by, or that
  * have let it in, and that no list of members shows. The permit of that machine may have made room
- * for others. */
+ * for others. Any absent nginx may have been its own; these have a bound of their own. */
 static void list_orphans(const struct hm_view *view, struct hm_buf *text)
 {
     HM_LOCAL(hm_arena, arena);
@@ -211,7 +211,7 @@ static void list_orphans(const struct hm_view *view, struct hm_buf *text)
     HM_AUTO_FREE uint32_t *tokens = hm_alloc(keys.end - keys.first + 1, sizeof *tokens);
     HM_AUTO_FREE struct hm_id *sponsors = hm_alloc(keys.end - keys.first + 1, sizeof *sponsors);
     struct hm_permit permit;
-    size_t count = 0, revoked = 0;
+    size_t count = 0, nginx_count = 0, revoked = 0;
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
         if (hm_permits_read(view->records.items[i], &arena, &permit, NULL) && permit.revoked) {
             sponsors[revoked] = permit.by;
@@ -230,12 +230,17 @@ static void list_orphans(const struct hm_view *view, struct hm_buf *text)
         bool is_sponsor = !hm_roles_have(permit.roles, permit.roles_count, "control") &&
                           bsearch(&key, sponsors, revoked, sizeof *sponsors, compare_keys);
         (void)hm_permits_find(view, "key", &permit.by, &arena, &by);
-        if ((by.revoked || is_sponsor ||
-             (permit.token &&
-              bsearch(&permit.token, tokens, revoked, sizeof *tokens, compare_tokens))) &&
-            count++ < ORPHANS_MAX) {
+        bool is_orphan = by.revoked || is_sponsor ||
+                         (permit.token &&
+                          bsearch(&permit.token, tokens, revoked, sizeof *tokens, compare_tokens));
+        if (is_orphan
+                ? count++ < ORPHANS_MAX
+                : revoked && hm_permits_is_absent_nginx(&permit) && nginx_count++ < ORPHANS_MAX) {
             hm_buf_printf(text, "# %s at %s is away; ", permit.name.text, HM_IP_TEXT(&permit.addr));
-            if (by.revoked) {
+            if (!is_orphan) {
+                hm_buf_append_text(text,
+                                   "it has role nginx, and may have been on a revoked machine");
+            } else if (by.revoked) {
                 hm_buf_printf(text, "the revoked %s let it in", by.name.text);
             } else if (is_sponsor) {
                 hm_buf_append_text(text, "it has let a revoked machine in");
@@ -246,9 +251,11 @@ static void list_orphans(const struct hm_view *view, struct hm_buf *text)
             hm_buf_printf(text, ". If it is not yours: hivemind revoke %s\n", HM_ID_TEXT(&key));
         }
     }
-    if (count > ORPHANS_MAX) {
+    size_t more =
+        count - hm_min(count, ORPHANS_MAX) + nginx_count - hm_min(nginx_count, ORPHANS_MAX);
+    if (more) {
         hm_buf_printf(text, "So it is with %zu more, which are listed when these are revoked\n",
-                      count - ORPHANS_MAX);
+                      more);
     }
 }
 
