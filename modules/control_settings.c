@@ -76,7 +76,12 @@ static void tell_lost_vips(struct hm_module_ctx *ctx)
                 "for that",
                 vip.service.text, vip.service.text, HM_TEXT(record->key));
         } else if (hm_role_has_member(ctx, "vip", &vip.holder)) {
-            continue;
+            if (hosts.with_role == 0) {
+                hm_module_fact(ctx, key,
+                               "its host does not announce %s, and none that does has role vip; "
+                               "hivemind role add vip  # on a host of %s",
+                               vip.service.text, vip.service.text);
+            }
         } else if (hosts.healthy) {
             hm_module_fact(ctx, key,
                            "nobody has it: no healthy host of %s has a card in its network; # if "
