@@ -5,6 +5,7 @@
 #include "core/io/daemon.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/text_file.h"
+#include "core/machine/generated_file.h"
 #include "core/machine/program.h"
 #include "core/machine/systemd.h"
 #include "core/node/control/restore.h"
@@ -464,7 +465,9 @@ static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *er
             found ? "nginx lacks hivemind's module" : "role nginx needs nginx");
         return HM_NOT_FOUND;
     }
-    bool is_begun = access(HM_SETUP_NGINX_SERVICE, F_OK) == 0; /* by an interrupted run */
+    /* An interrupted run has written this file, unless a person has. */
+    bool is_begun =
+        hm_made_file_look(HM_SETUP_NGINX_SERVICE, (struct hm_bytes){0}) == HM_MADE_STALE;
     bool lacks_it =
         plan->configured && access(HM_SETUP_NGINX_NODE, F_OK) != 0 &&
         (plan->asked->keeps_roles ? !is_begun
