@@ -1,6 +1,4 @@
 /* `hivemind allow`, `revoke` and `control secure`: who may be in the cluster (docs/KEYS.md). */
-#include "core/base/utf8.h"
-#include "core/base/words.h"
 #include "core/cli/cli.h"
 #include "core/cli/module_loader.h"
 #include "core/conf/similar_words.h"
@@ -46,12 +44,7 @@ static int ask_leader(struct hm_given *given)
         hm_json_print(json_pack("{s:I, s:o}", "index", (json_int_t)reply.answer.index, "text",
                                 hm_json_text(reply.answer.data)));
     } else if (code == EXIT_OK) {
-        HM_LOCAL(hm_buf, plain); /* the revoked machine may have chosen the names of records */
-        for (struct hm_bytes rest = reply.answer.data, line; hm_text_line(&rest, &line);) {
-            hm_buf_set(&plain, line);
-            hm_utf8_make_plain(plain.data, plain.size);
-            puts(hm_buf_text(&plain));
-        }
+        printf("%.*s", HM_TEXT(reply.answer.data));
     }
     return code;
 }

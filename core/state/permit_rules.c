@@ -115,6 +115,13 @@ uint8_t hm_permits_roles_had(const struct hm_permit *permit)
     return (uint8_t)(had | (permit->roles_count > is_host ? HM_HAD_STATE : 0));
 }
 
+bool hm_permits_is_hidden_nginx(const struct hm_permit *permit)
+{
+    return !permit->revoked && hm_permits_roles_had(permit) & HM_HAD_NGINX &&
+           !may_control(permit) &&
+           (permit->away_ms || !hm_roles_have(permit->roles, permit->roles_count, "nginx"));
+}
+
 /* Writes a permit with these roles. `permit` must not point into the records. */
 static void put_permit(struct hm_state *state, const struct hm_id *key, struct hm_permit permit,
                        struct hm_role_set *roles, struct hm_outcome *out)

@@ -111,13 +111,6 @@ struct hm_id hm_permits_key_of(const struct hm_view *view, const struct hm_id *i
     return hm_permits_find(view, "id", id, &arena, &recorded) ? recorded.by : hm_key_id_in(id);
 }
 
-bool hm_permits_is_absent_nginx(const struct hm_permit *permit)
-{
-    return !permit->revoked && permit->away_ms &&
-           hm_roles_have(permit->roles, permit->roles_count, "nginx") &&
-           hm_roles_have(permit->held, permit->held_count, "nginx");
-}
-
 bool hm_permits_is_revoked(const struct hm_view *view, const struct hm_id *id)
 {
     HM_LOCAL(hm_arena, arena);

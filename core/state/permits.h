@@ -53,8 +53,9 @@ bool hm_permits_find(const struct hm_view *view, const char *word, const struct 
 bool hm_permits_is_key_id(const struct hm_name *name);
 /* The id of the key that may speak for a node id. */
 struct hm_id hm_permits_key_of(const struct hm_view *view, const struct hm_id *id);
-/* Is this the permit of an nginx that is away, and may return with that role? */
-bool hm_permits_is_absent_nginx(const struct hm_permit *permit);
+/* Has this key ever had the right to role nginx, and is now away or without it? It may know the
+ * secret of that role, and have made tokens, although no list of members shows an nginx. */
+bool hm_permits_is_hidden_nginx(const struct hm_permit *permit);
 /* Was that key revoked? */
 bool hm_permits_is_revoked(const struct hm_view *view, const struct hm_id *id);
 /* May `member` stand for the host that had its name, with this id and address? In a secure cluster

@@ -7,6 +7,8 @@
 #include "core/state/state_internal.h"
 #include "core/wire/limits.h"
 
+#include <ctype.h>
+
 /* The keys of a machine with their permits. */
 struct machine {
     struct machine_key {
@@ -202,12 +204,13 @@ static void tell_other_keys(struct hm_state *state, const struct machine *machin
             hm_buf_printf(text, "It has let %s at %s in; if you did not: `hivemind revoke %s`\n",
                           permit.name.text, HM_IP_TEXT(&permit.addr), word.text);
         } else {
-            away += hm_permits_is_absent_nginx(&permit);
+            away += hm_permits_is_hidden_nginx(&permit);
         }
     }
     if (away) { /* whatever their names and addresses, which an intruder chooses */
-        hm_buf_append_text(text, "`hivemind allow` lists the other nginx that are away: revoke "
-                                 "each that may have been on this machine\n");
+        hm_buf_append_text(text,
+                           "`hivemind allow` lists other keys that have had role nginx: revoke "
+                           "each that may have been on this machine\n");
     }
     tell_more(others,
               "have the name of its nginx: revoke these, then that name, until none is left", text);
@@ -313,7 +316,11 @@ static void tell_exposed(const struct hm_records *records, const char *scope, co
         if (hm_text_is(first, kind) && !hm_bytes_equal(name, last) &&
             !hm_records_of(records, scope, hm_buf_view(&other))) {
             if (count++ < HM_PERMITS_NAMED_MAX) {
-                hm_buf_printf(text, "%s %.*s", count == 1 ? line : "", HM_TEXT(name));
+                hm_buf_printf(text, "%s ", count == 1 ? line : "");
+                HM_EACH(name.data, name.size, byte) { /* the intruder may have chosen the name */
+                    bool is_plain = (*byte < 0x80 && isalnum(*byte)) || memchr("._-*", *byte, 4);
+                    hm_put_u8(text, is_plain ? *byte : '?');
+                }
             }
             last = name;
         }

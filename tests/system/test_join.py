@@ -445,7 +445,9 @@ def test_an_nginx_that_is_away_is_listed():
         key = read(proxy, "status")["facts"]["node_key"]
         proxy.run("hivemind leave")
         assert key not in first.run("hivemind allow").stdout
-        assert "the other nginx that are away" in first.run("hivemind revoke m2").stdout
+        assert "keys that have had role nginx" in first.run("hivemind revoke m2").stdout
+        assert f"hivemind revoke {key}" in first.run("hivemind allow").stdout
+        first.run(f"hivemind allow --undo {key} nginx")  # its tokens and what it knows outlast the role
         assert f"hivemind revoke {key}" in first.run("hivemind allow").stdout
 
 
@@ -457,6 +459,8 @@ def test_a_repeated_join_adds_no_nginx():
         join = "hivemind join " + first.run("hivemind token create --roles control,dns,host").stdout
         second.run(join)
         assert "nothing to change" in second.run(join).stdout
+        second.write("/etc/hivemind/conf.d/nginx.yaml", "services: [{name: own, port: 80}]\n")
+        assert "nginx is no member" in second.run(f"{join.strip()} && rm /etc/hivemind/conf.d/nginx.yaml").stdout
         # But it finishes what an earlier run has begun.
         second.write("/etc/nginx/conf.d/bad.conf", "nonsense;")
         assert "not finished" in second.run("hivemind join --role nginx", check=False).stderr
@@ -481,6 +485,10 @@ def test_no_vip_for_an_nginx_that_waits():
         assert "the nginx of that host is no member" in said and "`hivemind allow`" in said, said
         first.run("hivemind allow m2-nginx nginx")
         until("it moves", lambda: first.run("hivemind vip move 10.9.0.100 m2", check=False).returncode == 0)
+        # Its holder gives nginx up, and the other nginx cannot take it.
+        first.run("sed -i 's/, vip//' /etc/hivemind/hivemind.yaml; systemctl restart hivemind")
+        second.run("rm /etc/hivemind/conf.d/nginx.yaml; systemctl reload hivemind")
+        until("that is told", lambda: "its host does not announce nginx-sites" in first.run("hivemind doctor", check=False).stdout)
 
 
 def voters(host):

@@ -203,7 +203,7 @@ static int compare_keys(const void *a, const void *b)
 
 /* The keys that a revoked machine has let in, or may have by the token that it came by, or that
  * have let it in, and that no list of members shows. The permit of that machine may have made room
- * for others. Any absent nginx may have been its own; these have a bound of their own. */
+ * for others. Any hidden nginx may have been its own; these have a bound of their own. */
 static void list_orphans(const struct hm_view *view, struct hm_buf *text)
 {
     HM_LOCAL(hm_arena, arena);
@@ -222,24 +222,25 @@ static void list_orphans(const struct hm_view *view, struct hm_buf *text)
     HM_SORT(sponsors, revoked, compare_keys);
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
         struct hm_id key;
-        if (!hm_permits_read(view->records.items[i], &arena, &permit, &key) || permit.revoked ||
-            !permit.away_ms) {
+        if (!hm_permits_read(view->records.items[i], &arena, &permit, &key) || permit.revoked) {
             continue;
         }
         struct hm_permit by = {.name = hm_name_of("?"), .revoked = !hm_id_is_none(&permit.by)};
         bool is_sponsor = !hm_roles_have(permit.roles, permit.roles_count, "control") &&
                           bsearch(&key, sponsors, revoked, sizeof *sponsors, compare_keys);
         (void)hm_permits_find(view, "key", &permit.by, &arena, &by);
-        bool is_orphan = by.revoked || is_sponsor ||
-                         (permit.token &&
-                          bsearch(&permit.token, tokens, revoked, sizeof *tokens, compare_tokens));
+        bool is_orphan =
+            permit.away_ms && (by.revoked || is_sponsor ||
+                               (permit.token && bsearch(&permit.token, tokens, revoked,
+                                                        sizeof *tokens, compare_tokens)));
         if (is_orphan
                 ? count++ < ORPHANS_MAX
-                : revoked && hm_permits_is_absent_nginx(&permit) && nginx_count++ < ORPHANS_MAX) {
-            hm_buf_printf(text, "# %s at %s is away; ", permit.name.text, HM_IP_TEXT(&permit.addr));
+                : revoked && hm_permits_is_hidden_nginx(&permit) && nginx_count++ < ORPHANS_MAX) {
+            hm_buf_printf(text, "# %s at %s is %s; ", permit.name.text, HM_IP_TEXT(&permit.addr),
+                          permit.away_ms ? "away" : "a member");
             if (!is_orphan) {
-                hm_buf_append_text(text,
-                                   "it has role nginx, and may have been on a revoked machine");
+                hm_buf_append_text(
+                    text, "it has had the right to role nginx, perhaps on a revoked machine");
             } else if (by.revoked) {
                 hm_buf_printf(text, "the revoked %s let it in", by.name.text);
             } else if (is_sponsor) {
