@@ -38,6 +38,8 @@ static void check_control(const struct hm_conf_node *section, const struct hm_co
  * of these that are healthy. */
 struct hosts {
     const struct hm_module_ctx *ctx;
+    const struct hm_name *holder; /* of the VIP */
+    bool has_holder;
     size_t all;
     size_t with_role;
     size_t healthy;
@@ -48,6 +50,7 @@ static void see_instance(void *context, const struct hm_module_instance *instanc
     struct hosts *hosts = context;
     struct hm_name host = hm_name_lower(instance->host);
     bool has_role = hm_role_has_member(hosts->ctx, "vip", &host);
+    hosts->has_holder |= hm_name_equal(&host, hosts->holder);
     hosts->all++;
     hosts->with_role += has_role;
     hosts->healthy += has_role && instance->served && instance->healthy;
@@ -61,7 +64,7 @@ static void tell_lost_vips(struct hm_module_ctx *ctx)
     size_t place = 0;
     while (hm_module_has_state(ctx) && (record = hm_role_next_record(ctx, HM_VIP_SCOPE, &place))) {
         struct hm_vip_record vip;
-        struct hosts hosts = {.ctx = ctx};
+        struct hosts hosts = {.ctx = ctx, .holder = &vip.holder};
         char key[HM_ADDR_TEXT_BYTES + 16];
         if (!hm_vip_record_read(record->value, &vip)) {
             continue;
@@ -76,11 +79,12 @@ static void tell_lost_vips(struct hm_module_ctx *ctx)
                 "for that",
                 vip.service.text, vip.service.text, HM_TEXT(record->key));
         } else if (hm_role_has_member(ctx, "vip", &vip.holder)) {
-            if (hosts.with_role == 0) {
-                hm_module_fact(ctx, key,
-                               "its host does not announce %s, and none that does has role vip; "
-                               "hivemind role add vip  # on a host of %s",
-                               vip.service.text, vip.service.text);
+            if (!hosts.has_holder && hosts.healthy == 0) {
+                hm_module_fact(
+                    ctx, key,
+                    "its host does not announce %s, and no healthy one has role vip; "
+                    "hivemind role add vip  # on a host of %s, or undrain one with that role",
+                    vip.service.text, vip.service.text);
             }
         } else if (hosts.healthy) {
             hm_module_fact(ctx, key,

@@ -486,7 +486,7 @@ def test_no_vip_for_an_nginx_that_waits():
         first.run("hivemind allow m2-nginx nginx")
         until("it moves", lambda: first.run("hivemind vip move 10.9.0.100 m2", check=False).returncode == 0)
         # Its holder gives nginx up, and the other nginx cannot take it.
-        first.run("sed -i 's/, vip//' /etc/hivemind/hivemind.yaml; systemctl restart hivemind")
+        first.run("hivemind drain")
         second.run("rm /etc/hivemind/conf.d/nginx.yaml; systemctl reload hivemind")
         until("that is told", lambda: "its host does not announce nginx-sites" in first.run("hivemind doctor", check=False).stdout)
 
