@@ -80,6 +80,23 @@ void hm_utf8_make_plain(void *text, size_t size)
     }
 }
 
+void hm_utf8_show_json(struct hm_buf *out, struct hm_bytes json)
+{
+    size_t done = 0;
+    for (size_t at = 0, size = 1; at < json.size; at += size, size = 1) {
+        struct hm_bytes rest = {json.data + at, json.size - at};
+        int32_t point = *rest.data < 0x7f ? -1 : next_character(rest.data, rest.size, &size);
+        if (point > 0 && hm_utf8_shown_size(rest) == 0) {
+            hm_buf_append(out, json.data + done, at - done);
+            hm_buf_printf(out, "\\u%04x", (unsigned)point);
+            done = at + size;
+        }
+    }
+    if (done < json.size) {
+        hm_buf_append(out, json.data + done, json.size - done);
+    }
+}
+
 void hm_utf8_put_json(struct hm_buf *out, const void *text, size_t size)
 {
     const uint8_t *bytes = text;

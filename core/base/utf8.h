@@ -17,5 +17,9 @@ size_t hm_utf8_shown_size(struct hm_bytes text);
 /* Replaces each byte that is not to be shown by a question mark. */
 void hm_utf8_make_plain(void *text, size_t size);
 
+/* Appends JSON text, which is valid UTF-8, with an escape for each character above 0x7e that is not
+ * to be shown. Such characters stand only in strings, so the value stays the same. */
+void hm_utf8_show_json(struct hm_buf *out, struct hm_bytes json);
+
 /* Appends a JSON string (RFC 8259, section 7). Bytes above 0x7e become U+FFFD: names are ASCII. */
 void hm_utf8_put_json(struct hm_buf *out, const void *text, size_t size);

@@ -134,8 +134,9 @@ static void print_items(const struct hm_message *page, bool *any)
     json_t *item;
     size_t i;
     json_array_foreach(items, i, item) {
-        fputs(*any ? ",\n  " : "[\n  ", stdout);
-        json_dumpf(item, stdout, JSON_COMPACT);
+        HM_LOCAL(hm_buf, text);
+        hm_json_append_shown(item, JSON_COMPACT, &text);
+        printf("%c\n  %s", *any ? ',' : '[', hm_buf_text(&text));
         *any = true;
     }
 }

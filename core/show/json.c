@@ -2,6 +2,7 @@
 
 #include "core/base/ids.h"
 #include "core/base/memory.h"
+#include "core/base/utf8.h"
 
 #include <sodium.h>
 #include <stdlib.h>
@@ -77,4 +78,11 @@ static int append(const char *data, size_t size, void *user)
 void hm_json_append(const json_t *json, size_t flags, struct hm_buf *out)
 {
     json_dump_callback(json, append, &(struct printer){out, false}, flags | JSON_ENCODE_ANY);
+}
+
+void hm_json_append_shown(const json_t *json, size_t flags, struct hm_buf *out)
+{
+    HM_LOCAL(hm_buf, text);
+    hm_json_append(json, flags, &text);
+    hm_utf8_show_json(out, hm_buf_view(&text));
 }

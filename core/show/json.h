@@ -18,3 +18,5 @@ void hm_json_set_data(json_t *object, struct hm_bytes data);
 /* Appends the text of any value, in which numbers have as few digits as read back alike; `flags`
  * are those of jansson. */
 void hm_json_append(const json_t *json, size_t flags, struct hm_buf *out);
+/* The same for a terminal: control characters, and those that reorder a line, are escaped. */
+void hm_json_append_shown(const json_t *json, size_t flags, struct hm_buf *out);

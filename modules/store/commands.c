@@ -300,6 +300,13 @@ static int run_delete(struct hm_cli *cli)
 
 /* ---- reading ---- */
 
+static void print_line(const json_t *value)
+{
+    HM_LOCAL(hm_buf, text);
+    hm_json_append_shown(value, JSON_COMPACT, &text);
+    puts(hm_buf_text(&text));
+}
+
 /* Prints a field as it is: text without quotes, a file's bytes, other values as JSON. */
 static void print_field(const json_t *value)
 {
@@ -310,7 +317,7 @@ static void print_field(const json_t *value)
     } else if (json_is_string(value)) {
         puts(json_string_value(value));
     } else {
-        puts((const char *)hm_store_json_text(value, &arena).data);
+        print_line(value);
     }
 }
 
@@ -352,7 +359,7 @@ static void tell_rows(struct hm_cli *cli, const json_t *rows, bool as_lines)
         json_auto_t *line = json_is_null(row) ? json_pack("{s:O}", "delete", key)
                                               : json_pack("{s:O, s:O}", "put", key, "row", row);
         if (as_lines) {
-            puts((const char *)hm_store_json_text(line, &arena).data);
+            print_line(line);
         } else {
             hm_cli_cell(cli, "%s", json_string_value(key));
             hm_cli_cell(cli, "%s", hm_store_json_text(row, &arena).data);

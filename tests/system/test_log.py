@@ -146,6 +146,7 @@ def test_bytes_of_any_kind():
         good(nodes[0], "create", "text")
         good(nodes[0], "append", "text", "\u00e4\u009b")
         assert good(nodes[0], "read", "text").rstrip().endswith("  \u00e4\\xc2\\x9b")
+        assert '"\u00e4\\u009b"' in good(nodes[0], "read", "text", "--format", "json")
 
         # A large read comes in pages.
         for number in range(3):
