@@ -459,6 +459,15 @@ static bool is_vouched_for(const struct hm_state *state, const struct machine *m
              (!by.revoked && hm_roles_have(by.roles, by.roles_count, "control"))));
 }
 
+/* Would `--undo` by this word leave the key out? */
+static bool stays_out(const struct hm_state *state, const struct machine *machine,
+                      const struct hm_name *word, const struct hm_permit *permit)
+{
+    return !hm_id_parse(word->text, word->size, &(struct hm_id){{0}}) &&
+           !hm_name_equal_nocase(&permit->name, word) &&
+           !is_vouched_for(state, machine, word, permit);
+}
+
 /* Names the keys that were revoked at this time, and are not the machine's by their permits. */
 static void tell_revoked_along(const struct hm_view *view, const struct machine *machine,
                                uint64_t time_ms, struct hm_buf *text)
@@ -494,8 +503,7 @@ static void take_back(struct hm_state *state, const struct hm_name *word, struct
     }
     last_ms = own_ms ? own_ms : last_ms; /* its nginx may have been revoked later, by itself */
     HM_EACH(machine->keys, machine->count, key) {
-        if (!is_by_id && !hm_name_equal_nocase(&key->permit.name, word) &&
-            !is_vouched_for(state, machine, word, &key->permit)) {
+        if (stays_out(state, machine, word, &key->permit)) {
             hm_buf_printf(
                 text,
                 "%s at %s stays out, as no node of this name has let it in; if it is yours: "
@@ -641,6 +649,14 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
                         "%s has the key of the leader, which decides this: switch that machine "
                         "off, then run this on another control node",
                         name);
+        return;
+    }
+    if (request->undo && !HM_FIND(machine.keys, machine.count, one,
+                                  !stays_out(state, &machine, &request->name, &one->permit))) {
+        hm_state_refuse(out, HM_DENIED,
+                        "only an nginx at %s is revoked under this name, and no node of this name "
+                        "has let it in; if it is yours: `hivemind revoke --undo %s`",
+                        HM_IP_TEXT(&machine.keys[0].permit.addr), HM_ID_TEXT(&machine.keys[0].id));
         return;
     }
     if (request->undo) {

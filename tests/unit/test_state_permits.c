@@ -645,7 +645,8 @@ TEST(test_no_name_takes_back_a_key_that_a_revoked_one_has_let_in)
     revoke_name(state, "h2", false);
     revoke_name(state, "h3", false);
     assert_true(says(revoke_name(state, "h2", true), HM_ID_TEXT(&his)));
-    revoke_name(state, "h2", true); /* his is the only one now */
+    struct hm_outcome none = revoke_name(state, "h2", true); /* his is the only one now */
+    assert_true(none.status == HM_DENIED && strstr(none.reason, HM_ID_TEXT(&his)));
     assert_true(is_permitted(state, key_id(2)) && !is_permitted(state, his));
     revoke_name(state, HM_ID_TEXT(&his), true);
     assert_true(is_permitted(state, his));
