@@ -570,3 +570,39 @@ TEST(test_no_join_counts_by_the_permit_of_another_key)
     assert_null(member_with(&cluster, ghost.id));
     finish(&cluster);
 }
+
+/* The id of a node that began with release 0.6 proves no key. */
+TEST(test_secure_takes_neither_of_two_keys_for_one_id)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct cluster cluster = {.has_keys = true, .as_owner = true};
+    start_seven(&cluster);
+    cluster.has_keys = false;
+    size_t old = start(&cluster, "old", &host_module, false);
+    run_for(&cluster, 2000);
+    cluster.configs[old].key_seed[0] = 99;
+    restart(&cluster, old);
+    run_for(&cluster, 2000);
+    command(&cluster, HM_KEYS_SECURE, "", NULL);
+    uint64_t call = 0;
+    HM_EACH(cluster.packets, cluster.packet_count, packet) {
+        struct hm_reader in = hm_reader_of(packet->bytes);
+        struct hm_message message;
+        if (hm_addr_equal(&packet->to, &cluster.configs[old].addr) &&
+            hm_envelope_get(&in, &(struct hm_peer){0}) &&
+            hm_message_decode(&in, &arena, &message) == HM_OK && message.kind == HM_MSG_key_probe) {
+            call = message.key_probe.call;
+        }
+    }
+    assert_true(call);
+    struct voice copy = {id_of(&cluster, old), new_key(1).id, addr_of(old)};
+    say(&cluster, leader_of(&cluster), copy, &HM_MSG(key_probe, .call = call, .answer = true));
+    expect_answer(&cluster, HM_BUSY, "asked for their keys");
+    run_for(&cluster, 100);
+    command(&cluster, HM_KEYS_SECURE, "", NULL);
+    expect_answer(&cluster, HM_OK, "");
+    assert_null(member_with(&cluster, copy.id));
+    assert_false(is_permitted(&cluster, copy.key, NULL));
+    assert_false(is_permitted(&cluster, key_of(&cluster, old)->id, NULL));
+    finish(&cluster);
+}

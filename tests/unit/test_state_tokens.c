@@ -3,6 +3,7 @@
 #include "core/base/memory.h"
 #include "core/state/join_token_rules.h"
 #include "core/state/permits.h"
+#include "core/wire/enroll_frames.h"
 #include "tests/unit/state_fixture.h"
 #include "tests/unit/test.h"
 
@@ -428,4 +429,50 @@ TEST(test_allowing_all_devices_gives_no_member_a_role)
     assert_true(hm_permits_restrict(hm_state_view(state), &asker, &roles, &allowed));
     assert_int_equal(allowed.roles_count + allowed.feeds, 0);
     free_state(state);
+}
+
+/* A longer answer would not be sent, and no machine could join. */
+static void expect_largest_answer_fits(uint8_t controls, int zone_bytes)
+{
+    struct hm_state *state = founded();
+    struct hm_label control = {hm_name_of("control")};
+    struct hm_node_with_key nodes[9];
+    struct hm_label roles[8];
+    char text[HM_DOMAIN_MAX];
+    for (uint8_t i = 1; i <= controls; i++) {
+        snprintf(text, sizeof text, "c%d", i);
+        struct hm_member member = member_of(i, text);
+        member.addr = (struct hm_addr){.family = 6, .ip = {0xfd, [15] = i}, .port = 65535};
+        member.roles = &control;
+        member.roles_count = 1;
+        assert_int_equal(apply(state, 1, 0, &HM_MSG(request_join, member)).status, HM_OK);
+        nodes[i - 1] = (struct hm_node_with_key){.id = id_of(i), .key = {{[8] = i}}};
+    }
+    for (unsigned i = 0; i < HM_COUNT(roles); i++) {
+        snprintf(text, sizeof text, "r%030u", i);
+        roles[i].name = hm_name_of(text);
+        snprintf(text, sizeof text, "%0*u", zone_bytes, i);
+        put_record(state, 2000 + i, HM_SCOPE_ZONES, text);
+    }
+    assert_int_equal(apply(state, 1, 0, &HM_MSG(request_secure, nodes, controls)).status, HM_OK);
+    struct hm_message request =
+        HM_MSG(request_token, .token = 1, .public_key = key_of(1), .uses = 1, .lasts_ms = HOUR_MS,
+               .roles = roles, .roles_count = 8);
+    assert_int_equal(apply_at(state, 3000, &request).status, HM_OK);
+    request = request_of(1, 11, "a");
+    request.request_enroll.addr.family = 6;
+    struct hm_outcome outcome = apply_at(state, 3001, &request);
+    assert_int_equal(outcome.status, HM_OK);
+    assert_in_range(outcome.data.size, 600,
+                    HM_ENROLL_REPLY_MAX - 9); /* a real cluster id is longer */
+    free_state(state);
+}
+
+TEST(test_the_largest_answer_fits_into_its_datagram)
+{
+    for (uint8_t controls = 1; controls <= 9; controls++) {
+        for (int zone_bytes = 36; zone_bytes <= 63; zone_bytes++) {
+            expect_largest_answer_fits(controls, zone_bytes);
+        }
+    }
 }
