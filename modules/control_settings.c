@@ -1,7 +1,6 @@
 /* Role `control`: the node takes part in the event log. The node does the work itself; this module
  * has the configuration of the role, and tells what no other role can say of itself. */
-#include "core/roles/records.h"
-#include "core/wire/role_ask.h"
+#include "core/roles/nginx_members.h"
 #include "modules/modules.h"
 #include "modules/vip/vip.h"
 
@@ -43,6 +42,7 @@ struct hosts {
     size_t all;
     size_t with_role;
     size_t healthy;
+    struct hm_name last_healthy;
 };
 
 static void see_instance(void *context, const struct hm_module_instance *instance)
@@ -53,7 +53,10 @@ static void see_instance(void *context, const struct hm_module_instance *instanc
     hosts->has_holder |= hm_name_equal(&host, hosts->holder);
     hosts->all++;
     hosts->with_role += has_role;
-    hosts->healthy += has_role && instance->served && instance->healthy;
+    if (has_role && instance->served && instance->healthy) {
+        hosts->healthy++;
+        hosts->last_healthy = host;
+    }
 }
 
 /* Tells which VIPs nobody has, or loses with the next restart of its machine. There may be no node
@@ -71,14 +74,22 @@ static void tell_lost_vips(struct hm_module_ctx *ctx)
         }
         snprintf(key, sizeof key, "failing vip %.*s", HM_TEXT(record->key));
         hm_module_instances(ctx, &vip.service, see_instance, &hosts);
-        if (hosts.all == 0) {
+        bool is_held = hm_role_has_member(ctx, "vip", &vip.holder);
+        const struct hm_name *host = is_held ? &vip.holder : &hosts.last_healthy;
+        if (hm_nginx_is_outside(ctx, &vip.service, host)) {
+            hm_module_fact(
+                ctx, key,
+                "the nginx of %s is no member, and no other host takes it; hivemind "
+                "doctor  # on %s; or give role vip to another host of nginx, or undrain one",
+                host->text, host->text);
+        } else if (hosts.all == 0) {
             hm_module_fact(
                 ctx, key,
                 "no machine announces %s, whose healthy hosts have it; hivemind services "
                 "%s  # if it has another name now: hivemind vip remove %.*s, and add it "
                 "for that",
                 vip.service.text, vip.service.text, HM_TEXT(record->key));
-        } else if (hm_role_has_member(ctx, "vip", &vip.holder)) {
+        } else if (is_held) {
             if (!hosts.has_holder && hosts.healthy == 0) {
                 hm_module_fact(
                     ctx, key,

@@ -2,8 +2,7 @@
  * do. */
 #include "core/base/search.h"
 #include "core/base/words.h"
-#include "core/roles/records.h"
-#include "core/wire/role_ask.h"
+#include "core/roles/nginx_members.h"
 #include "dns_processor/wire/messages.h"
 #include "modules/dc/gips.h"
 
@@ -98,6 +97,7 @@ static void add_vips(const struct hm_module_ctx *ctx, const struct hm_name *serv
     for (size_t place = 0; (record = hm_role_next_record(ctx, HM_VIP_SCOPE, &place));) {
         if (hm_vip_record_read(record->value, &vip) && hm_name_equal(&vip.service, service) &&
             hm_role_has_member(ctx, "vip", &vip.holder) &&
+            !hm_nginx_is_outside(ctx, service, &vip.holder) &&
             hm_text_copy(record->key, key + 1, sizeof key - 1) &&
             hm_addr_parse(key + 1, 0, &addr) && hm_addr_reach(&addr) == HM_REACH_ROUTED &&
             hm_text_is(record->key, HM_IP_TEXT(&addr))) { /* as role vip reads them */

@@ -1,7 +1,6 @@
 /* Which host is to have a VIP, and when another one takes it over. */
 #include "core/base/hash.h"
-#include "core/roles/records.h"
-#include "core/wire/role_ask.h"
+#include "core/roles/nginx_members.h"
 #include "modules/vip/vip.h"
 
 #define ASK_MS    100u /* between two questions who has the address of a suspected holder */
@@ -10,28 +9,20 @@
  * may not have its network. */
 #define FIRST_HOSTS 2u
 
-/* How well an nginx serves visitors of sites, who come to port 80. One that waits for `hivemind
- * allow` passes its check, but has no routes. */
+/* How well an nginx serves visitors of sites, who come to port 80. */
 static unsigned fitness_of(const struct hm_module_ctx *ctx, const struct hm_addr *nginx)
 {
-    const struct hm_module_record *record;
-    struct hm_addr addr;
-    bool is_member = false;
-    for (size_t at = 0;
-         !is_member && (record = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &at));) {
-        is_member =
-            hm_role_of_consumer(record, HM_NGINX_ROLE, &addr) && hm_addr_same_ip(&addr, nginx);
-    }
-    return (is_member ? HM_VIP_IS_MEMBER : 0u) |
+    return (hm_nginx_is_member_at(ctx, nginx) ? HM_VIP_IS_MEMBER : 0u) |
            (nginx->port == HM_SITES_PORT ? HM_VIP_AT_PORT_80 : 0u);
 }
 
+/* A drained member gives its VIP to any other member, but not to an nginx that is none. */
 static void see_fitness(void *context, const struct hm_module_instance *instance)
 {
     struct hm_vip_standing *standing = context;
-    if (instance->served && instance->healthy) {
-        standing->fitness = hm_max(standing->fitness, fitness_of(standing->ctx, instance->addr));
-    }
+    unsigned fitness = instance->healthy ? fitness_of(standing->ctx, instance->addr) : 0;
+    standing->fitness =
+        hm_max(standing->fitness, instance->served ? fitness : fitness & HM_VIP_IS_MEMBER);
 }
 
 static void see_instance(void *context, const struct hm_module_instance *instance)

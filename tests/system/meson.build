@@ -51,7 +51,8 @@ if nginx_module
                             'test_nginx_comes_later', 'test_no_vip_for_an_nginx_that_waits', 'test_life_of_keys',
                             'test_the_copy_of_a_machine_with_nginx', 'test_a_copy_is_renamed_by_hand', 'test_two_joins_at_once',
                             'test_new_keys_under_a_chosen_name', 'test_a_token_leads_to_its_own_control_plane',
-                            'test_stopped_nodes', 'test_an_nginx_that_is_away_is_listed', 'test_a_repeated_join_adds_no_nginx']],
+                            'test_stopped_nodes', 'test_an_nginx_that_is_away_is_listed', 'test_a_repeated_join_adds_no_nginx',
+                            'test_the_vip_of_a_revoked_nginx']],
     ['packages', 'plain', ['test_life_of_a_package', 'test_tarball']], # those that `./build.sh deb` has made
     ['packages', 'plain_full', ['test_new_release']],
     ['recipes', 'plain_full', []],

@@ -5,6 +5,7 @@ decides which machines become control nodes, and a second run changes nothing.""
 import contextlib
 import json
 import re
+import socket
 import subprocess
 import time
 
@@ -489,6 +490,39 @@ def test_no_vip_for_an_nginx_that_waits():
         first.run("hivemind drain")
         second.run("rm /etc/hivemind/conf.d/nginx.yaml; systemctl reload hivemind")
         until("that is told", lambda: "its host does not announce nginx-sites" in first.run("hivemind doctor", check=False).stdout)
+
+
+def test_the_vip_of_a_revoked_nginx():
+    """That nginx passes its check, but its routes grow old."""
+    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
+        def leads_to(address):
+            until(f"DNS gives {address}", lambda: [address] == [
+                socket.inet_ntoa(data) for _, _, data in (ask((first.address, 53), "shop.corp.test", A) or (0, []))[1]])
+
+        def tells(text):
+            until(f"doctor says: {text}", lambda: text in first.run("hivemind doctor", check=False).stdout)
+
+        install(first, "nginx")
+        install(second, "nginx")
+        first.run("hivemind init --zone corp.test; hivemind role add vip; hivemind allow --all vip")
+        second.run("hivemind join --role host --role nginx " + first.run("hivemind token create").stdout)
+        second.run("hivemind role add vip")
+        first.run("hivemind announce shop 80 --vhost shop.corp.test")
+        until("it is added", lambda: first.run("hivemind vip add 10.9.0.100 --sites", check=False).returncode == 0)
+        until("m2 has it", lambda: first.run("hivemind vip move 10.9.0.100 m2", check=False).returncode == 0)
+        leads_to("10.9.0.100")
+        first.run("hivemind role remove vip; hivemind revoke m2-nginx")
+        leads_to("10.9.0.1")
+        tells("the nginx of m2 is no member")
+        first.run("hivemind revoke --undo m2-nginx")
+        leads_to("10.9.0.100")
+        first.run("hivemind role add vip; hivemind revoke m2-nginx")
+        until("m1 takes it", lambda: "10.9.0.100" in first.run("ip addr").stdout)
+        leads_to("10.9.0.100")
+        first.run("hivemind drain")
+        assert "the nginx of that host is no member" in first.run("hivemind vip move 10.9.0.100 m2", check=False).stderr
+        first.run("hivemind undrain; rm /etc/hivemind/conf.d/roles.yaml; systemctl restart hivemind")
+        tells("the nginx of m2 is no member")
 
 
 def voters(host):

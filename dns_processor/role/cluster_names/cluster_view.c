@@ -128,6 +128,28 @@ static bool is_held(const struct hm_module_ctx *ctx, struct hm_bytes key, struct
            hm_role_has_member(ctx, "vip", &vip->holder);
 }
 
+/* As hm_nginx_is_outside() of core/roles/nginx_members.h, but it decodes no records, since it runs
+ * for each site. */
+static bool is_outside(const struct hm_dns_targets *proxies, const struct hm_dns_targets *nginx,
+                       const struct hm_name *host)
+{
+    bool announces = false;
+    bool has_another = false;
+    HM_EACH(nginx->instances, nginx->instance_count, one) {
+        bool is_own = hm_name_equal_nocase(&one->host, host);
+        announces |= is_own;
+        if ((is_own || (one->healthy && !has_another)) &&
+            HM_FIND(proxies->addresses, proxies->address_count, proxy,
+                    hm_addr_same_ip(&proxy->addr, &one->addr))) {
+            if (is_own) {
+                return false;
+            }
+            has_another = true;
+        }
+    }
+    return announces && has_another;
+}
+
 /* Can any member have a VIP? */
 static bool can_be_held(const struct hm_module_ctx *ctx)
 {
@@ -142,8 +164,8 @@ static bool can_be_held(const struct hm_module_ctx *ctx)
 /* Adds the VIPs that are the address of this site. Committed zones do not depend on who has them,
  * as their serial does not count that, but on whether anybody can. */
 static void add_site_vips(const struct hm_module_ctx *ctx, const struct hm_dns_view *view,
-                          struct hm_bytes site, const struct hm_dns_targets *nginx,
-                          struct hm_dns_targets *out)
+                          struct hm_bytes site, const struct hm_dns_targets *proxies,
+                          const struct hm_dns_targets *nginx, struct hm_dns_targets *out)
 {
     struct hm_dns_walk walk = hm_dns_walk(hm_module_records(ctx), HM_SITE_VIP_SCOPE, "");
     const struct hm_module_record *at;
@@ -155,7 +177,9 @@ static void add_site_vips(const struct hm_module_ctx *ctx, const struct hm_dns_v
         snprintf(text, sizeof text, "%.*s", HM_TEXT(key));
         if ((!at->value.size || hm_text_is_within(site, at->value)) &&
             hm_addr_parse(text, 0, &addr) &&
-            (view->context == ctx ? is_held(ctx, key, &vip) : can_be_held(ctx))) {
+            (view->context == ctx
+                 ? is_held(ctx, key, &vip) && !is_outside(proxies, nginx, &vip.holder)
+                 : can_be_held(ctx))) {
             /* After a power failure nobody has the VIP until there is a quorum. */
             bool is_suspect =
                 (view->context == ctx &&
@@ -207,7 +231,7 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
     *service = owner;
     (void)view->service(view->context, &nginx_service, &nginx);
     leave_out_other_ports(&nginx);
-    add_site_vips(ctx, view, hm_bytes_of_text(name), &nginx, out);
+    add_site_vips(ctx, view, hm_bytes_of_text(name), proxies, &nginx, out);
     /* Without a quorum no other machine takes the VIP of one that is gone, and one of the other
      * family does not stand in for it. A VIP of IPv4 alone replaces nginx's IPv6 addresses, too:
      * browsers would prefer these. */

@@ -1,0 +1,51 @@
+/* Which nginx of service `nginx-sites` are members. One that is revoked, or waits for `hivemind
+ * allow`, passes its check, but has old routes or none. */
+#pragma once
+
+#include "core/roles/records.h"
+#include "core/wire/role_ask.h"
+
+/* Has a living member with role nginx this IP address? It reads the records of all consumers. */
+static inline bool hm_nginx_is_member_at(const struct hm_module_ctx *ctx, const struct hm_addr *at)
+{
+    const struct hm_module_record *record;
+    struct hm_addr addr;
+    for (size_t place = 0; (record = hm_role_next_record(ctx, HM_SCOPE_CONSUMERS, &place));) {
+        if (hm_role_of_consumer(record, HM_NGINX_ROLE, &addr) && hm_addr_same_ip(&addr, at)) {
+            return true;
+        }
+    }
+    return false;
+}
+
+struct hm_nginx_search {
+    const struct hm_module_ctx *ctx;
+    const struct hm_name *host;
+    bool announces;   /* `host` announces an nginx, */
+    bool is_member;   /* which is a member */
+    bool has_another; /* another host announces a healthy one that is a member */
+};
+
+static inline void hm_nginx_see_instance(void *context, const struct hm_module_instance *instance)
+{
+    struct hm_nginx_search *search = context;
+    if (hm_name_equal_nocase(instance->host, search->host)) {
+        search->announces = true;
+        search->is_member = search->is_member || hm_nginx_is_member_at(search->ctx, instance->addr);
+    } else if (instance->healthy && !search->has_another) {
+        search->has_another = hm_nginx_is_member_at(search->ctx, instance->addr);
+    }
+}
+
+/* Is `service` that of all sites, and the nginx that `host` announces no member, while that of
+ * another host is one? Without another one nothing shows that nginx joins at the address at which
+ * it is announced. */
+static inline bool hm_nginx_is_outside(const struct hm_module_ctx *ctx,
+                                       const struct hm_name *service, const struct hm_name *host)
+{
+    struct hm_nginx_search search = {.ctx = ctx, .host = host};
+    if (hm_name_is(service, HM_SITES_SERVICE)) {
+        hm_module_instances(ctx, service, hm_nginx_see_instance, &search);
+    }
+    return search.announces && !search.is_member && search.has_another;
+}
