@@ -69,12 +69,18 @@ static struct hm_catalog_side side_of(const struct hm_catalog_entry *entry)
 }
 
 /* A committed config replaces the present one if its version is newer, or if it is the same and the
- * present config is gone. */
-static bool is_news(const struct hm_catalog_entry *entry, const struct hm_version *version)
+ * present config is gone or differs. Consumers compare only versions with each other, so nothing
+ * else would end a false config that was pushed with the version of a true one. */
+static bool is_news(const struct hm_catalog_entry *entry, const struct hm_host_state *state)
 {
-    return hm_version_is_newer(version, &entry->host.version) ||
-           (hm_version_is_same(version, &entry->host.version) && !entry->host.config &&
-            !entry->ended);
+    HM_LOCAL(hm_buf, present);
+    if (!hm_version_is_same(&state->version, &entry->host.version)) {
+        return hm_version_is_newer(&state->version, &entry->host.version);
+    }
+    hm_packed_config_write(&entry->held, &present);
+    present.size -= entry->held.signature.size;
+    return (!entry->host.config && !entry->ended) ||
+           !hm_bytes_equal(hm_buf_view(&present), state->config);
 }
 
 /* Replaces the config of an entry (NULL: none), which is served unless the host has ended. Tells of
@@ -199,7 +205,7 @@ static void take_committed(struct hm_catalog *catalog, struct hm_catalog_entry *
             hm_host_table_count(&catalog->entries, entry, &entry->host.version, false);
             serve_host(catalog, entry, NULL);
         }
-    } else if (is_news(entry, &state.version)) {
+    } else if (is_news(entry, &state)) {
         (void)take_config(catalog, entry, &state, entry->shared);
     }
 }
