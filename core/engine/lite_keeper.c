@@ -796,7 +796,11 @@ void hm_lite_keeper_submitted(struct hm_lite_keeper *keeper, hm_ms now, const st
     case HM_EXISTS:
     case HM_DENIED:
     case HM_BAD_ARGUMENT:
-        refuse_lite_host(keeper, entry, status, reason);
+        if (status != HM_STALE && !lease->call && stays_ours(keeper, entry)) {
+            submit_at(keeper, lease, now + RETRY_MS); /* adopted anew, it would never expire */
+        } else {
+            refuse_lite_host(keeper, entry, status, reason);
+        }
         break;
     default:
         submit_at(keeper, lease, now + RETRY_MS);
