@@ -320,6 +320,20 @@ static void permit_lite(struct hm_state *state, struct batch *batch, const struc
     put_record(state, batch, lite_word(&lite->name).text, NULL, &permit, out);
 }
 
+/* Gives a name to a lite host. Another one that has it is removed, as consumers take pushes for
+ * each one in the log. Returns the address of that one; none: there was none. */
+static struct hm_addr allow_lite(struct hm_state *state, const struct hm_lite *lite,
+                                 struct hm_outcome *out)
+{
+    struct hm_lite former;
+    permit_lite(state, NULL, lite, out);
+    if (!hm_view_lite(&state->view, &lite->name, &former) || hm_id_equal(&former.id, &lite->id)) {
+        return (struct hm_addr){0};
+    }
+    hm_state_remove_lite(state, &former, false, out);
+    return former.addr;
+}
+
 /* The lite hosts that are there stay when new ones begin to wait. */
 static void permit_all_lites(struct hm_state *state, struct hm_outcome *out)
 {
@@ -658,6 +672,7 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
                                .by = hm_permits_key_of(&state->view, &state->origin)};
     permit.by = machine_of(state, &request->name, &request->node.addr, permit.by);
     const struct hm_id *key = &request->node.key;
+    struct hm_addr replaced = {0};
     bool is_lite = hm_roles_have(request->roles, request->roles_count, HM_ROLE_LITE);
     hm_role_set_add(&roles, request->roles, request->undo ? 0 : request->roles_count);
     if (!hm_state_is_secure(state)) {
@@ -694,8 +709,8 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
                 request->name.text, held->name.text);
         }
     } else if (is_lite) {
-        permit_lite(state, NULL,
-                    &(struct hm_lite){request->node.id, request->name, request->node.addr}, out);
+        replaced = allow_lite(
+            state, &(struct hm_lite){request->node.id, request->name, request->node.addr}, out);
     } else if (hm_permits_find(&state->view, "key", key, &arena, &permit) && permit.revoked) {
         hm_state_refuse(out, HM_DENIED,
                         "%s was revoked: `hivemind revoke --undo %s` takes that back",
@@ -714,6 +729,9 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
         hm_buf_printf(text, " %s", role->name.text);
     }
     hm_buf_append_text(text, roles.count ? "\n" : " none\n");
+    if (!hm_addr_is_none(&replaced)) {
+        hm_buf_printf(text, "The device at %s had this name, and is out\n", HM_IP_TEXT(&replaced));
+    }
     if (request->undo && !hm_id_is_none(key) && hm_id_equal(key, &request->node.id)) {
         hm_buf_printf(text,
                       "That is key %s, by its first name. It may have another one by now: compare "

@@ -192,6 +192,15 @@ static bool is_gone(const struct hm_state *state, const struct hm_id *id,
            !hm_view_host(&state->view, id, &arena, &known);
 }
 
+static bool is_permitted(const struct hm_state *state, const struct hm_id *id,
+                         const struct hm_fallen_host *host)
+{
+    struct hm_lite lite = {.id = *id, .name = host->name};
+    return !hm_permits_is_revoked(&state->view, id) &&
+           (hm_id_is_none(&host->keeper) ||
+            !hm_state_refuses_lite(state, &lite, &(struct hm_outcome){0}));
+}
+
 static void bring_one_back(struct hm_state *state, const struct hm_id *id,
                            const struct hm_fallen_host *host, uint64_t until_ms,
                            struct hm_outcome *out)
@@ -229,7 +238,7 @@ static void bring_back(struct hm_state *state, const struct hm_shares *shares, u
         struct hm_fallen_host host;
         const struct hm_id *id = &state->fallen[i].id;
         if (hm_shares_read_fallen(&state->fallen[i], &arena, &host) &&
-            is_gone(state, id, &host.name) && !hm_permits_is_revoked(&state->view, id) &&
+            is_gone(state, id, &host.name) && is_permitted(state, id, &host) &&
             hm_shares_are_lost(shares, host.state.config, LOST_PERCENT)) {
             bring_one_back(state, id, &host, until_ms, out);
         }

@@ -116,6 +116,7 @@ unit_tests = [
   ['secure_images', ['test_secure_images.c'], [node_cluster]],
   ['secure_events', ['test_secure_events.c'], [node_cluster]],
   ['secure_services', ['test_secure_services.c'], [node_cluster]],
+  ['secure_devices', ['test_secure_devices.c'], [node_cluster]],
   ['secure_views', ['test_secure_views.c'], [node_cluster]],
   ['secure_members', ['test_secure_members.c'], [node_cluster]],
   ['seal', ['test_seal.c'], [wire]],

@@ -269,6 +269,10 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
         hm_key_commands_note_lite(node, &message.request_keep.lite);
         return true;
     }
+    if (message.kind == HM_MSG_request_lapse) {
+        struct hm_lite lite = {.id = message.request_lapse.id, .name = message.request_lapse.name};
+        return hm_state_refuses_lite(node->control.state, &lite, out);
+    }
     return message.kind == HM_MSG_request_enroll &&
            hm_state_refuses_enroll(node->control.state, &message.request_enroll,
                                    hm_participant_time(node->control.log, node->now), out);

@@ -1,0 +1,128 @@
+/* Devices of a secure cluster: each one in the log has a permit, and each lease ends
+ * (docs/LITE.md). */
+#include "core/node/shared/outgoing_requests.h"
+#include "tests/unit/secure_world.h"
+
+#define LEASE_MS 20000u
+
+static struct hm_id device(uint16_t number)
+{
+    struct hm_node_key key = new_key(number);
+    return hm_lite_id_of(&key.id);
+}
+
+static void ask_log(struct cluster *cluster, size_t from, const struct hm_message *request)
+{
+    hm_outgoing_submit(cluster->nodes[from], request, HM_CALL_KEEP, 0, HM_NEVER);
+    drain(cluster, from);
+    run_for(cluster, 200);
+}
+
+static struct hm_host_state config_of(uint16_t number, uint64_t seq, const char *name,
+                                      struct hm_buf *bytes)
+{
+    struct hm_service service = {.name = hm_name_of(name), .port = 80, .weight = 100};
+    hm_message_encode(bytes,
+                      &HM_MSG(host_config, .addresses = &(struct hm_address){addr_of(OUTSIDE)},
+                              .addresses_count = 1, .services = &service, .services_count = 1));
+    return (struct hm_host_state){device(number), {1, seq}, hm_buf_view(bytes)};
+}
+
+/* The other DNS server asks to keep a device with service `video`. */
+static void keep_device(struct cluster *cluster, uint16_t number, const char *name, uint64_t seq)
+{
+    HM_LOCAL(hm_buf, config);
+    struct hm_lite lite = {device(number), hm_name_of(name), addr_of(OUTSIDE),
+                           id_of(cluster, OTHER_DNS), LEASE_MS};
+    ask_log(cluster, OTHER_DNS,
+            &HM_MSG(request_keep, lite, config_of(number, seq, "video", &config)));
+}
+
+static void admit_device(struct cluster *cluster, uint16_t number, const char *name)
+{
+    struct hm_id id = device(number);
+    keep_device(cluster, number, name, 2);
+    command(cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&id), HM_ROLE_LITE);
+    expect_answer(cluster, HM_OK, "");
+    keep_device(cluster, number, name, 2);
+    assert_non_null(hm_catalog_host(cluster->nodes[DNS]->catalog, &id));
+}
+
+static void expire(struct cluster *cluster, uint16_t number, const char *name)
+{
+    ask_log(cluster, OTHER_DNS,
+            &HM_MSG(request_lapse, device(number), hm_name_of(name), {1, 3}, .expired = true));
+}
+
+/* No keepalive would replace the false one: all have its version. */
+TEST(test_a_committed_config_replaces_another_of_its_version)
+{
+    HM_LOCAL(hm_buf, config);
+    struct cluster cluster;
+    begin(&cluster);
+    admit_device(&cluster, 1, "cam");
+    say(&cluster, DNS, voice_of(&cluster, OTHER_DNS),
+        &HM_MSG(push, config_of(1, 4, "false", &config)));
+    assert_int_equal(instances(&cluster, DNS, "false"), 1);
+    keep_device(&cluster, 1, "cam", 4);
+    assert_int_equal(instances(&cluster, DNS, "false"), 0);
+    assert_int_equal(instances(&cluster, DNS, "video"), 1);
+    finish(&cluster);
+}
+
+TEST(test_a_device_ends_when_its_replacement_is_allowed)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    admit_device(&cluster, 1, "cam");
+    admit_device(&cluster, 2, "cam");
+    keep_device(&cluster, 1, "cam", 4);
+    struct hm_id former = device(1);
+    assert_null(hm_catalog_host(cluster.nodes[DNS]->catalog, &former));
+    finish(&cluster);
+}
+
+/* The log refuses each new keeper of a device whose key was let in as a node's, too. */
+TEST(test_a_lease_ends_although_the_log_refuses_its_adoption)
+{
+    struct cluster cluster;
+    struct hm_label host = {hm_name_of("host")};
+    begin(&cluster);
+    admit_device(&cluster, 1, "cam");
+    struct voice node = stranger(1);
+    ask_log(&cluster, leader_of(&cluster),
+            &HM_MSG(request_allow, {node.id, node.key}, hm_name_of("twin"), &host, 1));
+    assert_true(is_permitted(&cluster, node.key, NULL));
+    cluster.dead[OTHER_DNS] = true;
+    run_for(&cluster, LEASE_MS + 15000);
+    assert_int_equal(instances(&cluster, DNS, "video"), 0);
+    finish(&cluster);
+}
+
+TEST(test_the_removal_brake_brings_no_revoked_device_back)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    admit_device(&cluster, 1, "cam1");
+    admit_device(&cluster, 2, "cam2");
+    admit_device(&cluster, 3, "cam3");
+    expire(&cluster, 1, "cam1");
+    command(&cluster, HM_KEYS_REVOKE, "cam1", NULL);
+    expect_answer(&cluster, HM_OK, "");
+    expire(&cluster, 2, "cam2");
+    expire(&cluster, 3, "cam3");
+    assert_int_equal(instances(&cluster, DNS, "video"), 2);
+    finish(&cluster);
+}
+
+/* Anybody with the cluster key can have a keeper send this request. */
+TEST(test_the_end_of_a_device_without_a_permit_is_not_logged)
+{
+    struct cluster cluster;
+    begin(&cluster);
+    const struct hm_raft *raft = cluster.nodes[leader_of(&cluster)]->control.raft;
+    uint64_t last = hm_raft_last_index(raft);
+    expire(&cluster, 1, "cam");
+    assert_int_equal(hm_raft_last_index(raft), last);
+    finish(&cluster);
+}
