@@ -306,6 +306,7 @@ def test_a_secure_cluster_lets_devices_wait():
             waits(other, "Cam", "other")
         with device("Cam", "1", "again") as first:
             until("the permit has lasted", lambda: is_served(dns, "again"))
+            assert "in place of the device at 127.0.0.1" in secure.done(c1, "allow")
             first.log.write_text("")
             assert "The device cam is out, and waits" in secure.done(c1, "revoke", "cam")
             until("it is out", lambda: not is_served(dns, "again"))

@@ -323,12 +323,19 @@ static void list_waiting(struct hm_node *node, const struct hm_request *request)
     struct hm_permit all = {0};
     HM_EACH(commands->waiting, commands->waiting_count, one) {
         bool has_id = is_its_id(node, one);
-        hm_buf_printf(&text, "hivemind allow %s%s    # %s at %s, %s %s\n", one->name.text,
+        hm_buf_printf(&text, "hivemind allow %s%s    # %s at %s, %s %s", one->name.text,
                       hm_buf_text(&one->roles),
                       has_id && hm_members_find(&node->view->members, &one->node.id) ? "a member"
                                                                                      : "a new key",
                       HM_ADDR_TEXT(&one->node.addr), has_id ? "id" : "node_key",
                       HM_ID_TEXT(has_id ? &one->node.id : &one->node.key));
+        struct hm_lite holder;
+        if (one->is_lite && hm_view_lite(node->view, &one->name, &holder) &&
+            !hm_id_equal(&holder.id, &one->node.id)) {
+            hm_buf_printf(&text, ", in place of the device at %s, which this puts out",
+                          HM_IP_TEXT(&holder.addr));
+        }
+        hm_put_u8(&text, '\n');
     }
     hm_buf_append_text(&text, text.size ? "" : "No node waits\n");
     list_orphans(node->view, &text);
