@@ -3,6 +3,7 @@
  * record, marked as failed. */
 #include "core/state/permit_rules.h"
 #include "core/state/state_internal.h"
+#include "core/wire/role_ask.h"
 
 /* How many failed consumers keep their record; beyond that the one that failed first loses it. */
 #define FAILED_MAX 16u
@@ -41,12 +42,35 @@ static bool is_protected(const struct hm_state *state, const struct hm_record *r
     return is_failed(record, NULL) && hm_state_is_secure(state);
 }
 
+/* With role dns beside it the record would keep a name server in its zones. */
+static bool is_nginx_for_sites(const struct hm_record *record)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message message;
+    const struct hm_consumer *consumer = &message.consumer;
+    return hm_message_decode_only(record->value, HM_MSG_consumer, &arena, &message) == HM_OK &&
+           hm_roles_have(consumer->roles, consumer->roles_count, HM_NGINX_ROLE) &&
+           !hm_roles_have(consumer->roles, consumer->roles_count, HM_NGINX_NO_SITES) &&
+           !hm_roles_have(consumer->roles, consumer->roles_count, "dns");
+}
+
+/* Is it the only record of an nginx in a secure cluster? That ends only when this nginx leaves:
+ * without one, role dc leads the visitors of sites to their backends, and not to another DC. */
+static bool is_last_nginx(const struct hm_state *state, const struct hm_record *record)
+{
+    struct hm_range all = hm_records_range(&state->view.records, HM_SCOPE_CONSUMERS);
+    return hm_state_is_secure(state) && is_nginx_for_sites(record) &&
+           !HM_FIND(state->view.records.items + all.first, all.end - all.first, other,
+                    *other != record && is_nginx_for_sites(*other));
+}
+
 void hm_state_forget_consumer(struct hm_state *state, const struct hm_permit *permit,
                               struct hm_outcome *out)
 {
     struct hm_name lower = hm_name_lower(&permit->name);
     const struct hm_record *record = find_consumer(state, hm_name_bytes(&lower));
-    if (record && hm_permits_roles_had(permit) && is_failed(record, &permit->addr)) {
+    if (record && hm_permits_roles_had(permit) && is_failed(record, &permit->addr) &&
+        !is_last_nginx(state, record)) {
         hm_state_emit_record(state, HM_SCOPE_CONSUMERS, hm_name_bytes(&lower), NULL, out);
     }
 }
@@ -62,7 +86,7 @@ static void trim(struct hm_state *state, struct hm_outcome *out)
     for (size_t i = hm_records_after(records, &scope, (struct hm_bytes){0});
          i < records->count && hm_name_equal(&records->items[i]->scope, &scope); i++) {
         const struct hm_record *record = records->items[i];
-        if (is_failed(record, NULL)) {
+        if (is_failed(record, NULL) && !is_last_nginx(state, record)) {
             count++;
             first = first && first->index < record->index ? first : record;
         }
@@ -118,5 +142,15 @@ void hm_state_displace_consumer(struct hm_state *state, const struct hm_name *na
         mark_failed(state, record, key, out);
     } else if (record && !is_protected(state, record)) {
         hm_state_emit_record(state, HM_SCOPE_CONSUMERS, key, NULL, out);
+    }
+}
+
+void hm_state_keep_last_nginx(struct hm_state *state, const struct hm_name *name,
+                              struct hm_outcome *out)
+{
+    struct hm_name lower = hm_name_lower(name);
+    const struct hm_record *record = find_consumer(state, hm_name_bytes(&lower));
+    if (record && is_last_nginx(state, record)) {
+        mark_failed(state, record, hm_name_bytes(&lower), out);
     }
 }

@@ -148,6 +148,7 @@ static void remove_members(struct hm_state *state, const struct machine *machine
                                    "\"revoked already\" means that it is out. Keep it off while "
                                    "`hivemind control status` shows another one with a lag\n");
             }
+            hm_state_keep_last_nginx(state, &member->name, out);
             hm_state_remove_member(state, &member->id, HM_GOING_LEFT, out);
         }
     }

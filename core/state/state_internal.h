@@ -175,8 +175,11 @@ void hm_state_place_consumer(struct hm_state *state, const struct hm_member *mem
 void hm_state_displace_consumer(struct hm_state *state, const struct hm_name *name, bool failed,
                                 struct hm_outcome *out);
 /* Deletes the record of a failed consumer with the name and IP address of this permit, unless that
- * was always a plain host's, which can take any name. */
+ * was always a plain host's, which can take any name. The record of the last nginx stays. */
 void hm_state_forget_consumer(struct hm_state *state, const struct hm_permit *permit,
+                              struct hm_outcome *out);
+/* Before a revoked member is removed: if it is the last nginx, its record stays, as failed. */
+void hm_state_keep_last_nginx(struct hm_state *state, const struct hm_name *name,
                               struct hm_outcome *out);
 
 /* ---- join_rules.c ---- */

@@ -282,3 +282,27 @@ TEST(test_the_removal_brake_keeps_nothing_of_a_revoked_host)
     assert_int_equal(instances(&cluster, DNS, "web"), 1);
     finish(&cluster);
 }
+
+/* Without that record role dc would lead the visitors of a site to its backends. */
+TEST(test_the_last_nginx_stays_recorded_when_it_is_revoked)
+{
+    struct hm_module nginx = dns_module;
+    nginx.name = "nginx";
+    nginx.performs = (const char *const[]){"nginx", NULL};
+    for (int is_off = 0; is_off < 2; is_off++) {
+        struct cluster cluster = {.has_keys = true, .as_owner = true};
+        start_seven(&cluster);
+        size_t first = start(&cluster, "n1", &nginx, false);
+        size_t last = start(&cluster, "n2", &nginx, false);
+        run_for(&cluster, 2000);
+        make_secure(&cluster);
+        cluster.dead[first] = cluster.dead[last] = is_off;
+        run_for(&cluster, 10000);
+        revoke_node(&cluster, first);
+        revoke_node(&cluster, last);
+        const struct hm_records *records = &view_of(&cluster, DNS)->records;
+        assert_null(hm_records_of(records, HM_SCOPE_CONSUMERS, hm_bytes_of_text("n1")));
+        assert_non_null(hm_records_of(records, HM_SCOPE_CONSUMERS, hm_bytes_of_text("n2")));
+        finish(&cluster);
+    }
+}
