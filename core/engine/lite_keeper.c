@@ -614,7 +614,8 @@ enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
         told.reason = hm_bytes_of_text(reason);
     } else if (!candidate(keeper, &keeper->self)) {
         told.status = HM_NOT_LEADER;
-    } else if (is_elsewhere && !entry->lease && candidate(keeper, &entry->record.keeper)) {
+    } else if (is_elsewhere && !entry->lease &&
+               (candidate(keeper, &entry->record.keeper) || !is_ours(keeper, entry))) {
         told.status = HM_NOT_READY; /* it asks the next one, until that is its keeper */
     } else if (has_moved && hm_lite_keepalive_is_repeated(entry->lease, alive)) {
         return HM_REPLAYED; /* without an answer the device itself goes on to its next call */
