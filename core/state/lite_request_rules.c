@@ -78,6 +78,7 @@ static bool is_beyond_limits(const struct hm_state *state, const struct hm_reque
     struct hm_id key = hm_permits_key_of(&state->view, &request->lite.id);
     return hm_state_is_secure(state) &&
            (request->lite.lease_ms > HM_LEASE_MS_MAX ||
+            !hm_host_config_fits_lite(request->state.config) ||
             !hm_version_can_rise(&request->state.version, state->time_ms) ||
             (hm_permits_find(&state->view, "key", &key, &arena, &permit) &&
              (!permit.revoked || hm_id_fits(&request->lite.id, &key))));
@@ -105,7 +106,8 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
                         "a lite host needs an id, an address, and a DNS label as name");
     } else if (is_beyond_limits(state, request)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT,
-                        "its lease or its version is too high, or its id is that of a node");
+                        "its lease or its version is too high, its config is invalid, or its id is "
+                        "that of a node");
     } else if (is_taken(state, asker, &known, have_known, out) ||
                hm_state_refuses_lite(state, asker, out)) {
         /* The reason is in `out` already. */

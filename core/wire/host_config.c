@@ -1,5 +1,15 @@
 #include "core/wire/host_config.h"
 
+#define LITE_BYTES_MAX (HM_WIRE_DATAGRAM_BYTES_MAX + 32u)
+
+bool hm_host_config_fits_lite(struct hm_bytes config)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message message;
+    return config.size <= LITE_BYTES_MAX &&
+           hm_message_decode_only(config, HM_MSG_host_config, &arena, &message) == HM_OK;
+}
+
 size_t hm_host_config_cost(struct hm_bytes config)
 {
     HM_LOCAL(hm_arena, arena);

@@ -38,6 +38,11 @@ static inline bool hm_version_can_rise(const struct hm_version *version, uint64_
     return version->seq <= unix_ms + UINT32_MAX;
 }
 
+/* Could a keeper have made this config of a keepalive? It decodes then, and is no longer than a
+ * datagram and an address. The log and the consumers both ask this: a false config that only one of
+ * them takes would outlast the next keepalive. */
+bool hm_host_config_fits_lite(struct hm_bytes config);
+
 /* About how many bytes an encoded config takes once it is decoded, which can be 50 times its size.
  * The log decides by this number, so it is the same on every platform. 0: it is no config. */
 size_t hm_host_config_cost(struct hm_bytes config);

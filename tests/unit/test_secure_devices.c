@@ -126,3 +126,53 @@ TEST(test_the_end_of_a_device_without_a_permit_is_not_logged)
     assert_int_equal(hm_raft_last_index(raft), last);
     finish(&cluster);
 }
+
+/* A false config ends by the next keepalive only if the log and the consumers both have it. */
+TEST(test_nobody_takes_a_config_that_no_keepalive_could_have)
+{
+    HM_LOCAL(hm_buf, large);
+    struct cluster cluster;
+    begin(&cluster);
+    admit_device(&cluster, 1, "cam");
+    struct hm_service services[100];
+    HM_EACH(services, HM_COUNT(services), service) {
+        *service =
+            (struct hm_service){.name = hm_name_of("a-service-with-a-long-name"), .port = 80};
+    }
+    hm_message_encode(&large, &HM_MSG(host_config, .services = services, .services_count = 100));
+    struct hm_bytes configs[] = {hm_bytes_of_text("junk"), hm_buf_view(&large)};
+    HM_EACH(configs, HM_COUNT(configs), config) {
+        struct hm_host_state state = {device(1), {2, 2}, *config};
+        struct hm_lite lite = {device(1), hm_name_of("cam"), addr_of(OUTSIDE),
+                               id_of(&cluster, OTHER_DNS), LEASE_MS};
+        say(&cluster, DNS, voice_of(&cluster, OTHER_DNS), &HM_MSG(push, state));
+        ask_log(&cluster, OTHER_DNS, &HM_MSG(request_keep, lite, state));
+        const struct hm_catalog_host *host = hm_catalog_host(cluster.nodes[DNS]->catalog, &lite.id);
+        assert_true(host && host->version.boot == 1 && host->committed.boot == 1);
+    }
+    finish(&cluster);
+}
+
+/* A device that is refused does not go on to the node that has adopted its lease. */
+TEST(test_only_the_adopter_judges_a_device_at_another_address)
+{
+    HM_LOCAL(hm_buf, config);
+    struct cluster cluster;
+    begin(&cluster);
+    admit_device(&cluster, 1, "cam");
+    struct hm_message alive =
+        HM_MSG(keepalive, .call = 1, .name = hm_name_of("cam"), .version = {2, 2},
+               .lease_ms = LEASE_MS, .config = config_of(1, 2, "video", &config).config);
+    struct hm_peer candidates[] = {{id_of(&cluster, 0), addr_of(0)},
+                                   {id_of(&cluster, 1), addr_of(1)}};
+    size_t passed_on = 0;
+    for (size_t i = 0; i < 2; i++) {
+        struct hm_lite_keeper *keeper = &cluster.nodes[i]->keeper;
+        hm_lite_keeper_set_candidates(keeper, cluster.now, candidates, 2);
+        passed_on +=
+            hm_lite_keeper_input(keeper, cluster.now, &(struct hm_peer){device(1), addr_of(HOST)},
+                                 &alive, NULL) == HM_NOT_READY;
+    }
+    assert_int_equal(passed_on, 1);
+    finish(&cluster);
+}

@@ -312,6 +312,9 @@ enum hm_status hm_catalog_push(struct hm_catalog *catalog, const struct hm_host_
         return HM_FULL;
     }
     struct hm_host_state bare = {state->host, state->version, hm_signature_cut(state->config)};
+    if (!hm_id_is_none(&entry->host.keeper) && !hm_host_config_fits_lite(bare.config)) {
+        return HM_BAD_BYTES;
+    }
     enum hm_status status = take_config(catalog, entry, &bare, true);
     if (status == HM_OK) {
         entry->pushed = state->version;
