@@ -4,6 +4,7 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/engine/lite_keepalive.h"
+#include "core/engine/lite_ranking.h"
 #include "core/wire/host_config.h"
 #include "core/wire/node_key.h"
 
@@ -89,15 +90,23 @@ static uint32_t *forgotten_of(struct hm_lite_keeper *keeper, const struct hm_id 
 }
 
 /* The challenge that a keepalive from this address has to repeat, and that nobody hears elsewhere.
- * It changes when a lite host is forgotten; while one is known, its version tells which keepalives
- * are old. */
+ * It changes when a lite host is forgotten, and once in each lease: whoever answers a device can
+ * have it sign keepalives in advance. `age`: 0 for the present challenge, 1 for the one before. */
 static uint64_t challenge_of(struct hm_lite_keeper *keeper, const struct hm_id *id,
-                             const struct hm_addr *at)
+                             const struct hm_addr *at, uint32_t age)
 {
     const struct hm_lite_keeper_entry *entry = find_entry(keeper, id);
     uint32_t forgotten = entry ? entry->forgotten : *forgotten_of(keeper, id);
-    return hm_hash(hm_hash_id(keeper->seed + forgotten, id),
+    uint64_t round = (entry ? entry->round : 0) - age;
+    return hm_hash(hm_hash_id(keeper->seed + (round << 32) + forgotten, id),
                    (struct hm_bytes){at->ip, sizeof at->ip});
+}
+
+static bool has_challenge(struct hm_lite_keeper *keeper, const struct hm_id *id,
+                          const struct hm_addr *at, const struct hm_keepalive *alive)
+{
+    return alive->challenge == challenge_of(keeper, id, at, 0) ||
+           alive->challenge == challenge_of(keeper, id, at, 1);
 }
 
 static struct hm_lite_keeper_entry *find_or_add(struct hm_lite_keeper *keeper,
@@ -149,73 +158,9 @@ static struct hm_lease *open_lease(struct hm_lite_keeper *keeper,
 
 /* ---- candidates ---- */
 
-static const struct hm_lite_keeper_candidate *candidate(const struct hm_lite_keeper *keeper,
-                                                        const struct hm_id *id)
-{
-    return HM_FIND(keeper->candidates, keeper->candidate_count, candidate,
-                   hm_id_equal(&candidate->peer.id, id));
-}
-
-static uint64_t score(const struct hm_id *lite, const struct hm_id *who)
-{
-    return hm_hash_id(hm_hash_id(0, lite), who);
-}
-
-struct rank {
-    bool doubtful;
-    uint64_t score;
-};
-
-static bool comes_before(const struct rank *a, const struct rank *b)
-{
-    return a->doubtful != b->doubtful ? b->doubtful : a->score > b->score;
-}
-
-size_t hm_lite_keeper_rank(const struct hm_lite_keeper *keeper, const struct hm_id *lite,
-                           struct hm_peer *out, size_t most)
-{
-    struct rank ranks[HM_KEEPER_RANKED_MAX];
-    size_t count = 0;
-    HM_ASSERT(most <= HM_KEEPER_RANKED_MAX);
-    HM_EACH(keeper->candidates, keeper->candidate_count, one) {
-        struct rank rank = {one->doubtful, score(lite, &one->peer.id)};
-        size_t at = count;
-        while (at > 0 && comes_before(&rank, &ranks[at - 1])) {
-            at--;
-        }
-        if (at == most) {
-            continue;
-        }
-        count += count < most;
-        memmove(out + at + 1, out + at, (count - at - 1) * sizeof *out);
-        memmove(ranks + at + 1, ranks + at, (count - at - 1) * sizeof *ranks);
-        out[at] = one->peer;
-        ranks[at] = rank;
-    }
-    return count;
-}
-
-/* Is this node responsible for the lite host, by what all members know? The recorded keeper is
- * while it is a candidate; else the candidate that ranks first. */
-static bool is_ours(const struct hm_lite_keeper *keeper, const struct hm_lite_keeper_entry *entry)
-{
-    const struct hm_lite_keeper_candidate *recorded = candidate(keeper, &entry->record.keeper);
-    if (recorded) {
-        return hm_id_equal(&recorded->peer.id, &keeper->self);
-    }
-    const struct hm_id *best = NULL;
-    for (size_t i = 0; i < keeper->candidate_count; i++) {
-        const struct hm_id *id = &keeper->candidates[i].peer.id;
-        if (!best || score(&entry->id, id) > score(&entry->id, best)) {
-            best = id;
-        }
-    }
-    return best && hm_id_equal(best, &keeper->self);
-}
-
 static void review_entry(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry)
 {
-    if (!entry->recorded || entry->lease || !is_ours(keeper, entry)) {
+    if (!entry->recorded || entry->lease || !hm_lite_is_ours(keeper, entry)) {
         entry->wanted = false;
     } else if (!entry->wanted) {
         entry->wanted = true;
@@ -236,7 +181,7 @@ void hm_lite_keeper_set_candidates(struct hm_lite_keeper *keeper, hm_ms,
     }
     struct hm_lite_keeper_candidate *fresh = hm_alloc(count + 1, sizeof *fresh);
     for (size_t i = 0; i < count; i++) {
-        const struct hm_lite_keeper_candidate *old = candidate(keeper, &peers[i].id);
+        const struct hm_lite_keeper_candidate *old = hm_lite_candidate(keeper, &peers[i].id);
         fresh[i] = (struct hm_lite_keeper_candidate){peers[i], old && old->doubtful};
     }
     hm_free(keeper->candidates);
@@ -273,13 +218,21 @@ static void tell_lite_host(struct hm_lite_keeper *keeper, const struct hm_id *id
     struct hm_peer best[KEEPERS_TOLD];
     struct hm_address keepers[KEEPERS_TOLD];
     size_t count = hm_lite_keeper_rank(keeper, id, best, KEEPERS_TOLD);
+    /* Only the recorded keeper takes a lite host at another address, and it may rank lower. */
+    const struct hm_lite_keeper_entry *entry =
+        told->status == HM_OK ? NULL : find_entry(keeper, id);
+    const struct hm_lite_keeper_candidate *recorded =
+        entry && entry->recorded ? hm_lite_candidate(keeper, &entry->record.keeper) : NULL;
+    if (recorded && !HM_FIND(best, count, one, hm_id_equal(&one->id, &recorded->peer.id))) {
+        best[count - 1] = recorded->peer;
+    }
     for (size_t i = 0; i < count; i++) {
         keepers[i].addr = best[i].addr;
     }
     hm_outbox_send(&keeper->outbox, &(struct hm_peer){*id, *addr},
                    &HM_MSG(keepalive_reply, .call = told->call, .status = (uint16_t)told->status,
                            .reason = told->reason, .cluster = keeper->cluster,
-                           .challenge = challenge_of(keeper, id, addr), .version = told->version,
+                           .challenge = challenge_of(keeper, id, addr, 0), .version = told->version,
                            .committed = told->committed, .keepers = keepers,
                            .keepers_count = (uint32_t)count));
 }
@@ -431,6 +384,10 @@ static bool take_keepalive(struct hm_lite_keeper *keeper, hm_ms now,
     bool news = hm_version_is_newer(&alive->version, &lease->version);
     if (news || alive->call > lease->call) {
         lease->expires_at = now + alive->lease_ms;
+    }
+    if (now >= entry->round_until) {
+        entry->round++;
+        entry->round_until = now + alive->lease_ms;
     }
     lease->lite = lite;
     lease->call = alive->call;
@@ -602,7 +559,7 @@ enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
     struct hm_addr at = address_of(keeper, entry);
     bool is_elsewhere = !hm_addr_is_none(&at) && !hm_addr_same_ip(&at, &from->addr) &&
                         !is_outweighed(entry, now, alive);
-    bool has_moved = is_elsewhere && alive->challenge == challenge_of(keeper, &from->id, &at);
+    bool has_moved = is_elsewhere && has_challenge(keeper, &from->id, &at, alive);
     char reason[128];
     if (problem) {
         told.status = HM_BAD_ARGUMENT;
@@ -612,14 +569,15 @@ enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
         snprintf(reason, sizeof reason, "it was kept in cluster %016llx, this is cluster %016llx",
                  (unsigned long long)alive->cluster, (unsigned long long)keeper->cluster);
         told.reason = hm_bytes_of_text(reason);
-    } else if (!candidate(keeper, &keeper->self)) {
+    } else if (!hm_lite_candidate(keeper, &keeper->self)) {
         told.status = HM_NOT_LEADER;
     } else if (is_elsewhere && !entry->lease &&
-               (candidate(keeper, &entry->record.keeper) || !is_ours(keeper, entry))) {
+               (hm_lite_candidate(keeper, &entry->record.keeper) ||
+                !hm_lite_is_ours(keeper, entry))) {
         told.status = HM_NOT_READY; /* it asks the next one, until that is its keeper */
     } else if (has_moved && hm_lite_keepalive_is_repeated(entry->lease, alive)) {
         return HM_REPLAYED; /* without an answer the device itself goes on to its next call */
-    } else if (!has_moved && alive->challenge != challenge_of(keeper, &from->id, &from->addr)) {
+    } else if (!has_moved && !has_challenge(keeper, &from->id, &from->addr, alive)) {
         told.status = HM_REPLAYED;
     } else if (is_elsewhere && !has_moved) {
         refuse_second(keeper, from, alive->call, &alive->name, &at);
@@ -709,7 +667,8 @@ void hm_lite_keeper_gone(struct hm_lite_keeper *keeper, hm_ms now, const struct 
 static bool stays_ours(const struct hm_lite_keeper *keeper,
                        const struct hm_lite_keeper_entry *entry)
 {
-    return entry->recorded && !hm_version_is_end(&entry->lease->version) && is_ours(keeper, entry);
+    return entry->recorded && !hm_version_is_end(&entry->lease->version) &&
+           hm_lite_is_ours(keeper, entry);
 }
 
 void hm_lite_keeper_pushed(struct hm_lite_keeper *keeper, hm_ms now,
@@ -845,7 +804,7 @@ static void tick_lease(struct hm_lite_keeper *keeper, hm_ms now, struct hm_lite_
 {
     struct hm_lease *lease = entry->lease;
     if (!hm_version_is_end(&lease->version) && now >= lease->expires_at) {
-        bool moved = entry->recorded && !is_ours(keeper, entry) && !lease->submitted;
+        bool moved = entry->recorded && !hm_lite_is_ours(keeper, entry) && !lease->submitted;
         if (moved) {
             free_lease(keeper, entry);
             return;

@@ -66,6 +66,8 @@ struct hm_lease {
 struct hm_lite_keeper_entry {
     struct hm_id id;
     uint32_t forgotten;    /* count of its group when the entry was made: part of its challenge */
+    uint32_t round;        /* part of its challenge, too */
+    hm_ms round_until;     /* the first keepalive from then on begins the next round */
     bool recorded;         /* the lite host is in the log */
     struct hm_lite record; /* the lite host as the log has it */
     /* The removal brake holds the silent host; tell the log when it is heard. */

@@ -1,5 +1,5 @@
 engine_sources = files(
-  'join_batch.c', 'effect.c', 'gossip_feed.c', 'gossip_feed_links.c', 'lite_keeper.c', 'lite_keepalive.c',
+  'join_batch.c', 'effect.c', 'gossip_feed.c', 'gossip_feed_links.c', 'lite_keeper.c', 'lite_keepalive.c', 'lite_ranking.c',
   'event_parcel.c', 'push_services.c', 'reconcile_services.c', 'rings.c',
   'member_slice.c', 'swim.c', 'swim_invariants.c', 'swim_suspicion.c', 'swim_send.c', 'swim_watched.c', 'failure_decision.c',
   'journal.c', 'journal_invariants.c', 'journal_recover.c', 'journal_replay.c', 'journal_reuse.c',

@@ -70,6 +70,7 @@ unit_tests = [
   ['journal_reuse', ['test_journal_reuse.c', 'journal_disk.c', 'journal_model.c'], [engine]],
   ['keepalive', ['test_keepalive.c'], [engine]],
   ['lite_keeper', ['test_lite_keeper.c', '../../core/lite/lease.c'], [engine, state]],
+  ['lite_answers', ['test_lite_answers.c'], [engine]],
   ['kept_entries', ['test_kept_entries.c'], [log]],
   ['lite_lease', ['test_lite_lease.c', '../../core/lite/lease.c'], [engine]],
   ['log', ['test_log.c'], [io]],

@@ -1,0 +1,70 @@
+#include "core/engine/lite_ranking.h"
+
+#include "core/base/assert.h"
+#include "core/base/hash.h"
+#include "core/base/memory.h"
+
+#include <string.h>
+
+const struct hm_lite_keeper_candidate *hm_lite_candidate(const struct hm_lite_keeper *keeper,
+                                                         const struct hm_id *id)
+{
+    return HM_FIND(keeper->candidates, keeper->candidate_count, candidate,
+                   hm_id_equal(&candidate->peer.id, id));
+}
+
+static uint64_t score(const struct hm_id *lite, const struct hm_id *who)
+{
+    return hm_hash_id(hm_hash_id(0, lite), who);
+}
+
+struct rank {
+    bool doubtful;
+    uint64_t score;
+};
+
+static bool comes_before(const struct rank *a, const struct rank *b)
+{
+    return a->doubtful != b->doubtful ? b->doubtful : a->score > b->score;
+}
+
+size_t hm_lite_keeper_rank(const struct hm_lite_keeper *keeper, const struct hm_id *lite,
+                           struct hm_peer *out, size_t most)
+{
+    struct rank ranks[HM_KEEPER_RANKED_MAX];
+    size_t count = 0;
+    HM_ASSERT(most <= HM_KEEPER_RANKED_MAX);
+    HM_EACH(keeper->candidates, keeper->candidate_count, one) {
+        struct rank rank = {one->doubtful, score(lite, &one->peer.id)};
+        size_t at = count;
+        while (at > 0 && comes_before(&rank, &ranks[at - 1])) {
+            at--;
+        }
+        if (at == most) {
+            continue;
+        }
+        count += count < most;
+        memmove(out + at + 1, out + at, (count - at - 1) * sizeof *out);
+        memmove(ranks + at + 1, ranks + at, (count - at - 1) * sizeof *ranks);
+        out[at] = one->peer;
+        ranks[at] = rank;
+    }
+    return count;
+}
+
+bool hm_lite_is_ours(const struct hm_lite_keeper *keeper, const struct hm_lite_keeper_entry *entry)
+{
+    const struct hm_lite_keeper_candidate *recorded =
+        hm_lite_candidate(keeper, &entry->record.keeper);
+    if (recorded) {
+        return hm_id_equal(&recorded->peer.id, &keeper->self);
+    }
+    const struct hm_id *best = NULL;
+    for (size_t i = 0; i < keeper->candidate_count; i++) {
+        const struct hm_id *id = &keeper->candidates[i].peer.id;
+        if (!best || score(&entry->id, id) > score(&entry->id, best)) {
+            best = id;
+        }
+    }
+    return best && hm_id_equal(best, &keeper->self);
+}
