@@ -276,8 +276,14 @@ void hm_dc_choose_answers(struct hm_module_ctx *ctx, const struct hm_dc_record *
     }
     bool acts = decides_here(ctx);
     bool differs = choose_sites(ctx, &dc->gips, &own->name, sites, count, acts);
-    if (acts && (differs || now >= dc->offer_at)) {
+    if (acts && differs) {
         dc->offer_at = now + OFFER_MS;
         hm_dc_ask_all(ctx, own, HM_DC_OFFERS);
+    } else if (acts && count && now >= dc->offer_at) {
+        /* A node that is cut off or revoked takes itself for the one that decides, too. Only one
+         * with a quorum repeats its offers, so these prevail. */
+        dc->offer_at = now + OFFER_MS;
+        dc->quorum_write =
+            hm_module_write(ctx, &(struct hm_module_write){0}, now + HM_GIP_WRITE_MS);
     }
 }

@@ -51,8 +51,9 @@ char *hm_dc_lower(char *text);
 bool hm_gips_are_drained(const struct hm_module_ctx *ctx);
 /* Sets `members`. Offers of these addresses are not used: they do not lead to another DC. */
 void hm_gips_note_members(const struct hm_module_ctx *ctx, struct hm_gips *gips);
-/* Takes the offers of a DC in the list. */
-void hm_gips_take(struct hm_module_ctx *ctx, const struct hm_dc_list *list, struct hm_bytes text);
+/* Takes the offers of a DC in the list. Returns the number of the write; 0: nothing is written. */
+uint64_t hm_gips_take(struct hm_module_ctx *ctx, const struct hm_dc_list *list,
+                      struct hm_bytes text);
 /* How many GIPs are healthy in a DC; NULL: in this one. */
 size_t hm_gips_count(const struct hm_module_ctx *ctx, const struct hm_gips *gips,
                      const struct hm_name *site);
@@ -115,6 +116,7 @@ struct hm_dc {
     hm_ms settled_at;
     hm_ms compare_at;
     hm_ms offer_at;
+    uint64_t quorum_write; /* the offers are repeated when this empty write is committed */
     struct hm_dc_job jobs[HM_DC_JOBS_MAX];
     struct hm_dc_seen sites[HM_DC_SEEN_MAX];
     uint64_t seen; /* index of the record, */

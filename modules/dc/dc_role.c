@@ -14,7 +14,10 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
 {
     struct hm_dc *dc = hm_module_state(ctx);
     struct hm_dc_job *job = hm_dc_find_job(dc, true, write);
-    if (job) {
+    if (write == dc->quorum_write && answer->status == HM_OK) {
+        HM_LOCAL(hm_dc_draft, draft);
+        hm_dc_ask_all(ctx, hm_dc_load(ctx, &draft), HM_DC_OFFERS);
+    } else if (job) {
         HM_LOCAL(hm_dc_job, done);
         done = *job;
         bool is_plan = done.command == HM_DC_ADD || done.command == HM_DC_REMOVE;
@@ -36,14 +39,27 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
     }
 }
 
+/* Answers when the offers are committed, so their sender goes on to another node if this one has no
+ * quorum. */
+static void take_offers(struct hm_module_ctx *ctx, const struct hm_question *question)
+{
+    HM_LOCAL(hm_dc_draft, draft);
+    uint64_t write = hm_gips_take(ctx, &hm_dc_load(ctx, &draft)->list, question->body);
+    if (write) {
+        struct hm_dc_job *job = hm_dc_add_job(ctx, question->token, (struct hm_bytes){0});
+        job->is_write = true;
+        job->number = write;
+    } else {
+        hm_dc_answer_site(ctx, question->token, HM_OK, (struct hm_bytes){0});
+    }
+}
+
 static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
     if (!hm_module_has_state(ctx) || hm_module_state_as_of(ctx)) {
         hm_module_reply(ctx, question->token, &(struct hm_reply){.status = HM_NOT_READY});
     } else if (question->federated && question->number == HM_DC_OFFERS) {
-        HM_LOCAL(hm_dc_draft, draft);
-        hm_gips_take(ctx, &hm_dc_load(ctx, &draft)->list, question->body);
-        hm_dc_answer_site(ctx, question->token, HM_OK, (struct hm_bytes){0});
+        take_offers(ctx, question);
     } else if (question->federated) {
         hm_dc_on_question(ctx, question);
     } else if (question->number == HM_DC_GIP_LIST) {

@@ -102,8 +102,11 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
     } else if (!why->size) {
         hm_buf_printf(why, "%s is a GIP", name);
         if (!hm_gip_own_addrs(ctx, name, &gip, false).is_healthy) {
-            hm_buf_printf(why, "; there is no healthy instance of service %s here yet",
-                          gip.service.text);
+            hm_buf_printf(why, "; there is no healthy instance of service %s here yet%s",
+                          gip.service.text,
+                          hm_module_vhost(ctx, hm_bytes_of_text(name), &(struct hm_name){0})
+                              ? ", or no nginx that serves this site"
+                              : "");
         }
         return hm_gip_put_record(ctx, HM_GIP_SCOPE, name, hm_bytes_of_text(value));
     }

@@ -377,7 +377,8 @@ static void prove(struct hm_module_ctx *ctx, const char *what, struct hm_bytes o
     }
 }
 
-void hm_gips_take(struct hm_module_ctx *ctx, const struct hm_dc_list *list, struct hm_bytes text)
+uint64_t hm_gips_take(struct hm_module_ctx *ctx, const struct hm_dc_list *list,
+                      struct hm_bytes text)
 {
     char key[HM_NAME_MAX + 8];
     for (uint32_t i = 0; i < list->sites_count; i++) {
@@ -392,9 +393,10 @@ void hm_gips_take(struct hm_module_ctx *ctx, const struct hm_dc_list *list, stru
             hm_gip_is_plain(text, OFFER_MARKS) && !hm_bytes_equal(old, text)) {
             prove(ctx, "add", text, old);
             prove(ctx, "remove", old, text);
-            (void)hm_gip_put_record(ctx, HM_DC_SCOPE, key, text);
+            return hm_gip_put_record(ctx, HM_DC_SCOPE, key, text);
         }
     }
+    return 0;
 }
 
 size_t hm_gips_count(const struct hm_module_ctx *ctx, const struct hm_gips *gips,

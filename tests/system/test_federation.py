@@ -15,6 +15,7 @@ import cluster
 import metrics_table
 import places
 from cluster import until
+from secure import voters
 
 PORT = 9610
 
@@ -157,6 +158,34 @@ def test_both_have_moved():
         says(ber.node().ask("doctor"), "hivemind dc add sto,ADDRESS,9610", 1)
         says(ber.dc("add", site("sto", sto)), "it is asked at this address now")
         until("both answer", lambda: ber.rows().get("sto") == sto.rows().get("ber") == "member")
+
+
+def test_a_node_that_is_cut_off_stands_for_no_dc():
+    """It still reaches the other DC. By its old members it is the one that decides, and it is asked first."""
+    places.enter()
+    text = "dns: {listen: ['127.0.0.1:5353'], zones: [{name: example}]}\nservices: [{name: web, port: 80}]\n"
+    with three(3, [text] * 2, roles="control, dc, dns, host") as (ber, sto):
+        def offered(node, by):
+            return set(re.findall(rf"^_{by}.shop .* (\S+)$", node.ask("dns list", "example").stdout, re.MULTILINE))
+
+        until("all vote", lambda: len(voters(ber.node())) == 3)
+        (_, lost), *others = sorted(zip(ber.nodes.values(), ber.places), key=lambda one: one[0].facts()["id"])
+        until("sto is added", lambda: "list 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
+        for dc in ber, sto:
+            until("it is a GIP", lambda dc=dc: dc.dc("gip", "add", "shop.example", "--service", "web").returncode == 0)
+        until("both offer", lambda: len(offered(sto.node(), "ber")) == 3 and offered(others[0][0], "sto"))
+        for _, place in others:
+            place.lose(lost)
+            lost.lose(place)
+        sto.node().ask("drain")
+        until("the quorum hears of sto", lambda: not offered(others[0][0], "sto"), 40)
+        wrong_at = [time.monotonic()]
+
+        def is_steady():
+            if offered(sto.node(), "ber") != {place.address for _, place in others}:
+                wrong_at[0] = time.monotonic()
+            return time.monotonic() > wrong_at[0] + 12  # offers are repeated every 10 s
+        until("sto keeps the offers of the quorum", is_steady, 50)
 
 
 def test_decision_without_quorum():
