@@ -54,8 +54,9 @@ static bool is_nginx_for_sites(const struct hm_record *record)
            !hm_roles_have(consumer->roles, consumer->roles_count, "dns");
 }
 
-/* Is it the only record of an nginx in a secure cluster? That ends only when this nginx leaves:
- * without one, role dc leads the visitors of sites to their backends, and not to another DC. */
+/* Is it the only record of an nginx in a secure cluster? That ends only when this nginx leaves, or
+ * another joins: without one, role dc leads the visitors of sites to their backends, and not to
+ * another DC. */
 static bool is_last_nginx(const struct hm_state *state, const struct hm_record *record)
 {
     struct hm_range all = hm_records_range(&state->view.records, HM_SCOPE_CONSUMERS);
@@ -108,6 +109,28 @@ static void mark_failed(struct hm_state *state, const struct hm_record *record, 
     }
 }
 
+/* The record with this key is that of a member now. If it is an nginx, and the only other one has
+ * failed, deletes the record of that one: it may have been revoked, and can never leave then. */
+static void replace_last_nginx(struct hm_state *state, struct hm_bytes key, struct hm_outcome *out)
+{
+    struct hm_range all = hm_records_range(&state->view.records, HM_SCOPE_CONSUMERS);
+    const struct hm_record *own = find_consumer(state, key), *other = NULL;
+    size_t count = 0;
+    if (!hm_state_is_secure(state) || !own || !is_nginx_for_sites(own)) {
+        return;
+    }
+    for (size_t i = all.first; i < all.end && count < 2; i++) {
+        const struct hm_record *record = state->view.records.items[i];
+        if (record != own && is_nginx_for_sites(record)) {
+            other = record;
+            count++;
+        }
+    }
+    if (count == 1 && is_failed(other, NULL)) {
+        hm_state_emit_record(state, HM_SCOPE_CONSUMERS, other->key, NULL, out);
+    }
+}
+
 void hm_state_place_consumer(struct hm_state *state, const struct hm_member *member,
                              struct hm_outcome *out)
 {
@@ -119,6 +142,7 @@ void hm_state_place_consumer(struct hm_state *state, const struct hm_member *mem
                                            .roles = member->roles,
                                            .roles_count = member->roles_count},
                      out);
+        replace_last_nginx(state, key, out);
     } else {
         HM_LOCAL(hm_arena, arena);
         struct hm_permit permit;

@@ -303,6 +303,11 @@ TEST(test_the_last_nginx_stays_recorded_when_it_is_revoked)
         const struct hm_records *records = &view_of(&cluster, DNS)->records;
         assert_null(hm_records_of(records, HM_SCOPE_CONSUMERS, hm_bytes_of_text("n1")));
         assert_non_null(hm_records_of(records, HM_SCOPE_CONSUMERS, hm_bytes_of_text("n2")));
+        start(&cluster, "n3", &nginx, false);
+        run_for(&cluster, 2000);
+        command(&cluster, HM_KEYS_ALLOW, "n3", "nginx");
+        run_for(&cluster, 10000);
+        assert_null(hm_records_of(records, HM_SCOPE_CONSUMERS, hm_bytes_of_text("n2")));
         finish(&cluster);
     }
 }
