@@ -246,6 +246,20 @@ def test_nobody_is_told_to_start_a_revoked_voter():
         assert revoked in told and "on c2:" in told and "on c3:" not in told, told
 
 
+def test_a_revoked_voter_registers_no_name():
+    """It is the only voter of that log, but the cluster will go on without what it has."""
+    with Secure() as cluster:
+        c1 = cluster.found()
+        c2, _ = cluster.admit("c2", "control, names"), cluster.admit("c3", "control")
+        until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
+        until("names work", lambda: c2.ask("names register", "a", "--owner", "x").returncode == 0)
+        done(c1, "revoke", "c2")
+        until("it knows why", lambda: "hivemind revoke --undo" in said(c2))
+        assert "does not let node c2 in" in refused(c2, "names register", "b", "--owner", "x")
+        done(c1, "revoke", "--undo", "c2")
+        until("names work again", lambda: c2.ask("names register", "b", "--owner", "y").returncode == 0, 40)
+
+
 def test_secure():
     with Secure() as cluster:
         c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()

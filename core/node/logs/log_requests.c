@@ -659,6 +659,13 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
         hm_incoming_answer_status(node, request->token, HM_TOO_LARGE,
                                   "an entry has at most %u bytes; this one has %zu", DATA_BYTES_MAX,
                                   write->data.size);
+    } else if (write && node->control.logs && node->phase == HM_PHASE_JOINING &&
+               node->borrowing.is_kept_out) {
+        /* It may be the only voter of a log, and the cluster goes on without its entries. */
+        hm_incoming_answer_status(
+            node, request->token, HM_REMOVED,
+            "the cluster does not let node %s in: `hivemind status` there says why",
+            node->config.name.text);
     } else if (write && hm_id_is_none(&write->session) != (write->seq == 0)) {
         hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT,
                                   "a session and a seq, which counts from 1, come together");
