@@ -1,4 +1,5 @@
 /* Questions to other DCs. */
+#include "core/base/hash.h"
 #include "modules/dc/dc.h"
 
 #define ASK_MS 6000u /* six round trips of a second */
@@ -44,15 +45,23 @@ struct hm_dc_seen *hm_dc_find_seen(struct hm_dc *dc, const struct hm_name *name)
 
 void hm_dc_send_question(struct hm_module_ctx *ctx, struct hm_dc_job *job)
 {
+    struct hm_dc *dc = hm_module_state(ctx);
+    struct hm_dc_seen *seen = hm_dc_find_seen(dc, &job->to);
+    struct hm_bytes body = hm_buf_view(&job->asked);
+    if (job->what == HM_DC_OFFERS) { /* each attempt has the present ones */
+        body = hm_buf_view(&dc->gips.offers);
+        job->change = hm_hash(0, body);
+        seen->confirmed = 0;
+    }
     const struct hm_ask ask = {.role = "dc",
                                .number = job->what == HM_DC_OFFERS ? HM_DC_OFFERS : HM_DC_QUESTION,
-                               .body = hm_buf_view(&job->asked),
+                               .body = body,
                                .timeout_ms =
                                    job->what == HM_DC_REACH /* while the asker waits */
                                        ? (ASK_MS - HM_DC_LOOK_MS) / hm_max(job->addrs_count, 1u)
                                        : ASK_MS};
     job->sent = hm_module_now(ctx);
-    job->at = hm_dc_find_seen(hm_module_state(ctx), &job->to)->at % hm_max(job->addrs_count, 1u);
+    job->at = seen->at % hm_max(job->addrs_count, 1u);
     /* Without an address the question would come to this node, as a command of its own. */
     job->is_used = !hm_addr_is_none(&job->addrs[job->at]) &&
                    hm_module_ask_cluster(ctx, &job->addrs[job->at], &ask, &job->number) == HM_OK;
@@ -61,7 +70,6 @@ void hm_dc_send_question(struct hm_module_ctx *ctx, struct hm_dc_job *job)
 void hm_dc_ask_site(struct hm_module_ctx *ctx, struct hm_dc_job *job,
                     const struct hm_dc_record *own, const struct hm_dc_site *site, uint8_t what)
 {
-    const struct hm_buf *offers = &((struct hm_dc *)hm_module_state(ctx))->gips.offers;
     struct hm_message ask = HM_MSG(dc_ask, .what = what, .from = own->name, .to = site->name,
                                    .change = own->change, .list = own->list);
     const struct hm_dc_site *added =
@@ -72,9 +80,7 @@ void hm_dc_ask_site(struct hm_module_ctx *ctx, struct hm_dc_job *job,
         ask.dc_ask.reach = (struct hm_dc_site *)(added == site ? &own->list.sites[place] : added);
         ask.dc_ask.reach_count = 1;
     }
-    if (what == HM_DC_OFFERS) {
-        hm_buf_append(&job->asked, offers->data, offers->size);
-    } else {
+    if (what != HM_DC_OFFERS) {
         hm_message_encode(&job->asked, &ask);
     }
     job->to = site->name;
@@ -112,6 +118,22 @@ void hm_dc_ask_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own, ui
                             dc->jobs[k].at == seen->at % hm_max(site->addrs_count, 1u);
             }
             hm_dc_ask_site(ctx, hm_dc_add_job(ctx, 0, (struct hm_bytes){0}), own, site, what);
+        }
+    }
+}
+
+void hm_dc_repeat_unconfirmed(struct hm_module_ctx *ctx, const struct hm_dc_record *own)
+{
+    struct hm_dc *dc = hm_module_state(ctx);
+    uint64_t offers = hm_hash(0, hm_buf_view(&dc->gips.offers));
+    HM_EACH(own->list.sites, own->list.sites_count, site) {
+        if (!hm_name_equal(&site->name, &own->name) &&
+            hm_dc_find_seen(dc, &site->name)->confirmed != offers &&
+            !HM_FIND(dc->jobs, HM_DC_JOBS_MAX, job,
+                     job->is_used && job->what == HM_DC_OFFERS &&
+                         hm_name_equal(&job->to, &site->name))) {
+            hm_dc_ask_site(ctx, hm_dc_add_job(ctx, 0, (struct hm_bytes){0}), own, site,
+                           HM_DC_OFFERS);
         }
     }
 }

@@ -91,7 +91,7 @@ struct hm_dc_job {
     uint32_t at;     /* the address that was asked last */
     uint8_t what;    /* enum hm_dc_what, or HM_DC_OFFERS */
     uint32_t place;  /* a promise: as in hm_dc_votes */
-    uint64_t change; /* comparing: number of the list */
+    uint64_t change; /* comparing: number of the list; offers: their hash */
     hm_ms sent;
 };
 
@@ -103,9 +103,10 @@ struct hm_dc_seen {
     hm_ms back;     /* when it answered again after a silence */
     hm_ms unsealed; /* when a node there last did not take the federation key; 0: never */
     hm_ms trip_ms;
-    uint32_t at;    /* which of its addresses is asked first: the others did not answer */
-    hm_ms differs;  /* since when it has another list; 0: it has the same */
-    bool elsewhere; /* it is in no federation, or in another one */
+    uint64_t confirmed; /* hash of the offers that it has committed last; 0: unknown */
+    uint32_t at;        /* which of its addresses is asked first: the others did not answer */
+    hm_ms differs;      /* since when it has another list; 0: it has the same */
+    bool elsewhere;     /* it is in no federation, or in another one */
 };
 
 struct hm_dc {
@@ -168,6 +169,8 @@ void hm_dc_ask_for_plan(struct hm_module_ctx *ctx, const struct hm_dc_record *ow
 /* Asks each other DC for its list, or tells it what is offered here. A question needs three round
  * trips: the next one does not wait for its answer. */
 void hm_dc_ask_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own, uint8_t what);
+/* Sends the offers to each DC that has not confirmed them, unless they are on their way there. */
+void hm_dc_repeat_unconfirmed(struct hm_module_ctx *ctx, const struct hm_dc_record *own);
 
 /* ---- choose_dc.c ---- */
 

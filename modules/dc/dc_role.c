@@ -2,7 +2,7 @@
  * federation_list.c has the rules. Every node with the role asks other DCs and answers them: each
  * step is a write on condition that the record is as it was read, so several at once do no harm. */
 #include "core/wire/role_records.h"
-#include "modules/dc/dc.h"
+#include "modules/dc/gips.h"
 #include "modules/modules.h"
 
 #include <stdio.h>
@@ -45,13 +45,9 @@ static void take_offers(struct hm_module_ctx *ctx, const struct hm_question *que
 {
     HM_LOCAL(hm_dc_draft, draft);
     uint64_t write = hm_gips_take(ctx, &hm_dc_load(ctx, &draft)->list, question->body);
-    if (write) {
-        struct hm_dc_job *job = hm_dc_add_job(ctx, question->token, (struct hm_bytes){0});
-        job->is_write = true;
-        job->number = write;
-    } else {
-        hm_dc_answer_site(ctx, question->token, HM_OK, (struct hm_bytes){0});
-    }
+    struct hm_dc_job *job = hm_dc_add_job(ctx, question->token, (struct hm_bytes){0});
+    job->is_write = true;
+    job->number = write ? write : hm_gip_check_quorum(ctx); /* the record here may be an old one */
 }
 
 static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)

@@ -130,6 +130,10 @@ void hm_dc_on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct 
     HM_LOCAL(hm_arena, arena);
     struct hm_message said;
     bool is_answer = hm_message_decode_only(answer->body, HM_MSG_dc_answer, &arena, &said) == HM_OK;
+    if (job && job->what == HM_DC_OFFERS) {
+        is_answer = is_answer && answer->status == HM_OK;
+        hm_dc_find_seen(hm_module_state(ctx), &job->to)->confirmed = is_answer ? job->change : 0;
+    }
     if (job && !is_answer) {
         struct hm_dc_seen *site = hm_dc_find_seen(hm_module_state(ctx), &job->to);
         site->at = job->at + 1;

@@ -188,6 +188,29 @@ def test_a_node_that_is_cut_off_stands_for_no_dc():
         until("sto keeps the offers of the quorum", is_steady, 50)
 
 
+def test_a_lost_offer_is_repeated_without_a_quorum():
+    places.enter()
+    text = "dns: {listen: ['127.0.0.1:5353'], zones: [{name: example}]}\n"
+    with three(3, [text] * 2, roles="control, dc, dns, host") as (ber, sto):
+        receiver = sto.node()
+
+        def is_offered():
+            return "_ber.shop" in receiver.ask("dns list", "example").stdout
+
+        until("all vote", lambda: len(voters(ber.node())) == 3)
+        decider, *others = sorted(ber.nodes.values(), key=lambda node: node.facts()["id"])
+        until("sto is added", lambda: "list 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
+        for dc in ber, sto:
+            until("it is a GIP", lambda dc=dc: dc.dc("gip", "add", "shop.example", "--service", "web").returncode == 0)
+        decider.ask("announce", "web", "80")
+        until("ber offers it", is_offered)
+        for node in *others, receiver:
+            node.kill()
+        decider.ask("withdraw", "web", "--timeout", "2s")
+        until("sto is back", receiver.start().is_healthy)
+        until("sto hears of that", lambda: not is_offered())
+
+
 def test_decision_without_quorum():
     """All have agreed to a change, but the cluster that asked them cannot commit it in time."""
     places.enter()
