@@ -287,11 +287,14 @@ static enum lite_news take_answer(struct lite_lease *lease, hm_ms now,
     if (kept->call != lease->call) {
         return LITE_NOTHING; /* it belongs to an earlier call */
     }
-    /* The cluster holds nothing of this host. */
+    /* The cluster holds nothing that this host can withdraw. */
     if (lease->withdrawing && (kept->status == HM_NAME_TAKEN ||
                                (gone && (kept->status == HM_OK || kept->status == HM_STALE)))) {
         lease->next_at = lease->give_up_at = HM_NEVER;
-        return LITE_WITHDRAWN;
+        /* The name may be held by this device's own lease, at an address that it had. */
+        bool may_last = kept->status == HM_NAME_TAKEN && lease->committed && lease->answered_at &&
+                        !is_lost(lease, now);
+        return may_last ? LITE_ABANDONED : LITE_WITHDRAWN;
     }
     lease->waiting = false;
     lease->tries = 0;

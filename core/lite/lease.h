@@ -23,7 +23,7 @@ enum lite_news {
     LITE_SILENT,    /* no member answered during a whole round */
     LITE_LOST,      /* this host was kept, but no member has answered for the length of a lease */
     LITE_WITHDRAWN, /* finished: the cluster has removed this host */
-    LITE_ABANDONED, /* finished: no member received the withdrawal, and the lease will expire */
+    LITE_ABANDONED, /* finished: no member accepted the withdrawal, and the lease will expire */
 };
 
 struct lite_target {

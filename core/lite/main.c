@@ -174,7 +174,7 @@ static bool tell_news(struct lite *lite, enum lite_news news, const struct hm_ad
         *code = 0;
         return true;
     case LITE_ABANDONED:
-        lite_say("no member has received the withdrawal of %s; its lease will expire",
+        lite_say("no member has accepted the withdrawal of %s; its lease will expire",
                  lite->options.name.text);
         *code = EXIT_FAILED;
         return true;

@@ -56,6 +56,25 @@ static enum lite_news hear_kept(struct lite_lease *lease, hm_ms now, const char 
     return news;
 }
 
+/* So answers a new keeper to a device that has moved: its lease goes on at the old address. */
+TEST(test_a_refused_withdrawal_is_no_success)
+{
+    HM_LOCAL(hm_buf, payload);
+    struct lite_lease lease = {.interval_ms = INTERVAL_MS};
+    struct hm_addr addr = net_peer(1).addr;
+    enum lite_news news;
+    lite_lease_set_joins(&lease, &addr, 1);
+    lite_lease_start(&lease, 1000);
+    assert_true(lite_lease_tick(&lease, 1000, &payload, &news));
+    assert_int_equal(hear_kept(&lease, 1000, ""), LITE_COMMITTED);
+    lite_lease_withdraw(&lease, 1100);
+    assert_true(lite_lease_tick(&lease, 1100, &payload, &news));
+    hm_buf_set(&payload, (struct hm_bytes){(const uint8_t[17]){0}, 17});
+    hm_message_encode(&payload,
+                      &HM_MSG(keepalive_reply, .call = lease.call, .status = HM_NAME_TAKEN));
+    assert_int_equal(lite_lease_receive(&lease, 1100, hm_buf_view(&payload)), LITE_ABANDONED);
+}
+
 TEST(test_a_refused_virtual_host_is_told_once)
 {
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};
