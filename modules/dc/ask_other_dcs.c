@@ -30,17 +30,22 @@ struct hm_dc_job *hm_dc_find_job(struct hm_dc *dc, bool is_write, uint64_t numbe
                    job->is_used && job->is_write == is_write && job->number == number);
 }
 
+/* Others choose names without limit. A new one takes a free place, or that of the name which has
+ * been out of the list for longest: there are twice as many places as the list has. */
 struct hm_dc_seen *hm_dc_find_seen(struct hm_dc *dc, const struct hm_name *name)
 {
-    size_t i = 0;
-    while (i < HM_DC_SEEN_MAX - 1 && dc->sites[i].name.size &&
-           !hm_name_equal(&dc->sites[i].name, name)) {
-        i++;
+    struct hm_dc_seen *place = dc->sites;
+    HM_EACH(dc->sites, HM_DC_SEEN_MAX, site) {
+        if (site->name.size == 0 || hm_name_equal(&site->name, name)) {
+            place = site;
+            break;
+        }
+        place = site->listed_at < place->listed_at ? site : place;
     }
-    if (!hm_name_equal(&dc->sites[i].name, name)) {
-        dc->sites[i] = (struct hm_dc_seen){.name = *name};
+    if (!hm_name_equal(&place->name, name)) {
+        *place = (struct hm_dc_seen){.name = *name};
     }
-    return &dc->sites[i];
+    return place;
 }
 
 void hm_dc_send_question(struct hm_module_ctx *ctx, struct hm_dc_job *job)
@@ -112,7 +117,8 @@ void hm_dc_ask_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own, ui
     HM_EACH(own->list.sites, own->list.sites_count, site) {
         if (!hm_name_equal(&site->name, &own->name)) {
             struct hm_dc_seen *seen = hm_dc_find_seen(dc, &site->name);
-            seen->since = seen->since ? seen->since : hm_module_now(ctx);
+            seen->listed_at = hm_module_now(ctx);
+            seen->since = seen->since ? seen->since : seen->listed_at;
             for (size_t k = 0; k < HM_DC_JOBS_MAX; k++) { /* the next address, if one is silent */
                 seen->at += hm_name_equal(&dc->jobs[k].to, &site->name) && dc->jobs[k].is_used &&
                             dc->jobs[k].at == seen->at % hm_max(site->addrs_count, 1u);

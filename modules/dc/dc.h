@@ -98,10 +98,11 @@ struct hm_dc_job {
 /* What this node has heard of another DC. */
 struct hm_dc_seen {
     struct hm_name name;
-    hm_ms since;    /* when it was asked first */
-    hm_ms answered; /* 0: never */
-    hm_ms back;     /* when it answered again after a silence */
-    hm_ms unsealed; /* when a node there last did not take the federation key; 0: never */
+    hm_ms since;     /* when it was asked first */
+    hm_ms answered;  /* 0: never */
+    hm_ms back;      /* when it answered again after a silence */
+    hm_ms unsealed;  /* when a node there last did not take the federation key; 0: never */
+    hm_ms listed_at; /* when it was asked last as a DC of the list; 0: never */
     hm_ms trip_ms;
     uint64_t confirmed; /* hash of the offers that it has committed last; 0: unknown */
     uint32_t at;        /* which of its addresses is asked first: the others did not answer */

@@ -211,6 +211,17 @@ def test_a_lost_offer_is_repeated_without_a_quorum():
         until("sto hears of that", lambda: not is_offered())
 
 
+def test_silence_is_seen_after_many_other_names():
+    places.enter()
+    with three(1) as (ber, sto, osl):
+        for number in range(100):
+            until("it fails", lambda n=number: "does not answer" in ber.dc("add", f"x{n},{sto.places[0].address},1", "--as", "ber").stderr)
+        until("sto is added", lambda: "list 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
+        until("osl is added", lambda: "list 3" in ber.dc("add", site("osl", osl)).stdout)
+        sto.node().kill()
+        until("it is silent", lambda: "silent" in ber.rows()["sto"])
+
+
 def test_decision_without_quorum():
     """All have agreed to a change, but the cluster that asked them cannot commit it in time."""
     places.enter()
