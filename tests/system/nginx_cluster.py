@@ -480,7 +480,7 @@ def test_deploy(nginx, cluster, ports):
         order = person.submit(subprocess.run, ["curl", "-sd", "order", "-w", "%{http_code}", "-o", "/dev/null", "-H",
                                                "Host: shop.example", f"http://127.0.0.1:{nginx.http}/"],
                               stdout=subprocess.PIPE, text=True)
-        until("the application has the order", orders.exists)
+        until("the application has the order", lambda: orders.exists() and orders.read_text())
         application.kill()
         application.wait()
         expect(order.result().stdout, "502")

@@ -449,7 +449,12 @@ dns:
         until("the zone, instead of all that it was", lambda: transferred(dns, ask=(ZONE, f"IXFR={before}")) == sorted([*whole, record]))
         assert node.ask("dns add", ZONE, "long", 60, "TXT", '"' + 'x" "'.join(["y" * 200] * 5) + '"').returncode == 0
         until("it is there", lambda: len(transferred(dns)) == len(whole) + 2)
-        before = serial(("127.0.0.1", dns), ZONE)
+
+        def latest_serial():
+            """Queries may still show an earlier one than transfers."""
+            shown = serial(("127.0.0.1", dns), ZONE)
+            return shown and not transferred(dns, ask=(ZONE, f"IXFR={shown}")) and shown
+        before = until("queries show its serial", latest_serial)
         assert node.ask("dns remove", ZONE, "x").returncode == 0
         until("a small change", lambda: transferred(dns, ask=(ZONE, f"IXFR={before}")) == [record])
         node.text = node.text.replace("expire: 21d", "expire: 1h")
