@@ -66,7 +66,8 @@ void hm_dc_send_question(struct hm_module_ctx *ctx, struct hm_dc_job *job)
                                        ? (ASK_MS - HM_DC_LOOK_MS) / hm_max(job->addrs_count, 1u)
                                        : ASK_MS};
     job->sent = hm_module_now(ctx);
-    job->at = seen->at % hm_max(job->addrs_count, 1u);
+    job->at = (seen->at + (job->what == HM_DC_OFFERS ? seen->offers_skip : 0)) %
+              hm_max(job->addrs_count, 1u);
     /* Without an address the question would come to this node, as a command of its own. */
     job->is_used = !hm_addr_is_none(&job->addrs[job->at]) &&
                    hm_module_ask_cluster(ctx, &job->addrs[job->at], &ask, &job->number) == HM_OK;
@@ -119,8 +120,10 @@ void hm_dc_ask_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own, ui
             struct hm_dc_seen *seen = hm_dc_find_seen(dc, &site->name);
             seen->listed_at = hm_module_now(ctx);
             seen->since = seen->since ? seen->since : seen->listed_at;
-            for (size_t k = 0; k < HM_DC_JOBS_MAX; k++) { /* the next address, if one is silent */
+            /* The next address, if one has been silent since the last comparison. */
+            for (size_t k = 0; k < HM_DC_JOBS_MAX && what == HM_DC_COMPARE; k++) {
                 seen->at += hm_name_equal(&dc->jobs[k].to, &site->name) && dc->jobs[k].is_used &&
+                            dc->jobs[k].what != HM_DC_OFFERS &&
                             dc->jobs[k].at == seen->at % hm_max(site->addrs_count, 1u);
             }
             hm_dc_ask_site(ctx, hm_dc_add_job(ctx, 0, (struct hm_bytes){0}), own, site, what);

@@ -104,10 +104,11 @@ struct hm_dc_seen {
     hm_ms unsealed;  /* when a node there last did not take the federation key; 0: never */
     hm_ms listed_at; /* when it was asked last as a DC of the list; 0: never */
     hm_ms trip_ms;
-    uint64_t confirmed; /* hash of the offers that it has committed last; 0: unknown */
-    uint32_t at;        /* which of its addresses is asked first: the others did not answer */
-    hm_ms differs;      /* since when it has another list; 0: it has the same */
-    bool elsewhere;     /* it is in no federation, or in another one */
+    uint64_t confirmed;   /* hash of the offers that it has committed last; 0: unknown */
+    uint32_t at;          /* which of its addresses is asked first: the others did not answer */
+    uint32_t offers_skip; /* offers go so many further: one that answers may have no quorum */
+    hm_ms differs;        /* since when it has another list; 0: it has the same */
+    bool elsewhere;       /* it is in no federation, or in another one */
 };
 
 struct hm_dc {

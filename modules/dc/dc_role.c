@@ -1,6 +1,8 @@
 /* Role `dc`: a federation of data centres that stand in for each other (docs/FEDERATION.md).
  * federation_list.c has the rules. Every node with the role asks other DCs and answers them: each
  * step is a write on condition that the record is as it was read, so several at once do no harm. */
+#include "core/base/words.h"
+#include "core/roles/records.h"
 #include "core/wire/role_records.h"
 #include "modules/dc/gips.h"
 #include "modules/modules.h"
@@ -22,7 +24,9 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
         done = *job;
         bool is_plan = done.command == HM_DC_ADD || done.command == HM_DC_REMOVE;
         *job = (struct hm_dc_job){0};
-        if (answer->status == HM_CONFLICT && !done.command) {
+        if (done.what == HM_DC_OFFERS) { /* their sender repeats them */
+            hm_dc_answer_site(ctx, done.token, answer->status, answer->reason);
+        } else if (answer->status == HM_CONFLICT && !done.command) {
             hm_dc_take_question(ctx, done.token, hm_buf_view(&done.heard));
         } else if (answer->status == HM_CONFLICT && (!is_plan || dc->plan.token == done.token)) {
             dc->plan.token = is_plan ? 0 : dc->plan.token;
@@ -39,6 +43,20 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
     }
 }
 
+/* Begins a write that fails if the record of these offers is not as this node has it: that may be
+ * an old copy, or a write of other offers may be on its way. Returns its number. */
+static uint64_t confirm_offers(struct hm_module_ctx *ctx, struct hm_bytes offers)
+{
+    char key[HM_NAME_MAX + 8];
+    struct hm_bytes name = hm_text_word(&offers);
+    snprintf(key, sizeof key, HM_GIP_OFFERS "%.*s", HM_TEXT(name));
+    const struct hm_module_record *record = hm_role_record(ctx, HM_DC_SCOPE, hm_bytes_of_text(key));
+    struct hm_module_condition same = {hm_name_of(HM_DC_SCOPE), hm_bytes_of_text(key),
+                                       record ? record->index : 0};
+    return hm_module_write(ctx, &(struct hm_module_write){&same, record != NULL},
+                           hm_module_now(ctx) + HM_GIP_WRITE_MS);
+}
+
 /* Answers when the offers are committed, so their sender goes on to another node if this one has no
  * quorum. */
 static void take_offers(struct hm_module_ctx *ctx, const struct hm_question *question)
@@ -47,7 +65,8 @@ static void take_offers(struct hm_module_ctx *ctx, const struct hm_question *que
     uint64_t write = hm_gips_take(ctx, &hm_dc_load(ctx, &draft)->list, question->body);
     struct hm_dc_job *job = hm_dc_add_job(ctx, question->token, (struct hm_bytes){0});
     job->is_write = true;
-    job->number = write ? write : hm_gip_check_quorum(ctx); /* the record here may be an old one */
+    job->what = HM_DC_OFFERS;
+    job->number = write ? write : confirm_offers(ctx, question->body);
 }
 
 static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)

@@ -136,7 +136,12 @@ void hm_dc_on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct 
     }
     if (job && !is_answer) {
         struct hm_dc_seen *site = hm_dc_find_seen(hm_module_state(ctx), &job->to);
-        site->at = job->at + 1;
+        uint32_t count = hm_max(job->addrs_count, 1u);
+        if (job->what == HM_DC_OFFERS) {
+            site->offers_skip = (job->at + 1 + count - site->at % count) % count;
+        } else if (site->at % count == job->at) { /* otherwise a later one may answer by now */
+            site->at = job->at + 1;
+        }
         site->unsealed = answer->status == HM_UNSEALED ? hm_module_now(ctx) : site->unsealed;
     }
     if (job && !is_answer && ++job->attempts < job->addrs_count) {

@@ -209,6 +209,17 @@ def test_a_lost_offer_is_repeated_without_a_quorum():
         decider.ask("withdraw", "web", "--timeout", "2s")
         until("sto is back", receiver.start().is_healthy)
         until("sto hears of that", lambda: not is_offered())
+        # Two changes come at once, of which the second takes the first back.
+        receiver.process.send_signal(signal.SIGSTOP)
+        decider.ask("announce", "web", "80", "--timeout", "200ms")
+        decider.ask("withdraw", "web", "--timeout", "200ms")
+        receiver.process.send_signal(signal.SIGCONT)
+        offered_at = [time.monotonic()]
+
+        def stays_withdrawn():
+            offered_at[0] = time.monotonic() if is_offered() else offered_at[0]
+            return time.monotonic() > offered_at[0] + 2
+        until("the second counts", stays_withdrawn)
 
 
 def test_silence_is_seen_after_many_other_names():
