@@ -174,7 +174,7 @@ active,*", $before") [ "$verb" = add ] || fail "no role $* here: \`hivemind role
 esac # a node that does not answer is restarted, too
 if [ -n "$voters" ] && ! await_voters; then
     take_back
-    fail "nothing was changed: the control plane would stand still while this node restarts, without $silent; start that first (\`hivemind doctor\`)"
+    fail "nothing was changed: the control plane would stand still while this node restarts, without $silent; \`hivemind doctor\` says whether to start or to replace that first"
 fi
 for role; do hand_over "$role"; done
 if has vip; then
