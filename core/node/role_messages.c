@@ -51,15 +51,18 @@ enum hm_status hm_role_messages_offer(struct hm_node *node, const struct hm_requ
         return HM_NOT_FOUND;
     }
     const struct hm_origin *origin = hm_incoming_origin(node, request->token);
-    ctx->module->asked(
-        ctx, &(struct hm_question){.from = request->from,
-                                   .owner = origin && origin->owner,
-                                   .federated = origin && origin->local &&
-                                                origin->connection & HM_NODE_OTHER_CLUSTER,
-                                   .role = ask->role.text,
-                                   .number = ask->number,
-                                   .body = ask->body,
-                                   .token = request->token});
+    bool federated = origin && origin->local && origin->connection & HM_NODE_OTHER_CLUSTER;
+    if (federated && hm_node_is_refused(node)) {
+        hm_incoming_answer_status(node, request->token, HM_NOT_READY, "this node is no member");
+        return HM_OK;
+    }
+    ctx->module->asked(ctx, &(struct hm_question){.from = request->from,
+                                                  .owner = origin && origin->owner,
+                                                  .federated = federated,
+                                                  .role = ask->role.text,
+                                                  .number = ask->number,
+                                                  .body = ask->body,
+                                                  .token = request->token});
     return HM_OK;
 }
 
@@ -126,7 +129,7 @@ enum hm_status hm_module_ask(struct hm_module_ctx *ctx, const struct hm_ask *ask
 enum hm_status hm_module_ask_cluster(struct hm_module_ctx *ctx, const struct hm_addr *to,
                                      const struct hm_ask *ask, uint64_t *number)
 {
-    return ask_anybody(ctx, to, ask, number);
+    return hm_node_is_refused(ctx->node) ? HM_REMOVED : ask_anybody(ctx, to, ask, number);
 }
 
 enum hm_status hm_module_ask_machine(struct hm_module_ctx *ctx, bool is_entry,

@@ -222,6 +222,25 @@ def test_a_lost_offer_is_repeated_without_a_quorum():
         until("the second counts", stays_withdrawn)
 
 
+def test_a_revoked_node_does_not_speak_for_its_dc():
+    places.enter()
+    with three(3, ["", ""]) as (ber, sto):
+        until("all vote", lambda: len(voters(ber.node())) == 3)
+        until("it is secure", lambda: ber.node().ask("control secure", "--now").returncode == 0)
+        until("sto is added", lambda: "list 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
+        revoked, *others = sorted(ber.nodes.values(), key=lambda node: node.name == node.leader())
+        until("it is out", lambda: others[0].ask("revoke", revoked.name).returncode == 0)
+        until("it knows", lambda: "hivemind revoke --undo" in revoked.ask("status").stdout)
+        for node in others:
+            node.kill()
+        heard_at = [time.monotonic()]
+
+        def stays_silent():
+            heard_at[0] = heard_at[0] if "silent" in sto.rows()["ber"] else time.monotonic()
+            return time.monotonic() > heard_at[0] + 4
+        until("ber is silent", stays_silent)
+
+
 def test_silence_is_seen_after_many_other_names():
     places.enter()
     with three(1) as (ber, sto, osl):

@@ -487,7 +487,7 @@ HM_MUST_USE enum hm_status hm_module_ask(struct hm_module_ctx *ctx, const struct
 /* Asks role dc of another cluster, at the address of a node that has it; like hm_module_ask, but
  * the question goes to this node alone, and question and answer have at most 60 KiB. The connection
  * is sealed with the federation key (`federate` of struct hm_module_io). HM_UNSEALED: the other
- * cluster has another key. Since ABI number 10. */
+ * cluster has another key. HM_REMOVED: its own cluster refuses this node. Since ABI number 10. */
 HM_MUST_USE enum hm_status hm_module_ask_cluster(struct hm_module_ctx *ctx,
                                                  const struct hm_addr *to, const struct hm_ask *ask,
                                                  uint64_t *number);

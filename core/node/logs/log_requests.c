@@ -659,8 +659,7 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
         hm_incoming_answer_status(node, request->token, HM_TOO_LARGE,
                                   "an entry has at most %u bytes; this one has %zu", DATA_BYTES_MAX,
                                   write->data.size);
-    } else if (write && node->control.logs && node->phase == HM_PHASE_JOINING &&
-               node->borrowing.is_kept_out) {
+    } else if (write && node->control.logs && hm_node_is_refused(node)) {
         /* It may be the only voter of a log, and the cluster goes on without its entries. */
         hm_incoming_answer_status(
             node, request->token, HM_REMOVED,

@@ -153,6 +153,13 @@ struct hm_node {
 #undef HM_ENGINE
 };
 
+/* Has a trusted control node refused this node, as a revoked one? The cluster goes on without it.
+ */
+static inline bool hm_node_is_refused(const struct hm_node *node)
+{
+    return node->phase == HM_PHASE_JOINING && node->borrowing.is_kept_out;
+}
+
 /* A part that is not busy is not ticked, pumped or asked for its deadline. All parts are busy at
  * first. */
 static inline void hm_node_set_busy(struct hm_node *node, enum hm_part_row row, bool busy)
