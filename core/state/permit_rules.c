@@ -378,6 +378,12 @@ bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *l
     return true;
 }
 
+bool hm_permits_knows_lite(const struct hm_state *state, const struct hm_name *name)
+{
+    struct hm_lite lite;
+    return find_lite(state, name) || hm_view_lite(&state->view, name, &lite);
+}
+
 bool hm_permits_revoke_lite(struct hm_state *state, const struct hm_name *name,
                             struct hm_outcome *out)
 {
@@ -473,6 +479,29 @@ void hm_permits_end_nginx(struct hm_state *state, const struct hm_permit *revoke
 
 /* ---- secure ---- */
 
+/* The shared secrets of roles: the scope with their fingerprint, and their records of permits. */
+static const struct {
+    const char *scope, *open, *exposed;
+} secrets[] = {{"dns_keys", "open/dns", HM_EXPOSED "dns"},
+               {"https", "open/nginx", HM_EXPOSED "nginx"}};
+
+void hm_permits_tell_open_secrets(const struct hm_state *state, const char *who,
+                                  struct hm_buf *text)
+{
+    const struct hm_records *records = &state->view.records;
+    if (HM_FIND(secrets, HM_COUNT(secrets), one,
+                hm_records_of(records, HM_SCOPE_PERMITS, hm_bytes_of_text(one->open)) &&
+                    !hm_records_of(records, HM_SCOPE_PERMITS, hm_bytes_of_text(one->exposed)))) {
+        hm_buf_printf(
+            text,
+            "Roles from the time of the open cluster are not known. If %s had role dns or nginx "
+            "then, its disk may have their secrets: `hivemind revoke --secrets` replaces these, "
+            "and with them "
+            "ordered certificates and DNSSEC keys\n",
+            who);
+    }
+}
+
 void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *request,
                       struct hm_outcome *out)
 {
@@ -534,10 +563,17 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
         }
     }
     permit_all_lites(state, out);
+    HM_EACH(secrets, HM_COUNT(secrets), one) {
+        struct hm_range drawn = hm_records_range(&state->view.records, one->scope);
+        if (drawn.first < drawn.end) {
+            put_record(state, NULL, one->open, NULL, &(struct hm_permit){0}, out);
+        }
+    }
     put_record(state, NULL, "secure", NULL, &(struct hm_permit){0}, out);
     hm_permits_tell_all(state, &(struct hm_name){.text = "the cluster"}, "is secure", out);
     hm_buf_printf(text, "The cluster is secure, with %zu of its %zu members\n", members->count,
                   before);
+    hm_permits_tell_open_secrets(state, "a former machine", text);
     out->data = hm_buf_view(text);
 }
 

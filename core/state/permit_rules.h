@@ -29,6 +29,12 @@ struct hm_buf *hm_permits_begin_text(struct hm_state *state);
 uint8_t hm_permits_roles_had(const struct hm_permit *permit);
 /* May a lite host without a permit take a free name? */
 bool hm_permits_takes_any_lite(const struct hm_state *state);
+/* Appends a line if roles dns or nginx still have a secret of the open cluster: no permit says
+ * whether `who` knows it. */
+void hm_permits_tell_open_secrets(const struct hm_state *state, const char *who,
+                                  struct hm_buf *text);
+/* Has a lite host this name, or a permit for it? */
+bool hm_permits_knows_lite(const struct hm_state *state, const struct hm_name *name);
 /* Removes a lite host and the permit for its name. False: there is neither. */
 bool hm_permits_revoke_lite(struct hm_state *state, const struct hm_name *name,
                             struct hm_outcome *out);

@@ -8,6 +8,7 @@
  *   lite/NAME          `by` is the id of the lite host that may have this name, in lower case
  *   token/TOKEN        `by` is the key that has made this join token
  *   letter/KEY/SIGNER  one control node has introduced another one
+ *   open/ROLE          role dns or nginx had a secret while the cluster was open
  *   exposed/ROLE       `name` was revoked, and could read the secrets of role dns or nginx
  *   exposed/state      the same for role control: it could tell consumers false records */
 #pragma once

@@ -163,9 +163,9 @@ static struct hm_name word_for(const struct hm_state *state, const struct hm_id 
                                const struct hm_name *name)
 {
     HM_LOCAL(machine, named);
-    struct hm_lite device;
+    struct hm_id id;
     find_machine(state, name, false, &named);
-    return hm_view_lite(&state->view, name, &device) ||
+    return hm_permits_knows_lite(state, name) || hm_id_parse(name->text, name->size, &id) ||
                    HM_FIND(named.keys, named.count, one,
                            !hm_id_equal(&one->id, key) && !hm_id_equal(&one->permit.by, key))
                ? hm_name_of(HM_ID_TEXT(key))
@@ -419,6 +419,7 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
         hm_state_end_token_of(state, key->id, text, out);
     }
     expose_secrets(state, name, had, text, out);
+    hm_permits_tell_open_secrets(state, "it", text);
     if (had & HM_HAD_DNS) {
         hm_buf_append_text(
             text, "If a DNS server runs there, it goes on with old answers: take it out of "
@@ -429,13 +430,19 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
 }
 
 /* A name means no single revocation if keys that had it were revoked at different times: one may
- * be an earlier machine, or an intruder who has taken the name. */
-static bool refuses_undo(const struct hm_name *word, const struct machine *machine,
-                         struct hm_outcome *out)
+ * be an earlier machine, or an intruder who has taken the name. Nor does it mean the revoked key of
+ * a machine that is back with a new one. */
+static bool refuses_undo(const struct hm_view *view, const struct hm_name *word,
+                         const struct machine *machine, struct hm_outcome *out)
 {
     struct hm_id id;
-    bool refuses = !hm_id_parse(word->text, word->size, &id) &&
-                   HM_FIND(machine->keys, machine->count, key,
+    if (hm_id_parse(word->text, word->size, &id)) {
+        return false;
+    }
+    const struct machine_key *former = HM_FIND(machine->keys, machine->count, key,
+                                               hm_name_equal_nocase(&key->permit.name, word) &&
+                                                   hm_members_find_name(&view->members, word));
+    bool refuses = HM_FIND(machine->keys, machine->count, key,
                            key->permit.away_ms != machine->keys[0].permit.away_ms);
     if (refuses) {
         hm_state_refuse(
@@ -443,8 +450,13 @@ static bool refuses_undo(const struct hm_name *word, const struct machine *machi
             "this name or its nginx was revoked more than once: name one by the `node_key` that "
             "`hivemind status` shows on its machine, for nginx with `--socket "
             "/run/hivemind/NAME-nginx.sock`");
+    } else if (former) {
+        hm_state_refuse(out, HM_CONFLICT,
+                        "a member has this name, with another key. To let the revoked key in, too, "
+                        "which was at %s: `hivemind revoke --undo %s`",
+                        HM_IP_TEXT(&former->permit.addr), HM_ID_TEXT(&former->id));
     }
-    return refuses;
+    return refuses || former;
 }
 
 /* Has a key of this name let the other one in, or a control node by `hivemind allow`? */
@@ -619,18 +631,18 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
         return;
     }
     if (machine.count == 0) {
-        hm_state_refuse(out, HM_NOT_FOUND,
-                        request->undo
-                            ? "no node %s is revoked under this name; if its machine is out, "
-                              "`hivemind status` there has the command. A device comes back by "
-                              "`hivemind allow NAME lite`"
-                            : "no node %s is known, or it is revoked already: `hivemind "
-                              "members --all` and `hivemind events` have the names. For one that a "
-                              "restored backup lacks: `hivemind revoke --secrets`",
-                        name);
+        hm_state_refuse(
+            out, HM_NOT_FOUND,
+            request->undo ? "no node %s is revoked under this name; if its machine is out, "
+                            "`hivemind status` there has the command. A device comes back by "
+                            "`hivemind allow NAME lite`"
+                          : "no node %s is known, or it is revoked already: `hivemind "
+                            "members --all` and `hivemind events` have the names. For one lost at "
+                            "`control secure` or a restore: `hivemind revoke --secrets`",
+            name);
         return;
     }
-    if (request->undo ? refuses_undo(&request->name, &machine, out)
+    if (request->undo ? refuses_undo(&state->view, &request->name, &machine, out)
                       : refuses_word(state, &request->name, &machine, out)) {
         return;
     }

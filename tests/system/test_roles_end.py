@@ -7,9 +7,60 @@ import signal
 
 import dnsquery
 from cluster import hivemind, main, until
-from secure import Secure, allow_what_it_says, done, is_served, refused, said, set_roles
+from secure import Secure, allow_what_it_says, done, is_served, refused, roles_of, said, set_roles
+from test_lite import Lite
 
 SERVFAIL = 2
+
+
+def test_a_role_from_the_time_of_the_open_cluster():
+    """No permit knows of it, and the disk still has its secret."""
+    advice = "`hivemind revoke --secrets`"
+    with Secure() as cluster:
+        c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
+        nodes = [cluster.node(*what).start() for what in (("d1", "dns"), ("d2", "dns"), ("h1", "host"))]
+        former = nodes[1]
+        until("all are in", lambda: all(node.is_healthy() for node in nodes))
+        until("there is a key", lambda: former.ask("dns key add", "office").returncode == 0)
+        former.text = re.sub("dns: .*\n", "", former.text)
+        set_roles(former, "host")
+        until("it is a plain host", lambda: roles_of(c1, "d2") == ["host"] and former.is_healthy())
+        assert advice in done(c1, "control secure", "--now")
+        assert advice in done(c1, "revoke", "d2")
+        assert "office" in done(c1, "revoke", "--secrets")
+        assert advice not in done(c1, "revoke", "h1")
+
+
+def test_revoke_advises_no_name_that_means_another():
+    """An intruder names the keys that he lets in: like a device that is away, or like an id."""
+    with Secure() as cluster:
+        c1 = cluster.found()
+        evil = cluster.admit("evil", "host")
+        with Lite(cluster, "cam", "--join", f"127.0.0.1:{c1.port}", "--service", "video:80") as device:
+            until("it is allowed", lambda: c1.ask("allow", "cam", "lite").returncode == 0)
+            device.stop()
+        token = cluster.dir / "token"
+        token.write_text(done(evil, "token create", "--uses", "2"))
+        his = [cluster.node(name, "host", f"token: {token}\n").start() for name in ("cam", "ab" * 16)]
+        until("they are in", lambda: all(node.is_healthy() for node in his))
+        told = done(c1, "revoke", "evil")
+        assert all(f"`hivemind revoke {node.facts()['node_key']}`" in told for node in his), told
+        assert "--secrets" not in told, told
+
+
+def test_undo_by_the_name_of_a_successor():
+    """The machine has come back with a new key, and the old one may be in other hands."""
+    with Secure() as cluster:
+        c1 = cluster.found()
+        host = cluster.admit("h1", "host")
+        old = host.facts()["node_key"]
+        done(c1, "revoke", "h1")
+        host.kill()
+        shutil.rmtree(host.data)
+        allow_what_it_says(c1, host.start())
+        until("it is back", host.is_healthy)
+        assert f"`hivemind revoke --undo {old}`" in refused(c1, "revoke", "--undo", "h1")
+        done(c1, "revoke", "--undo", old)
 
 
 def test_roles_that_are_allowed_and_not_taken():
