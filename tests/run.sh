@@ -11,6 +11,7 @@ exec </dev/null
 logs=build-san/logs
 fuzz_seconds=0 # they try their corpora, which are the same for everybody
 export HIVEMIND_FUZZ_OPTIMIZATION=0 # for that they need not be fast, and are compiled in half the time
+export HIVEMIND_BACK_OFF=1 # tests check less often in a long wait: a command costs 30 ms of CPU under sanitizers
 simulations=(sim scenario) # suites of programs that only compute
 # Suites; `plain..`: what cannot run under sanitizers, such as Debian's nginx, and long simulations.
 left_out=("${simulations[@]}" plain plain_simulations plain_full full)
@@ -188,7 +189,7 @@ step "build gcc with sanitizers" ./build.sh build san
 beside shipped_build
 shipped_build=$!
 beside rest "$shipped_build"
-programs "tests with sanitizers" build-san --num-processes 4 "${left_out[@]/#/--no-suite=}"
+programs "tests with sanitizers" build-san --num-processes 5 "${left_out[@]/#/--no-suite=}"
 wait "$shipped_build"
 if [ "${1:-}" = --full ]; then step "tarball" ./build.sh tarball; fi
 step "packages" ./build.sh deb
@@ -196,7 +197,7 @@ if [ "${1:-}" = --full ]; then
     step "packages under lintian" lintian --fail-on error,warning --allow-root build/deb/*.deb
 fi
 beside programs "simulations" build --num-processes 2 --suite=plain_simulations
-programs "tests of what is shipped" build --num-processes 3 "${shipped[@]/#/--suite=}"
+programs "tests of what is shipped" build --num-processes 4 "${shipped[@]/#/--suite=}"
 # Most tests have no CAP_SYS_ADMIN, unless they name a need for it (tests/system/rights.py). These two begin with all rights.
 # They run alone, since they get no second try.
 wait

@@ -19,6 +19,7 @@ import traceback
 import rights
 
 DEADLINE_S = 20
+BACKS_OFF = "HIVEMIND_BACK_OFF" in os.environ  # not in benches, which measure times by until()
 BUILD = pathlib.Path(os.environ.get("HIVEMIND_BUILD", "build")).resolve()
 HIVEMIND = BUILD / "bin" / "hivemind"
 # With so many modules the leak sanitizer of gcc 12 misreads how glibc lays out their thread-local data, and crashes.
@@ -28,14 +29,15 @@ ENVIRONMENT = {"UBSAN_OPTIONS": "halt_on_error=1", "ASAN_OPTIONS": "intercept_tl
 
 def until(what, check, seconds=DEADLINE_S):
     """Calls `check` until its result is true, and returns that result. `what` names the condition in the
-    failure after `seconds`."""
-    end = time.monotonic() + seconds
+    failure after `seconds`. With BACKS_OFF the pauses grow with the wait."""
+    start = time.monotonic()
     while True:
         result = check()
         if result:
             return result
-        assert time.monotonic() < end, f"not within {seconds} s: {what} (last: {result!r})"
-        time.sleep(0.02)
+        waited = time.monotonic() - start
+        assert waited < seconds, f"not within {seconds} s: {what} (last: {result!r})"
+        time.sleep(0.02 + min(waited / 5, 0.2) if BACKS_OFF else 0.02)
 
 
 PORTS = range(10000, 32768)  # below those that Linux gives to clients (ip_local_port_range)

@@ -154,7 +154,7 @@ foreach name : [
     'vip',
   ]
   test(name, find_program('test_' + name + '.py'), suite: 'system', timeout: 240, depends: clock,
-    priority: name in ['backup', 'federation', 'partition', 'store', 'vip'] ? 1 : 0,
+    priority: name in ['backup', 'federation', 'keys', 'partition', 'puppets', 'store', 'vip'] ? 1 : 0,
     env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
 endforeach
 test('blog', find_program('test_blog.py'), args: ['test_each_side_posts'], suite: 'system', timeout: 240,
