@@ -261,13 +261,13 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
     if (refuses_unsigned_use(node, &message, &arena, out)) {
         return true;
     }
-    if (!knows_log) {
-        return false; /* the state decides the rest again */
-    }
     if (message.kind == HM_MSG_request_keep &&
         hm_state_refuses_lite(node->control.state, &message.request_keep.lite, out)) {
         hm_key_commands_note_lite(node, &message.request_keep.lite);
-        return true;
+        return knows_log;
+    }
+    if (!knows_log) {
+        return false; /* the state decides the rest again */
     }
     if (message.kind == HM_MSG_request_lapse) {
         struct hm_lite lite = {.id = message.request_lapse.id, .name = message.request_lapse.name};
