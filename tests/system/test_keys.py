@@ -618,7 +618,7 @@ def test_nodes_that_do_not_follow_a_restore_say_so():
         until("it says what to do", lambda: "hivemind join TOKEN" in said(early))
         restore(with_key=True)
         until("it follows", lambda: early.logged("control plane recovered") and early.is_healthy())
-        assert "hivemind join TOKEN" in said(late)
+        until("the other one says what to do", lambda: "hivemind join TOKEN" in said(late))
         until("it is allowed", lambda: c1.ask("allow", "h2", "host").returncode == 0)
         until("it is in", lambda: "h2" in c1.members() and late.is_healthy())
 
