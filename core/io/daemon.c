@@ -280,6 +280,12 @@ static enum hm_status judge_receiver(void *context, const struct hm_id *id,
     return hm_node_judge_receiver(daemon->node, id, key_id, payload);
 }
 
+static bool knows_sender(void *context, const struct hm_id *id, const struct hm_id *key_id)
+{
+    const struct hm_daemon *daemon = context;
+    return hm_node_knows(daemon->node, id, key_id);
+}
+
 static void on_stream_up(void *context, const struct hm_addr *addr)
 {
     struct hm_daemon *daemon = context;
@@ -647,8 +653,9 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
 {
     struct hm_daemon *daemon = hm_alloc(1, sizeof *daemon);
     const struct hm_transport_events events = {
-        daemon,  on_received,      on_stream_up,        on_stream_down,  on_refused,    on_enroll,
-        expects, on_cluster_asked, on_cluster_answered, on_stream_moves, judge_receiver};
+        daemon,         on_received, on_stream_up,     on_stream_down,      on_refused,
+        on_enroll,      expects,     on_cluster_asked, on_cluster_answered, on_stream_moves,
+        judge_receiver, knows_sender};
     *daemon = (struct hm_daemon){
         .loop = loop,
         .events = config->events,

@@ -2,9 +2,9 @@
  * a frame that is empty, or has its signature; all further frames carry payloads. Before the proof
  * a connection costs one small struct, for some seconds. */
 #include "core/base/assert.h"
+#include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "core/base/minmax.h"
-#include "core/io/clock.h"
 #include "core/io/transport_parts.h"
 
 #include <errno.h>
@@ -15,7 +15,7 @@
 #define PROOF_BYTES     (HM_STREAM_CLUSTER_BYTES + HM_HELLO_BYTES + HM_STREAM_FRAME_EXTRA)
 #define READ_BYTES      (64u << 10)
 #define FIRST_BYTES     (8u << 10) /* of a turn; each further read may have twice as many */
-#define TURN_MS         5u         /* after which other streams have their turn */
+#define TURN_US         5000u      /* after which other senders have their turn */
 #define ACCEPTS_A_TURN  64
 #define KEEP_BYTES      (256u << 10)
 #define ACCEPT_PAUSE_MS 100
@@ -35,6 +35,7 @@ struct hm_in_link {
     enum in_stage stage;
     uint64_t number;
     bool federated;             /* of another cluster */
+    bool is_stranger;           /* as `knows` has said at the last read */
     struct hm_stream_seal back; /* for answers to it */
     int fd;
     struct hm_watch *watch;
@@ -44,8 +45,9 @@ struct hm_in_link {
     struct hm_id peer_key;          /* and with which key; none: nobody */
     struct hm_buf got;              /* not yet processed; at most UNPROVED_BYTES before the proof */
     hm_ms began;
-    hm_ms used;        /* when bytes came last */
-    hm_ms frame_began; /* when the unfinished frame began; 0: there is none */
+    hm_ms used;          /* when bytes came last */
+    hm_ms frame_began;   /* when the unfinished frame began; 0: there is none */
+    uint64_t put_off_in; /* number of the last turn that had no time left for it */
 };
 
 static void end_handshake(struct hm_in_link *link)
@@ -136,8 +138,8 @@ static bool take_preamble(struct hm_in_link *link)
 }
 
 /* Closes the stream that was idle for longest, when too many have proved the key: in total, or of
- * other clusters. Refusing the newest instead would keep that node out for as long as the others
- * stay. The closed peer connects again when it has something to send. */
+ * other clusters. Those of strangers go first. Refusing the newest instead would keep that node out
+ * for as long as the others stay. The closed peer connects again when it has something to send. */
 static void make_room(struct hm_transport *transport, const struct hm_in_link *newest)
 {
     struct hm_in_link *idlest = NULL;
@@ -148,7 +150,10 @@ static void make_room(struct hm_transport *transport, const struct hm_in_link *n
         if (link == newest || link->stage != IN_PROVED) {
             continue;
         }
-        idlest = idlest && idlest->used <= link->used ? idlest : link;
+        if (!idlest || (link->is_stranger == idlest->is_stranger ? link->used < idlest->used
+                                                                 : link->is_stranger)) {
+            idlest = link;
+        }
         if (link->federated) {
             federated++;
             idlest_federated =
@@ -312,18 +317,54 @@ static bool read_once(struct hm_in_link *link, size_t most, bool *gone)
     return !*gone && (size_t)got == room;
 }
 
+/* The time that the sender has taken in this turn. Streams and keys cost nothing, so a sender is a
+ * known key, or all strangers, or all other clusters. A stream of release 0.6 has no key. */
+static uint16_t *time_of_sender(struct hm_in_link *link)
+{
+    const struct hm_transport_events *events = &link->transport->events;
+    struct hm_in_turn *turn = &link->transport->turn;
+    struct hm_id sender = link->peer_key;
+    link->is_stranger =
+        !link->federated && events->knows && !events->knows(events->context, &link->peer, &sender);
+    if (link->federated || link->is_stranger) {
+        sender = (struct hm_id){{[15] = link->federated}};
+    } else if (hm_id_is_none(&sender)) {
+        memcpy(sender.bytes, &link->number, sizeof link->number);
+    }
+    return &turn->took_us[hm_hash_id(turn->number, &sender) % HM_COUNT(turn->took_us)];
+}
+
 /* Few bytes can be questions that take long to answer: a peer that sends them without end must not
- * keep this thread from the others. */
+ * keep this thread from the others. A link that is put off stays readable. */
+static void read_in_turn(struct hm_in_link *link, bool *gone)
+{
+    struct hm_in_turn *turn = &link->transport->turn;
+    uint16_t *took_us = time_of_sender(link);
+    bool goes_on = *took_us < TURN_US || link->number == turn->favoured;
+    if (!goes_on && (!turn->waiting || link->used < turn->waiting_since)) {
+        turn->waiting = link->number;
+        turn->waiting_since = link->used;
+    }
+    for (size_t most = FIRST_BYTES; goes_on; most = hm_min(2 * most, READ_BYTES)) {
+        uint64_t began_ns = uv_hrtime();
+        goes_on = read_once(link, most, gone);
+        *took_us = (uint16_t)hm_min(*took_us + (uv_hrtime() - began_ns) / 1000, TURN_US);
+        goes_on &= *took_us < TURN_US;
+    }
+    link->put_off_in = *took_us < TURN_US ? 0 : turn->number;
+}
+
 static void on_readable(void *user, int)
 {
     struct hm_in_link *link = user;
     bool gone = false;
-    hm_ms end = hm_now_ms() + TURN_MS;
-    if (link->stage != IN_PROVED && !hm_transport_may_sign(link->transport)) {
+    if (link->stage == IN_PROVED ? link->put_off_in == link->transport->turn.number
+                                 : !hm_transport_may_sign(link->transport)) {
         return;
     }
-    for (size_t most = FIRST_BYTES; read_once(link, most, &gone) && hm_now_ms() < end;) {
-        most = hm_min(2 * most, READ_BYTES);
+    bool has_more = link->stage == IN_PROVED || read_once(link, UNPROVED_BYTES, &gone);
+    if (has_more && link->stage == IN_PROVED) {
+        read_in_turn(link, &gone);
     }
     if (gone) {
         close_link(link);
@@ -413,6 +454,7 @@ static void on_accept(void *user, int)
 
 void hm_in_init(struct hm_transport *transport)
 {
+    transport->turn.number = 1 + (uint64_t)randombytes_random();
     transport->tcp =
         hm_watch_open(transport->loop, transport->sockets.tcp, HM_WATCH_READ, on_accept, transport);
 }

@@ -96,6 +96,8 @@ static void on_prepare(uv_prepare_t *prepare)
 {
     struct hm_transport *transport = prepare->data;
     transport->signatures = 0;
+    transport->turn =
+        (struct hm_in_turn){transport->turn.number + 1, .favoured = transport->turn.waiting};
     look_at_clock(transport);
     hm_transport_flush(transport);
 }

@@ -56,6 +56,10 @@ struct hm_transport_events {
      * and ends the stream if it is the first. May be NULL: all may go. */
     enum hm_status (*judge_receiver)(void *context, const struct hm_id *id,
                                      const struct hm_id *key_id, struct hm_bytes payload);
+    /* Is the node that has opened a stream under this id and key no stranger? The streams of all
+     * strangers together get as much time as those of one key. May be NULL: nobody is a stranger.
+     */
+    bool (*knows)(void *context, const struct hm_id *id, const struct hm_id *key_id);
 };
 
 /* The receiver of a payload. */

@@ -67,6 +67,15 @@ struct hm_enrollment {
     uint64_t seed;                                      /* of that hash; random */
 };
 
+/* The time that incoming streams have taken in one turn of the loop (stream_in.c). */
+struct hm_in_turn {
+    uint64_t number;      /* begins at random, and is the seed of the hash of senders */
+    uint16_t took_us[64]; /* by that hash, so two senders collide for one turn only */
+    uint64_t favoured;    /* number of the link that is read in any case; 0: none */
+    uint64_t waiting;     /* that of the next turn: of those put off it has waited longest */
+    hm_ms waiting_since;
+};
+
 struct hm_out_link;
 struct hm_cluster_ask;
 struct hm_in_link;
@@ -116,6 +125,7 @@ struct hm_transport {
     struct hm_in_link **in; /* incoming streams, unordered */
     size_t in_count;
     size_t unproved;
+    struct hm_in_turn turn;
     uint64_t last_in;   /* number of the link that was accepted last */
     bool accept_paused; /* the process was out of descriptors */
 

@@ -182,6 +182,8 @@ void hm_node_receive(struct hm_node *node, hm_ms now, const struct hm_addr *from
 /* The same from a stream that the key with this id has signed. */
 void hm_node_receive_signed(struct hm_node *node, hm_ms now, const struct hm_addr *from,
                             const struct hm_id *key_id, uint64_t cluster, struct hm_bytes payload);
+/* Is this the key of node `id`, which has a permit or is a neighbour? True in an open cluster. */
+bool hm_node_knows(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key_id);
 /* May this payload of HM_ACT_SEND go to a process that says that it is node `id`, and has proved
  * this key (none: no key)? Ask when the payload is written, not when it is queued. HM_DENIED: that
  * node may not read it. HM_UNSEALED: the same, and the id belongs to another key. */

@@ -353,3 +353,63 @@ TEST(test_a_flood_of_handshakes_takes_many_turns)
     }
     world_fini(&world);
 }
+
+static bool knows_alice(void *, const struct hm_id *, const struct hm_id *key_id)
+{
+    return hm_id_equal(key_id, &alice.key.id);
+}
+
+/* The intruder has one key that is known, or as a stranger another key for each stream. */
+TEST(test_many_streams_get_the_time_of_one)
+{
+    struct call calls[60];
+    for (int is_stranger = 0; is_stranger < 2; is_stranger++) {
+        struct world world;
+        begin(&world, NULL);
+        world.b.transport->events.knows = is_stranger ? knows_alice : NULL;
+        send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
+        UNTIL(&world, world.b.payloads == 1);
+        for (uint8_t i = 0; i < HM_COUNT(calls); i++) {
+            hm_node_key_init(&intruder.key, (uint8_t[HM_KEY_BYTES]){9, is_stranger ? i : 0});
+            open_call(&world, &calls[i], &intruder);
+            say_hello(&calls[i]);
+        }
+        UNTIL(&world, world.b.transport->unproved == 0);
+        world.b.answer_ms = 6;
+        HM_EACH(calls, HM_COUNT(calls), call) {
+            put_frame(call->fd, &call->next, word_of(&intruder));
+        }
+        UNTIL(&world, world.b.payloads > 1);
+        HM_LOCAL(hm_buf, longer); /* by one byte, which tells it from his */
+        hm_buf_set(&longer, word_of(&alice));
+        hm_put_u8(&longer, 0);
+        send_bytes(world.a.transport, &world.b.addr, true, hm_buf_view(&longer));
+        UNTIL(&world, world.b.bytes % 2);
+        assert_in_range(world.b.payloads, 3, 15);
+        UNTIL(&world, world.b.payloads == 2 + HM_COUNT(calls));
+        HM_EACH(calls, HM_COUNT(calls), call) {
+            close(call->fd);
+        }
+        world_fini(&world);
+    }
+}
+
+TEST(test_strangers_push_no_member_out)
+{
+    struct call calls[3];
+    struct world world;
+    begin(&world, &(struct hm_transport_limits){.accepted_max = HM_COUNT(calls)});
+    world.b.transport->events.knows = knows_alice;
+    send_bytes(world.a.transport, &world.b.addr, true, word_of(&alice));
+    UNTIL(&world, world.b.payloads == 1);
+    HM_EACH(calls, HM_COUNT(calls), call) {
+        open_call(&world, call, &intruder);
+        say_hello(call);
+    }
+    UNTIL(&world, counters_of(&world.b)->turned_away == 1);
+    assert_true(is_closed(calls[0].fd));
+    HM_EACH(calls, HM_COUNT(calls), call) {
+        close(call->fd);
+    }
+    world_fini(&world);
+}

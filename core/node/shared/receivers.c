@@ -128,6 +128,14 @@ static enum rank rank_of(const struct hm_node *node, const struct hm_id *id,
     return !is_owner ? IMPOSTOR : is_control ? READER : PERMITTED;
 }
 
+bool hm_node_knows(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key_id)
+{
+    uint8_t had = 0;
+    return !hm_trust_is_secure(node) ||
+           (hm_members_find(&node->view->members, id) && hm_trust_is_key_of(node, id, key_id)) ||
+           rank_of(node, id, key_id, &had) <= PERMITTED;
+}
+
 enum hm_status hm_node_judge_receiver(const struct hm_node *node, const struct hm_id *id,
                                       const struct hm_id *key_id, struct hm_bytes payload)
 {
