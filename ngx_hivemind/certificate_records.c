@@ -316,6 +316,25 @@ static void keep_ordered(const struct hm_https *https, struct hm_certificate_nam
     names->count = kept;
 }
 
+/* Does the certificate reuse a key that a revoked machine knows? Reads one old certificate. */
+static bool has_exposed_key(const struct hm_https *https, const struct hm_certificate *certificate,
+                            const struct hm_certificate_names *names)
+{
+    HM_LOCAL_KEY(text);
+    HM_LOCAL(hm_buf, why);
+    HM_LOCAL(hm_certificate, old);
+    for (size_t i = 0; i < names->count; i++) {
+        const struct hm_module_record *record =
+            hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(names->names[i]));
+        if (hm_shared_secret_is_exposed(&https->secret, record)) {
+            return hm_https_open(https, record->value, &text) &&
+                   hm_certificate_read(hm_buf_view(&text), &old, &why) == HM_OK &&
+                   EVP_PKEY_eq(old.key, certificate->key) == 1;
+        }
+    }
+    return false;
+}
+
 /* Adds a certificate, and answers the command with this token. `ordered`: the cluster orders the
  * next one, too. */
 static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint64_t token,
@@ -378,6 +397,10 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     if (names.is_alone) {
         hm_buf_append_text(told, " without that of its issuer, which browsers need (take "
                                  "fullchain.pem),");
+    }
+    if (has_exposed_key(https, &certificate, &names)) {
+        hm_buf_append_text(told, " with the private key that a revoked machine knows (get one with "
+                                 "a new key; this is the last warning),");
     }
     hm_buf_append_text(told, " for");
     for (size_t i = 0; i < names.count; i++) {

@@ -66,7 +66,8 @@ void hm_https_tell_states(const struct hm_https *https, uint64_t token)
         hm_buf_append_text(&state, read ? "" : HM_HTTPS_NOT_READABLE);
         bool good = read && tell_state(https, site, &facts, &state);
         if (hm_https_is_exposed(https, site)) {
-            hm_buf_append_text(&state, "; a revoked machine knows its key");
+            hm_buf_append_text(&state,
+                               "; a revoked machine knows its key, so the next one needs another");
             good = good && hm_https_find(https, HM_HTTPS_ORDER, site) &&
                    hm_orders_authority(https, site);
         }

@@ -101,6 +101,7 @@ def test_nginx_is_revoked(cluster, stack):
 
     away.start()
     until("it has the new certificate", lambda: key_of(away) == key_of(first))
+    assert "private key that a revoked machine knows" in https(away, "add", added)
     assert "certificate until" in https(away, "add", own.make("next", "own.example"))
     until("nothing is exposed", lambda: "revoked" not in https(first, "list"))
     assert (authority.dir / "log").read_text().count("Issued certificate") == 2
