@@ -35,6 +35,13 @@ static const struct machine_key *find_key(const struct machine *machine, const s
                                                                           : NULL;
 }
 
+static const struct machine_key *find_named(const struct machine *machine,
+                                            const struct hm_name *name)
+{
+    return HM_FIND(machine->keys, machine->count, key,
+                   hm_name_equal_nocase(&key->permit.name, name));
+}
+
 static bool is_of(const struct machine *machine, const struct hm_id *key)
 {
     return find_key(machine, key) != NULL;
@@ -259,8 +266,7 @@ static void tell_sponsors(const struct hm_state *state, const struct hm_name *na
     HM_LOCAL(hm_arena, arena);
     struct hm_permit by;
     size_t count = 0;
-    const struct machine_key *first =
-        HM_FIND(machine->keys, machine->count, key, hm_name_equal_nocase(&key->permit.name, name));
+    const struct machine_key *first = find_named(machine, name);
     for (size_t i = 0; first && i < machine->count && is_of(machine, &first->permit.by); i++) {
         first = find_key(machine, &first->permit.by);
     }
@@ -432,16 +438,20 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
 /* A name means no single revocation if keys that had it were revoked at different times: one may
  * be an earlier machine, or an intruder who has taken the name. Nor does it mean the revoked key of
  * a machine that is back with a new one. */
-static bool refuses_undo(const struct hm_view *view, const struct hm_name *word,
+static bool refuses_undo(const struct hm_state *state, const struct hm_name *word,
                          const struct machine *machine, struct hm_outcome *out)
 {
     struct hm_id id;
     if (hm_id_parse(word->text, word->size, &id)) {
         return false;
     }
-    const struct machine_key *former = HM_FIND(machine->keys, machine->count, key,
-                                               hm_name_equal_nocase(&key->permit.name, word) &&
-                                                   hm_members_find_name(&view->members, word));
+    HM_LOCAL(machine, today);
+    find_machine(state, word, false, &today);
+    const struct machine_key *former = NULL;
+    const struct hm_name names[] = {*word, hm_permits_nginx_of(word)};
+    HM_EACH(names, HM_COUNT(names), name) {
+        former = !former && find_named(&today, name) ? find_named(machine, name) : former;
+    }
     bool refuses = HM_FIND(machine->keys, machine->count, key,
                            key->permit.away_ms != machine->keys[0].permit.away_ms);
     if (refuses) {
@@ -451,10 +461,11 @@ static bool refuses_undo(const struct hm_view *view, const struct hm_name *word,
             "`hivemind status` shows on its machine, for nginx with `--socket "
             "/run/hivemind/NAME-nginx.sock`");
     } else if (former) {
-        hm_state_refuse(out, HM_CONFLICT,
-                        "a member has this name, with another key. To let the revoked key in, too, "
-                        "which was at %s: `hivemind revoke --undo %s`",
-                        HM_IP_TEXT(&former->permit.addr), HM_ID_TEXT(&former->id));
+        hm_state_refuse(
+            out, HM_CONFLICT,
+            "another key has this name now, or that of its nginx. To let the revoked key in, too, "
+            "which was at %s: `hivemind revoke --undo %s`",
+            HM_IP_TEXT(&former->permit.addr), HM_ID_TEXT(&former->id));
     }
     return refuses || former;
 }
@@ -635,14 +646,14 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
             out, HM_NOT_FOUND,
             request->undo ? "no node %s is revoked under this name; if its machine is out, "
                             "`hivemind status` there has the command. A device comes back by "
-                            "`hivemind allow NAME lite`"
+                            "`hivemind allow NAME lite`, when it has asked again"
                           : "no node %s is known, or it is revoked already: `hivemind "
                             "members --all` and `hivemind events` have the names. For one lost at "
                             "`control secure` or a restore: `hivemind revoke --secrets`",
             name);
         return;
     }
-    if (request->undo ? refuses_undo(&state->view, &request->name, &machine, out)
+    if (request->undo ? refuses_undo(state, &request->name, &machine, out)
                       : refuses_word(state, &request->name, &machine, out)) {
         return;
     }
@@ -660,7 +671,8 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
     if (is_of(&machine, &own)) {
         hm_state_refuse(out, HM_DENIED,
                         "%s has the key of the leader, which decides this: switch that machine "
-                        "off, then run this on another control node",
+                        "off, then run this on another control node. With fewer than three of them "
+                        "first read `hivemind help cluster-key`",
                         name);
         return;
     }

@@ -52,15 +52,19 @@ def test_undo_by_the_name_of_a_successor():
     """The machine has come back with a new key, and the old one may be in other hands."""
     with Secure() as cluster:
         c1 = cluster.found()
-        host = cluster.admit("h1", "host")
-        old = host.facts()["node_key"]
-        done(c1, "revoke", "h1")
-        host.kill()
-        shutil.rmtree(host.data)
-        allow_what_it_says(c1, host.start())
-        until("it is back", host.is_healthy)
-        assert f"`hivemind revoke --undo {old}`" in refused(c1, "revoke", "--undo", "h1")
-        done(c1, "revoke", "--undo", old)
+        cluster.admit("h2", "host")
+        for name, machine in ("h1", "h1"), ("h2-nginx", "h2"):
+            host = cluster.admit(name, "host")
+            old = host.facts()["node_key"]
+            done(c1, "revoke", name)
+            host.kill()
+            shutil.rmtree(host.data)
+            allow_what_it_says(c1, host.start())
+            until("it is back", host.is_healthy)
+            assert f"`hivemind revoke --undo {old}`" in refused(c1, "revoke", "--undo", machine)
+            done(host, "leave")
+            assert f"`hivemind revoke --undo {old}`" in refused(c1, "revoke", "--undo", machine)
+            done(c1, "revoke", "--undo", old)
 
 
 def test_roles_that_are_allowed_and_not_taken():
