@@ -3,6 +3,8 @@ hivemind_link = ['-Wl,-z,now']
 if get_option('b_sanitize') != 'none'
   # At a fixed address: else each start relocates the 4 MiB in which UBSan describes its checks.
   hivemind_link += '-no-pie'
+  # A second shared runtime takes a quarter of the time of a command.
+  hivemind_link += meson.get_compiler('c').get_id() == 'gcc' ? ['-static-libubsan'] : []
 endif
 
 cli_files = files(
