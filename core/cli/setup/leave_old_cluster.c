@@ -229,7 +229,9 @@ int hm_setup_move_out(const char *new_name)
         keeps = keeps && hand_over(new_name, DRAINED, &drained) &&
                 hand_over(new_name, HM_RESTORE_ANNOUNCEMENTS, &announced);
         printf("  left to you:     %stake your services, zones, roles and backup.conf from the old "
-               "files\n",
+               "files.\n"
+               "                   Then delete these: their keys count for the old name, unless it "
+               "is revoked\n",
                keeps ? ""
                      : "announce again what this machine served by `hivemind announce`, and\n"
                        "                   ");

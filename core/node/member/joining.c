@@ -658,8 +658,8 @@ static void hear_reason(struct hm_node *node, enum hm_status status, struct hm_b
         hm_buf_append_text(&why, "; if that is another machine, give this one a name of its "
                                  "own: `name: NAME` in its configuration (nginx: `name NAME;`)");
     } else if (status == HM_DENIED && is_proved && strstr(hm_buf_text(&why), HM_COPY_REFUSAL)) {
-        hm_buf_append_text(&why, "; on a clone `hivemind join --move --name NEW TOKEN` does all "
-                                 "that is needed, also for nginx");
+        hm_buf_append_text(&why, "; on a clone `hivemind join --move --name NEW TOKEN` draws "
+                                 "other keys, also for nginx");
     }
     if (logs) {
         note_reason(node, status, hm_buf_view(&why), hm_joining_obstacle_of((uint16_t)status));
