@@ -44,6 +44,7 @@ struct hm_in_link {
     struct hm_id peer;              /* who has signed that frame, */
     struct hm_id peer_key;          /* and with which key; none: nobody */
     struct hm_buf got;              /* not yet processed; at most UNPROVED_BYTES before the proof */
+    size_t counted;                 /* its part of `in_bytes` of the transport */
     hm_ms began;
     hm_ms used;          /* when bytes came last */
     hm_ms frame_began;   /* when the unfinished frame began; 0: there is none */
@@ -68,6 +69,7 @@ static void close_link(struct hm_in_link *link)
             break;
         }
     }
+    transport->in_bytes -= link->counted;
     transport->unproved -= link->stage != IN_PROVED;
     HM_ASSERT(transport->unproved <= transport->in_count);
     hm_watch_close(link->watch);
@@ -171,29 +173,27 @@ static void make_room(struct hm_transport *transport, const struct hm_in_link *n
 }
 
 /* Closes the streams whose frames have been arriving for longest, while all unfinished frames take
- * too much memory. False: this link is one of them. */
+ * too much memory. Those of strangers go first. False: this link is one of them. */
 static bool make_room_for_frame(struct hm_in_link *link)
 {
     struct hm_transport *transport = link->transport;
-    struct hm_in_link *slowest = link;
-    while (link->got.size > KEEP_BYTES) {
-        size_t bytes = 0;
+    transport->in_bytes += link->got.size - link->counted;
+    link->counted = link->got.size;
+    while (transport->in_bytes > transport->limits.in_bytes_max) {
+        struct hm_in_link *slowest = link;
         for (size_t i = 0; i < transport->in_count; i++) {
             struct hm_in_link *other = transport->in[i];
-            bytes += other->got.size;
-            if (other->got.size && other->frame_began < slowest->frame_began) {
+            if (other->counted && (other->is_stranger == slowest->is_stranger
+                                       ? other->frame_began < slowest->frame_began
+                                       : other->is_stranger)) {
                 slowest = other;
             }
-        }
-        if (bytes <= transport->limits.in_bytes_max) {
-            return true;
         }
         transport->counters.turned_away++;
         if (slowest == link) {
             return false;
         }
         close_link(slowest);
-        slowest = link;
     }
     return true;
 }
@@ -278,14 +278,16 @@ static bool take_frames(struct hm_in_link *link)
         }
         done += size;
     }
-    HM_TAKE_OUT(link->got.data, link->got.size, 0, done);
+    if (done) { /* one byte of the next frame must not keep the memory of the last */
+        struct hm_buf rest = {0};
+        hm_buf_append(&rest, link->got.data + done, link->got.size - done);
+        hm_buf_fini(&link->got);
+        link->got = rest;
+    }
     if (link->got.size == 0) {
         link->frame_began = 0;
     } else if (done || !link->frame_began) {
         link->frame_began = link->used;
-    }
-    if (link->got.size == 0 && link->got.capacity > KEEP_BYTES) {
-        hm_buf_fini(&link->got);
     }
     return make_room_for_frame(link);
 }

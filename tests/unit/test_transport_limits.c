@@ -184,6 +184,24 @@ static void begin_frame(struct world *world, int fd, uint32_t size)
     hm_buf_fini(&frame);
 }
 
+TEST(test_short_unfinished_frames_alone_are_limited)
+{
+    struct world world;
+    int fds[3];
+    world_init(&world);
+    start(&world, &world.a, &ours, &(struct hm_transport_limits){.in_bytes_max = 2500});
+    hm_transport_federate(world.a.transport, &theirs);
+    HM_EACH(fds, HM_COUNT(fds), fd) {
+        *fd = other_cluster(&world, &theirs);
+        begin_frame(&world, *fd, 1000);
+    }
+    UNTIL(&world, hm_transport_counters(world.a.transport)->turned_away == 1);
+    HM_EACH(fds, HM_COUNT(fds), fd) {
+        close(*fd);
+    }
+    world_fini(&world);
+}
+
 /* What frames that never end take of the memory. */
 TEST(test_unfinished_frames_are_limited)
 {
