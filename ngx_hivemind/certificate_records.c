@@ -316,20 +316,26 @@ static void keep_ordered(const struct hm_https *https, struct hm_certificate_nam
     names->count = kept;
 }
 
-/* Does the certificate reuse a key that a revoked machine knows? Reads one old certificate. */
+/* Does the certificate reuse a key of one of its sites that a revoked machine knows? */
 static bool has_exposed_key(const struct hm_https *https, const struct hm_certificate *certificate,
                             const struct hm_certificate_names *names)
 {
-    HM_LOCAL_KEY(text);
-    HM_LOCAL(hm_buf, why);
-    HM_LOCAL(hm_certificate, old);
+    struct hm_bytes last = {0}; /* many sites may have one certificate */
     for (size_t i = 0; i < names->count; i++) {
+        HM_LOCAL_KEY(text);
+        HM_LOCAL(hm_buf, why);
+        HM_LOCAL(hm_certificate, old);
         const struct hm_module_record *record =
             hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(names->names[i]));
-        if (hm_shared_secret_is_exposed(&https->secret, record)) {
-            return hm_https_open(https, record->value, &text) &&
-                   hm_certificate_read(hm_buf_view(&text), &old, &why) == HM_OK &&
-                   EVP_PKEY_eq(old.key, certificate->key) == 1;
+        if (!hm_shared_secret_is_exposed(&https->secret, record) ||
+            hm_bytes_equal(last, record->value)) {
+            continue;
+        }
+        last = record->value;
+        if (hm_https_open(https, last, &text) &&
+            hm_certificate_read(hm_buf_view(&text), &old, &why) == HM_OK &&
+            EVP_PKEY_eq(old.key, certificate->key) == 1) {
+            return true;
         }
     }
     return false;
