@@ -435,6 +435,16 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
                              "key, which has time: `hivemind help cluster-key`\n");
 }
 
+/* Has another key had the name of this revoked one since then? */
+static bool has_successor(const struct hm_state *state, const struct hm_permit *revoked)
+{
+    HM_LOCAL(machine, today);
+    find_machine(state, &revoked->name, false, &today);
+    return HM_FIND(today.keys, today.count, key,
+                   hm_name_equal_nocase(&key->permit.name, &revoked->name) &&
+                       (!key->permit.away_ms || key->permit.away_ms > revoked->away_ms));
+}
+
 /* A name means no single revocation if keys that had it were revoked at different times: one may
  * be an earlier machine, or an intruder who has taken the name. Nor does it mean the revoked key of
  * a machine that is back with a new one. */
@@ -445,13 +455,9 @@ static bool refuses_undo(const struct hm_state *state, const struct hm_name *wor
     if (hm_id_parse(word->text, word->size, &id)) {
         return false;
     }
-    HM_LOCAL(machine, today);
-    find_machine(state, word, false, &today);
-    const struct machine_key *former = NULL;
-    const struct hm_name names[] = {*word, hm_permits_nginx_of(word)};
-    HM_EACH(names, HM_COUNT(names), name) {
-        former = !former && find_named(&today, name) ? find_named(machine, name) : former;
-    }
+    const struct machine_key *former = find_named(machine, word);
+    former = former ? former : machine->keys; /* its nginx alone */
+    former = has_successor(state, &former->permit) ? former : NULL;
     bool refuses = HM_FIND(machine->keys, machine->count, key,
                            key->permit.away_ms != machine->keys[0].permit.away_ms);
     if (refuses) {
@@ -514,13 +520,21 @@ static void tell_revoked_along(const struct hm_view *view, const struct machine 
 }
 
 /* Takes back the last revocation alone: an nginx that was revoked before its machine stays out. So
- * does one that went along by its name and address, which anybody can give a key. */
+ * does one that went along by its name and address, which anybody can give a key, and one that was
+ * replaced. */
 static void take_back(struct hm_state *state, const struct hm_name *word, struct machine *machine,
                       struct hm_buf *text, struct hm_outcome *out)
 {
     struct hm_id id;
     bool is_by_id = hm_id_parse(word->text, word->size, &id);
     uint64_t last_ms = 0, own_ms = 0;
+    struct hm_name name = hm_permits_nginx_of(&machine->name);
+    const struct machine_key *nginx = find_named(machine, &name);
+    bool is_asked_for = hm_name_equal_nocase(&name, &machine->name); /* long names are cut */
+    if (nginx && !is_asked_for && has_successor(state, &nginx->permit)) {
+        HM_KEEP(machine->keys, machine->count, key,
+                !hm_name_equal_nocase(&key->permit.name, &name));
+    }
     HM_EACH(machine->keys, machine->count, key) {
         last_ms = hm_max(last_ms, key->permit.away_ms);
         own_ms = is_by_id && !is_of(machine, &key->permit.by) ? key->permit.away_ms : own_ms;

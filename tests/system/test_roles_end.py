@@ -67,6 +67,20 @@ def test_undo_by_the_name_of_a_successor():
             done(c1, "revoke", "--undo", old)
 
 
+def test_undo_leaves_a_replaced_nginx_out():
+    with Secure() as cluster:
+        c1 = cluster.found()
+        host, nginx = [cluster.admit(name, "host") for name in ("h1", "h1-nginx")]
+        old = nginx.facts()["node_key"]
+        done(c1, "revoke", "h1")
+        nginx.kill()
+        shutil.rmtree(nginx.data)
+        allow_what_it_says(c1, nginx.start())
+        until("it is back", nginx.is_healthy)
+        assert f"stays out; if it is yours: `hivemind revoke --undo {old}`" in done(c1, "revoke", "--undo", "h1")
+        until("the machine is back", lambda: "h1" in c1.members() and host.is_healthy())
+
+
 def test_roles_that_are_allowed_and_not_taken():
     with Secure() as cluster:
         c1 = cluster.found()
