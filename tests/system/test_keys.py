@@ -612,6 +612,7 @@ def test_nodes_that_do_not_follow_a_restore_say_so():
             restored = hivemind("control", "restore", backup, "-c", c1.file, "--yes")
             assert restored.returncode == 0, restored
             assert ("unless that node has since left" in restored.stdout) == with_key, restored
+            assert "the keys of the lost machines still count" in restored.stdout, restored
             until("it is restored", c1.start().is_healthy)
 
         restore(with_key=False)
