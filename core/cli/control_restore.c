@@ -346,10 +346,13 @@ static void tell_of_keys(bool is_believed)
              : "  the node lacks the key of a control node, " HM_NODE_KEY_FILE
                " beside the backup: "
                "each other machine needs `hivemind join TOKEN`, with a token from here");
-    printf("  the keys of the lost machines still count, with their roles: keep one that is in "
-           "other hands cut off until `hivemind revoke NAME`%s\n",
-           is_believed ? ". If this node has its key, restore without " HM_NODE_KEY_FILE " first"
-                       : "; if this node has its name, that prints the old key to revoke");
+    printf(
+        "  the keys of the lost machines still count, with their roles: keep one that is in other "
+        "hands cut off until it is revoked here, and all other machines follow this node. %s\n",
+        is_believed
+            ? "If this node has its key, that cannot be revoked: remove " HM_NODE_KEY_FILE
+              " both beside the backup and in the data directory, and restore again with --replace"
+            : "If this node has its name, `hivemind revoke NAME` prints the old key");
     puts("  repeat each `hivemind revoke` and `allow` that came after the backup; machines that "
          "joined since need `hivemind join TOKEN`. If a revoked machine got role dns or nginx "
          "after the backup: `hivemind revoke --secrets`");

@@ -569,10 +569,10 @@ static int run_join(struct hm_given *given)
         hm_complain("the node reaches no control node, and the token has not helped: see above");
         code = EXIT_FAILED;
     }
-    if (code == EXIT_OK && given->words[0] && !own->setup.token && !own->is_unanswered &&
-        !hm_given_option(given, KEY_MOVE)) {
+    if (code == EXIT_OK && given->words[0] && !own->setup.token && !own->is_unanswered) {
         puts("the token is not used: this machine stays with its control plane. If the token is\n"
-             "of a restored one, switch the former control nodes off first");
+             "of a restored one, switch the former control nodes off first. On those,\n"
+             "stop the node and move its data directory away");
     }
     if (code == EXIT_OK && !own->setup.dry_run) {
         unlink(HM_SETUP_SECRET);

@@ -511,7 +511,8 @@ static void tell_revoked_along(const struct hm_view *view, const struct machine 
             one.permit.revoked && one.permit.away_ms == time_ms && !is_of(machine, &one.id) &&
             count++ < HM_PERMITS_NAMED_MAX) {
             hm_buf_printf(text,
-                          "%s at %s was revoked with it, and stays out; if it is yours: "
+                          "%s at %s was revoked with it, and stays out; unless it has a new key by "
+                          "now, and if it is yours: "
                           "`hivemind revoke --undo %s`\n",
                           one.permit.name.text, HM_IP_TEXT(&one.permit.addr), HM_ID_TEXT(&one.id));
         }
@@ -661,9 +662,13 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
             request->undo ? "no node %s is revoked under this name; if its machine is out, "
                             "`hivemind status` there has the command. A device comes back by "
                             "`hivemind allow NAME lite`, when it has asked again"
-                          : "no node %s is known, or it is revoked already: `hivemind "
-                            "members --all` and `hivemind events` have the names. For one lost at "
-                            "`control secure` or a restore: `hivemind revoke --secrets`",
+            : state->view.epoch > 1
+                ? "no node %s is known, or it is revoked already. If its backup was restored, the "
+                  "restored node may have its key, which is not out. For one that a backup lacks: "
+                  "`hivemind revoke --secrets`"
+                : "no node %s is known, or it is revoked already: `hivemind "
+                  "members --all` and `hivemind events` have the names. For one lost at "
+                  "`control secure` or a restore: `hivemind revoke --secrets`",
             name);
         return;
     }

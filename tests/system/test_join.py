@@ -250,7 +250,8 @@ def test_moved():
         assert sorted(m["name"] for m in read(first, "members --all")["members"]) \
             == ["m1", "m1-nginx", "m2", "m2-nginx"]
         assert fetch("web.home.arpa", second.address) == (200, "served web.home.arpa\n")
-        assert "nothing to change" in second.run(f"hivemind join --move {token}").stdout
+        said = second.run(f"hivemind join --move {token}").stdout
+        assert "nothing to change" in said and "the token is not used" in said, said
         second.reboot()
         until("it is where it was moved to", lambda: fetch("web.home.arpa", second.address)[0] == 200)
 

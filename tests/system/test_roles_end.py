@@ -77,7 +77,7 @@ def test_undo_leaves_a_replaced_nginx_out():
         shutil.rmtree(nginx.data)
         allow_what_it_says(c1, nginx.start())
         until("it is back", nginx.is_healthy)
-        assert f"stays out; if it is yours: `hivemind revoke --undo {old}`" in done(c1, "revoke", "--undo", "h1")
+        assert f"unless it has a new key by now, and if it is yours: `hivemind revoke --undo {old}`" in done(c1, "revoke", "--undo", "h1")
         until("the machine is back", lambda: "h1" in c1.members() and host.is_healthy())
 
 

@@ -381,10 +381,11 @@ static void tell_left_behind(struct hm_doctor *doctor)
         struct hm_addr addr;
         if (hm_addr_parse(text, 0, &addr) &&
             hm_test_connection(&addr, NULL) == HM_CONNECTION_TAKEN) {
-            hm_doctor_find(doctor,
-                           "%s (%s) runs and serves nothing: the control plane was recovered "
-                           "without it",
-                           name, text);
+            hm_doctor_find(
+                doctor,
+                "%s (%s) still runs, and the control plane was recovered without it; unless its "
+                "status says that it is fenced, it may lead other machines: switch it off then",
+                name, text);
             hm_doctor_fix_on(doctor, hm_name_of(name), "hivemind control rejoin --yes");
         }
     }
