@@ -75,9 +75,9 @@ static int leave_one(struct hm_client *client, bool is_nginx)
     if (code == EXIT_OK && !is_nginx) {
         hm_client_await_end(client);
     } else if (code != EXIT_OK && reply.kind == HM_MSG_answer &&
-               reply.answer.status == HM_NO_QUORUM) {
+               (reply.answer.status == HM_NO_QUORUM || reply.answer.status == HM_NOT_READY)) {
         hm_complain("if that cluster is gone for good: `systemctl stop hivemind%s`, then this "
-                    "command again",
+                    "command again. Do the same if it has another cluster key by now",
                     access(HM_SETUP_NGINX_NODE, F_OK) == 0 ? " nginx" : "");
     }
     return code;
