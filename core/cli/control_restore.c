@@ -345,10 +345,12 @@ static void tell_of_keys(bool is_believed)
                "needs `hivemind join TOKEN`, with a token from here"
              : "  the node lacks the key of a control node, " HM_NODE_KEY_FILE
                " beside the backup: "
-               "each other machine needs `hivemind join TOKEN`, with a token from here");
+               "each other machine needs `hivemind join TOKEN`, with a token from here. After "
+               "`control restore` an nginx on this machine needs `hivemind init`");
     printf(
         "  the keys of the lost machines still count, with their roles: keep one that is in other "
-        "hands cut off until it is revoked here, and all other machines follow this node. %s\n",
+        "hands cut off until it is revoked here, and each daemon and each nginx follows this node. "
+        "%s\n",
         is_believed
             ? "If this node has its key, that cannot be revoked: remove " HM_NODE_KEY_FILE
               " both beside the backup and in the data directory, and restore again with --replace"

@@ -384,7 +384,8 @@ static void tell_left_behind(struct hm_doctor *doctor)
             hm_doctor_find(
                 doctor,
                 "%s (%s) still runs, and the control plane was recovered without it; unless its "
-                "status says that it is fenced, it may lead other machines: switch it off then",
+                "status says that it is fenced, it may lead other machines: switch it off then, "
+                "and also if it is revoked",
                 name, text);
             hm_doctor_fix_on(doctor, hm_name_of(name), "hivemind control rejoin --yes");
         }
