@@ -411,8 +411,7 @@ static void refuse_second(struct hm_lite_keeper *keeper, const struct hm_peer *s
     char reason[256];
     snprintf(reason, sizeof reason,
              "name %s is in use by another hivemind-lite of this device, at %s; if this one has "
-             "moved from there, wait; else give it "
-             "another --name, or one of them every --service",
+             "moved from there, wait; else give it another --name, or one of them every --service",
              name->text, HM_ADDR_TEXT(first));
     tell_lite_host(
         keeper, &second->id, &second->addr,

@@ -320,7 +320,8 @@ static bool read_once(struct hm_in_link *link, size_t most, bool *gone)
 }
 
 /* The time that the sender has taken in this turn. Streams and keys cost nothing, so a sender is a
- * known key, or all strangers, or all other clusters. A stream of release 0.6 has no key. */
+ * known key, or all strangers, or all other clusters. A stream of release 0.6 has no key. Also sets
+ * `is_stranger` of the link. */
 static uint16_t *time_of_sender(struct hm_in_link *link)
 {
     const struct hm_transport_events *events = &link->transport->events;

@@ -70,9 +70,9 @@ struct hm_enrollment {
 /* The time that incoming streams have taken in one turn of the loop (stream_in.c). */
 struct hm_in_turn {
     uint64_t number;      /* begins at random, and is the seed of the hash of senders */
-    uint16_t took_us[64]; /* by that hash, so two senders collide for one turn only */
+    uint16_t took_us[64]; /* indexed by that hash, so two senders collide for one turn only */
     uint64_t favoured;    /* number of the link that is read in any case; 0: none */
-    uint64_t waiting;     /* that of the next turn: of those put off it has waited longest */
+    uint64_t waiting;     /* the deferred link that has waited longest; it is favoured next */
     hm_ms waiting_since;
 };
 

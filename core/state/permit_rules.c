@@ -495,10 +495,8 @@ void hm_permits_tell_open_secrets(const struct hm_state *state, const char *who,
         hm_buf_printf(
             text,
             "Roles from the time of the open cluster are not known. If %s had role control, dns or "
-            "nginx "
-            "then, its disk may have their secrets: `hivemind revoke --secrets` replaces these, "
-            "and with them "
-            "ordered certificates and DNSSEC keys\n",
+            "nginx then, its disk may have their secrets: `hivemind revoke --secrets` replaces "
+            "these, and with them ordered certificates and DNSSEC keys\n",
             who);
     }
 }

@@ -283,7 +283,8 @@ void hm_dc_choose_answers(struct hm_module_ctx *ctx, const struct hm_dc_record *
         /* A node that is cut off or revoked takes itself for the one that decides, too. Only one
          * with a quorum repeats confirmed offers, so these prevail. */
         dc->offer_at = now + OFFER_MS;
-        dc->quorum_write = hm_gip_check_quorum(ctx);
+        dc->quorum_write =
+            hm_module_write(ctx, &(struct hm_module_write){0}, now + HM_GIP_WRITE_MS);
     } else if (acts) {
         hm_dc_repeat_unconfirmed(ctx, own);
     }

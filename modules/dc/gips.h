@@ -30,8 +30,6 @@ struct hm_gip_addrs {
 };
 
 struct hm_bytes hm_gip_record(const struct hm_module_ctx *ctx, const char *scope, const char *key);
-/* Begins a write that changes nothing, and succeeds only with a quorum. Returns its number. */
-uint64_t hm_gip_check_quorum(struct hm_module_ctx *ctx);
 /* Writes a record, or deletes it if the value is empty. */
 uint64_t hm_gip_put_record(struct hm_module_ctx *ctx, const char *scope, const char *key,
                            struct hm_bytes value);

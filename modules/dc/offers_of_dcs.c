@@ -51,11 +51,6 @@ struct hm_bytes hm_gip_record(const struct hm_module_ctx *ctx, const char *scope
     return record ? record->value : (struct hm_bytes){0};
 }
 
-uint64_t hm_gip_check_quorum(struct hm_module_ctx *ctx)
-{
-    return hm_module_write(ctx, &(struct hm_module_write){0}, hm_module_now(ctx) + HM_GIP_WRITE_MS);
-}
-
 uint64_t hm_gip_put_record(struct hm_module_ctx *ctx, const char *scope, const char *key,
                            struct hm_bytes value)
 {

@@ -230,8 +230,8 @@ int hm_setup_move_out(const char *new_name)
                 hand_over(new_name, HM_RESTORE_ANNOUNCEMENTS, &announced);
         printf("  left to you:     %stake your services, zones, roles and backup.conf from the old "
                "files.\n"
-               "                   Then delete these: their keys count for the old name, unless it "
-               "is revoked\n",
+               "                   Delete them last, when no dataset or secret is there alone:\n"
+               "                   their keys count for the old name, unless it is revoked\n",
                keeps ? ""
                      : "announce again what this machine served by `hivemind announce`, and\n"
                        "                   ");
