@@ -654,7 +654,7 @@ void hm_state_change_claims(struct hm_state *state, struct hm_claims_change chan
     if (!hm_state_keep_rules(state, change.host, out)) {
         snprintf(out->reason, sizeof out->reason,
                  "a rule of --inside will end with its site, as the cluster has no room for more "
-                 "than %u; # end those of sites that are gone: docs/NGINX.md",
+                 "than %u; # end those of sites that are gone: docs/how-to/ip-allowlists.md",
                  CLOSED_MAX);
     }
     hm_state_tell_refused(state, change.host, change.claims, change.count, out);

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # examples.sh HIVEMIND FOLDER: every example configuration is one.
 # examples.sh HIVEMIND NGINX_CONF MODULE: so is that of nginx, as nginx itself finds, with its places
-# moved to where a test may write. Of a text (docs/NGINX.md) it is what stands there as nginx's.
+# moved to where a test may write. For a page of the manual, its first nginx block is tested.
 set -euo pipefail
 export PATH=$PATH:/usr/sbin
 export ASAN_OPTIONS=intercept_tls_get_addr=0 # as in cluster.py

@@ -20,7 +20,7 @@ if nginx_module
   test('nginx_stream', find_program('nginx_stream.py'), args: [nginx_line_module, ngx_stream_hivemind], suite: 'plain', timeout: 120)
   test('nginx_silent', find_program('nginx_silent.py'), args: [nginx_line_module, ngx_stream_hivemind], suite: 'plain',
     timeout: 120)
-  foreach name, file : {'example_nginx': 'conf.examples/nginx.conf', 'manual_nginx': 'docs/NGINX.md'}
+  foreach name, file : {'example_nginx': 'conf.examples/nginx.conf', 'manual_nginx': 'docs/how-to/nginx-module.md'}
     test(name, fewer_rights, suite: 'plain',
       args: [examples, hivemind, meson.project_source_root() / file, ngx_hivemind])
   endforeach

@@ -22,7 +22,7 @@ STREAM = os.path.abspath(sys.argv[2])
 NGINX_STREAM = "/usr/lib/nginx/modules/ngx_stream_module.so"
 LOAD = f"load_module {NGINX_STREAM}; load_module %(module)s; load_module {STREAM};"
 DOORS = "plain", "closing", "limited", "clock", "named", "tls", "udp", "site", "syslog"
-MANUAL = (pathlib.Path(__file__).resolve().parents[2] / "docs/NGINX.md").read_text()
+MANUAL = (pathlib.Path(__file__).resolve().parents[2] / "docs/how-to/tcp-udp-proxying.md").read_text()
 SYSLOG = re.search(r"listen 514 udp; proxy_pass syslog;(.*?)}", MANUAL)[1]
 # One worker, so that all sessions are looked after at the same moment.
 BOTH = CONFIG.replace("load_module %(module)s;", LOAD).replace("worker_processes 2", "worker_processes 1").replace(

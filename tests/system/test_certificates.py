@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Certificates with DNS challenges, as in docs/recipes/certificates.md: certbot and lego with the authority
+"""Certificates with DNS challenges, as in docs/how-to/dns-challenge.md: certbot and lego with the authority
 pebble, from Debian's packages. These are unpacked instead of installed, because they need the network of this
 machine."""
 
@@ -20,7 +20,7 @@ from rights import skip
 from test_dns_updates import ZONE, Updated
 
 SCRIPT = pathlib.Path(__file__).resolve().parents[2] / "ngx_hivemind/order_certificate.sh"
-RECIPE = pathlib.Path(__file__).resolve().parents[2] / "docs/recipes/certificates.md"
+RECIPE = pathlib.Path(__file__).resolve().parents[2] / "docs/how-to/dns-challenge.md"
 UNPACKED = BUILD / "unpacked" / "acme"
 PACKAGES = ("lego pebble certbot python3-certbot python3-certbot-dns-rfc2136 python3-acme python3-josepy python3-configargparse "
             "python3-configobj python3-dnspython python3-parsedatetime python3-rfc3339 python3-openssl python3-cryptography "
@@ -84,7 +84,7 @@ def test_recipe():
         secrets = cluster.dir / "acme.ini"
         secrets.write_text(blocks[2][1] + f"dns_rfc2136_port = {port}\n")
         secrets.chmod(0o600)
-        command = shlex.split(blocks[3][1].splitlines()[1].replace("/etc/letsencrypt/acme.ini", str(secrets)))
+        command = shlex.split(blocks[3][1].replace("\\\n", "").splitlines()[1].replace("/etc/letsencrypt/acme.ini", str(secrets)))
         done = subprocess.run(
             [sys.executable, UNPACKED / "usr/bin" / command[0], *command[1:], "--server", authority.url, "--non-interactive",
              "--agree-tos", "--register-unsafely-without-email", "--config-dir", cluster.dir / "certbot", "--work-dir",

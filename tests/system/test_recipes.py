@@ -26,7 +26,7 @@ from dnsquery import A, NOERROR, ask
 from installed import install
 from rights import skip
 
-RECIPES = pathlib.Path(__file__).resolve().parents[2] / "docs" / "recipes"
+DOCS = pathlib.Path(__file__).resolve().parents[2] / "docs"
 UNPACKED = machine.BUILD / "unpacked"
 PACKAGES = machine.BUILD / "packages"
 # For the machine itself, so that it has something to serve.
@@ -80,7 +80,8 @@ class Recipe:
     """Its blocks, one after the other; each has to be used."""
 
     def __init__(self, name):
-        text = (RECIPES / f"{name}.md").read_text(encoding="utf-8").replace("10.0.0.", "10.9.0.")
+        page, = DOCS.rglob(f"{name}.md")
+        text = page.read_text(encoding="utf-8").replace("10.0.0.", "10.9.0.")
         self.blocks = re.findall(r"^```(\S+)\n(.*?)^```$", text, re.M | re.S)
 
     def __enter__(self):
@@ -189,9 +190,10 @@ def test_three_servers():
             until("it routes to both", lambda host=host: {
                 fetch(host, "shop.corp.internal")[1] for _ in range(8)} == {"m2", "m3"})
         served = lambda: {fetch(one, "shop.corp.internal")[1] for _ in range(8)}
-        work = stack.enter_context(Recipe("maintenance"))
+        work = stack.enter_context(Recipe("drain-and-maintenance"))
         leads = lambda: sorted(re.findall(" IN A 10.9.0.(.*)", two.run("hivemind dns query shop.corp.internal").stdout))
         until("DNS leads to each nginx", lambda: leads() == ["1", "2", "3"])
+        work.run(two)  # the quorum check
         work.run(two)
         until("nothing new comes", lambda: served() == {"m3"})
         until("DNS leads nobody to its nginx", lambda: leads() == ["1", "3"])
@@ -200,7 +202,6 @@ def test_three_servers():
         assert served() == {"m3"} and leads() == ["1", "3"], "it is still drained"
         work.run(two)
         until("it serves again", lambda: served() == {"m2", "m3"} and leads() == ["1", "2", "3"])
-        work.run(one)
 
         recipe.run(*hosts)
         until("nginx answers on all", lambda: one.run("hivemind services nginx-sites").stdout.count(" passing ") == 3)

@@ -112,7 +112,8 @@ bool hm_moved_voters_text(const struct hm_node *node, char *text, size_t size);
 /* ---- other_cluster.c ---- */
 
 /* Two clusters with the same key that know each other by join:, which people or lost disks made by
- * mistake: the empty one ends, and its nodes join the other. docs/FOUNDING.md. */
+ * mistake: the empty one ends, and its nodes join the other. See
+ * docs/explanation/consistency.md. */
 
 void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_peer *from,
                                const struct hm_message *message);

@@ -4,7 +4,8 @@
  * majority of the control nodes under join:, itself included, has promised it: two majorities have
  * a node in common, so there is one founder. A promise holds for a round of the node that has it.
  * Only that node ends it, by a higher round, which it begins when it steps back for another one and
- * so founds nothing with the promises of the round before. docs/FOUNDING.md. */
+ * so founds nothing with the promises of the round before. See
+ * docs/explanation/consistency.md. */
 #include "core/node/control/founding.h"
 #include "core/node/control/event_log.h"
 

@@ -1,5 +1,5 @@
-/* Founding a cluster: control nodes that are in none agree on who founds it. docs/FOUNDING.md has
- * the rule and why it holds. */
+/* Founding a cluster: control nodes that are in none agree on who founds it. See
+ * docs/explanation/consistency.md for the algorithm. */
 #pragma once
 
 #include "core/node/shared/node_struct.h"
