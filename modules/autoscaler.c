@@ -1,6 +1,6 @@
 /* Role `autoscaler`: keeps a pool of hosts for a service. It starts one when there are too few or
  * their processors are busy, and stops the idlest when they have little to do, by commands of the
- * user (docs/AUTOSCALER.md).
+ * user (docs/how-to/autoscaling.md).
  *
  * A record for each pool has its latest order. All autoscalers look at the same records and the
  * same committed hosts. An order is written under the condition that nobody has written another one

@@ -72,8 +72,8 @@ bool hm_dns_own_add(struct hm_dns_own *own, struct hm_arena *arena, uint16_t typ
 bool hm_dns_own_remove(struct hm_dns_own *own, uint16_t type, struct hm_bytes rdata);
 
 #define HM_DNS_OWN_FILE " file"
-/* Addresses that role dc has chosen for a name (docs/FEDERATION.md). They take precedence over all
- * others, also over those of the cluster. */
+/* Addresses that role dc has chosen for a name (docs/explanation/federation.md). They take
+ * precedence over all other addresses, including those of the cluster. */
 #define HM_DNS_OWN_GIP " gip"
 /* Drops all but A and AAAA records, the only ones that role dc may have at a name. */
 void hm_dns_own_keep_addresses(struct hm_dns_own *own);

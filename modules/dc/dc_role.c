@@ -1,4 +1,4 @@
-/* Role `dc`: a federation of data centres that stand in for each other (docs/FEDERATION.md).
+/* Role `dc`: DNS failover between federated data centers (docs/explanation/federation.md).
  * federation_list.c has the rules. Every node with the role asks other DCs and answers them: each
  * step is a write on condition that the record is as it was read, so several at once do no harm. */
 #include "core/base/words.h"

@@ -1,4 +1,4 @@
-/* The list of a federation, and how its DCs agree on changes: the states of docs/FEDERATION.md. No
+/* The member list of a federation and its state machine (docs/explanation/federation.md). No
  * I/O, no clock: a caller reads the record of its cluster, has these functions change it, and
  * writes it on condition that nobody else has. Only then it answers, or asks others. */
 #pragma once

@@ -1,6 +1,6 @@
 /* Role vip: addresses that one healthy host of a service has, and another one when that host fails.
  * Whoever the record of an address names sets it; whoever takes it over writes itself into the
- * record, on condition that nobody has changed it. docs/VIP.md says what users can rely on. */
+ * record, on condition that nobody has changed it. See docs/explanation/virtual-ips.md. */
 #include "core/roles/records.h"
 #include "modules/modules.h"
 #include "modules/vip/vip.h"

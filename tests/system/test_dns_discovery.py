@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""HAProxy, Caddy and Prometheus find the instances of a service by its SRV records, configured as in docs/DNS.md,
-while instances are added and removed: 300 of them, Caddy a few that answer."""
+"""HAProxy, Caddy and Prometheus find the instances of a service by its SRV records, configured as in
+docs/how-to/srv-discovery.md, while instances are added and removed: 300 of them, Caddy a few that answer."""
 
 import contextlib
 import http.server
@@ -20,6 +20,7 @@ from test_forward import PATH, stanza
 from test_lite import Lite
 
 ZONE = "corp.internal"
+PAGE = "srv-discovery.md"
 
 
 class Service:
@@ -80,7 +81,7 @@ defaults
 frontend web
     bind 127.0.0.1:{front}
     default_backend web
-{stanza("haproxy", "127.0.0.1", ZONE).replace(":53", f":{port}").replace("hold obsolete 10s", "hold obsolete 1s")}""")
+{stanza("haproxy", "127.0.0.1", ZONE, PAGE).replace(":53", f":{port}").replace("hold obsolete 10s", "hold obsolete 1s")}""")
 
         def ports():
             """Of the servers that HAProxy knows."""
@@ -121,7 +122,7 @@ def test_caddy():
             stack.callback(server.shutdown)
             threading.Thread(target=server.serve_forever, daemon=True).start()
         service = Service(cluster, stack, f"127.0.0.1:{port}", [server.server_port for server in servers])
-        (cluster.dir / "Caddyfile").write_text("{\n    admin off\n}\n" + stanza("caddy", "127.0.0.1", ZONE)
+        (cluster.dir / "Caddyfile").write_text("{\n    admin off\n}\n" + stanza("caddy", "127.0.0.1", ZONE, PAGE)
                                                .replace(":53", f":{port}").replace("www.example.org", f"127.0.0.1:{front}"))
 
         def answers():
@@ -146,7 +147,7 @@ def test_prometheus():
         port = free_ports(1)[0]
         (cluster.dir / "resolv.conf").write_text(f"nameserver {server}\n")
         (cluster.dir / "prometheus.yml").write_text(
-            stanza("prometheus", "", ZONE).replace("dns_sd_configs:\n      - ", "dns_sd_configs:\n      - refresh_interval: 1s\n        "))
+            stanza("prometheus", "", ZONE, PAGE).replace("dns_sd_configs:\n      - ", "dns_sd_configs:\n      - refresh_interval: 1s\n        "))
 
         def ports():
             try:

@@ -197,14 +197,12 @@ def test_log_tells_what_was_sent():
 
 
 def test_document():
-    """The table of docs/DNS.md is that of the settings."""
+    """docs/reference/dns.md has one section for each filter of the configuration schema."""
     manual = hivemind("schema", "--manual").stdout
-    rows = re.findall(r"^\| (`\w+` \|).* yes \| (.* \|)$", manual.split("`dns.filters[]`\n")[1].split("####")[0],
-                      re.M)
-    document = (pathlib.Path(__file__).parents[2] / "docs" / "DNS.md").read_text()
-    table = re.search(r"\| filter \| what it does \|\n\|---\|---\|\n(.*?)\n\n", document, re.S).group(1)
-    assert len(rows) == 9 and table == "\n".join(f"| {name} {what}" for name, what in rows)
-    assert all(f"**{name[:-2]}**" in document for name, _ in rows), "each has its paragraph"
+    filters = re.findall(r"^\| `(\w+)` \|", manual.split("`dns.filters[]`\n")[1].split("####")[0], re.M)
+    document = (pathlib.Path(__file__).parents[2] / "docs/reference/dns.md").read_text()
+    sections = re.findall(r"^### .*: `(\w+)`$", document, re.M)
+    assert len(filters) == 9 and sections == filters, (sections, filters)
 
 
 if __name__ == "__main__":

@@ -81,7 +81,7 @@ MESSAGES = {
 }
 
 
-# Where the answer is neither NSD's nor Knot's: docs/DNS.md tells of these.
+# Where the answer is neither NSD's nor Knot's: docs/reference/dns.md lists these cases.
 EXPLAINED = ("type 249", "type 250", "type 251", "type 252", "class 255", "opcode 4", "opcode 5",
              "AXFR of a stranger by UDP")
 

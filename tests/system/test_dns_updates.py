@@ -359,7 +359,7 @@ MESSAGES = [
     ("by a key that nobody has", "other", dnsupdate.message(ZONE)),
 ]
 
-# What is otherwise on purpose, and why; a table in docs/DNS.md is for people.
+# What is otherwise on purpose, and why; docs/reference/dns.md lists these cases.
 EXPLAINED = {
     "not signed": {"knot": "it says that the key is missing"},
     "of another zone, not signed": {"bind": "it tells which zones it has", "knot": "the same"},

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""Resolvers that forward a zone to a node with role dns. Their configuration is taken from docs/DNS.md, with
-the addresses, zone and paths of the test."""
+"""Resolvers that forward a zone to a node with role dns. Their configuration is taken from
+docs/how-to/forward-a-zone.md, with the addresses, zone and paths of the test."""
 
 import os
 import pathlib
@@ -16,14 +16,14 @@ import cluster as system
 from dnsquery import A, NOERROR, NXDOMAIN, SRV, ask
 from rights import PATH, SKIPPED
 
-MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs" / "DNS.md"
-ADDRESS, ZONE = "10.0.0.11", "corp.internal"  # of docs/DNS.md
+GUIDES = pathlib.Path(__file__).resolve().parents[2] / "docs" / "how-to"
+ADDRESS, ZONE = "10.0.0.11", "corp.internal"  # of the examples in the guides
 
 
-def stanza(forwarder, server, zone):
-    """The stanza of docs/DNS.md for a server, its port in this forwarder's way of writing."""
-    found = re.findall(rf"```{forwarder}\n(.*?)```", MANUAL.read_text(), re.DOTALL)
-    assert len(found) == 1, f"docs/DNS.md has {len(found)} stanzas for {forwarder}"
+def stanza(forwarder, server, zone, page="forward-a-zone.md"):
+    """A guide's configuration block for `forwarder`, with `server` (in the forwarder's syntax) and `zone` filled in."""
+    found = re.findall(rf"```{forwarder}\n(.*?)```", (GUIDES / page).read_text(), re.DOTALL)
+    assert len(found) == 1, f"{page} has {len(found)} stanzas for {forwarder}"
     assert (ADDRESS in found[0] or not server) and ZONE in found[0], found[0]
     return found[0].replace(ADDRESS, server).replace(ZONE, zone)
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""systemd-resolved forwards a zone, set up by the stanza of docs/DNS.md as it stands there: with its
+"""systemd-resolved forwards a zone, configured exactly as in docs/how-to/forward-a-zone.md: with its
 address, its zone and port 53, in a network namespace of its own. test_resolved.py [UNPACKED], where
 UNPACKED is what `./build.sh test` made of Debian's packages; they are not installed, as that would
 replace /etc/resolv.conf. The daemon runs in a root directory of its own, which needs no mounts, so

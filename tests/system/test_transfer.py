@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Secondary servers from Debian's packages, configured as in docs/TRANSFERS.md: NSD, Knot, BIND and PowerDNS
+"""Secondary servers from Debian's packages, configured as in docs/how-to/zone-transfers.md: NSD, Knot, BIND and PowerDNS
 transfer a zone from three nodes by its differences, and have the same records after every change."""
 
 import contextlib
@@ -20,7 +20,7 @@ from dnsquery import REFUSED, SOA, ask, serial
 from rights import needs
 from test_forward import PATH
 
-MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs" / "TRANSFERS.md"
+MANUAL = pathlib.Path(__file__).resolve().parents[2] / "docs" / "how-to" / "zone-transfers.md"
 ZONE = "corp.internal"
 KEY = "ns2"
 LONG = "long"  # name of a record
@@ -30,7 +30,7 @@ def stanza(program, port):
     """What the manual says of a program, for primaries on loopback; `port` follows an address where transfers are
     asked for."""
     found = re.findall(rf"```{program}\n(.*?)```", MANUAL.read_text(), re.DOTALL)
-    assert len(found) == 1, f"docs/TRANSFERS.md has {len(found)} stanzas for {program}"
+    assert len(found) == 1, f"{MANUAL.name} has {len(found)} stanzas for {program}"
     assert ZONE in found[0] and KEY in found[0]
     text, places = re.subn(r"((?:request-xfr|address): |[{;] )10\.0\.0\.(1\d)", rf"\g<1>127.0.0.\g<2>{port}", found[0])
     assert places == 3, text

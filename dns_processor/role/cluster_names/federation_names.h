@@ -1,5 +1,5 @@
-/* Names of a federation (docs/FEDERATION.md). Role dc commits where each one leads, which takes a
- * quorum. A DNS server finds out by itself when its place has nothing healthy any more. */
+/* Global names (docs/explanation/federation.md). Role dc commits their addresses, which needs a
+ * quorum. Without one, a DNS server itself detects that no local instance is healthy. */
 #pragma once
 
 #include "dns_processor/answers/compose_queue.h"
