@@ -1,6 +1,6 @@
 # One machine, one process, every role: a quorum of one, kept on disk. For a home server, or to try
 # things. Others may join later: the same key, and `join` with this machine's address.
-key: /etc/hivemind/cluster.key
+key_file: /etc/hivemind/cluster.key
 roles: [control, dns, host, names]
 
 control: {bootstrap: true}

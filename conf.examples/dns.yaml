@@ -1,7 +1,7 @@
 # A DNS server for what the cluster serves: web.corp.internal, _web._tcp.corp.internal (SRV),
 # HOST.host.corp.internal. Two or more of them; forward the zone to them. The first one founds the
 # zone in the cluster; change it in one file and reload that server, and all of them follow.
-key: /etc/hivemind/cluster.key
+key_file: /etc/hivemind/cluster.key
 join: [10.0.0.1, 10.0.0.2, 10.0.0.3]
 roles: [dns]
 

@@ -1,6 +1,6 @@
 # A machine that serves something. SIGHUP reads the services anew; what is announced by command
 # (`hivemind announce`) stays beside them.
-key: /etc/hivemind/cluster.key
+key_file: /etc/hivemind/cluster.key
 join: [10.0.0.1, 10.0.0.2]
 roles: [host]
 
@@ -10,7 +10,7 @@ services:
   - name: web
     port: 8080
     vhosts: [shop.corp.internal]
-    check: {http: /health, every: 2s, timeout: 1s, fall: 3, rise: 1}
+    check: {http: /health, interval: 2s, timeout: 1s, fall: 3, rise: 1}
 
   # A check without HTTP: a connection that stands is a pass.
   - name: postgres
@@ -21,7 +21,7 @@ services:
   # A command of your own: exit status 0 is a pass, and `hivemind services` shows what a failing one writes.
   - name: replica
     port: 5433
-    check: {command: /usr/bin/pg_isready -q -p 5433, every: 5s, timeout: 3s}
+    check: {command: /usr/bin/pg_isready -q -p 5433, interval: 5s, timeout: 3s}
 
   # Without a check it fails when its port was open and is closed; `check: {none: true}` counts as healthy always.
   - name: metrics

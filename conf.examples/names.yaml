@@ -1,7 +1,7 @@
 # A control node that also keeps unique names for applications: `hivemind names register NAME --owner
 # OWNER` on any node of the cluster, `check`, `release`, `list`. Give all three control nodes the role:
 # with three of them names are registered and looked up while one is away.
-key: /etc/hivemind/cluster.key # made once with `hivemind keygen`, copied to every node
+key_file: /etc/hivemind/cluster.key # made once with `hivemind keygen`, copied to every node
 join: [10.0.0.1, 10.0.0.2, 10.0.0.3]
 roles: [control, names]
 

@@ -30,7 +30,7 @@ further keys.
 `hivemind check-config FILE` lists all errors. A reload (`systemctl reload hivemind`, or SIGHUP) reads the files again, applies \
 the changes that are possible while the node runs, and fails if there are others. Wrong files change nothing."""
 EXAMPLE = """\
-key: /etc/hivemind/cluster.key
+key_file: /etc/hivemind/cluster.key
 roles: [control, dns, host]
 control: {bootstrap: true}
 dns: {zones: [{name: home.arpa}]}

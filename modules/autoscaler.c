@@ -193,7 +193,7 @@ static void carry_out(struct hm_module_ctx *ctx, struct pool *pool)
 
 static bool lacks_hosts(const struct pool *pool)
 {
-    return pool->seen.live + pool->seen.away < (unsigned)hm_conf_integer(pool->settings, "least");
+    return pool->seen.live + pool->seen.away < (unsigned)hm_conf_integer(pool->settings, "min");
 }
 
 /* How long an order may take. A start has a few times what the last one took, as the machine may
@@ -209,8 +209,8 @@ static hm_ms time_for_order(const struct pool *pool, bool is_stop)
  * with its number: there may be a machine that never joined. */
 static bool is_needed(struct pool *pool, hm_ms now, struct hm_pool_order *next)
 {
-    unsigned least = (unsigned)hm_conf_integer(pool->settings, "least");
-    unsigned most = (unsigned)hm_conf_integer(pool->settings, "most");
+    unsigned least = (unsigned)hm_conf_integer(pool->settings, "min");
+    unsigned most = (unsigned)hm_conf_integer(pool->settings, "max");
     int trend = now >= pool->trend_since + TREND_MS ? pool->trend : 0;
     bool has_failed = !hm_id_is_none(&pool->seen.target); /* the last stop: the same host again */
     bool was_stop = next->stop;
@@ -466,8 +466,8 @@ static void on_status(struct hm_module_ctx *ctx)
     }
 static const struct hm_conf_key pool_keys[] = {
     {"service", HM_CONF_SERVICE, .required = true, .help = "what the hosts serve"},
-    NUMBER("least", "while fewer hosts serve it, one is started after the other"),
-    NUMBER("most", "up to so many hosts are started because of their load"),
+    NUMBER("min", "while fewer hosts serve it, one is started after the other"),
+    NUMBER("max", "up to so many hosts are started because of their load"),
     NUMBER("load", "mean processor load in percent above which a host is started; below half of it "
                    "the idlest is stopped"),
     {"start", HM_CONF_PATH, .required = true, .help = "command that starts a host"},
@@ -480,7 +480,6 @@ static const struct hm_conf_key keys[] = {
      .help = "services whose hosts are started and stopped; the same on all autoscalers"},
 };
 static const struct hm_conf_schema schema = {keys, 1, "Starts and stops hosts."};
-static const struct hm_conf_schema old_schema = {keys, 1, "The former name of autoscaler."};
 
 static void check_programs(const struct hm_conf_node *section, const struct hm_conf_node *,
                            struct hm_conf_errors *errors)
@@ -493,14 +492,14 @@ static void check_programs(const struct hm_conf_node *section, const struct hm_c
                 hm_conf_error(errors, &pool->origin, "%s has a pool already: remove one", service);
             }
         }
-        int64_t least = hm_conf_integer(pool, "least");
-        int64_t most = hm_conf_integer(pool, "most");
+        int64_t least = hm_conf_integer(pool, "min");
+        int64_t most = hm_conf_integer(pool, "max");
         if (most && most < least) {
-            hm_conf_error(errors, &pool->origin, "`most` is below `least`: %d and %d", (int)most,
+            hm_conf_error(errors, &pool->origin, "`max` is below `min`: %d and %d", (int)most,
                           (int)least);
         } else if (!least && !(most && hm_conf_integer(pool, "load"))) {
             hm_conf_error(errors, &pool->origin,
-                          "this pool starts no host: write `least`, or `most` and `load`");
+                          "this pool starts no host: write `min`, or `max` and `load`");
         }
     }
 }
@@ -534,17 +533,22 @@ static void on_fini(struct hm_module_ctx *ctx)
     hm_free(all->pools);
 }
 
-/* Release 0.6 knows members only by this name, so the cluster goes on using it (hm_role_word). It
- * takes configuration files with it, too. */
-static const char *const performs[] = {"supervisor", NULL};
+static const char *const performs[] = {"autoscaler", NULL};
 
-#define MODULE(word, section)                                                              \
-    {                                                                                      \
-        .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = word, .performs = performs,  \
-        .bootstraps = performs, .feeds = HM_FEEDS_STATE, .schema = &section,               \
-        .state_size = sizeof(struct autoscaler), .check = check_programs, .init = on_init, \
-        .change = on_change, .tick = on_tick, .status = on_status, .fini = on_fini,        \
-        .answered = on_answered                                                            \
-    }
-const struct hm_module hm_autoscaler_module = MODULE("autoscaler", schema);
-const struct hm_module hm_supervisor_module = MODULE("supervisor", old_schema);
+const struct hm_module hm_autoscaler_module = {
+    .abi = HM_MODULE_ABI,
+    .kind = HM_MODULE_ROLE,
+    .name = "autoscaler",
+    .performs = performs,
+    .bootstraps = performs,
+    .feeds = HM_FEEDS_STATE,
+    .schema = &schema,
+    .state_size = sizeof(struct autoscaler),
+    .check = check_programs,
+    .init = on_init,
+    .change = on_change,
+    .tick = on_tick,
+    .status = on_status,
+    .fini = on_fini,
+    .answered = on_answered,
+};

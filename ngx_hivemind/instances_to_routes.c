@@ -226,7 +226,7 @@ static void make_site(const struct hm_follow *follow, struct hm_bytes site,
     bool keeps = !draft.is_claimed && owner.size && hm_name_equal(&owner, &service) && !old.data;
     if (closed && !draft.has_audience) {
         hm_rules_add_networks(&draft.text, closed->value);
-        keeps = keeps && hm_bytes_begin(had, hm_bytes_of_text("\n" HM_ONLY_TAG));
+        keeps = keeps && hm_bytes_begin(had, hm_bytes_of_text(HM_RULE_ALLOWLIST));
     } else if (old.data && !closed && !draft.is_opened) {
         hm_rules_add_networks(&draft.text, old);
         draft.history = then;

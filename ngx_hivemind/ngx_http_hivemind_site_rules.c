@@ -43,7 +43,7 @@ static bool allows_all(const ngx_connection_t *c, const struct hm_site *site, ng
                 ngx_log_error(
                     NGX_LOG_ERR, c->log, 0,
                     "hivemind: \"%*s\" is not for %s%s; `hivemind announce "
-                    "--inside=NETWORK` lets others in. The rule outlasts its service, "
+                    "--allow-from=NETWORK` lets others in. The rule outlasts its service, "
                     "until the name is announced with --public",
                     site->name_size, site->name,
                     is_addr ? HM_IP_TEXT(&addr) : "a visitor whom a proxy gives no address",

@@ -607,6 +607,9 @@ static char *set_status(ngx_conf_t *cf, ngx_command_t *command, void *data)
 
 static ngx_int_t finish_configuration(ngx_conf_t *cf)
 {
+    if (ngx_http_hivemind_reject_renamed_variables(cf) != NGX_OK) {
+        return NGX_ERROR;
+    }
     return ngx_http_hivemind_add_sites(cf) == NGX_OK ? check_upstreams(cf) : NGX_ERROR;
 }
 

@@ -1,4 +1,5 @@
 /* The variables that nginx's configuration can use. */
+#include "core/base/renamed.h"
 #include "core/io/clock.h"
 #include "ngx_hivemind/balance_load.h"
 #include "ngx_hivemind/certificate.h"
@@ -19,9 +20,9 @@ static ngx_int_t get_vhost(ngx_http_request_t *r, ngx_http_variable_value_t *v, 
     return NGX_OK;
 }
 
-/* The variable $hivemind_proof: the answer to an authority that asks for the proof of an order that
- * runs, TOKEN.HASH; empty for all other requests, as the site's application may have orders of its
- * own. With `data` 0 it is $hivemind_account, the hash alone. */
+/* The variable $hivemind_acme_response: the answer to an authority that asks for the proof of an
+ * order that runs, TOKEN.HASH; empty for all other requests, as the site's application may have
+ * orders of its own. With `data` 0 it is $hivemind_acme_thumbprint, the hash alone. */
 static ngx_int_t get_proof(ngx_http_request_t *r, ngx_http_variable_value_t *v, uintptr_t data)
 {
     HM_LOCAL(hm_buf, proofs);
@@ -75,8 +76,8 @@ ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf)
         {ngx_string("hivemind_vhost"), .get_handler = get_vhost},
         {ngx_string("hivemind_certificate"), .get_handler = get_vhost, .data = 1},
         {ngx_string("hivemind_certificate_key"), .get_handler = get_vhost, .data = 1},
-        {ngx_string("hivemind_account"), .get_handler = get_proof},
-        {ngx_string("hivemind_proof"), .get_handler = get_proof, .data = 1},
+        {ngx_string("hivemind_acme_thumbprint"), .get_handler = get_proof},
+        {ngx_string("hivemind_acme_response"), .get_handler = get_proof, .data = 1},
         {ngx_string("hivemind_https"), .get_handler = get_https},
     };
     HM_EACH(variables, HM_COUNT(variables), row) {
@@ -86,6 +87,21 @@ ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf)
         }
         variable->get_handler = row->get_handler;
         variable->data = row->data;
+    }
+    return NGX_OK;
+}
+
+ngx_int_t ngx_http_hivemind_reject_renamed_variables(ngx_conf_t *cf)
+{
+    ngx_http_core_main_conf_t *core = ngx_http_conf_get_module_main_conf(cf, ngx_http_core_module);
+    const ngx_http_variable_t *used = core->variables.elts;
+    HM_EACH(used, core->variables.nelts, variable) {
+        const struct hm_renamed *renamed = hm_renamed_find(
+            HM_RENAMED_VARIABLE, "", (struct hm_bytes){variable->name.data, variable->name.len});
+        if (renamed) {
+            ngx_log_error(NGX_LOG_EMERG, cf->log, 0, "hivemind: %s", renamed->message);
+            return NGX_ERROR;
+        }
     }
     return NGX_OK;
 }

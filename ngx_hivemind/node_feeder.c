@@ -88,7 +88,7 @@ static void look_at_networks(struct hm_feeder *feeder, const struct hm_addr *own
 static void write_lost_rule(struct hm_bytes site, struct hm_bytes networks)
 {
     struct hm_module_change change = {hm_name_of(HM_SCOPE_CLOSED), site, true, networks};
-    hm_module_log(only->https.ctx, HM_LOG_ERROR, "rule of --inside is given back to the cluster",
+    hm_module_log(only->https.ctx, HM_LOG_ERROR, "rule of --internal is given back to the cluster",
                   "site=%.*s", HM_TEXT(site));
     hm_module_write(only->https.ctx,
                     &(struct hm_module_write){.changes = &change, .changes_count = 1}, HM_NEVER);
@@ -137,7 +137,7 @@ static void on_status(struct hm_module_ctx *ctx)
                        "no memory: %zu services or virtual hosts stay as they were",
                        only->follow.count);
     } else {
-        hm_module_fact(ctx, "nginx.table", "follows");
+        hm_module_fact(ctx, "nginx.table", "up to date");
     }
     const struct hm_node *node =
         only->ready && only->roaming ? hm_roaming_node(only->roaming) : NULL;

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #define REDIRECT "\n" HM_REDIRECT_TAG
-#define ONLY     "\n" HM_ONLY_TAG
+#define ONLY     HM_RULE_ALLOWLIST
 #define HISTORY  "\nhistory="
 /* The rest is for an empty list and the other lines. */
 #define LISTS_BYTES_MAX (HM_SITE_RULES_BYTES - 512)

@@ -1,5 +1,5 @@
 /* The rules of a site, which follow from the tags of its instances (core/wire/tags.h). They stand
- * as text in its route, each behind a line break: "\nonly=inside\nredirect=shop.example". A
+ * as text in its route, each behind a line break: "\nonly=private\nredirect=shop.example". A
  * visitor has to be allowed by each line only=. The route of a service has these lines of all its
  * sites, for upstreams with service=, which do not know which site a request is for. A closed site
  * also has a line "history=N", which tells the records that the route was made of from those
@@ -9,6 +9,10 @@
 #include "core/wire/tags.h"
 #include "ngx_hivemind/table.h"
 
+/* Begins a line with an allowlist. This is part of the saved table's format, and so differs from
+ * the tag: under another name, the allowlists in a table of release 0.7 would be ignored. */
+#define HM_RULE_ALLOWLIST "\nonly="
+
 /* ---- the node ---- */
 
 /* What the instances of a service say of one site. All zero but for `site`: nothing yet. */
@@ -16,8 +20,8 @@ struct hm_rules_draft {
     const struct hm_service *last; /* was added last: its further addresses add nothing */
     struct hm_bytes site;          /* empty: all of the service */
     bool is_claimed;               /* by an instance */
-    bool has_audience;             /* such an instance has a tag only= */
-    bool is_opened;                /* such a tag is only=anybody */
+    bool has_audience;             /* such an instance has a tag allow= */
+    bool is_opened;                /* such a tag is allow=any */
     bool is_served;         /* an instance has it as a site of its own, so it leads nowhere else */
     struct hm_bytes target; /* where the first instance that redirects it leads; borrowed */
     bool target_works;      /* that instance gets requests; such a one comes before all others */

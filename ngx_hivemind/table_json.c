@@ -82,7 +82,7 @@ enum hm_status hm_table_json(const struct hm_table *table, struct hm_buf *out)
     size_t size = out->size;
     struct hm_table_facts facts = hm_table_facts(table);
     hm_buf_printf(out,
-                  "{\"generation\":%" PRIu64 ",\"whole\":%s,\"bytes\":%" PRIu64
+                  "{\"generation\":%" PRIu64 ",\"complete\":%s,\"bytes\":%" PRIu64
                   ",\"bytes_max\":%zu,\"services\":[",
                   facts.generation, facts.whole ? "true" : "false", facts.bytes, table->map_bytes);
     enum hm_status status = put_kind(out, table, HM_ROUTE_SERVICE);

@@ -2,6 +2,7 @@
 # backup save: what hivemind-backup.service does each day on control nodes. It leaves in /var/backups/hivemind the control
 # plane (control.backup, and one for each day of the week) with the key of this node (node.key), the rows of all datasets
 # (store/), and the packages that a bare machine needs first; $COPY_TO gets all of it, too: a directory, or HOST:DIRECTORY by ssh.
+# backup now: the same for `hivemind backup`. It reads COPY_TO from the environment file of the service, and reports success.
 # backup rows DIR: `hivemind init --restore DIR` ends with this. Datasets whose nodes are all gone begin anew with their rows.
 # Only then do backups begin: until then they would lack rows.
 set -eu
@@ -194,6 +195,9 @@ if [ "$1" = rows ]; then
     systemctl enable --quiet --now hivemind-backup.timer 2>/dev/null || true # who wants none masks it
     exit
 fi
+if [ "$1" = now ] && [ -e /etc/hivemind/backup.conf ]; then
+    COPY_TO=$(sed -n 's/^[[:space:]]*COPY_TO[[:space:]]*=//p' /etc/hivemind/backup.conf | tail -n 1 | xargs)
+fi
 rm -rf "$here"/*.new* "$here"/store/*.new # of a backup that was interrupted
 save_control
 save_key
@@ -201,4 +205,5 @@ code=0 # what is there is copied, too, when the rest is not
 (save_packages) || code=1
 (save_rows) || code=1
 if [ -n "${COPY_TO:-}" ]; then copy; else rm -f "$here/copied"; fi
+[ "$1" != now ] || [ $code != 0 ] || echo "Saved the backup to $here${COPY_TO:+ and copied it to $COPY_TO}."
 exit $code

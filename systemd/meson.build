@@ -32,7 +32,9 @@ configure_file(input: 'hivemind-backup.timer', output: 'hivemind-backup.timer', 
   install: true, install_dir: get_option('prefix') / 'lib/systemd/system')
 install_data('backup.sh', 'role.sh', 'resolver.sh', rename: ['backup', 'role', 'resolver'], install_mode: 'rwxr-xr-x',
   install_dir: get_option('prefix') / 'lib/hivemind')
-# The program in the build directory finds its script `role`, too.
+# The program in the build directory finds its scripts `backup` and `role`, too.
+configure_file(input: 'backup.sh', output: 'backup', copy: true)
+layout += 'core/lib/hivemind/backup=../../systemd/backup'
 configure_file(input: 'role.sh', output: 'role', copy: true)
 layout += 'core/lib/hivemind/role=../../systemd/role'
 install_data('hivemind.sysusers.conf', rename: 'hivemind.conf',

@@ -63,7 +63,7 @@ await_voters() {
     for second in $(seq 60); do
         code=0
         status=$(hivemind control status 2>/dev/null) || code=$?
-        silent=$(echo "$status" | awk '$3 == "yes" && $4 == "silent" { print $1 ", which votes and is silent"; exit }')
+        silent=$(echo "$status" | awk '$3 == "yes" && $4 == "unreachable" { print $1 ", which is an unreachable voter"; exit }')
         [ "$code" != 5 ] || silent="a majority of the control nodes" # nobody knows then who is silent
         [ -n "$silent" ] || return 0
         [ "$second" -gt 1 ] || echo "  waits for $silent"
@@ -136,7 +136,7 @@ case "$verb $* " in add*" nginx "*) fail "nginx is a node of its own: install li
 [ -e /etc/hivemind/hivemind.yaml ] || fail "this machine has no node: \`hivemind join -\` sets it up with roles, then \`hivemind role $verb $*\` goes on"
 ! grep -qsvE '^(#|roles: \[)' "$file" ||
     fail "$file has lines of yours, and this command writes it anew: move them to another file beside it, then run this again"
-own=$(hivemind control status --local --format json 2>/dev/null | sed -n 's/.*"teller": "\(.*\)".*/\1/p')
+own=$(hivemind control status --local --format json 2>/dev/null | sed -n 's/.*"reported_by": "\(.*\)".*/\1/p')
 voters=$(voters) # if this machine is one, else empty
 echo "$voters" | grep -qxF "${own:-?}" || voters=
 before=$(added)
@@ -152,7 +152,7 @@ for role; do
     *) [ "$role" != control ] || [ -n "$own" ] || ! has control ||
         fail "this machine may vote, and its node does not run: \`sudo systemctl start hivemind\`, then run this again"
         status=$(hivemind status 2>/dev/null) || true
-        only=$(echo "$status" | sed -n "s/^ *only here *\(dataset .*\)/\1/p" | head -n 1)
+        only=$(echo "$status" | sed -n "s/^ *unreplicated *\(dataset .*\)/\1/p" | head -n 1)
         [ "$role" != store ] || [ -z "$only" ] || fail "$only"
         [ "$role" != store ] || [ -n "$status" ] || ! has store ||
             fail "this machine may have the last copy of a dataset, and its node does not run: \`sudo systemctl start hivemind\`, then run this again"

@@ -1,7 +1,7 @@
 # A control node of the demo: three of them have the last word on who is a member.
 name: control-1
-key: /tmp/hivemind-demo/cluster.key
-data: /tmp/hivemind-demo/control-1
+key_file: /tmp/hivemind-demo/cluster.key
+data_dir: /tmp/hivemind-demo/control-1
 socket: /tmp/hivemind-demo/control-1.sock
 advertise: 127.77.0.1
 roles: [control, http, names]

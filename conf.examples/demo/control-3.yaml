@@ -1,7 +1,7 @@
 # A control node of the demo: three of them have the last word on who is a member.
 name: control-3
-key: /tmp/hivemind-demo/cluster.key
-data: /tmp/hivemind-demo/control-3
+key_file: /tmp/hivemind-demo/cluster.key
+data_dir: /tmp/hivemind-demo/control-3
 socket: /tmp/hivemind-demo/control-3.sock
 advertise: 127.77.0.3
 join: [127.77.0.1, 127.77.0.2, 127.77.0.3]

@@ -1,7 +1,7 @@
 # A DNS server of the demo: everything the cluster serves, under demo.test.
 name: dns-2
-key: /tmp/hivemind-demo/cluster.key
-data: /tmp/hivemind-demo/dns-2
+key_file: /tmp/hivemind-demo/cluster.key
+data_dir: /tmp/hivemind-demo/dns-2
 socket: /tmp/hivemind-demo/dns-2.sock
 advertise: 127.77.0.12
 join: [127.77.0.1, 127.77.0.2, 127.77.0.3]

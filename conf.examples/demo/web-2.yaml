@@ -1,7 +1,7 @@
 # A host of the demo: it announces a web server and checks it.
 name: web-2
-key: /tmp/hivemind-demo/cluster.key
-data: /tmp/hivemind-demo/web-2
+key_file: /tmp/hivemind-demo/cluster.key
+data_dir: /tmp/hivemind-demo/web-2
 socket: /tmp/hivemind-demo/web-2.sock
 advertise: 127.77.0.32
 join: [127.77.0.1, 127.77.0.2, 127.77.0.3]
@@ -10,4 +10,4 @@ services:
   - name: web
     port: 8080
     vhosts: [shop.demo.test]
-    check: {http: /health, every: 500ms, timeout: 400ms, fall: 3, rise: 1}
+    check: {http: /health, interval: 500ms, timeout: 400ms, fall: 3, rise: 1}

@@ -24,7 +24,8 @@ enum {
     KEY_LABEL,
     KEY_ADDRESS,
     KEY_REDIRECT,
-    KEY_INSIDE,
+    KEY_INTERNAL,
+    KEY_ALLOW_FROM,
     KEY_PUBLIC
 };
 
@@ -41,9 +42,13 @@ static const struct argp_option options[] = {
     {"vhost", 'H', "NAME", 0, "A virtual host of the service; can be repeated"},
     {"redirect", KEY_REDIRECT, "NAME", 0,
      "A virtual host that leads visitors to the first --vhost; can be repeated"},
-    {"inside", KEY_INSIDE, "NETWORK,..", OPTION_ARG_OPTIONAL,
-     "nginx shows the virtual hosts only to private addresses, and to these networks"},
-    {"public", KEY_PUBLIC, 0, 0, "End the rule of an earlier --inside for the virtual hosts"},
+    {"internal", KEY_INTERNAL, 0, 0,
+     "Allow only clients with private or loopback addresses to access the virtual hosts"},
+    {"allow-from", KEY_ALLOW_FROM, "NETWORK,..", 0,
+     "Allow only clients in these networks to access the virtual hosts. With --internal, private "
+     "addresses are also allowed. Can be repeated"},
+    {"public", KEY_PUBLIC, 0, 0,
+     "Remove the IP allowlist that --internal or --allow-from set for the virtual hosts"},
     {"tag", 't', "WORD", 0, "A tag, which is any text; can be repeated"},
     {"weight", KEY_WEIGHT, "N", 0,
      "Share of the traffic relative to other instances, 1 to 655 (1)"},
@@ -60,7 +65,7 @@ static const struct argp_option options[] = {
     {"ttl", KEY_TTL, "TIME", 0,
      "Withdraw the service unless it is announced again within this time, or when the node fails "
      "(a restart is no failure)"},
-    {"take", KEY_TAKE, 0, 0,
+    {"take-over", KEY_TAKE, 0, 0,
      "Take over virtual hosts that are still reserved for another service, as they are for a day "
      "after it went away. PORT 0: for a service that other hosts announce and this one does not"},
     {"label", KEY_LABEL, 0, OPTION_HIDDEN, "Print the message, for the reader of container labels"},
@@ -73,6 +78,10 @@ static void add_tag(struct arguments *own, const char *option, const char *text,
     struct hm_announce *announce = &own->announce;
     if (!hm_tag_is_valid(hm_bytes_of_text(text))) {
         argp_error(state, "%s %s" HM_NO_TAG, option, text);
+    }
+    const char *renamed = hm_tag_renamed_error(hm_bytes_of_text(text));
+    if (renamed) {
+        argp_error(state, "%s", renamed);
     }
     if (!hm_tags_add(own->tags, &announce->tags_count, text)) {
         argp_error(state, "%s %s: " HM_TOO_MANY_TAGS, option, text, HM_TAGS_MAX);
@@ -176,18 +185,15 @@ static void take_option(struct hm_given *given, int key, char *text, struct argp
     case KEY_REDIRECT:
         add_vhost(own, key == KEY_REDIRECT, text, state);
         break;
-    case KEY_INSIDE:
-        if (!text && state->next < state->argc && strpbrk(state->argv[state->next], ".:") &&
-            hm_networks_find(hm_bytes_of_text(state->argv[state->next]), NULL) !=
-                HM_LISTED_INVALID) {
-            argp_error(state, "networks follow --inside without a blank: --inside=%s",
-                       state->argv[state->next]);
+    case KEY_INTERNAL:
+        add_tag(own, "--internal", HM_ALLOW_TAG "private", state);
+        break;
+    case KEY_ALLOW_FROM:
+        if (hm_networks_find(hm_bytes_of_text(text), NULL) == HM_LISTED_INVALID) {
+            argp_error(state, "--allow-from=%s" HM_NO_NETWORKS, text);
         }
-        if (text && hm_networks_find(hm_bytes_of_text(text), NULL) == HM_LISTED_INVALID) {
-            argp_error(state, "--inside=%s" HM_NO_NETWORKS, text);
-        }
-        hm_buf_printf(&tag, HM_ONLY_TAG "inside%s%s", text ? "," : "", text ? text : "");
-        add_tag(own, "--inside", hm_buf_text(&tag), state);
+        hm_buf_printf(&tag, HM_ALLOW_TAG "%s", text);
+        add_tag(own, "--allow-from", hm_buf_text(&tag), state);
         break;
     case 't':
         add_tag(own, "--tag", text, state);
@@ -215,6 +221,11 @@ static void take_option(struct hm_given *given, int key, char *text, struct argp
     }
 }
 
+static bool has_allowlist(const struct hm_given *given)
+{
+    return hm_given_option(given, KEY_INTERNAL) || hm_given_option(given, KEY_ALLOW_FROM);
+}
+
 static void check_announce(struct hm_given *given, struct argp_state *state)
 {
     struct arguments *own = given->own;
@@ -235,24 +246,26 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
                        HM_TEXT(redirect->name));
         }
     }
-    if (hm_given_option(given, KEY_INSIDE) && sites == 0) {
-        argp_error(state, "--inside needs --vhost: it closes sites at nginx, and not the port");
+    if (has_allowlist(given) && sites == 0) {
+        argp_error(state, "%s needs --vhost: nginx restricts access to virtual hosts, not to ports",
+                   hm_given_option(given, KEY_INTERNAL) ? "--internal" : "--allow-from");
     }
     if (hm_given_option(given, KEY_PUBLIC)) {
-        if (sites == 0 || hm_given_option(given, KEY_INSIDE)) {
-            argp_error(state, "--public needs --vhost, the sites to open, and no --inside");
+        if (sites == 0 || has_allowlist(given)) {
+            argp_error(state, "--public needs --vhost, the sites to open, and cannot be combined "
+                              "with --internal or --allow-from");
         }
         /* This has to be the last tag, which run_announce drops afterwards. */
-        add_tag(own, "--public", HM_ONLY_TAG HM_ONLY_ANYBODY, state);
+        add_tag(own, "--public", HM_ALLOW_TAG HM_ALLOW_ANY, state);
     }
     if (own->takes && own->announce.vhosts_count == 0) {
-        argp_error(state, "--take needs --vhost: the virtual hosts to take over");
+        argp_error(state, "--take-over needs --vhost: the virtual hosts to take over");
     }
     if (own->announce.port == 0 &&
         (own->announce.tags_count || own->announce.weight || own->announce.ttl_s || own->command)) {
         argp_error(state,
                    "PORT 0 only takes the names of --vhost over, and announces nothing: give "
-                   "the other options, as --inside, where the service is announced");
+                   "the other options, as --internal, where the service is announced");
     }
     struct hm_addr address = hm_tags_address(own->tags, own->announce.tags_count);
     if (own->command && (own->announce.ttl_s || !hm_addr_is_none(&address))) {
@@ -405,7 +418,7 @@ static bool has_other_sites(const struct hm_instance_view *one,
     return !fits;
 }
 
-/* Warns of another instance of the site that contradicts --inside or --public. */
+/* Warns of another instance of the site that contradicts --internal or --public. */
 static void warn_other_audience(const struct hm_announce *announce, const struct hm_addr *addr,
                                 const struct hm_instances_reply *all)
 {
@@ -417,13 +430,13 @@ static void warn_other_audience(const struct hm_announce *announce, const struct
                 !hm_addr_equal(&one->addr, addr) && has_site(one, announce->vhosts->name) &&
                     (hm_tags_only(one->tags, one->tags_count, &list) == HM_FOR_LISTED) != closes);
     if (other && closes && hm_tags_only(other->tags, other->tags_count, &list) == HM_FOR_ANYBODY) {
-        hm_complain("%s on %s has the site with only=anybody, and opens it whenever this instance "
+        hm_complain("%s on %s has the site with allow=any, and opens it whenever this instance "
                     "is gone: take that tag out",
                     announce->service.text, other->host.text);
     } else if (other && audience != HM_FOR_UNSAID) {
-        hm_complain(closes ? "%s on %s has the site without --inside: it is closed there, too, "
+        hm_complain(closes ? "%s on %s has the site without --internal: it is closed there, too, "
                              "until --public, also after `hivemind withdraw`"
-                           : "%s on %s has the site with --inside: it stays closed until that "
+                           : "%s on %s has the site with --internal: it stays closed until that "
                              "says --public, too",
                     announce->service.text, other->host.text);
     }
@@ -482,7 +495,7 @@ static int write_label(const struct arguments *own)
 {
     HM_LOCAL(hm_buf, bytes);
     if (own->takes || own->command || own->announce.ttl_s) {
-        hm_complain("--take, --ttl and check commands are not for containers");
+        hm_complain("--take-over, --ttl and check commands are not for containers");
         return EXIT_USAGE;
     }
     const struct hm_name sites = hm_name_of(HM_SITES_SERVICE);
@@ -496,7 +509,7 @@ static int write_label(const struct arguments *own)
 }
 
 /* Names a member of an older release. The node may be one itself, and would take the tag of
- * --inside like any other. False: it knows none. */
+ * --internal like any other. False: it knows none. */
 static bool tell_of_older(struct hm_given *given)
 {
     struct hm_message reply;
@@ -506,7 +519,7 @@ static bool tell_of_older(struct hm_given *given)
                       one->member.feature < HM_FEATURE_INSIDE_SITES)
             : NULL;
     if (older) {
-        hm_complain(HM_ONLY_TOO_EARLY ", such as %s", older->member.name.text);
+        hm_complain(HM_ALLOW_TOO_EARLY ", such as %s", older->member.name.text);
     }
     return older;
 }
@@ -517,7 +530,7 @@ static int run_announce(struct hm_given *given)
     if (hm_given_option(given, KEY_LABEL)) {
         return write_label(own);
     }
-    if (hm_given_option(given, KEY_INSIDE) && tell_of_older(given)) {
+    if (has_allowlist(given) && tell_of_older(given)) {
         return hm_status_exit_code(HM_WRONG_FEATURE);
     }
     /* The node knows what the zones allow only if it follows the cluster's state. */
@@ -549,7 +562,7 @@ static int run_announce(struct hm_given *given)
         request.announce.tags_count--;
         request.announce.timeout_ms /= 2; /* so that the report comes in time, whatever it says */
         if (!ask_quietly(given, &request, HM_MSG_change_report, &reply)) {
-            hm_complain("the tag only=anybody may stay: announce it once more, without --public");
+            hm_complain("the tag allow=any may stay: announce it once more, without --public");
         } else if (report.status == HM_NAME_TAKEN) {
             hm_complain("--public does not count for a name that is refused: repeat it when the "
                         "service has that");

@@ -106,6 +106,9 @@ struct hm_command {
     /* Makes this a group: its commands, NULL-terminated. Of the fields below a group uses only
      * `hidden` and `others`. */
     const struct hm_command *const *verbs;
+    /* Makes this an alias of another command of the same group, which parses the arguments and
+     * runs. Only `name`, `words` and `help` of the alias are used. */
+    const struct hm_command *alias_of;
     bool hidden; /* for other programs: help does not list it */
     /* Of a group: the commands of roles, NULL-terminated; all of them, or only the one called
      * `name`. May be NULL. */
@@ -232,4 +235,6 @@ extern const struct hm_command hm_command_announce, hm_command_check_config, hm_
     hm_command_names_check, hm_command_names_list, hm_command_names_register,
     hm_command_names_release, hm_command_protocol, hm_command_role, hm_command_run,
     hm_command_read_containers, hm_command_run_checks, hm_command_schema, hm_command_services,
-    hm_command_status, hm_command_token, hm_command_undrain, hm_command_withdraw;
+    hm_command_status, hm_command_token, hm_command_undrain, hm_command_withdraw, hm_command_backup,
+    hm_command_restore, hm_command_version, hm_command_nodes, hm_command_register,
+    hm_command_deregister;

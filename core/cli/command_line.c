@@ -2,6 +2,7 @@
  * it. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
+#include "core/base/renamed.h"
 #include "core/base/secrets.h"
 #include "core/base/words.h"
 #include "core/cli/cli.h"
@@ -106,8 +107,21 @@ static void print_help(const struct hm_command *group, const char *path, FILE *o
     }
 }
 
+/* Returns a command path without the program name: "store set" for "hivemind store set". */
+static const char *skip_program_name(const char *path)
+{
+    const char *space = strchr(path, ' ');
+    return space ? space + 1 : "";
+}
+
 static int unknown_command(const struct hm_command *group, const char *path, const char *word)
 {
+    const struct hm_renamed *renamed =
+        hm_renamed_find(HM_RENAMED_COMMAND, skip_program_name(path), hm_bytes_of_text(word));
+    if (renamed) {
+        hm_complain("%s", renamed->message);
+        return EXIT_USAGE;
+    }
     const char *nearest = NULL;
     for (const struct hm_command *const *verb = hm_command_all(group); *verb; verb++) {
         size_t size = strlen(word);
@@ -164,7 +178,7 @@ static int run_group(const struct hm_command *group, int argc, char **argv)
     }
     const struct hm_topic *topic =
         helps && group == &hm_command_hivemind ? hm_topic_find(argv[2]) : NULL;
-    if (topic && !find_command(group, argv[2])) {
+    if (topic && (strcmp(topic->name, argv[2]) == 0 || !find_command(group, argv[2]))) {
         return hm_topic_print(topic);
     }
     if (topic && argc == 3) { /* "help dns" is about the command, and DNS.md has another name */
@@ -371,8 +385,27 @@ static const char *find_dashed(const struct hm_command *command, int argc, char 
     return NULL;
 }
 
-static int run_one(const struct hm_command *command, int argc, char **argv)
+/* Finds an option with its name from before release 1.0; NULL: there is none. This runs before
+ * argp, which would accept --take as an abbreviation of --take-over. */
+static const struct hm_renamed *find_renamed_option(const char *scope, int argc, char **argv)
 {
+    const struct hm_renamed *renamed = NULL;
+    for (int i = 1; i < argc && !renamed && strcmp(argv[i], "--") != 0; i++) {
+        const struct hm_bytes name = {(const uint8_t *)argv[i], strcspn(argv[i], "=")};
+        renamed = hm_renamed_find(HM_RENAMED_OPTION, scope, name);
+    }
+    return renamed;
+}
+
+static int run_one(const struct hm_command *called, int argc, char **argv)
+{
+    const struct hm_command *command = called->alias_of ? called->alias_of : called;
+    const struct hm_renamed *renamed = find_renamed_option(
+        called->alias_of ? command->name : skip_program_name(argv[0]), argc, argv);
+    if (renamed) {
+        hm_complain("%s", renamed->message);
+        return EXIT_USAGE;
+    }
     const char *dashed = find_dashed(command, argc, argv);
     if (dashed) {
         hm_complain("%s is no option: write text that has a word with - in quotes, as one word, or "

@@ -86,6 +86,7 @@ static const struct {
     {"KEY", "dns", "key", {"dns", "key list"}},
     {"ROLE", NULL, "control|dns|host|http|names|nginx", {0}},
     {"FILE", NULL, FILES, {0}},
+    {"BACKUP", NULL, FILES, {0}},
     {"CONFIG", NULL, FILES, {0}},
     {"PATH", NULL, FILES, {0}},
 };
@@ -263,7 +264,8 @@ static void complete(const struct line *line)
         }
         if (!*verb || !(*verb)->verbs) {
             if (*verb) {
-                complete_command(line, group, *verb, at + name_words(line, at, *verb));
+                complete_command(line, group, (*verb)->alias_of ? (*verb)->alias_of : *verb,
+                                 at + name_words(line, at, *verb));
             } else if (at + 2 == line->count) {
                 complete_name(group, line->words[at], last);
             }

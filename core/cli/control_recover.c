@@ -159,12 +159,13 @@ const struct hm_command hm_command_control_rejoin = {
 };
 
 const struct hm_command hm_command_control_found = {
-    .name = "found",
-    .help = "found a cluster with this node alone",
-    .doc = "Found a cluster with this control node alone, when the missing ones will never come. "
-           "Control nodes found a cluster by themselves as soon as a majority of those under join: "
-           "is there. Until then `hivemind status` names the missing nodes, and what they wait "
-           "for.\vRun the command on one node only. Other control nodes without a cluster join it.",
+    .name = "bootstrap",
+    .help = "bootstrap a cluster with this node alone",
+    .doc =
+        "Bootstrap a cluster with this control node alone, when the missing ones will never come. "
+        "Control nodes bootstrap automatically as soon as a majority of those under join: "
+        "is there. Until then `hivemind status` names the missing nodes, and what they wait "
+        "for.\vRun the command on one node only. Other control nodes without a cluster join it.",
     .options = options,
     .run = run_found,
 };

@@ -210,9 +210,9 @@ static enum hm_status look_inside(struct restore *restore, const struct hm_backu
 {
     const char *directory = restore->target->directory;
     if (geteuid() == 0 && (restore->opened = hm_disk_open(AT_FDCWD, directory, true)) < 0) {
-        hm_buf_printf(error,
-                      "cannot open %s: %s; remove a link there, or write its target under `data`",
-                      directory, strerror(errno));
+        hm_buf_printf(
+            error, "cannot open %s: %s; remove a link there, or write its target under `data_dir`",
+            directory, strerror(errno));
         return HM_IO;
     }
     snprintf(restore->opened_path, sizeof restore->opened_path, "/proc/self/fd/%d",
@@ -398,7 +398,8 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
              "run `hivemind control secure --now`, and repeat each `hivemind revoke`");
     }
     if (status == HM_OK) {
-        puts("  repeat each `hivemind announce --inside`, `--public` and `--take` that came after "
+        puts("  repeat each `hivemind announce --internal`, `--public` and `--take-over` that came "
+             "after "
              "the backup");
     }
     hm_wipe(key, sizeof key);
@@ -498,7 +499,7 @@ static enum hm_status read_key(const struct hm_settings *settings, uint32_t *id,
                                struct hm_buf *error)
 {
     struct hm_key key;
-    enum hm_status status = hm_keyfile_read(hm_conf_text(settings->root, "key"), &key, error);
+    enum hm_status status = hm_keyfile_read(hm_conf_text(settings->root, "key_file"), &key, error);
     if (status == HM_OK) {
         *id = hm_key_id(&key);
         hm_buf_clear(error); /* a warning, which the node will log itself */

@@ -161,8 +161,8 @@ static bool write_file(const char *path, const struct hm_buf *text)
 static bool write_config(const struct dev *dev, const char *path)
 {
     HM_LOCAL(hm_buf, text);
-    put_path(dev, "key", "key", &text);
-    put_path(dev, "data", "data", &text);
+    put_path(dev, "key_file", "key", &text);
+    put_path(dev, "data_dir", "data", &text);
     hm_buf_append_text(&text, "name: ");
     hm_conf_put_value(HM_CONF_YAML, dev->name.text, &text);
     hm_buf_printf(&text,
@@ -205,9 +205,9 @@ static bool start_node(struct dev *dev, unsigned number)
     uint16_t port;
     HM_LOCAL(hm_buf, text);
     snprintf(file, sizeof file, "%s/%u.yaml", dev->directory, number);
-    put_path(dev, "key", "key", &text);
+    put_path(dev, "key_file", "key", &text);
     snprintf(name, sizeof name, "%u", number);
-    put_path(dev, "data", name, &text);
+    put_path(dev, "data_dir", name, &text);
     snprintf(name, sizeof name, "%u.sock", number);
     put_path(dev, "socket", name, &text);
     if (!free_port(&port)) {

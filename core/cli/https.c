@@ -122,9 +122,6 @@ static int run_account(struct hm_cli *cli)
     struct hm_cli_answer old;
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_program_result, told);
-    if (!hm_cli_option(cli, 'n')) {
-        return hm_cli_failed(cli, HM_BAD_ARGUMENT, "--new is missing: `hivemind help nginx`");
-    }
     int code = hm_cli_ask(cli, HM_NGINX_ASK_EXPORT, "", 0, 0, &old);
     if (code != EXIT_OK) {
         return code;
@@ -228,8 +225,6 @@ static const struct hm_cli_option on_options[] = {
     {"yes", 'y', NULL, "Do not ask"},
     {0},
 };
-static const struct hm_cli_option account_options[] = {
-    {"new", 'n', NULL, "End the account at the authorities, and take another one"}, {0}};
 
 static const struct hm_cli_command all[] = {
     {"on", .help = "have certificates ordered for all sites, and renewed",
@@ -248,8 +243,8 @@ static const struct hm_cli_command all[] = {
      .run = run_remove_or_renew},
     {"export", "SITE", "print a certificate with its key, for root on a machine with nginx",
      .example = "mail.shop.example", .run = run_export},
-    {"account", .help = "replace the account that orders certificates, after a break-in",
-     .example = "--new", .options = account_options, .run = run_account},
+    {"account rotate", .help = "deactivate the ACME account and create a new account",
+     .run = run_account},
     {"renew", "SITE..", "order new certificates now, and show the old ones until then",
      .example = "www.shop.example", .run = run_remove_or_renew}};
 static const struct hm_cli_command *const list[] = {&all[0], &all[1], &all[2], &all[3], &all[4],

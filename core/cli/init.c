@@ -1,4 +1,5 @@
-/* `hivemind init`: makes this machine the first one of a cluster. */
+/* `hivemind init` and `hivemind restore`: set up this machine as the first node of a new or a
+ * restored cluster. */
 #include "core/base/memory.h"
 #include "core/cli/control_restore.h"
 #include "core/cli/join_token.h"
@@ -26,7 +27,9 @@ enum {
     KEY_KEY
 };
 
+/* `hivemind restore` has all options except the first. */
 static const struct argp_option options[] = {
+    {"restore", KEY_RESTORE, "BACKUP", 0, "Same as `hivemind restore BACKUP`"},
     {"zone", KEY_ZONE, "ZONE", 0,
      "DNS zone of the cluster, where services are found as NAME.ZONE (home.arpa); can be repeated"},
     {"roles", KEY_ROLES, "ROLES", 0,
@@ -37,12 +40,9 @@ static const struct argp_option options[] = {
     {"http-port", KEY_HTTP_PORT, "PORT", 0,
      "Port on which nginx serves the sites of the zone (80)"},
     {"dry-run", KEY_DRY_RUN, NULL, 0, "Print the files and change nothing"},
-    {"restore", KEY_RESTORE, "BACKUP", 0,
-     "Bring back a cluster that has lost all its control nodes, from a directory of the daily "
-     "backup or a file of `hivemind control backup`. The machine gets the roles that it had"},
     {"replace", KEY_REPLACE, NULL, 0, HM_RESTORE_REPLACE_HELP},
     {"key", KEY_KEY, "KEYFILE|-", 0,
-     "With --restore: a copy of the cluster's key, which is in no backup (" HM_SETUP_KEY
+     "For a restore: a copy of the cluster key, which backups do not contain (" HM_SETUP_KEY
      "); - asks for it"},
     {0},
 };
@@ -91,6 +91,13 @@ static void check_init_options(struct hm_given *given, struct argp_state *state)
 }
 
 /* ---- a backup ---- */
+
+/* Returns the file or directory to restore; NULL: the command creates a new cluster. */
+static const char *get_backup_path(const struct hm_given *given)
+{
+    return given->command == &hm_command_restore ? given->words[0]
+                                                 : hm_given_option(given, KEY_RESTORE);
+}
 
 /* Reads what a person types, or copies from the file with the key. */
 static enum hm_status ask_for_key(struct hm_key *key, struct hm_buf *error)
@@ -171,7 +178,7 @@ static void take_roles(struct init *init)
 static int read_backup(struct hm_given *given)
 {
     struct init *init = given->own;
-    const char *file = hm_given_option(given, KEY_RESTORE);
+    const char *file = get_backup_path(given);
     HM_LOCAL(hm_buf, path);
     struct stat about;
     if (stat(file, &about) == 0 && S_ISDIR(about.st_mode)) {
@@ -247,7 +254,7 @@ static void offer_token(const char *socket)
 /* Gives datasets that were lost their rows again, where the backup has them beside it. */
 static int restore_rows(const struct hm_given *given)
 {
-    const char *words[HM_COMMAND_WORDS_MAX] = {hm_given_option(given, KEY_RESTORE)};
+    const char *words[HM_COMMAND_WORDS_MAX] = {get_backup_path(given)};
     return words[0] ? hm_become_script("backup", "rows", words) : EXIT_OK;
 }
 
@@ -263,7 +270,7 @@ static int run_init(struct hm_given *given)
     init->setup.advertise = hm_given_option(given, KEY_ADDRESS);
     init->setup.dry_run = hm_given_option(given, KEY_DRY_RUN) != NULL;
     init->setup.tell_more = offer_token;
-    int code = hm_given_option(given, KEY_RESTORE) ? read_backup(given) : EXIT_OK;
+    int code = get_backup_path(given) ? read_backup(given) : EXIT_OK;
     if (code == EXIT_OK) {
         hm_setup_take_turn();
         code = hm_setup_run(&init->setup);
@@ -287,5 +294,23 @@ const struct hm_command hm_command_init = {
     .own_bytes = sizeof(struct init),
     .option = take_option,
     .check = check_init_options,
+    .run = run_init,
+};
+
+const struct hm_command hm_command_restore = {
+    .name = "restore",
+    .words = "BACKUP",
+    .help = "restore a cluster that has lost all control nodes",
+    .doc =
+        "Restore a cluster that has lost all of its control nodes. BACKUP is a directory written "
+        "by the daily backup or by `hivemind backup`, or a file written by `hivemind control "
+        "backup`. The command sets up this machine as `hivemind init` does, with the roles that "
+        "the machine had when the backup was made.\vIf the command is interrupted, run it again "
+        "to finish the restore.",
+    .alone = true,
+    .example = "/var/backups/hivemind",
+    .options = options + 1,
+    .own_bytes = sizeof(struct init),
+    .option = take_option,
     .run = run_init,
 };

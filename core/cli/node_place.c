@@ -94,7 +94,7 @@ enum hm_status hm_place_find(const struct hm_settings *settings, struct hm_place
                              struct hm_buf *error)
 {
     struct hm_place_of_node place = {0};
-    const char *data = hm_conf_text(settings->root, "data");
+    const char *data = hm_conf_text(settings->root, "data_dir");
     const char *control = hm_conf_text(settings->root, "socket");
     enum hm_status status = find_name(settings, &place.name, error);
     if (status == HM_OK) {
@@ -129,7 +129,7 @@ void hm_place_keep_file(const struct hm_place_of_node *place, const char *file)
         (void)!write(fd, path, strlen(path));
         hm_close(fd);
     }
-    /* By a link the next check finds a directory elsewhere, too, when `data` changes again. */
+    /* By a link the next check finds a directory elsewhere, too, when `data_dir` changes again. */
     const char *data = (const char *)place->data.data;
     snprintf(lock, sizeof lock, DATA_PARENT "/%s", place->name.text);
     if (strcmp(lock, data) != 0 && strncmp(path, CONFIGURATIONS, sizeof CONFIGURATIONS - 1) == 0 &&
@@ -164,8 +164,8 @@ static bool was_here(const char *directory)
 enum hm_status hm_place_check_name(const char *file, const struct hm_settings *settings,
                                    const struct hm_place_of_node *place, struct hm_buf *error)
 {
-    bool moves = hm_conf_is_set(settings->root, "data");
-    const struct hm_conf_node *line = hm_conf_get(settings->root, moves ? "data" : "name");
+    bool moves = hm_conf_is_set(settings->root, "data_dir");
+    const struct hm_conf_node *line = hm_conf_get(settings->root, moves ? "data_dir" : "name");
     const char *data = (const char *)place->data.data;
     char path[PATH_MAX], old[PATH_MAX];
     snprintf(path, sizeof path, "%s/" HM_NODE_IDENTITY_FILE, data);

@@ -25,8 +25,8 @@ struct hm_addr hm_place_address(const char *const *join, size_t join_count,
 HM_MUST_USE enum hm_status hm_place_find(const struct hm_settings *settings,
                                          struct hm_place_of_node *out, struct hm_buf *error);
 /* HM_BAD_CONFIG, with a sentence in `error`: the node that last ran with this file had its data in
- * another directory, because its name or the key `data` has changed. That happens when the file of
- * one machine is copied to all, or for a larger disk: each would lose its vote. */
+ * another directory, because its name or the key `data_dir` has changed. That happens when the file
+ * of one machine is copied to all, or for a larger disk: each would lose its vote. */
 HM_MUST_USE enum hm_status hm_place_check_name(const char *file, const struct hm_settings *settings,
                                                const struct hm_place_of_node *place,
                                                struct hm_buf *error);

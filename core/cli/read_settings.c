@@ -261,7 +261,7 @@ static void take_tree(struct hm_settings *settings, struct hm_conf *conf)
     }
     for (const struct hm_conf_node *role = hm_conf_first(settings->root, "roles");
          role && settings->role_count < HM_NODE_ROLES_MAX; role = role->next) {
-        struct hm_name name = hm_name_of(hm_role_word(role->text));
+        struct hm_name name = hm_name_of(role->text);
         /* `hivemind role add` may have written it into another file. */
         if (!HM_FIND(settings->roles, settings->role_count, one, hm_name_equal(one, &name))) {
             settings->roles[settings->role_count++] = name;
@@ -415,8 +415,8 @@ void hm_settings_secrets(const struct hm_settings *settings, const char *paths[3
 {
     const struct hm_conf_node *dc = hm_settings_section(settings, "dc");
     const struct hm_conf_node *http = hm_settings_section(settings, "http");
-    paths[0] = hm_conf_text(settings->root, "key");
-    paths[1] = dc ? hm_conf_text(dc, "key") : NULL;
+    paths[0] = hm_conf_text(settings->root, "key_file");
+    paths[1] = dc ? hm_conf_text(dc, "key_file") : NULL;
     paths[2] = http ? hm_conf_text(http, "tokens") : NULL;
 }
 

@@ -332,9 +332,9 @@ static void watch_signals(struct run *run)
 static enum hm_status read_key(struct run *run, struct hm_key *out, struct hm_buf *error)
 {
     const struct hm_conf_node *root = run->settings.root;
-    const struct hm_conf_origin *at = &hm_conf_get(root, "key")->origin;
+    const struct hm_conf_origin *at = &hm_conf_get(root, "key_file")->origin;
     HM_LOCAL(hm_buf, said);
-    enum hm_status status = hm_keyfile_read(hm_conf_text(root, "key"), out, &said);
+    enum hm_status status = hm_keyfile_read(hm_conf_text(root, "key_file"), out, &said);
     if (status != HM_OK) {
         hm_buf_printf(error, "%s:%u:%u: %s", at->file, at->line, at->column, hm_buf_text(&said));
     } else if (said.size > 0) {
@@ -345,7 +345,7 @@ static enum hm_status read_key(struct run *run, struct hm_key *out, struct hm_bu
 
 static enum hm_status read_token(struct run *run)
 {
-    const char *path = hm_conf_text(run->settings.root, "token");
+    const char *path = hm_conf_text(run->settings.root, "token_file");
     HM_LOCAL(hm_buf, text);
     HM_LOCAL(hm_buf, why);
     struct hm_token token;
@@ -370,7 +370,7 @@ static enum hm_status read_token(struct run *run)
                      hm_buf_text(&why));
         return HM_OK;
     }
-    hm_buf_printf(&run->error, "the file that `token` names: %s", hm_buf_text(&why));
+    hm_buf_printf(&run->error, "the file that `token_file` names: %s", hm_buf_text(&why));
     return HM_BAD_CONFIG;
 }
 

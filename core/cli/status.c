@@ -4,8 +4,8 @@
 #include <stdio.h>
 #include <string.h>
 
-/* True for facts that --all adds: numbers with a dot in their key, such as "net.replayed". Those of
- * the control plane are always shown. */
+/* True for facts that --all adds: numbers with a dot in their key, such as "net.replayed". The
+ * fields of the control plane and of the removal brake are always shown. */
 static bool is_counter(const struct hm_pair *fact)
 {
     bool is_number = fact->value.size > 0;
@@ -13,7 +13,8 @@ static bool is_counter(const struct hm_pair *fact)
         is_number = is_number && fact->value.data[i] >= '0' && fact->value.data[i] <= '9';
     }
     return is_number && memchr(fact->key.data, '.', fact->key.size) &&
-           !hm_bytes_begin(fact->key, hm_bytes_of_text("control."));
+           !hm_bytes_begin(fact->key, hm_bytes_of_text("control.")) &&
+           !hm_bytes_begin(fact->key, hm_bytes_of_text("removal_brake."));
 }
 
 static void print_facts(const struct hm_status_reply *reply, bool all)

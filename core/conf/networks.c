@@ -21,7 +21,7 @@ static enum hm_listed find_in_item(struct hm_bytes item, const struct hm_addr *a
     char text[HM_ADDR_TEXT_BYTES];
     struct hm_addr network;
     int64_t bits;
-    if (hm_text_is(item, "inside")) {
+    if (hm_text_is(item, "private")) {
         return addr && is_inside(addr) ? HM_LISTED_WITHIN : HM_LISTED_NOT;
     }
     (void)hm_text_copy(item, text, sizeof text);

@@ -1,4 +1,4 @@
-/* Lists of networks, as in the tag only=inside,203.0.113.7,2001:db8:1::/48. The word `inside`
+/* Lists of networks, as in the tag allow=private,203.0.113.7,2001:db8:1::/48. The word `private`
  * stands for those that the Internet does not route. */
 #pragma once
 
@@ -6,7 +6,7 @@
 
 #define HM_NO_NETWORKS                                                                          \
     " is no list of networks: write them with commas, as in 203.0.113.7,2001:db8:1::/48, with " \
-    "zeros behind a prefix; only=anybody alone opens a site"
+    "zeros behind a prefix; allow=any alone opens a site"
 
 /* How a list has an address. */
 enum hm_listed {

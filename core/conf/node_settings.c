@@ -3,10 +3,10 @@
 static const char *const log_levels[] = {"error", "warn", "info", "debug", NULL};
 
 static const struct hm_conf_key keys[] = {
-    {"key", HM_CONF_PATH, .required = true,
+    {"key_file", HM_CONF_PATH, .required = true,
      .help = "the file with the cluster key, as `hivemind keygen` writes it; it belongs to the "
              "user that runs the node, with mode 0600"},
-    {"token", HM_CONF_PATH,
+    {"token_file", HM_CONF_PATH,
      .help =
          "a file with a join token, by which a secure cluster lets in a node that has a new key, "
          "as one in a container without a lasting disk"},
@@ -20,7 +20,7 @@ static const struct hm_conf_key keys[] = {
      .help = "the one address, for UDP and TCP, at which others reach this node"},
     {"roles", HM_CONF_LABEL, HM_CONF_LIST, .required = true,
      .help = "what the node performs; each role is a module"},
-    {"data", HM_CONF_PATH, .absent = "`/var/lib/hivemind/NAME`",
+    {"data_dir", HM_CONF_PATH, .absent = "`/var/lib/hivemind/NAME`",
      .help = "the directory of the node's state: its id, journal and announcements"},
     {"user", HM_CONF_LABEL, .absent = "whoever starts it",
      .help = "started as root, the node becomes this user at once, and keeps nothing but the right "

@@ -1,6 +1,7 @@
 #include "core/conf/tree.h"
 
 #include "core/base/assert.h"
+#include "core/base/renamed.h"
 #include "core/conf/similar_words.h"
 
 #include <string.h>
@@ -97,7 +98,11 @@ bool hm_conf_check_choice(const struct hm_conf_node *node, const char *what,
     }
     HM_LOCAL(hm_buf, text);
     hm_buf_printf(&text, "unknown %s %s", what, HM_QUOTED(node->text));
-    if (best) {
+    const struct hm_renamed *renamed =
+        hm_renamed_find(HM_RENAMED_KEY, "", hm_bytes_of_text(node->text));
+    if (renamed && HM_FIND(choices, count, choice, strcmp(*choice, renamed->new_name) == 0)) {
+        hm_buf_printf(&text, ": %s", renamed->message);
+    } else if (best) {
         hm_buf_printf(&text, ": did you mean '%s'?", best);
     } else {
         hm_buf_append_text(&text, count ? ": known are " : ": none is known");

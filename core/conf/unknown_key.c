@@ -1,5 +1,6 @@
 /* Says what to do about a key that a configuration may not have: another one may be meant, or
  * another place. */
+#include "core/base/renamed.h"
 #include "core/conf/internal.h"
 #include "core/conf/similar_words.h"
 
@@ -37,7 +38,10 @@ void hm_conf_print_way_out(const struct hm_conf *conf, const struct hm_conf_sche
     /* Only a node's file has roles. Requests and settings of DNS filters are parsed here, too. */
     bool takes_modules = schema == conf->schema && hm_conf_row(schema, "roles");
     HM_LOCAL(hm_buf, path);
-    if (strcmp(name, "<<") == 0) {
+    const struct hm_renamed *renamed = hm_renamed_find(HM_RENAMED_KEY, "", hm_bytes_of_text(name));
+    if (renamed && hm_conf_row(schema, renamed->new_name)) {
+        hm_buf_append_text(text, renamed->message);
+    } else if (strcmp(name, "<<") == 0) {
         hm_buf_append_text(text, "merge keys are not supported, write the keys out");
     } else if (best) {
         hm_buf_printf(text, "did you mean '%s'?", best);

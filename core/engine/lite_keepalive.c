@@ -1,6 +1,7 @@
 #include "core/engine/lite_keepalive.h"
 
 #include "core/wire/host_config.h"
+#include "core/wire/tags.h"
 
 #define LEASE_MS_MIN 1000u
 
@@ -23,7 +24,10 @@ static const char *problem_of_service(const struct hm_service *service)
     if (HM_FIND(service->vhosts, service->vhosts_count, vhost, !is_vhost(vhost->name))) {
         return "a virtual host is a domain name in lower case";
     }
-    return service->checked ? "nobody checks the services of a lite host" : NULL;
+    if (service->checked) {
+        return "nobody checks the services of a lite host";
+    }
+    return hm_tags_renamed_error(service->tags, service->tags_count);
 }
 
 const char *hm_lite_keepalive_read(const struct hm_keepalive *alive, const struct hm_addr *from,

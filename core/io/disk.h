@@ -62,8 +62,8 @@ struct hm_disk_source *hm_disk_source_new(const char *directory);
 void hm_disk_source_free(struct hm_disk_source *source);
 
 /* Moves the control data of a node that is not running out of the way: journal, snapshots and
- * identity go into a new directory `aside-NUMBER` below, whose name is appended to `where`. What
- * the node was stays as HM_NODE_REJOIN_FILE. After a failure (a sentence in `error`) it can be
+ * identity go into a new directory `quarantine-NUMBER` below, whose name is appended to `where`.
+ * What the node was stays as HM_NODE_REJOIN_FILE. After a failure (a sentence in `error`) it can be
  * repeated; until it succeeds the node does not start from what is left. */
 HM_MUST_USE enum hm_status hm_disk_put_aside(const char *directory, struct hm_buf *where,
                                              struct hm_buf *error);

@@ -18,7 +18,7 @@
 /* Links that are followed on the way to a directory, each below the last one. */
 #define LINKS_MAX     8
 #define OWN_BYTES_MAX (64 << 20)
-#define ANOTHER       "name another data directory (`data`, in nginx `state`)"
+#define ANOTHER       "name another data directory (`data_dir`, in nginx `state`)"
 
 static enum hm_status explain(struct hm_buf *error, const char *what, const char *path, int why)
 {
@@ -197,7 +197,7 @@ enum hm_status hm_disk_lock(const char *directory, int *lock, struct hm_buf *err
             hm_buf_printf(
                 error,
                 "cannot lock %s: %s; its file system has no locks, as some network file systems: "
-                "write a directory of a local disk under `data` (in nginx `state`)",
+                "write a directory of a local disk under `data_dir` (in nginx `state`)",
                 directory, strerror(why));
             return HM_IO;
         }
@@ -408,7 +408,7 @@ static bool is_control_data(const char *name)
 static int make_aside(int from, char name[32])
 {
     for (unsigned number = 1; number < 10000; number++) {
-        snprintf(name, 32, "aside-%u", number);
+        snprintf(name, 32, "quarantine-%u", number);
         if (mkdirat(from, name, 0700) == 0) {
             return openat(from, name, O_RDONLY | O_DIRECTORY | O_CLOEXEC | O_NOFOLLOW);
         }

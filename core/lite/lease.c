@@ -258,7 +258,7 @@ static enum lite_news take_refusal(struct lite_lease *lease, hm_ms now,
         lease->version.seq = 2; /* a false answer may have raised it beyond what the log takes */
     }
     if (kept->status == HM_WRONG_CLUSTER && (!lease->answered_at || is_lost(lease, now))) {
-        lease->cluster = 0; /* its own is gone, as when `control found` has made a new one */
+        lease->cluster = 0; /* its own is gone, as when `control bootstrap` has made a new one */
     }
     struct hm_bytes reason = kept->reason.size
                                  ? kept->reason

@@ -36,7 +36,7 @@ const char *hm_health_phase_text(const struct hm_node *node)
                      "is reached there alone, unless its `advertise` has the IPv6 address"
                    : "joining; nobody under `join` has answered yet";
     case HM_PHASE_FOUNDING:
-        return "founding a cluster";
+        return "bootstrapping a cluster";
     case HM_PHASE_MEMBER:
         return hm_node_is_ready(node) ? "ready" : "member, not ready";
     case HM_PHASE_FENCED:

@@ -233,7 +233,7 @@ static void tell_node_numbers(struct hm_node *node)
          hm_node_verdict(node, text, sizeof text) == HM_OK, 0},
         {"hivemind_memory_bytes", "Memory that the process uses",
          hm_control_status_counter(node, HM_NODE_MEMORY), 0},
-        {"hivemind_longest_busy_seconds",
+        {"hivemind_event_loop_stall_max_seconds",
          "Longest time for which the node has computed without reading messages",
          hm_control_status_counter(node, HM_NODE_BUSY), 6},
         {"hivemind_disk_failed", "1 while the data directory takes no writes",
@@ -295,7 +295,7 @@ static void tell_services(struct hm_node *node)
 void hm_metrics_on_query(struct hm_node *node, const struct hm_request *request)
 {
     static const struct hm_metric left_out = {
-        "hivemind_metrics_left_out", "Values that this answer had no room for", HM_METRIC_GAUGE, 0};
+        "hivemind_metrics_omitted", "Values that this answer had no room for", HM_METRIC_GAUGE, 0};
     struct hm_metrics metrics = {0};
     node->metering->reply = &metrics;
     for (size_t i = 0; i < HM_COUNT(rows); i++) {

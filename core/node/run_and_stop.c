@@ -200,7 +200,7 @@ static bool may_go_on(struct hm_node *node)
         return false;
     }
     if (!node->boot_is_kept) {
-        hm_act_log(node, HM_LOG_WARN, "goes on without its disk",
+        hm_act_log(node, HM_LOG_WARN, "running without persistence",
                    "reason=\"%s\" consequence=\"a restart forgets what it was told last\"",
                    hm_status_text(node->disk_failure));
     }

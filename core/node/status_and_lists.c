@@ -155,7 +155,7 @@ void hm_commands_on_status_query(struct hm_node *node, const struct hm_request *
     }
     char rival[512];
     if (hm_other_cluster_text(node, rival, sizeof rival)) {
-        fact(node, "rival", "%s", rival);
+        fact(node, "conflicting_cluster", "%s", rival);
     }
     fact(node, "cluster", "%016llx", (unsigned long long)node->cluster);
     fact(node, "id", "%s", HM_ID_TEXT(&node->id));
@@ -167,13 +167,13 @@ void hm_commands_on_status_query(struct hm_node *node, const struct hm_request *
     fact(node, "index", "%llu", (unsigned long long)node->view->index);
     fact(node, "dropped", "%llu", (unsigned long long)node->dropped);
     if (node->carries_state) {
-        fact(node, "braked", "%zu", hm_health_braked_hosts(node));
+        fact(node, "removal_brake.hosts", "%zu", hm_health_braked_hosts(node));
     }
     for (size_t i = 0; i < node->config.counter_count; i++) {
         counter_facts(node, &node->config.counters[i]);
     }
     if (node->keeper.leases) {
-        fact(node, "keeps", "%zu of %zu lite hosts", node->keeper.leases, node->keeper.count);
+        fact(node, "lite.leases", "%zu of %zu lite hosts", node->keeper.leases, node->keeper.count);
     }
     if (node->control.raft) {
         control_facts(node);

@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* Asks the role, and tells its answer in a table with the values at `keys`, which end with NULL as
- * the headings do. Numbers have the unit that ends their key, as in silent_s. Returns the exit
+ * the headings do. Numbers have the unit that ends their key, as in unreachable_s. Returns the exit
  * code. */
 static inline int hm_list_values(struct hm_cli *cli, uint32_t number, const char *const *headings,
                                  const char *const *keys)

@@ -101,8 +101,8 @@ static json_t *node_state_json(const void *row, const void *)
 {
     const struct hm_control_node *node = row;
     return json_string(node->leads                   ? "leader"
-                       : node->known && !node->heard ? "silent"
-                       : node->known                 ? "follows"
+                       : node->known && !node->heard ? "unreachable"
+                       : node->known                 ? "follower"
                                                      : "unknown");
 }
 
@@ -114,14 +114,14 @@ static json_t *node_number_json(const void *row, const void *field)
 
 static void put_votes(const void *row, struct hm_buf *out)
 {
-    hm_buf_append_text(out, ((const struct hm_control_node *)row)->voting ? "yes" : "learns");
+    hm_buf_append_text(out, ((const struct hm_control_node *)row)->voting ? "yes" : "learner");
 }
 
 static const struct hm_column control_node_columns[] = {
     {"NAME", "name", HM_AT(control_node, name), .none = "(no member)"},
     {NULL, "id", HM_AT(control_node, id)},
     {"ADDRESS", "addr", HM_AT(control_node, addr)},
-    {"VOTES", "votes", HM_AT(control_node, voting), .cell = put_votes},
+    {"VOTER", "voter", HM_AT(control_node, voting), .cell = put_votes},
     {"STATE", "state", .value = node_state_json, .value_type = "string"},
     {"MATCH", "match", HM_AT(control_node, match), .value = node_number_json,
      .value_type = "integer|null", .none = "?"},
@@ -133,8 +133,8 @@ static const struct hm_rows control_nodes = {control_node_columns, sizeof(struct
                                              NULL};
 static const struct hm_column control_reply[] = {
     {NULL, "status", HM_AT(control_reply, status), .value = status_json, .value_type = "string"},
-    {NULL, "verdict", HM_AT(control_reply, verdict)},
-    {NULL, "teller", HM_AT(control_reply, teller)},
+    {NULL, "summary", HM_AT(control_reply, verdict)},
+    {NULL, "reported_by", HM_AT(control_reply, teller)},
     {NULL, "epoch", HM_AT(control_reply, epoch)},
     {NULL, "index", HM_AT(control_reply, index)},
     {NULL, "term", HM_AT(control_reply, term)},
@@ -164,8 +164,8 @@ static json_t *facts_json(const void *row, const void *)
 
 static const struct hm_column status_reply[] = {
     {NULL, "status", HM_AT(status_reply, status), .value = status_json, .value_type = "string"},
-    {NULL, "verdict", HM_AT(status_reply, verdict)},
-    {NULL, "facts", .value = facts_json, .value_type = "object"},
+    {NULL, "summary", HM_AT(status_reply, verdict)},
+    {NULL, "details", .value = facts_json, .value_type = "object"},
     {0}};
 
 /* ---- changes ---- */
@@ -230,7 +230,7 @@ static const struct hm_column token_columns[] = {
     {"UNTIL", "until_ms", HM_AT(token_view, until_ms), .cell = put_until},
     {"ROLES", "roles", HM_LIST_AT(token_view, roles, &labels), .none = "any"},
     {"JOINED", "joined", HM_LIST_AT(token_view, machines, &labels), .cell = put_joined,
-     .none = "nobody"},
+     .none = "none"},
     {0}};
 static const struct hm_rows tokens = {token_columns, sizeof(struct hm_token_view), NULL};
 static const struct hm_column tokens_reply[] = {
@@ -262,7 +262,7 @@ static const struct hm_column log_columns[] = {
     {NULL, "id", HM_AT(log_info, id)},
     {"ENTRIES", "newest", HM_AT(log_info, newest), .value = log_index_json,
      .value_type = "integer|null", .none = "-"},
-    {"KEPT FROM", "oldest", HM_AT(log_info, oldest), .value = log_index_json,
+    {"FIRST INDEX", "oldest", HM_AT(log_info, oldest), .value = log_index_json,
      .value_type = "integer|null", .none = "-"},
     {"LEADER", "leader", HM_AT(log_info, leader), .value = name_or_null,
      .value_type = "string|null", .none = "-"},

@@ -375,7 +375,7 @@ static void expose_secrets(struct hm_state *state, const struct hm_name *name, u
                      text);
         tell_exposed(records, "dns_keys", "dnssec", "",
                      "It could read the keys of signed zones, which get others; in two hours "
-                     "`hivemind dns roll ZONE` prints the DS record for the parent zone:",
+                     "`hivemind dns rollover ZONE` prints the DS record for the parent zone:",
                      text);
     }
     if (had & HM_HAD_DC) {

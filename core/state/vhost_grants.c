@@ -65,7 +65,7 @@ static bool tell_reserved(const struct hm_state *state, const struct hm_allowed 
     uint64_t left_min = left_ms / 60000 + 1;
     snprintf(reason, HM_REASON_BYTES,
              "%.*s belongs to service %s, which is away, for another %llu %s; `hivemind announce "
-             "--take` takes it over",
+             "--take-over` takes it over",
              hm_state_shown(claim->key), (const char *)claim->key.data, reserved.service.text,
              (unsigned long long)(left_min >= 120 ? left_min / 60 : left_min),
              left_min >= 120 ? "h" : "min");
@@ -147,8 +147,8 @@ static bool tell_closed(const struct hm_state *state, const struct sites *sites,
         return false;
     }
     snprintf(reason, HM_REASON_BYTES,
-             "%.*s stays closed by an earlier --inside: say that again, or --public (the "
-             "tag " HM_ONLY_TAG HM_ONLY_ANYBODY ") to open it",
+             "%.*s stays closed by an earlier --internal: say that again, or --public (the "
+             "tag " HM_ALLOW_TAG HM_ALLOW_ANY ") to open it",
              hm_state_shown(claim->key), (const char *)claim->key.data);
     return true;
 }
@@ -211,7 +211,7 @@ static void name_others(const struct hm_state *state, const struct hm_allowed *a
     }
 }
 
-/* Has the service the tag only=anybody on this host? */
+/* Has the service the tag allow=any on this host? */
 static bool has_public_tag(const struct hm_host_config *config, const struct hm_name *service)
 {
     HM_LOCAL(hm_buf, list);
@@ -559,9 +559,9 @@ static void recall_claims(const struct hm_state *state, struct hm_claims_change 
 }
 
 /* ---- rules of closed sites ----
- * A site with the tag only= has a record with its networks, which nginx applies while no instance
+ * A site with the tag allow= has a record with its networks, which nginx applies while no instance
  * has such a tag: a site must not open when a machine goes, or another service gets the name. Only
- * the tag only=anybody deletes the record. Each host writes its list before it changes or goes, so
+ * the tag allow=any deletes the record. Each host writes its list before it changes or goes, so
  * the rule of the last instance stays. The record is made when the site is announced, and none
  * gives way to another: so a lack of room is told at once, and never opens a site later. */
 
@@ -653,7 +653,7 @@ void hm_state_change_claims(struct hm_state *state, struct hm_claims_change chan
     grant_claims(state, &own, 1, SIZE_MAX, out);
     if (!hm_state_keep_rules(state, change.host, out)) {
         snprintf(out->reason, sizeof out->reason,
-                 "a rule of --inside will end with its site, as the cluster has no room for more "
+                 "a rule of --internal will end with its site, as the cluster has no room for more "
                  "than %u; # end those of sites that are gone: docs/how-to/ip-allowlists.md",
                  CLOSED_MAX);
     }

@@ -38,7 +38,7 @@
 #define HM_FEATURE_ZONE_VHOSTS 6u
 
 /* ---- what all members of a role have to do ---- */
-/* nginx shows a site with the tag only= to those networks alone, and the state keeps them. */
+/* nginx shows a site with the tag allow= to those networks alone, and the state keeps them. */
 #define HM_FEATURE_INSIDE_SITES 6u
 /* A store understands HM_STORE_ASK_FOR_HOST. */
 #define HM_FEATURE_STORE_FOR_HOST 6u

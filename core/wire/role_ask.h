@@ -34,7 +34,7 @@
  * A dns node that asks is told of the asked one alone. */
 #define HM_ROLE_ASK_SERVED 36u
 
-/* The first DNS zone that not all live dns nodes serve, in a list in JSON: `zone`, `has` ("nobody":
+/* The first DNS zone that not all live dns nodes serve, in a list in JSON: `zone`, `has` ("none":
  * none of them does) and `lacks` with names of nodes, and `more`, how many other zones are so. */
 #define HM_ROLE_ASK_UNEVEN 37u
 
@@ -69,7 +69,7 @@ enum hm_nginx_ask {
 };
 
 /* The key of a status fact about data that would be lost with this machine: `leave` is refused. */
-#define HM_FACT_ONLY_HERE "only here"
+#define HM_FACT_ONLY_HERE "unreplicated"
 /* Begins the keys of facts that `hivemind doctor` reports, such as "failing dataset blog". The
  * value is a sentence, and behind the first "; " the command that helps (hm_text_put_finding). */
 #define HM_FACT_FAILING "failing "

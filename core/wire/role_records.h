@@ -53,7 +53,7 @@ static inline struct hm_bytes hm_order_proof(struct hm_bytes value)
  * could read the role's secrets. */
 #define HM_EXPOSED "exposed/"
 
-/* For a virtual host with the tag only=, its networks: core/state/vhost_grants.c. */
+/* For a virtual host with the tag allow=, its networks: core/state/vhost_grants.c. */
 #define HM_SCOPE_CLOSED "vhosts_closed"
 
 /* The role whose members write the records of a scope, as may those with role control. NULL: it is

@@ -1,5 +1,6 @@
 #include "core/wire/tags.h"
 
+#include "core/base/renamed.h"
 #include "core/base/utf8.h"
 
 #include <stdio.h>
@@ -88,18 +89,38 @@ bool hm_tags_redirect(const struct hm_label *tags, uint32_t count, struct hm_byt
     return false;
 }
 
+const char *hm_tag_renamed_error(struct hm_bytes tag)
+{
+    const uint8_t *equals = tag.size ? memchr(tag.data, '=', tag.size) : NULL;
+    const struct hm_bytes prefix = {tag.data, equals ? (size_t)(equals + 1 - tag.data) : 0};
+    const struct hm_renamed *renamed = hm_renamed_find(HM_RENAMED_TAG, "", prefix);
+    return renamed ? renamed->message : NULL;
+}
+
+const char *hm_tags_renamed_error(const struct hm_label *tags, uint32_t count)
+{
+    const char *error = NULL;
+    for (uint32_t i = 0; i < count && !error; i++) {
+        error = hm_tag_renamed_error(hm_name_bytes(&tags[i].name));
+    }
+    return error;
+}
+
 enum hm_audience hm_tags_only(const struct hm_label *tags, uint32_t count, struct hm_buf *list)
 {
     char tag[HM_TAG_BYTES_MAX + 1];
     bool found = false;
     hm_buf_clear(list);
     for (uint32_t at = 0; hm_tags_next(tags, count, &at, tag);) {
-        if (strncmp(tag, HM_ONLY_TAG, strlen(HM_ONLY_TAG)) == 0) {
-            hm_buf_printf(list, "%s%s", found ? "," : "", tag + strlen(HM_ONLY_TAG));
+        if (strncmp(tag, HM_ALLOW_TAG, strlen(HM_ALLOW_TAG)) == 0) {
+            hm_buf_printf(list, "%s%s", found ? "," : "", tag + strlen(HM_ALLOW_TAG));
+            found = true;
+        } else if (hm_tag_renamed_error(hm_bytes_of_text(tag))) {
+            hm_buf_printf(list, "%s%s", found ? "," : "", tag); /* not a valid network */
             found = true;
         }
     }
-    return !found                                            ? HM_FOR_UNSAID
-           : strcmp(hm_buf_text(list), HM_ONLY_ANYBODY) == 0 ? HM_FOR_ANYBODY
-                                                             : HM_FOR_LISTED;
+    return !found                                         ? HM_FOR_UNSAID
+           : strcmp(hm_buf_text(list), HM_ALLOW_ANY) == 0 ? HM_FOR_ANYBODY
+                                                          : HM_FOR_LISTED;
 }

@@ -27,14 +27,20 @@ struct hm_addr hm_tags_address(const struct hm_label *tags, uint32_t count);
 /* Is there such a tag for this virtual host? Case and a last dot do not matter. */
 bool hm_tags_redirect(const struct hm_label *tags, uint32_t count, struct hm_bytes vhost);
 
-/* With tags only=NETWORK,.. nginx shows the virtual hosts of an instance to these networks alone
- * (core/conf/networks.h). The rule stays with the names, until an instance has only=anybody. */
-#define HM_ONLY_TAG     "only="
-#define HM_ONLY_ANYBODY "anybody"
-#define HM_ONLY_TOO_EARLY \
+/* With tags allow=NETWORK,.. nginx shows the virtual hosts of an instance to these networks alone
+ * (core/conf/networks.h). The rule stays with the names, until an instance has allow=any. */
+#define HM_ALLOW_TAG "allow="
+#define HM_ALLOW_ANY "any"
+#define HM_ALLOW_TOO_EARLY \
     "an nginx of an older release would show the site to everybody: upgrade all members first"
+/* Returns the static error message for a tag that was renamed in release 1.0 (only=), or NULL. */
+const char *hm_tag_renamed_error(struct hm_bytes tag);
+/* The same for the first such tag of a list. */
+const char *hm_tags_renamed_error(const struct hm_label *tags, uint32_t count);
+
 enum hm_audience { HM_FOR_UNSAID, HM_FOR_ANYBODY, HM_FOR_LISTED };
-/* For whom the tags say that an instance is. `list` gets the networks of all of them. */
+/* For whom the tags say that an instance is. `list` gets the networks of all of them. The
+ * former tag only= adds an invalid network, so that the virtual hosts deny all clients. */
 enum hm_audience hm_tags_only(const struct hm_label *tags, uint32_t count, struct hm_buf *list);
 
 /* Reads the tag at label `*at`, and moves `*at` behind it. False: there are no more. */

@@ -1,4 +1,4 @@
-/* `hivemind dns ds` and `dns roll`: show and replace the keys of signed zones. They run in the
+/* `hivemind dns ds` and `dns rollover`: show and replace the keys of signed zones. They run in the
  * command line, and send requests to a dns node (replace_signing_keys.c). */
 #include "dns_processor/commands/commands.h"
 
@@ -172,7 +172,7 @@ static void tell_stage(struct hm_cli *cli, const char *zone, const struct hm_dns
         tell_ds(cli, state, name);
         hm_cli_say(cli,
                    "if this machine cannot see the parent zone, or resolvers have the record as "
-                   "their trust anchor, run `hivemind dns roll %s --trusted` then",
+                   "their trust anchor, run `hivemind dns rollover %s --skip-ds-check` then",
                    zone);
         break;
     default:
@@ -259,7 +259,7 @@ static int run_roll(struct hm_cli *cli)
 }
 
 static const struct hm_cli_option roll_options[] = {
-    {"trusted", KEY_TRUSTED, NULL,
+    {"skip-ds-check", KEY_TRUSTED, NULL,
      "The new DS record is where the old one was: do not ask the parent zone"},
     {"lost", KEY_LOST, NULL,
      "No dns node can read the old key any more: forget it, and begin with another one"},
@@ -271,7 +271,7 @@ static const struct hm_cli_option roll_options[] = {
 };
 
 const struct hm_cli_command hm_dns_command_roll = {
-    .name = "roll",
+    .name = "rollover",
     .words = "ZONE",
     .help = "give a signed zone another key, step by step",
     .doc = "Give a signed zone another key. It takes some steps, with times between them in which "

@@ -375,7 +375,7 @@ static void tell_left_out(struct import *import)
     if (content->signatures) {
         hm_cli_say(import->cli, "The zone was signed. While its parent zone has a DS record, "
                                 "resolvers believe no answer from here without that key: see "
-                                "`hivemind dns roll --help`.");
+                                "`hivemind dns rollover --help`.");
     }
     if (content->outside) {
         hm_cli_say(import->cli, "Left out: %zu records of names outside the zone.",
@@ -432,7 +432,7 @@ static void tell_import(struct import *import)
     bool dry = hm_cli_option(cli, DRY_RUN);
     hm_cli_json_object(cli, NULL);
     tell_left_out(import);
-    hm_cli_json_array(cli, "not_answered");
+    hm_cli_json_array(cli, "not_served");
     say_hidden(import, true);
     hm_cli_json_close(cli);
     hm_cli_say(cli, "Zone %s: %zu names %s, %zu removed, %zu unchanged.", import->zone, written,
@@ -441,7 +441,7 @@ static void tell_import(struct import *import)
     if (content->has_serial) {
         hm_cli_json_number(cli, "serial", content->serial);
     }
-    hm_cli_json_number(cli, "left_out",
+    hm_cli_json_number(cli, "omitted",
                        content->has_serial + content->apex_ns + content->signatures);
     hm_cli_json_number(cli, "written", written);
     hm_cli_json_number(cli, "removed", removed);

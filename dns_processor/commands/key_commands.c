@@ -327,7 +327,7 @@ static int run_export(struct hm_cli *cli)
 }
 
 static const struct hm_cli_option export_options[] = {
-    {"for", KEY_FOR, "SERVER",
+    {"server-type", KEY_FOR, "SERVER",
      "Whose configuration it is for: bind (default; nsupdate and dig read it, too), knot, nsd"},
     {0},
 };

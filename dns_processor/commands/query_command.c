@@ -83,7 +83,7 @@ static void tell_source(struct hm_cli *cli, const json_t *answer)
 
 static void tell_instances(struct hm_cli *cli, const json_t *answer)
 {
-    static const char *const headings[] = {"HOST", "ADDRESS", "ANSWERED", "WHY", NULL};
+    static const char *const headings[] = {"HOST", "ADDRESS", "RETURNED", "REASON", NULL};
     const json_t *instances = json_object_get(answer, "instances");
     hm_dns_command_json(cli, "instances", json_incref(json_object_get(answer, "instances")));
     for (size_t i = 0; i < json_array_size(instances); i++) {
@@ -94,7 +94,7 @@ static void tell_instances(struct hm_cli *cli, const json_t *answer)
         }
         hm_cli_cell(cli, "%s", hm_json_text_at(instance, "host"));
         hm_cli_cell(cli, "%s", hm_json_text_at(instance, "addr"));
-        hm_cli_cell(cli, "%s", json_is_true(json_object_get(instance, "answered")) ? "yes" : "no");
+        hm_cli_cell(cli, "%s", json_is_true(json_object_get(instance, "returned")) ? "yes" : "no");
         hm_cli_cell(cli, "%s", hm_json_text_at(instance, "reason"));
     }
 }

@@ -27,7 +27,7 @@ static void put_namers(struct hm_cli *cli, const struct hm_dns_list_zone *zone)
         hm_buf_printf(&text, " and %u others", zone->more);
     }
     hm_cli_cell(cli, "%.*s", text.size ? (int)text.size : 6,
-                text.size ? (const char *)text.data : "nobody");
+                text.size ? (const char *)text.data : "none");
 }
 
 /* ---- transfers ---- */
@@ -162,7 +162,7 @@ static void put_zone(struct hm_cli *cli, const struct hm_dns_list_zone *zone, js
                               json_pack("{s:s, s:b}", "node", zone->zone_servers[i].node.text,
                                         "failed", zone->zone_servers[i].failed));
     }
-    json_object_set_new(json, "named_by", servers);
+    json_object_set_new(json, "configured_by", servers);
     if (zone->more) {
         json_object_set_new(json, "more", json_integer(zone->more));
     }
@@ -173,8 +173,8 @@ static void put_zone(struct hm_cli *cli, const struct hm_dns_list_zone *zone, js
 /* Gets the list page by page. */
 static int run_zones(struct hm_cli *cli)
 {
-    static const char *const headings[] = {"ZONE",      "SERIAL",   "NAMES", "AGE",
-                                           "COMMITTED", "NAMED BY", NULL};
+    static const char *const headings[] = {"ZONE",      "SERIAL",        "NAMES", "AGE",
+                                           "COMMITTED", "CONFIGURED BY", NULL};
     HM_LOCAL(hm_buf, after);
     struct hm_dns_list list = {.more = true};
     json_auto_t *transfers = NULL;

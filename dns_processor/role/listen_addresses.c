@@ -392,7 +392,7 @@ static void tell_facts(struct hm_dns *dns)
         {"dns.over_tcp", counters.over_tcp},
         {"dns.truncated", counters.truncated},
         {"dns.dropped", counters.dropped},
-        {"dns.withheld", counters.withheld},
+        {"dns.filter_dropped", counters.withheld},
         {"dns.nxdomain", hm_dns_counters_of(&counters, HM_DNS_NXDOMAIN)},
         {"dns.refused", hm_dns_counters_of(&counters, HM_DNS_REFUSED)},
         {"dns.formerr", hm_dns_counters_of(&counters, HM_DNS_FORMERR)},

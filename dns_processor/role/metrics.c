@@ -13,7 +13,7 @@ static const struct hm_metric truncated = {"hivemind_dns_truncated_total",
 static const struct hm_metric dropped = {"hivemind_dns_dropped_total",
                                          "Packets that are no question and got no answer",
                                          HM_METRIC_COUNTER, 0};
-static const struct hm_metric withheld = {"hivemind_dns_withheld_total",
+static const struct hm_metric withheld = {"hivemind_dns_filter_dropped_total",
                                           "Questions that a filter left without an answer",
                                           HM_METRIC_COUNTER, 0};
 

@@ -81,9 +81,9 @@ static void read_dnssec(const struct hm_conf_node *zone, struct hm_buf *value,
                       ": install Debian's package libgnutls30 on all dns nodes",
                       algorithm);
     }
-    if (hm_conf_is_set(dnssec, "roll")) {
+    if (hm_conf_is_set(dnssec, "key_lifetime")) {
         hm_buf_printf(value, " %llu",
-                      (unsigned long long)hm_conf_duration(dnssec, "roll") / DAY_MS);
+                      (unsigned long long)hm_conf_duration(dnssec, "key_lifetime") / DAY_MS);
     }
     if (strcmp(hm_conf_text(dnssec, "denial"), "compact") == 0) {
         hm_buf_append_text(value, " compact");

@@ -54,8 +54,8 @@ static const struct hm_conf_key dnssec_keys[] = {
      .help = "how it is proved that a name is not there: `nsec` by the names beside it, so that "
              "anybody can list all; `compact` by a signature for each such query. That costs time, "
              "and a zone with `transfer` cannot have it"},
-    {"roll", HM_CONF_DURATION, .min = 30ll * 86400 * 1000, .max = 3650ll * 86400 * 1000,
-     .absent = "the key is replaced by `hivemind dns roll` alone",
+    {"key_lifetime", HM_CONF_DURATION, .min = 30ll * 86400 * 1000, .max = 3650ll * 86400 * 1000,
+     .absent = "the key is replaced by `hivemind dns rollover` alone",
      .help = "how old a key gets before another one takes its place; people still have to give its "
              "DS record to the parent zone"},
 };
@@ -95,9 +95,9 @@ static const struct hm_conf_key zone_keys[] = {
     {"dnssec", HM_CONF_MAP, .child = &dnssec_schema, .absent = "the zone is not signed",
      .help = "`{}` signs the zone, so that resolvers can tell forged answers; `hivemind dns ds` "
              "prints what its parent zone needs for that"},
-    {"transfer", HM_CONF_MAP, .child = &hm_dns_transfer_schema, .absent = "nobody",
+    {"transfer", HM_CONF_MAP, .child = &hm_dns_transfer_schema, .absent = "none",
      .help = "secondaries, which take the zone by AXFR and IXFR"},
-    {"update", HM_CONF_MAP, HM_CONF_LIST, .child = &hm_dns_update_schema, .absent = "nobody",
+    {"update", HM_CONF_MAP, HM_CONF_LIST, .child = &hm_dns_update_schema, .absent = "none",
      .help = "who may change records of the zone by DNS UPDATE (RFC 2136), and which"},
     {"compat", HM_CONF_CHOICE, .choices = compat_words, .absent = "it has its own names alone",
      .help = "the zone also has Consul's names, such as `web.service.consul`, as soon as all DNS "

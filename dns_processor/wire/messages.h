@@ -56,8 +56,8 @@ enum hm_dns_edit_kind {
     HM_DNS_EDIT_KINDS,
 };
 
-/* `hivemind dns ds` and `dns roll`: a dnssec_ask or dnssec_take. The answer has the state of the
- * zone's keys (hm_dnssec_state_read), also after an error. */
+/* `hivemind dns ds` and `dns rollover`: a dnssec_ask or dnssec_take. The answer has the state of
+ * the zone's keys (hm_dnssec_state_read), also after an error. */
 #define HM_DNSSEC_ASK 20u
 enum hm_dnssec_wish {
     HM_DNSSEC_TELL,

@@ -23,7 +23,7 @@ groups:
         annotations:
           summary: "Control node {{ $labels.voter }} does not answer the leader"
           action: "Start it, or another control node: a few more losses and there is no quorum"
-      - alert: HivemindMachineFailed  # Prometheus finds no dead machine under its targets: they are those that live
+      - alert: HivemindNodeFailed  # Prometheus finds no dead machine under its targets: they are those that live
         expr: |
           max by (job) (increase(hivemind_events_total{kind="member_failed"}[1h]))
             > max by (job) (increase(hivemind_events_total{kind="member_joined"}[1h])) + 0.5

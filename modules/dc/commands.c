@@ -91,9 +91,10 @@ static int run_undrain(struct hm_cli *cli)
 
 static int run_list(struct hm_cli *cli)
 {
-    static const char *const headings[] = {"NAME", "STATE",      "ROUND TRIP",
-                                           "GIPS", "SILENT FOR", NULL};
-    static const char *const keys[] = {"name", "state", "round_trip_ms", "gips", "silent_s", NULL};
+    static const char *const headings[] = {"NAME", "STATE",           "ROUND TRIP",
+                                           "GIPS", "UNREACHABLE FOR", NULL};
+    static const char *const keys[] = {"name", "state",         "round_trip_ms",
+                                       "gips", "unreachable_s", NULL};
     return hm_list_values(cli, HM_DC_LIST, headings, keys);
 }
 
@@ -133,8 +134,9 @@ static const struct hm_http_path paths[] = {
      .right = HM_HTTP_READ,
      .help = "The DCs of the federation, and how this one sees them",
      .example = "$URL/dc",
-     .answer = "[{\"name\": \"ber\", \"state\": \"member\", \"round_trip_ms\": 0, \"silent_s\": 0, "
-               "\"gips\": 1}]"},
+     .answer =
+         "[{\"name\": \"ber\", \"state\": \"member\", \"round_trip_ms\": 0, \"unreachable_s\": 0, "
+         "\"gips\": 1}]"},
     {0},
 };
 

@@ -259,11 +259,11 @@ void hm_dc_tell_list(struct hm_module_ctx *ctx, uint64_t token)
         const char *state = is_self && hm_gips_are_drained(ctx) ? "drained"
                             : is_self                           ? states[own->state % 5]
                             : site->elsewhere                   ? "elsewhere"
-                            : silent                            ? "silent"
+                            : silent                            ? "unreachable"
                                                                 : "member";
         hm_buf_printf(&body,
                       "%s{\"name\":\"%s\",\"state\":\"%s\",\"round_trip_ms\":%llu,"
-                      "\"silent_s\":%llu,\"gips\":%zu}",
+                      "\"unreachable_s\":%llu,\"gips\":%zu}",
                       i ? "," : "[", name->text, state, (unsigned long long)site->trip_ms,
                       (unsigned long long)silent / 1000,
                       hm_gips_count(ctx, &dc->gips, is_self ? NULL : name));

@@ -121,7 +121,7 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
 
 static void on_metrics(struct hm_module_ctx *ctx)
 {
-    static const struct hm_metric silent = {"hivemind_dc_silent",
+    static const struct hm_metric silent = {"hivemind_dc_unreachable",
                                             "Data centres of the federation that do not answer",
                                             HM_METRIC_GAUGE, 0};
     struct hm_dc *dc = hm_module_state(ctx);
@@ -152,11 +152,12 @@ static void on_status(struct hm_module_ctx *ctx)
         hm_ms silent = hm_dc_silent_ms(ctx, site);
         snprintf(key, sizeof key, "failing dc %s", name->text);
         if (silent && site->unsealed && hm_module_now(ctx) < site->unsealed + HM_DC_HOLD_MS) {
-            hm_module_fact(ctx, key,
-                           "it has not answered for %llu s: a node there has no role dc, or "
-                           "another federation key; # compare the files that `dc.key` names here "
-                           "and there; a node reads it at its start",
-                           (unsigned long long)silent / 1000);
+            hm_module_fact(
+                ctx, key,
+                "it has not answered for %llu s: a node there has no role dc, or "
+                "another federation key; # compare the files that `dc.key_file` names here "
+                "and there; a node reads it at its start",
+                (unsigned long long)silent / 1000);
         } else if (silent) {
             hm_module_fact(ctx, key,
                            "it has not answered for %llu s; hivemind status  # on its control "
@@ -178,7 +179,7 @@ static void on_status(struct hm_module_ctx *ctx)
 }
 
 static const struct hm_conf_key keys[] = {
-    {"key", HM_CONF_PATH, .required = true,
+    {"key_file", HM_CONF_PATH, .required = true,
      .help = "file with the federation key, which `hivemind keygen` makes; the same in all DCs"},
     {"address", HM_CONF_ADDRESS, .absent = "the addresses of the nodes with this role",
      .help = "where the other DCs reach this one"},
@@ -201,7 +202,7 @@ static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_no
     dc->addr = hm_conf_address(section, "address", 9610);
     hm_module_wake(ctx, 0);
     enum hm_status status =
-        io ? io->federate(io->context, hm_conf_text(section, "key"), error) : HM_OK;
+        io ? io->federate(io->context, hm_conf_text(section, "key_file"), error) : HM_OK;
     if (status == HM_OK && error->size) { /* a warning, as of two keys in the file */
         hm_module_log(ctx, HM_LOG_WARN, "federation key", "why=\"%s\"", hm_buf_text(error));
         error->size = 0;

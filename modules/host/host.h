@@ -29,7 +29,7 @@ struct hm_host {
     /* Some services passed, or were temporary, before the restart; nothing is published until it is
      * known whether this node is still the same member. */
     bool undecided;
-    bool holds_back; /* sites with the tag only= were published as draining, for older members */
+    bool holds_back; /* sites with the tag allow= were published as draining, for older members */
 };
 
 /* A decoded request. */
@@ -41,7 +41,7 @@ struct hm_host_request {
 
 /* Tells the cluster the present services of this host; returns the version that has them. */
 uint64_t hm_host_publish(struct hm_host *host);
-/* True if the cluster is known to have, or to let in, an nginx that ignores the tag only=. */
+/* True if the cluster is known to have, or to let in, an nginx that ignores the tag allow=. */
 bool hm_host_has_older_members(const struct hm_host *host);
 /* Takes over the state of a service from before a reload or an announcement (NULL: it is new):
  * draining, the check if it is the same, and the health if the check is new. So a service that was

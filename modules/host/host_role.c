@@ -37,7 +37,7 @@ static bool has_inside_sites(const struct hm_host *host)
 
 uint64_t hm_host_publish(struct hm_host *host)
 {
-    /* Nobody can be refused a tag only= in a file. So the service waits as a draining one, and
+    /* Nobody can be refused a tag allow= in a file. So the service waits as a draining one, and
      * nothing is published before this node knows of which releases the members are. */
     host->undecided |=
         has_inside_sites(host) && !hm_module_joined(host->ctx) && !hm_module_feature(host->ctx);
@@ -305,10 +305,10 @@ static void tell_refusal(struct hm_module_ctx *ctx, const char *key,
     struct hm_bytes site = hm_text_word(&refusal);
     bool is_own = HM_FIND(service->vhosts, service->vhosts_count, one,
                           hm_bytes_equal(one->name, site)) != NULL;
-    if (is_own && memmem(refusal.data, refusal.size, "--take", strlen("--take"))) {
+    if (is_own && memmem(refusal.data, refusal.size, "--take-over", strlen("--take-over"))) {
         hm_module_fact(
             ctx, key,
-            "%.*s; hivemind announce %s 0 --vhost '%.*s' --take  # on a control node or DNS "
+            "%.*s; hivemind announce %s 0 --vhost '%.*s' --take-over  # on a control node or DNS "
             "server, if the other one is gone for good",
             HM_TEXT(why), service->name.text, HM_TEXT(site));
     } else {
@@ -343,12 +343,29 @@ static void tell_refusals(const struct hm_host *host)
         if (own) {
             tell_refusal(host->ctx, key, &(*own)->service, container, refusal->reason);
         } else if (refusal->reason.size && memmem(refusal->reason.data, refusal->reason.size,
-                                                  "--inside", strlen("--inside"))) {
+                                                  "--internal", strlen("--internal"))) {
             hm_module_fact(host->ctx, "failing rules", "%.*s", HM_TEXT(refusal->reason));
         } else if (refusal->service.size == 0) { /* of the whole host */
             hm_module_fact(host->ctx, "failing virtual hosts",
                            "a host is granted %u; # announce the others on another machine",
                            HM_STATE_CLAIMS_MAX);
+        }
+    }
+}
+
+/* Reports saved announcements that have a tag from before release 1.0. */
+static void report_renamed_tags(const struct hm_host *host)
+{
+    HM_EACH(host->settings.services.items, host->settings.services.count, own) {
+        const struct hm_service *service = &(*own)->service;
+        const char *renamed = hm_tags_renamed_error(service->tags, service->tags_count);
+        if (renamed) {
+            char key[HM_NAME_MAX + 32];
+            snprintf(key, sizeof key, "failing tag of %s", service->name.text);
+            hm_module_fact(host->ctx, key,
+                           "its virtual hosts deny all clients: %s; # announce the service again "
+                           "with --internal, --allow-from or --public",
+                           renamed);
         }
     }
 }
@@ -377,9 +394,10 @@ static void status(struct hm_module_ctx *ctx)
         }
     }
     if (host->holds_back) {
-        hm_module_fact(ctx, "draining for the tag " HM_ONLY_TAG, HM_ONLY_TOO_EARLY);
+        hm_module_fact(ctx, "draining for the tag " HM_ALLOW_TAG, HM_ALLOW_TOO_EARLY);
     }
     hm_host_tell_containers(host);
+    report_renamed_tags(host);
     tell_refusals(host);
 }
 
@@ -425,7 +443,7 @@ static void fini_host(struct hm_module_ctx *ctx)
 }
 
 static const char *const performs[] = {"host", NULL};
-static const char *const bootstraps[] = {"dns", "nginx", "supervisor", NULL};
+static const char *const bootstraps[] = {"dns", "nginx", "autoscaler", NULL};
 
 const struct hm_module hm_host_module = {
     .abi = HM_MODULE_ABI,

@@ -4,6 +4,7 @@
  * still the same member: the programs that announced them run on. A refresh changes nothing of what
  * is stored, and so writes nothing to the disk. After a start that has not written the file it is
  * void, since services may have been withdrawn meanwhile. */
+#include "core/wire/tags.h"
 #include "modules/host/host.h"
 
 #define KEPT           "announcements"
@@ -34,6 +35,12 @@ bool hm_host_go_on(struct hm_host *host, struct hm_host_service *own)
     if (same) {
         hm_buf_printf(&why, "%s has it", same->place ? same->place : "a command");
     } else if (hm_host_services_have_room(services, &own->service, &why)) {
+        const char *renamed = hm_tags_renamed_error(own->service.tags, own->service.tags_count);
+        if (renamed) { /* the service stays registered, and nginx denies all clients */
+            hm_module_log(host->ctx, HM_LOG_ERROR, "invalid saved announcement",
+                          "service=%s port=%u reason=\"%s\"", own->service.name.text,
+                          own->service.port, renamed);
+        }
         hm_host_services_add(services, own);
         return false;
     }

@@ -190,13 +190,18 @@ bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *w
             return false;
         }
     }
-    /* Without virtual hosts a tag only= that names no networks is text like any other. */
+    const char *renamed = hm_tags_renamed_error(service->tags, service->tags_count);
+    if (renamed) {
+        hm_buf_append_text(why, renamed);
+        return false;
+    }
+    /* Without virtual hosts a tag allow= that names no networks is text like any other. */
     HM_LOCAL(hm_buf, list);
     if (hm_tags_only(service->tags, service->tags_count, &list) == HM_FOR_LISTED) {
         bool is_list =
             hm_networks_find(hm_bytes_of_text(hm_buf_text(&list)), NULL) != HM_LISTED_INVALID;
         if (is_list != (service->vhosts_count > 0)) {
-            hm_buf_printf(why, "the tag " HM_ONLY_TAG "%.100s%s", hm_buf_text(&list),
+            hm_buf_printf(why, "the tag " HM_ALLOW_TAG "%.100s%s", hm_buf_text(&list),
                           is_list ? " needs a virtual host: it closes sites at nginx"
                                   : HM_NO_NETWORKS);
             return false;

@@ -86,7 +86,10 @@ static void add_tag(struct hm_http_registration *out, const char *text,
                     struct hm_http_refusal *refusal)
 {
     struct hm_announce *announce = &out->announce;
-    if (!hm_tag_is_valid(hm_bytes_of_text(text))) {
+    const char *renamed = hm_tag_renamed_error(hm_bytes_of_text(text));
+    if (renamed) {
+        refuse(refusal, 400, "%s", renamed);
+    } else if (!hm_tag_is_valid(hm_bytes_of_text(text))) {
         refuse(refusal, 400, "'%.80s'" HM_NO_TAG ", as is KEY=VALUE of Meta, behind 'meta.'", text);
     } else if (!hm_tags_add(announce->tags, &announce->tags_count, text)) {
         refuse(refusal, 400, HM_TOO_MANY_TAGS "; the ID, checks and entries of Meta are tags, too",
@@ -133,8 +136,8 @@ static void read_tags(const json_t *body, struct hm_http_registration *out,
     if (hm_tags_only(out->announce.tags, out->announce.tags_count, &list) == HM_FOR_LISTED &&
         hm_networks_find(hm_buf_view(&list), NULL) != HM_LISTED_INVALID) {
         refuse(refusal, 400,
-               "the tag " HM_ONLY_TAG " needs a virtual host, and Consul's API gives none: "
-               "announce the site by `hivemind announce --inside`");
+               "the tag " HM_ALLOW_TAG " needs a virtual host, and Consul's API gives none: "
+               "announce the site by `hivemind announce --internal`");
     }
 }
 

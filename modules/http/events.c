@@ -121,7 +121,7 @@ static void get_events(struct hm_http_call *call, const struct hm_message *reply
                 ? 0
                 : reading->from;
         reading->until = hm_now_ms() + (hm_ms)hm_conf_duration(call->values, "wait");
-        reading->most = (size_t)hm_conf_integer(call->values, "most");
+        reading->most = (size_t)hm_conf_integer(call->values, "max");
         hm_http_ask(call, &HM_MSG(members_query, .all = true), 0);
     } else if (!reading->knows_members) {
         if (!hm_http_refused(call, reply, HM_MSG_members_reply)) {
@@ -143,7 +143,7 @@ static void get_events(struct hm_http_call *call, const struct hm_message *reply
 static const struct hm_conf_key keys[] = {
     {"from", HM_CONF_INTEGER, .max = INT64_MAX, .absent = "the oldest that is held",
      .help = "begin at this index: `next` of the answer before"},
-    {"most", HM_CONF_INTEGER, .fallback = "256", .min = 1, .max = PAGE_EVENTS_MAX,
+    {"max", HM_CONF_INTEGER, .fallback = "256", .min = 1, .max = PAGE_EVENTS_MAX,
      .help = "at most so many"},
     {"host", HM_CONF_LABEL, .absent = "all", .help = "about this host alone, or asked for by it"},
     {"service", HM_CONF_SERVICE, .absent = "all",
@@ -161,7 +161,7 @@ const struct hm_http_route hm_http_get_events = {
     .parameters = {keys, HM_COUNT(keys), "Which."},
     .handle = get_events,
     .varying = "host name data",
-    .example = "\"$URL/events?from=12&most=1\"",
+    .example = "\"$URL/events?from=12&max=1\"",
     .answer = "{\"events\": [{\"index\": 12, \"epoch\": 1, \"time\": \"2026-01-31T18:00:00.000Z\", "
               "\"origin\": \"6f1c2f7bd6b14a3e9d2f7c1b0a4e5d63\", \"host\": \"a\", \"kind\": "
               "\"user_event\", \"name\": \"deploy\", \"data\": \"v2\", \"text\": \"user_event "

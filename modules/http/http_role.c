@@ -467,7 +467,7 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
     http->api.ctx = ctx;
     enum hm_status status = start_server(ctx, error);
     if (status == HM_EXISTS) { /* the node's vote, DNS server and VIPs do not wait for it */
-        hm_module_log(ctx, HM_LOG_ERROR, "no page yet", "reason=\"%.*s\"", HM_TEXT(*error));
+        hm_module_log(ctx, HM_LOG_ERROR, "web UI unavailable", "reason=\"%.*s\"", HM_TEXT(*error));
         hm_buf_clear(error);
         http->port_is_taken = true;
         status = HM_OK;

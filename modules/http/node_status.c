@@ -10,7 +10,7 @@ const struct hm_http_route hm_http_get_status = {
     .question = &HM_MSG(status_query),
     .reply = HM_MSG_status_reply,
     .example = "$URL/status",
-    .answer = "{\"status\": \"OK\", \"verdict\": \"healthy\", \"facts\": {\"name\": \"a\", "
+    .answer = "{\"status\": \"OK\", \"summary\": \"healthy\", \"details\": {\"name\": \"a\", "
               "\"phase\": \"ready\"}}",
 };
 

@@ -67,8 +67,8 @@ static void ask_to_write(struct hm_http_call *call, struct hm_store_change *chan
     }
     ask_store(call, HM_STORE_ASK_WRITE,
               &HM_MSG(store_write, .dataset = hm_name_of(hm_conf_text(call->values, "dataset")),
-                      .copies = (uint8_t)hm_conf_integer(call->values, "copies"),
-                      .changes = changes, .changes_count = count));
+                      .copies = (uint8_t)hm_conf_integer(call->values, "acks"), .changes = changes,
+                      .changes_count = count));
 }
 
 /* 202: fewer replicas than asked for have it on disk. */
@@ -78,7 +78,7 @@ static void tell_written(struct hm_http_call *call, const struct hm_message *rep
     json_int_t wanted = 0;
     if (!hm_http_refused(call, reply, HM_MSG_answer)) {
         json_t *json = json_of(reply->answer.data);
-        (void)json_unpack(json, "{s:I, s:I}", "copies", &copies, "wanted", &wanted);
+        (void)json_unpack(json, "{s:I, s:I}", "acks", &copies, "acks_required", &wanted);
         hm_http_tell(call, copies < wanted ? 202 : done, json);
     }
 }
@@ -97,7 +97,7 @@ static void change_row(struct hm_http_call *call, const struct hm_message *reply
         return;
     }
     if (change.what != HM_STORE_DELETE) {
-        change.for_ms = (uint64_t)hm_conf_duration(call->values, "for");
+        change.for_ms = (uint64_t)hm_conf_duration(call->values, "ttl");
         change.by = text_value(call, "by");
         change.behind = text_value(call, "behind");
     }
@@ -375,10 +375,10 @@ static void get_datasets(struct hm_http_call *call, const struct hm_message *rep
 /* All changes have the first two, and changes of a row the third one. */
 static const struct hm_conf_key write_keys[] = {
     DATASET_KEY,
-    {"copies", HM_CONF_INTEGER, .min = 1, .max = 64, .absent = "2, or the only replica",
+    {"acks", HM_CONF_INTEGER, .min = 1, .max = 64, .absent = "2, or the only replica",
      .help = "wait until so many replicas have it on disk, a second at most; else 202"},
     ROW_KEY,
-    {"for", HM_CONF_DURATION, .min = 1, .absent = "it stays",
+    {"ttl", HM_CONF_DURATION, .min = 1, .absent = "it stays",
      .help = "the row ends after this time"},
     {"by", HM_CONF_TEXT, .absent = "none",
      .help = "this field gets a text that puts the row behind the row `behind` in `?by=`"},
@@ -407,8 +407,8 @@ static const struct hm_conf_key list_keys[] = {
     {"last", HM_CONF_INTEGER, .min = 1, .max = UINT32_MAX, .absent = "the first ones",
      .help = "at most so many, up to the last one"}};
 
-#define SAVED                                                                              \
-    "{\"key\": \"user:ann\", \"copies\": 2, \"wanted\": 2, \"replicas\": 3, \"version\": " \
+#define SAVED                                                                                   \
+    "{\"key\": \"user:ann\", \"acks\": 2, \"acks_required\": 2, \"replicas\": 3, \"version\": " \
     "\"hgIO..\"}"
 
 const struct hm_http_route hm_http_get_datasets = {
@@ -419,9 +419,10 @@ const struct hm_http_route hm_http_get_datasets = {
     .handle = get_datasets,
     .example = "$URL/store",
     .answer =
-        "[{\"dataset\": \"blog\", \"copies\": 3, \"replicas\": [{\"node\": \"a\", \"state\": "
+        "[{\"dataset\": \"blog\", \"replica_count\": 3, \"replicas\": [{\"node\": \"a\", "
+        "\"state\": "
         "\"ready\", \"latest_write_ms\": 1767204000000, \"delay_ms\": 0, \"response_ms\": 0.2, "
-        "\"errors\": 0.0, \"heard_ms\": 1767204000000, \"location\": \"52.5,13.4\"}]}]",
+        "\"errors\": 0.0, \"last_contact_ms\": 1767204000000, \"location\": \"52.5,13.4\"}]}]",
     .varying = "latest_write_ms delay_ms response_ms errors heard_ms location",
 };
 
@@ -450,7 +451,7 @@ const struct hm_http_route hm_http_post_changes = {
     .parameters = {write_keys, 2, "The dataset."},
     .handle = post_changes,
     .example = "$URL/store/blog -d '[{\"put\": \"a\", \"row\": {\"x\": 1}}, {\"delete\": \"b\"}]'",
-    .answer = "{\"copies\": 2, \"wanted\": 2, \"replicas\": 3, \"version\": \"hgIO..\"}",
+    .answer = "{\"acks\": 2, \"acks_required\": 2, \"replicas\": 3, \"version\": \"hgIO..\"}",
 };
 
 const struct hm_http_route hm_http_get_row = {
@@ -484,7 +485,7 @@ const struct hm_http_route hm_http_post_row = CHANGES_ROW(
     "POST", HM_COUNT(write_keys), "The beginning of its key.",
     "a new row, whose key begins with the given one and sorts last",
     "$URL/store/blog/timeline: -d '{\"post\": \"x\"}'",
-    "{\"key\": \"timeline:1M8M2GJRG0A31\", \"copies\": 2, \"wanted\": 2, \"replicas\": 3, "
+    "{\"key\": \"timeline:1M8M2GJRG0A31\", \"acks\": 2, \"acks_required\": 2, \"replicas\": 3, "
     "\"version\": \"hgIO..\"}");
 const struct hm_http_route hm_http_delete_row = CHANGES_ROW(
     "DELETE", 3, "Which row.", "delete a row", "-X DELETE $URL/store/blog/user:ann", SAVED);

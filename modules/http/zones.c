@@ -15,14 +15,14 @@ static void ask_page(struct hm_http_call *call, struct hm_bytes after)
 
 static json_t *zone_json(const struct hm_dns_list_zone *zone)
 {
-    json_t *named_by = json_array();
+    json_t *configured_by = json_array();
     for (uint32_t i = 0; i < zone->zone_servers_count; i++) {
-        json_array_append_new(named_by,
+        json_array_append_new(configured_by,
                               json_pack("{s:s, s:b}", "node", zone->zone_servers[i].node.text,
                                         "failed", zone->zone_servers[i].failed));
     }
     json_t *json = json_pack("{s:o, s:I, s:o}", "zone", hm_json_text(zone->zone), "index",
-                             (json_int_t)zone->index, "named_by", named_by);
+                             (json_int_t)zone->index, "configured_by", configured_by);
     if (zone->more) {
         json_object_set_new(json, "more", json_integer(zone->more));
     }
@@ -78,6 +78,6 @@ const struct hm_http_route hm_http_get_zones = {
     .help = "the DNS zones that the cluster has agreed on, and who names them",
     .handle = get_zones,
     .example = "$URL/zones",
-    .answer = "[{\"zone\": \"corp.internal\", \"index\": 5, \"named_by\": [{\"node\": \"a\", "
+    .answer = "[{\"zone\": \"corp.internal\", \"index\": 5, \"configured_by\": [{\"node\": \"a\", "
               "\"failed\": false}]}]",
 };

@@ -111,7 +111,7 @@ static int read_number(const struct hm_cli *cli, int key, const char *name, uint
 static int run_create(struct hm_cli *cli)
 {
     uint32_t copies = 0;
-    int code = read_number(cli, 'c', "copies", HM_STORE_REPLICAS_MAX, &copies);
+    int code = read_number(cli, 'r', "replicas", HM_STORE_REPLICAS_MAX, &copies);
     return code ? code : manage(cli, HM_STORE_CREATE, copies);
 }
 
@@ -135,9 +135,9 @@ static int run_remove(struct hm_cli *cli)
 
 static int run_status(struct hm_cli *cli)
 {
-    static const char *const headings[] = {"DATASET", "NODE",       "STATE",  "LATEST WRITE",
-                                           "DELAY",   "ANSWERS IN", "ERRORS", "LOCATION",
-                                           "HEARD",   NULL};
+    static const char *const headings[] = {
+        "DATASET",       "NODE",   "STATE",    "LATEST WRITE", "DELAY",
+        "RESPONSE TIME", "ERRORS", "LOCATION", "LAST CONTACT", NULL};
     static const struct {
         const char *key, *format; /* of a number */
         double unit;
@@ -149,7 +149,7 @@ static int run_status(struct hm_cli *cli)
                    {"response_ms", "%.1f ms", 1},
                    {"errors", "%.1f %%", 100},
                    {"location"},
-                   {"heard_ms", "%.1f s ago", 1e-3, true}};
+                   {"last_contact_ms", "%.1f s ago", 1e-3, true}};
     double now = (double)hm_wall_ms() / 1e3;
     json_auto_t *all = NULL;
     json_t *dataset;
@@ -206,7 +206,7 @@ static int write_changes(struct hm_cli *cli, struct hm_store_change *changes, ui
     clock_gettime(CLOCK_MONOTONIC, &ended);
     if (code == 0 && tells) {
         hm_cli_say(cli, "saved on %d of %d replicas, %.1f ms",
-                   (int)json_integer_value(json_object_get(json, "copies")),
+                   (int)json_integer_value(json_object_get(json, "acks")),
                    (int)json_integer_value(json_object_get(json, "replicas")),
                    (double)(ended.tv_sec - began.tv_sec) * 1e3 +
                        (double)(ended.tv_nsec - began.tv_nsec) / 1e6);
@@ -281,7 +281,7 @@ static int run_set(struct hm_cli *cli)
 {
     json_auto_t *row = json_object();
     uint32_t for_ms = 0;
-    int code = hm_cli_option_ms(cli, 'f', &for_ms);
+    int code = hm_cli_option_ms(cli, 't', &for_ms);
     for (size_t i = 2; code == 0 && hm_cli_word(cli, i); i++) {
         code = read_field(cli, hm_cli_word(cli, i), row);
     }
@@ -550,11 +550,11 @@ static int run_import(struct hm_cli *cli)
 /* ---- the table ---- */
 
 static const struct hm_cli_option create_options[] = {
-    {"copies", 'c', "N", "How many nodes have the data (3)"}, {0}};
+    {"replicas", 'r', "N", "How many nodes have the data (3)"}, {0}};
 static const struct hm_cli_option drop_options[] = {
     {"yes", 'y', NULL, "Do not ask for confirmation"}, {0}};
 static const struct hm_cli_option set_options[] = {
-    {"for", 'f', "TIME", "The row ends after this time, such as 30m"}, {0}};
+    {"ttl", 't', "TIME", "The row ends after this time, such as 30m"}, {0}};
 static const struct hm_cli_option list_options[] = {
     {"last", 'n', "N", "Only the last N rows"},
     {"by", 'b', "FIELD", "In the order of this field"},
@@ -565,7 +565,7 @@ static const struct hm_cli_command all[] = {
      .doc =
          "Create a dataset. Its replicas are on nodes with role store, as far from each other as "
          "their tags location=LATITUDE,LONGITUDE tell.",
-     .example = "blog --copies 3", .options = create_options, .run = run_create},
+     .example = "blog --replicas 3", .options = create_options, .run = run_create},
     {"drop", "DATASET", .help = "delete a dataset with all its rows", .example = "blog",
      .options = drop_options, .run = run_drop},
     {"set", "DATASET KEY FIELD=VALUE..",

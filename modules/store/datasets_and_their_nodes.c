@@ -779,14 +779,14 @@ static void tell_replica(const struct hm_module_ctx *ctx, const struct hm_store_
     hm_buf_printf(out, ",\"state\":\"%s\"",
                   is_own                              ? hm_store_state(dataset)
                   : !is_there(ctx, replica)           ? "gone"
-                  : peer->is_away                     ? "silent"
+                  : peer->is_away                     ? "unreachable"
                   : dataset->files && !peer->whole_ms ? hm_status_text(HM_NOT_READY)
                                                       : "ready");
     if (dataset->files) {
         uint64_t heard = is_own ? now : heard_ms(dataset, place);
         hm_buf_printf(out,
                       ",\"latest_write_ms\":%llu,\"delay_ms\":%llu,\"response_ms\":%.3f,"
-                      "\"errors\":%.4f,\"heard_ms\":%llu",
+                      "\"errors\":%.4f,\"last_contact_ms\":%llu",
                       (unsigned long long)HM_STORE_MS(latest_of(dataset, place).wrote),
                       (unsigned long long)(now > heard + DELAY_MS ? now - heard : 0),
                       peer->response_us / 1e3, peer->errors / 1e6, (unsigned long long)heard);
@@ -813,7 +813,7 @@ void hm_store_tell_status(struct hm_module_ctx *ctx, struct hm_buf *out)
     for (const struct hm_store_dataset *dataset = store->datasets; dataset;
          dataset = dataset->next) {
         if (dataset->record.dataset.id) {
-            hm_buf_printf(out, "%s{\"dataset\":\"%s\",\"copies\":%u,\"replicas\":[", before,
+            hm_buf_printf(out, "%s{\"dataset\":\"%s\",\"replica_count\":%u,\"replicas\":[", before,
                           dataset->name.text, dataset->record.dataset.copies);
             for (size_t j = 0; j < dataset->record.dataset.replicas_count; j++) {
                 hm_buf_append_text(out, j ? "," : "");

@@ -208,7 +208,7 @@ static void tell_saved(struct hm_module_ctx *ctx, struct hm_store_job *job, uint
         hm_row_quote(write->changes[0].key, &job->answer);
         hm_buf_append_text(&job->answer, ",");
     }
-    hm_buf_printf(&job->answer, "\"copies\":%u,\"wanted\":%u,\"replicas\":%u,\"version\":\"",
+    hm_buf_printf(&job->answer, "\"acks\":%u,\"acks_required\":%u,\"replicas\":%u,\"version\":\"",
                   copies, job->wanted, job->dataset->record.dataset.replicas_count);
     hm_vector_print(&job->dataset->has, &job->answer);
     hm_buf_append_text(&job->answer, "\"}");

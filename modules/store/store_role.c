@@ -204,7 +204,7 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
     const struct hm_module_io *io = hm_module_io(ctx);
     HM_LOCAL(hm_buf, path);
     if (!io || !io->directory) {
-        hm_buf_append_text(error, "role store needs a data directory (`data`)");
+        hm_buf_append_text(error, "role store needs a data directory (`data_dir`)");
         return HM_BAD_CONFIG;
     }
     store->directory = io->directory;

@@ -163,7 +163,7 @@ def time_answer(server, name, address, web):
 def measure_name():
     """Seconds until the name leads elsewhere, and until a third data centre is in the federation."""
     text = ("dns: {listen: ['0.0.0.0:5353'], zones: [{name: example}]}\n"
-            "services: [{name: web, port: 80, check: {http: /, every: 250ms, fall: 1, rise: 1}}]\n")
+            "services: [{name: web, port: 80, check: {http: /, interval: 250ms, fall: 1, rise: 1}}]\n")
     worst = [0, 0]
     for _ in range(options.rounds):
         with three(1, [text] * 3, roles="control, dc, dns, host") as dcs, contextlib.ExitStack() as stack:

@@ -163,7 +163,7 @@ static const char *check_set(const struct load *load, uint32_t client, enum hm_m
     (void)load, (void)client;
     hm_get_varint(rest); /* index */
     struct hm_bytes json = hm_get_bytes(rest, hm_get_varint(rest));
-    const char copies[] = "\"copies\":1,";
+    const char copies[] = "\"acks\":1,";
     if (memmem(json.data, json.size, copies, sizeof copies - 1)) {
         return "only one replica has it";
     }

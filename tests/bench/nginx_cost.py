@@ -74,7 +74,7 @@ def measure(nginx, ports):
     for name in UPSTREAMS:
         print(f"{name:<12}{instructions(nginx, name):>14}{instructions(nginx, name + '_kept'):>16}", flush=True)
     assert nginx.feed(*lines, "vhost shop.example web", "closed wiki.example wiki") == "ok"
-    print("while another site has a rule, as by --inside:")
+    print("while another site has a rule, as by --internal:")
     for name in "service", "vhost":
         print(f"{name:<12}{instructions(nginx, name):>14}{instructions(nginx, name + '_kept'):>16}", flush=True)
 

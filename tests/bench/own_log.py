@@ -16,7 +16,7 @@ class Hivemind(Cluster):
         self.generator = self.build / "tests" / "bench" / "load_log"
         for node in CONTROLS:
             file = self.dir / f"{node}.yaml"
-            file.write_text(file.read_text().replace(f"data: {self.dir}", f"data: {directory}"))
+            file.write_text(file.read_text().replace(f"data_dir: {self.dir}", f"data_dir: {directory}"))
 
     def bring_up(self):
         for node in CONTROLS:

@@ -18,8 +18,8 @@ FIRST = 3  # the control plane
 MEMORY = pathlib.Path("/dev/shm")
 
 NODE = """name: {name}
-key: {dir}/cluster.key
-data: {data}/{name}
+key_file: {dir}/cluster.key
+data_dir: {data}/{name}
 socket: {dir}/{name}.sock
 advertise: {address}
 modules: [{teller}]

@@ -28,8 +28,8 @@ WARM_UP = 20
 IDLE_SECONDS = 10
 
 HOST = """name: {name}
-key: {dir}/cluster.key
-data: {dir}/{name}
+key_file: {dir}/cluster.key
+data_dir: {dir}/{name}
 socket: {dir}/{host}.sock
 advertise: {address}
 join: [{net}1, {net}2, {net}3]

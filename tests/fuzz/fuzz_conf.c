@@ -29,8 +29,8 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     hm_conf_add(one, "one", text, &errors);
     enum hm_status status = hm_conf_finish(one, &errors);
     HM_ASSERT((status == HM_OK) == (errors.count == 0));
-    hm_conf_add(two, "main", hm_bytes_of_text("key: /k\nroles: [host]\ndns: {limits: {a: 1}}\n"),
-                &errors);
+    hm_conf_add(two, "main",
+                hm_bytes_of_text("key_file: /k\nroles: [host]\ndns: {limits: {a: 1}}\n"), &errors);
     hm_conf_add(two, "two", text, &errors);
     status = hm_conf_finish(two, &errors);
     HM_ASSERT(count_nodes(hm_conf_root(one)) > 0 && count_nodes(hm_conf_root(two)) > 0);

@@ -37,7 +37,7 @@ class Mock(http.server.ThreadingHTTPServer):
         self.readers = []
         self.events, self.members, self.services = [], [], []
         self.zones = [{"zone": "corp.internal", "index": 9,
-                       "named_by": [{"node": "dns-1", "failed": False}, {"node": "dns-2", "failed": False}]}]
+                       "configured_by": [{"node": "dns-1", "failed": False}, {"node": "dns-2", "failed": False}]}]
         self.verdict = ("OK", "healthy")
         self.vhosts = {}
         self.checks = []  # what the failing ones found
@@ -111,20 +111,20 @@ class Mock(http.server.ThreadingHTTPServer):
         if path == "/zones":
             return self.zones
         if path == "/store":
-            return [{"dataset": "blog", "copies": 3, "replicas": [{"node": f"a{i}", "state": "ready"} for i in range(3)]}]
+            return [{"dataset": "blog", "replica_count": 3, "replicas": [{"node": f"a{i}", "state": "ready"} for i in range(3)]}]
         if path == "/control":
-            voters = [{"name": m["name"], "votes": True, "state": "leader" if "leader" in m["state"] else "follows"}
+            voters = [{"name": m["name"], "voter": True, "state": "leader" if "leader" in m["state"] else "follower"}
                       for m in self.members if "voter" in m["state"]]
-            return {"status": "OK", "verdict": f"a quorum of {len(voters)} voters", "term": 2, "nodes": voters}
+            return {"status": "OK", "summary": f"a quorum of {len(voters)} voters", "term": 2, "nodes": voters}
         if path.startswith("/dns/why/"):
             return self.holder(path.removeprefix("/dns/why/"))
         if path == "/status":
-            return {"status": self.verdict[0], "verdict": self.verdict[1],
-                    "facts": {"name": "control-1", "release": "0.5.0", "epoch": "1",
+            return {"status": self.verdict[0], "summary": self.verdict[1],
+                    "details": {"name": "control-1", "release": "0.5.0", "epoch": "1",
                               "index": str(len(self.events)), "members": str(len(self.members))}}
         if path == "/events":
             first = max(1, int(query.get("from", 0)))
-            page = self.events[first - 1:first - 1 + int(query["most"])]
+            page = self.events[first - 1:first - 1 + int(query["max"])]
             return {"events": page, "next": first + len(page)}
         return None
 

@@ -327,7 +327,7 @@ def test_a_real_node():
                            f"control: {{bootstrap: true}}\nhttp: {{listen: '127.0.0.1:{api}'}}\n"
                            f"dns: {{listen: ['127.0.0.1:{dns}'], zones: [{{name: corp.internal}}, "
                            "{name: example.org, show: {tags: [public]}}]}\n"
-                           f"services: [{{name: sick, port: {closed}, check: {{http: /health, every: 500ms}}}}]\n").start()
+                           f"services: [{{name: sick, port: {closed}, check: {{http: /health, interval: 500ms}}}}]\n").start()
         until("the node is a member", node.is_healthy)
         url = f"http://127.0.0.1:{api}/"
         with urllib.request.urlopen(url) as answer:

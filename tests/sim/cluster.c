@@ -220,7 +220,7 @@ static void pump(struct cluster_node *node)
         case HM_ACT_LOG:
             sim_trace(world, "%s: %.*s", node->config.name.text, (int)act.bytes.size,
                       (const char *)act.bytes.data);
-            if (memmem(act.bytes.data, act.bytes.size, "\"false events\"", 14)) {
+            if (memmem(act.bytes.data, act.bytes.size, "\"invalid events\"", 16)) {
                 sim_fail(world, "%s takes a true event for a false one", node->config.name.text);
             }
             break;

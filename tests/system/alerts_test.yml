@@ -49,7 +49,7 @@ tests:
             exp_annotations:
               summary: "Control node c3 does not answer the leader"
               action: "Start it, or another control node: a few more losses and there is no quorum"
-      - alertname: HivemindMachineFailed
+      - alertname: HivemindNodeFailed
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: warning, job: hivemind}

@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import random
+import re
 import shutil
 import signal
 import socket
@@ -77,6 +78,9 @@ def hivemind(*arguments, env=None, timeout=30):
                           check=False)
 
 
+PROGRAMS_BEFORE_1_0 = set()  # filled by tests that run such a release
+
+
 class Node:
     """A daemon with files of its own in the cluster's directory. `text`: lines added to its configuration."""
 
@@ -91,14 +95,22 @@ class Node:
         self.socket = cluster.dir / f"{name}.sock"
         self.log = cluster.dir / f"{name}.log"
         self.process = None
-        self.text = (f"key: {cluster.key}\nname: {name}\nroles: [{roles}]\n"
-                     f"advertise: {host}:{port}\ndata: {self.data}\nsocket: {self.socket}\n{text}")
+        self.text = (f"key_file: {cluster.key}\nname: {name}\nroles: [{roles}]\n"
+                     f"advertise: {host}:{port}\ndata_dir: {self.data}\nsocket: {self.socket}\n{text}")
         self.file.write_text(self.text)
+
+    def config_file(self):
+        """The configuration file for the node's program. For a release before 1.0, a copy with that release's keys."""
+        if self.program not in PROGRAMS_BEFORE_1_0:
+            return self.file
+        copy = self.dir / "before-1.0.yaml"
+        copy.write_text(re.sub(r"^(key|token|data)_(file|dir):", r"\1:", self.file.read_text(), flags=re.MULTILINE))
+        return copy
 
     def start(self, env=None):
         with self.log.open("a") as log:
-            self.process = subprocess.Popen([*self.inside, str(self.program), "run", "-c", str(self.file)], stdout=log,
-                                            stderr=log, stdin=subprocess.DEVNULL,
+            self.process = subprocess.Popen([*self.inside, str(self.program), "run", "-c", str(self.config_file())],
+                                            stdout=log, stderr=log, stdin=subprocess.DEVNULL,
                                             env={**ENVIRONMENT, **(env or {})})
         return self
 
@@ -141,11 +153,11 @@ class Node:
 
     def leader(self):
         told = self.json("status")
-        return told and told["facts"].get("control.leader")
+        return told and told["details"].get("control.leader")
 
     def facts(self):
         told = self.json("status")
-        return told["facts"] if told else {}
+        return told["details"] if told else {}
 
 
 class Cluster:

@@ -37,7 +37,7 @@ ROLES = "host, dns, dc, store, http, autoscaler, vip"
 READERS = {
     "dns": ["dns zones", "dns list home.arpa", "dns export home.arpa", "dns key list", "dns key export dhcp", "dns ds signed.arpa", "dns commit home.arpa",
             "dns commit signed.arpa", "dns add home.arpa pc 60 A 192.0.2.9", "dns set home.arpa post 60 MX '1 pc'", "dns remove home.arpa pc",
-            "dns roll signed.arpa", "dns roll signed.arpa --lost", "dns serial home.arpa 2500000000", "dns notify home.arpa", "dns key add more", "dns key remove dhcp",
+            "dns rollover signed.arpa", "dns rollover signed.arpa --lost", "dns serial home.arpa 2500000000", "dns notify home.arpa", "dns key add more", "dns key remove dhcp",
             "dns forget consul", "dns query pc.home.arpa A", "dns query x.signed.arpa A", "dns export signed.arpa", "dns import ZONE_FILE signed.arpa --replace",
             "announce x 80 --vhost x.home.arpa", "GET zones", "QUERY", "QUERY", "UPDATE"],
     "dc": ["dc list", "dc gip list", "dc gip add shop.home.arpa --service web --address 203.0.113.1", "dc gip remove shop.home.arpa", "dc drain", "dc undrain",
@@ -70,7 +70,7 @@ class Victims:
         assert hivemind("keygen", "-o", self.dir / "federation.key").returncode == 0
         self.nodes = [self.add_node(cluster, "c1", f"control, puppet, {ROLES}"), self.add_node(cluster, "n2", ROLES)]
         self.puppet, self.nginx = Puppet(self.nodes[0], "puppet"), add_nginx(cluster, stack, "front")
-        self.far = elsewhere.found("control, host, dc, dns", text=f"dc: {{key: {self.dir}/federation.key}}\n")
+        self.far = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {self.dir}/federation.key}}\n")
         self.nginx.authority = Authority(self.dir / "acme", self.nginx.values["proof"])
         stack.callback(self.nginx.authority.stop)
         self.words.update(AUTHORITY=self.nginx.authority.url, CERTIFICATE=str(nginx_https.Authority(self.dir / "own").make("own", "own.example")))
@@ -80,9 +80,9 @@ class Victims:
         node = cluster.node(name, roles, join=None if name == "c1" else "c1")
         (node.api,) = free_ports(1)
         node.file.write_text(re.sub("(?m)^dns: .*", "", node.text) + (modules(cluster, "puppet") if name == "c1" else "") + f"""
-dc: {{key: {self.dir}/federation.key}}
+dc: {{key_file: {self.dir}/federation.key}}
 http: {{listen: '127.0.0.1:{node.api}', tokens: {self.dir}/tokens, consul: yes}}
-autoscaler: {{pools: [{{service: pool, least: 1, start: /bin/true, stop: /bin/true}}]}}
+autoscaler: {{pools: [{{service: pool, min: 1, start: /bin/true, stop: /bin/true}}]}}
 dns:
   listen: ['127.0.0.1:{node.dns_port}']
   vhosts_allow: [home.arpa, example]
@@ -90,7 +90,7 @@ dns:
   zones:
   - {{name: home.arpa, sources: [cluster, records, {{file: {self.dir}/zone}}], update: [{{tsig: dhcp}}], transfer: {{to: [127.0.0.0/8]}},
      reverse: [127.0.0.0/8], nameservers: {{ns: [127.0.0.1]}}, records: ['mail 60 MX 10 bank']}}
-  - {{name: signed.arpa, dnssec: {{roll: 30d}}, show: {{tags: [public]}}, transfer: {{to: [127.0.0.0/8]}}}}
+  - {{name: signed.arpa, dnssec: {{key_lifetime: 30d}}, show: {{tags: [public]}}, transfer: {{to: [127.0.0.0/8]}}}}
   - {{name: consul, compat: consul}}
 """)
         if name == "c1":
@@ -106,7 +106,7 @@ dns:
         c1, port = self.nodes[0], start_backend()
         for node, lines in (
                 (self.nodes[1], [f"announce web {port}"]),
-                (c1, [f"announce web {port} --vhost shop.example --vhost own.example", "announce in 80 --vhost in.home.arpa --inside", "dns key add dhcp",
+                (c1, [f"announce web {port} --vhost shop.example --vhost own.example", "announce in 80 --vhost in.home.arpa --internal", "dns key add dhcp",
                       "dns add home.arpa pc 60 A 192.0.2.2", "dns add signed.arpa s 60 SRV '1 1 80 pc'", "store create blog", "store set blog k f=1",
                       "vip add 10.9.0.100 --service web", f"dc add far,127.0.0.1,{self.far.port} --as own",
                       "dc gip add shop.home.arpa --service web --address 203.0.113.1", "https add CERTIFICATE", "https on --yes --directory AUTHORITY"]),

@@ -32,7 +32,7 @@ mkdir "$place/modules"
 )
 [ "$(pkg-config --variable=moduledir hivemind-module)" != "" ]
 cat >"$place/node.yaml" <<END
-key: $place/key
+key_file: $place/key
 modules: [$place/modules]
 roles: [webhook]
 webhook: {command: /bin/true}

@@ -145,6 +145,7 @@ foreach name : [
     'partition',
     'puppets',
     'recovery',
+    'renamed',
     'secondary',
     'store',
     'store_streams',

@@ -239,7 +239,7 @@ class Nginx:
         except OSError:
             return None
         status = json.loads(body)
-        expect(code, 200 if status["whole"] else 503, "whoever asks whether it may get traffic")
+        expect(code, 200 if status["complete"] else 503, "whoever asks whether it may get traffic")
         return status
 
     def feed(self, *lines):
@@ -358,7 +358,7 @@ def test_bad_directives(nginx):
         ("hivemind { join 10.0.0.1, 10.0.0.2; }", 'with spaces between them, not "10.0.0.1,"', 4),
         ("hivemind { join a [::1]:9610 b:9\n[::1]:99999; }", 'not "[::1]:99999"', 5),
         ("hivemind { state %(dir)s/open; }", "cannot use the directory %(dir)s/open: Not a "
-         "directory; name another data directory (`data`, in nginx `state`)", 4),
+         "directory; name another data directory (`data_dir`, in nginx `state`)", 4),
         ("hivemind { state %(dir)s/open/state; }", "cannot make the directory %(dir)s/open/state: "
          "Not a directory; name another", 4),
         ("hivemind { advertise moon; }", '"advertise" takes IP', 4),
@@ -440,7 +440,7 @@ def test_unreachable_state(nginx):
 
 def test_routes(nginx, ports):
     status = nginx.status()
-    expect((status["services"], status["whole"]), ([], False), "an empty table")
+    expect((status["services"], status["complete"]), ([], False), "an empty table")
     expect(nginx.get("/", "shop.example")[0], 502, "a virtual host that may exist")
     expect(nginx.get("/app")[0], 502, "an unknown service")
     assert 'has no endpoint (service "web") when this nginx last heard from the cluster' in nginx.log()
@@ -459,7 +459,7 @@ def test_routes(nginx, ports):
     expect(nginx.get("/", "other.example")[0], 404, "another virtual host")
     status = nginx.status()
     services = {s["name"]: s for s in status["services"]}
-    expect((sorted(services), status["whole"]), (["api", "web"], True))
+    expect((sorted(services), status["complete"]), (["api", "web"], True))
     expect(services["web"]["endpoints"][1],
            {"address": f"127.0.0.1:{ports[2]}", "host": "h1", "weight": 1, "state": "suspect"})
     assert {"name": "shop.example", "service": "web"} in status["vhosts"]

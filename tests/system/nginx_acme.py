@@ -25,7 +25,7 @@ ACCOUNT = "zWNDZM6eQGHWpSRTPal5eIUYFTu7EajVIoguysqZ9wG44nMEtx3MUAsUDkMTQ12W"  # 
 PROOF = """
     server {
         listen 127.0.0.1:%(proof)d;
-        if ($hivemind_proof) { return 200 $hivemind_proof; }
+        if ($hivemind_acme_response) { return 200 $hivemind_acme_response; }
         location / {
             if ($hivemind_https) { return 307 https://$host$request_uri; }
             return 200;
@@ -330,7 +330,7 @@ def test_orders(nginx, cluster, ports):
         waits.mkdir()
         (waits / "uacme").write_text(f"#!/bin/sh\npwd >{waits}/place; until [ -e {waits}/go ]; do sleep 0.1; done; exit 1\n")
         (waits / "uacme").chmod(0o755)
-        with subprocess.Popen([HIVEMIND, "https", "account", "--new", "--socket", nginx.dir / "node.sock"],
+        with subprocess.Popen([HIVEMIND, "https", "account", "rotate", "--socket", nginx.dir / "node.sock"],
                               env={**os.environ, "PATH": f"{waits}:{os.environ['PATH']}"}) as command:
             until("uacme runs", lambda: (waits / "place").exists() and (waits / "place").read_text())
             command.kill()
@@ -340,7 +340,7 @@ def test_orders(nginx, cluster, ports):
         # Without a directory in memory the command touches no other one.
         (waits / "full").mkdir()
         (waits / "full/mktemp").symlink_to("/bin/false")
-        done = subprocess.run([HIVEMIND, "https", "account", "--new", "--socket", nginx.dir / "node.sock"], cwd=waits / "full",
+        done = subprocess.run([HIVEMIND, "https", "account", "rotate", "--socket", nginx.dir / "node.sock"], cwd=waits / "full",
                               env={**os.environ, "PATH": f"{waits}/full:{os.environ['PATH']}"}, capture_output=True, text=True, check=False)
         assert "the account stays" in done.stderr and os.listdir(waits / "full") == ["mktemp"], done
 
@@ -348,26 +348,26 @@ def test_orders(nginx, cluster, ports):
         (waits / "busy").mkdir()
         (waits / "busy/uacme").write_text("#!/bin/sh\necho '\"type\": \"urn:ietf:params:acme:error:rateLimited\",\n}'; exit 2\n")
         (waits / "busy/uacme").chmod(0o755)
-        said = https("account", "--new", programs="waits/busy")
+        said = https("account", "rotate", programs="waits/busy")
         assert "the account stays" in said and "rateLimited" in said, said
 
         def knows_authorities(count):  # a command is answered when its change is committed, and the node may have that later
             until("the node has the change", lambda: https("export", "").split("\n")[0].count("://") == count)
         assert "no longer" in https("off")
         knows_authorities(0)
-        said = https("account", "--new")
+        said = https("account", "rotate")
         assert "the account stays" in said and "`hivemind https on`" in said, said
         for zone in (), ("--zone", "example"):
             until("it is on again", lambda zone=zone: "certificates are ordered" in https(*on, *zone))
         knows_authorities(2)
         # One authority ends it, and the next one does not: the command says where orders fail now.
         (waits / "busy/uacme").write_text("#!/bin/sh\nmkdir once\n")
-        said = https("account", "--new", programs="waits/busy")
+        said = https("account", "rotate", programs="waits/busy")
         assert re.search("It is ended at https://.* orders fail", said) and "`hivemind https off`" in said, said
 
         # The node goes away when the authorities have ended the account: the command says what is left to do.
         (waits / "busy/uacme").write_text(f"#!/bin/sh\n: >{waits}/asked; until [ -e {waits}/stopped ]; do sleep 0.1; done\n")
-        with subprocess.Popen([HIVEMIND, "https", "account", "--new", "--socket", nginx.dir / "node.sock"], text=True,
+        with subprocess.Popen([HIVEMIND, "https", "account", "rotate", "--socket", nginx.dir / "node.sock"], text=True,
                               stderr=subprocess.PIPE, env={**os.environ, "PATH": f"{waits}/busy:{os.environ['PATH']}"}) as command:
             until("uacme runs", (waits / "asked").exists)
             nginx.stop()
@@ -379,7 +379,7 @@ def test_orders(nginx, cluster, ports):
         # Another account takes over, and the authority knows the old one no more. The second time there is none.
         (nginx.dir / "uacme").chmod(0o644)
         for _ in range(2):
-            said = https("account", "--new")
+            said = https("account", "rotate")
             assert "ordered by a new account" in said, said
         cluster.publish(f"web {ports[0]} shop.example lone {ports[1]} lone.example")
         until("who lacks uacme is told", lambda: re.search("^lone.example .*uacme is missing here", https("list"), re.M))
@@ -504,7 +504,7 @@ def test_orders(nginx, cluster, ports):
         cluster.publish(f"web {ports[0]} shop.example ahead {ports[1]} ahead.example more {ports[1]} anew.example")
         until("both pause", lambda: len(set(re.findall(r"order anew\.example is .* (\S+): silent", events(nginx)))) == 2)
         silent.unlink()
-        said = https("account", "--new")
+        said = https("account", "rotate")
         assert "ordered by a new account" in said, said
         until("the pause ends with the account", lambda: pages("anew.example") == [str(ports[1])] * 2)
         pass_time(60)

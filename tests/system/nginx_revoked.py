@@ -79,12 +79,12 @@ def test_nginx_is_revoked(cluster, stack):
         until("it serves", lambda: serves(nginx))
     stolen, old = secrets(thief), key_of(thief)
 
-    # The thief keeps the key of the account: `https account --new` hands it to uacme.
+    # The thief keeps the key of the account: `https account rotate` hands it to uacme.
     loot = cluster.dir / "loot"
     (loot / "private").mkdir(parents=True)
     (loot / "uacme").write_text(f"#!/bin/sh\ncp private/key.pem {loot}/private; exit 2\n")
     (loot / "uacme").chmod(0o755)
-    subprocess.run([control.program, "https", "account", "--new", "--socket", thief.dir / "node.sock"], capture_output=True,
+    subprocess.run([control.program, "https", "account", "rotate", "--socket", thief.dir / "node.sock"], capture_output=True,
                    check=False, env={**os.environ, "PATH": f"{loot}:{os.environ['PATH']}"})
 
     def has_account():
@@ -105,7 +105,7 @@ def test_nginx_is_revoked(cluster, stack):
     assert "certificate until" in https(away, "add", own.make("next", "own.example"))
     until("nothing is exposed", lambda: "revoked" not in https(first, "list"))
     assert (authority.dir / "log").read_text().count("Issued certificate") == 2
-    assert "by a new account" in https(first, "account", "--new")
+    assert "by a new account" in https(first, "account", "rotate")
 
 
 def test_image_from_before_the_keys(cluster, stack):

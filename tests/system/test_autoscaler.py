@@ -62,7 +62,7 @@ def hosts(node):
 
 
 def test_least():
-    with Pool(4, "least: 2") as pool:
+    with Pool(4, "min: 2") as pool:
         c1 = pool.supervise("c1", pool.ports[0], "control: {bootstrap: true}\n")
         until("c1 is ready", c1.is_healthy)
         others = [pool.supervise(name, port, pool.join) for name, port in zip(("c2", "c3"), pool.ports[1:])]
@@ -89,7 +89,7 @@ def test_least():
 
 
 def test_load():
-    with Pool(2, "least: 1, most: 2, load: 70", "host, vip") as pool:
+    with Pool(2, "min: 1, max: 2, load: 70", "host, vip") as pool:
         (pool.dir / "load-1").write_text("90")
         (pool.dir / "load-2").write_text("40")
         c1 = pool.supervise("c1", pool.ports[0], "control: {bootstrap: true}\n")

@@ -100,7 +100,7 @@ def test_a_lost_control_plane_comes_back():
             os.lchown(nodes[1].data, 65534, 65534)
             refused = restore(nodes[1], file, "--yes")
             assert not list((cluster.dir / "of-root").iterdir()), refused
-            bad(refused, 1, "write its target under `data`")
+            bad(refused, 1, "write its target under `data_dir`")
             nodes[1].data.unlink()
         done = restore(nodes[1], file, "--yes")
         assert done.returncode == 0 and "epoch 65537 begins" in done.stdout, done

@@ -35,8 +35,8 @@ def test_many_hosts_at_once():
         for host in hosts[1:]:
             host.kill()
         until("the members are gone", lambda: control.members() == ["c1", "d1", "h1"])
-        until("the brake holds", lambda: control.facts()["braked"] == "3")
-        until("it holds at the dns node", lambda: dns.facts()["braked"] == "3")
+        until("the brake holds", lambda: control.facts()["removal_brake.hosts"] == "3")
+        until("it holds at the dns node", lambda: dns.facts()["removal_brake.hosts"] == "3")
         assert sorted(addresses(server, "web.corp.internal")) == [1, 2, 3, 4]
         assert addresses(server, "web.corp.internal")[0] == 1, "suspects come last"
         for number in range(1, 5):  # where the SRV records lead
@@ -48,7 +48,7 @@ def test_many_hosts_at_once():
         said = hivemind("doctor", "-c", control.file).stdout
         assert "joined: healthy, but 3 hosts failed at once" in said and "hivemind services" in said, said
 
-        until("they are let go", lambda: control.facts()["braked"] == "0")
+        until("they are let go", lambda: control.facts()["removal_brake.hosts"] == "0")
         until("only the living one is answered",
               lambda: addresses(server, "web.corp.internal") == [1])
         # Back with its disk, a host is served as ever.

@@ -74,7 +74,7 @@ def instance(node, service):
 def test_https():
     with Cluster() as cluster:
         port = serve_tls(cluster.dir)
-        check = "check: {https: /health, every: 200ms}"
+        check = "check: {https: /health, interval: 200ms}"
         control, _ = start_two(cluster, f"- {{name: shop, port: {port}, vhosts: [{NAME}], {check}}}\n"
                                         f"- {{name: nameless, port: {port}, {check}}}\n"
                                         f"- {{name: plain, port: {serve_plain()}, {check}}}\n")
@@ -143,7 +143,7 @@ def test_a_closed_port_that_the_probe_gets():
     needs("networks")
     with Cluster() as cluster:
         node = cluster.add("one", free_ports(1)[0], "control, host", "control: {bootstrap: true}\n"
-                           "services: [{name: web, port: 40000, check: {tcp: true, every: 100ms}}]\n")
+                           "services: [{name: web, port: 40000, check: {tcp: true, interval: 100ms}}]\n")
         node.inside = ["unshare", "-n", "sh", "-c", "ip link set lo up; "
                        "echo 40000 40000 > /proc/sys/net/ipv4/ip_local_port_range; exec \"$0\" \"$@\""]
         node.start()
@@ -157,7 +157,7 @@ def test_drained_over_a_restart():
         up.touch()
         control, host = start_two(
             cluster, f"- {{name: web, port: 80, check: {{command: 'test -e {up} || "
-                     "{ echo closed; exit 1; }', every: 200ms, fall: 1}}\n")
+                     "{ echo closed; exit 1; }', interval: 200ms, fall: 1}}\n")
         until("it is served", lambda: instance(control, "web")["served"])
         assert control.ask("announce", "web", 81).returncode == 0
         done = control.ask("drain", "web")
@@ -186,10 +186,10 @@ def test_paused_before_each_event():
         command.write_text(f"#!/bin/sh\necho >>{runs}\n")
         command.chmod(0o755)
         control, host, dns = free_ports(3)
-        checks = "every: 100ms, timeout: 50ms"
+        checks = "interval: 100ms, timeout: 50ms"
         nodes = [
             cluster.add("c1", control, "control, autoscaler", f"""control: {{bootstrap: true}}
-autoscaler: {{pools: [{{service: web, least: 9, most: 99, start: {command}, stop: {command}}}]}}
+autoscaler: {{pools: [{{service: web, min: 9, max: 99, start: {command}, stop: {command}}}]}}
 """),
             cluster.add("w1", host, "host, dns", f"""join: [127.0.0.1:{control}]
 dns: {{listen: [127.0.0.1:{dns}], zones: [{{name: corp.internal}}]}}
@@ -228,7 +228,7 @@ def test_process_1():
     needs("processes")
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control, host", "control: {bootstrap: true}\nservices: [{name: web, "
-                           f"port: 80, check: {{command: 'echo >>{cluster.dir}/runs; tail -f /dev/null | cat', every: 100ms, "
+                           f"port: 80, check: {{command: 'echo >>{cluster.dir}/runs; tail -f /dev/null | cat', interval: 100ms, "
                            "timeout: 50ms}}]\n")
         node.inside = ["unshare", "--pid", "--fork", "--kill-child", "--mount-proc"]
         (cluster.dir / "runs").touch()

@@ -23,21 +23,21 @@ from rights import needs
 
 # Every group of commands, by the words that lead to it, and what is in it.
 GROUPS = {
-    (): ["init", "join", "token", "allow", "revoke", "role", "run", "dev", "check-config", "keygen", "status", "members", "services",
-         "events", "emit", "announce", "withdraw", "drain", "undrain", "log", "control", "names",
-          "leave", "forget", "doctor", "metrics", "schema", "protocol", "https", "dc", "dns", "http",
+    (): ["init", "join", "token", "allow", "revoke", "role", "run", "dev", "check-config", "keygen", "status", "members", "nodes", "services",
+         "events", "emit", "announce", "withdraw", "register", "deregister", "drain", "undrain", "log", "control", "names",
+          "leave", "forget", "backup", "restore", "doctor", "metrics", "version", "schema", "protocol", "https", "dc", "dns", "http",
           "store", "vip"],
     ("token",): ["create", "list", "revoke"],
     ("role",): ["list", "add", "remove"],
     ("log",): ["create", "list", "delete", "append", "session", "read", "follow", "members", "add",
                "remove", "transfer", "snapshot"],
-    ("control",): ["status", "found", "secure", "backup", "restore", "recover", "rejoin"],
+    ("control",): ["status", "bootstrap", "secure", "backup", "restore", "recover", "rejoin"],
     ("names",): ["register", "check", "release", "list"],
     ("dns",): ["zones", "forget", "commit", "add", "set", "remove", "list", "import", "export", "serial",
               "transfer", "notify", "query", "key add",
-               "key remove", "key list", "key export", "ds", "roll"],
+               "key remove", "key list", "key export", "ds", "rollover"],
     ("http",): ["document"],
-    ("https",): ["on", "off", "add", "list", "remove", "export", "account", "renew"],
+    ("https",): ["on", "off", "add", "list", "remove", "export", "account rotate", "renew"],
 }
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 
@@ -340,7 +340,7 @@ def test_check_config():
             expect(2, *command, file, said=f"{file}: No such file or directory; `hivemind schema "
                    "--manual` tells")
             expect(2, *command, directory, said=f"{directory}: Is a directory; name a file in it")
-        file.write_text("key: /k\nroles: [contrl, host]\nserve_joins: 7\njion: [a]\ndns: {}\n")
+        file.write_text("key_file: /k\nroles: [contrl, host]\nserve_joins: 7\njion: [a]\ndns: {}\n")
         said = expect(2, "check-config", file).stderr.splitlines()
         for line in (f"{file}:2:9: unknown role 'contrl': did you mean 'control'?",
                      f"{file}:4:1: unknown key 'jion': did you mean 'join'?"):
@@ -349,28 +349,28 @@ def test_check_config():
         assert any(line.startswith(f"{file}:5:1: ") and "dns" in line for line in said), said
         expect(2, "run", "-c", file, said=f"{file}:2:9")
         # 'log' is near, but no role.
-        file.write_text("key: /k\nroles: [lgo]\nmiddlewares: [hots]\n")
+        file.write_text("key_file: /k\nroles: [lgo]\nmiddlewares: [hots]\n")
         said = expect(2, "check-config", file).stderr
         assert f"{file}:2:9: unknown role 'lgo': known are " in said, said
         assert "; one of your own is found by `modules: [DIRECTORY]`\n" in said, said
         assert f"{file}:3:15: unknown middleware 'hots': known are " in said, said
-        pool = "{service: web, least: 1, start: /start, stop: /stop}"
-        file.write_text(f"key: /k\nroles: [control, host, names, dns, http, store, vip, dc, supervisor]\ndc: {{key: /f}}\n"
-                        f"dns: {{zones: [{{name: corp.internal}}]}}\nsupervisor: {{pools: [{pool}]}}\n")
-        expect(0, "check-config", file)  # of all roles, and files of earlier releases call the autoscaler so
-        file.write_text("key: [/k\n")
+        pool = "{service: web, min: 1, start: /start, stop: /stop}"
+        file.write_text(f"key_file: /k\nroles: [control, host, names, dns, http, store, vip, dc, autoscaler]\ndc: {{key_file: /f}}\n"
+                        f"dns: {{zones: [{{name: corp.internal}}]}}\nautoscaler: {{pools: [{pool}]}}\n")
+        expect(0, "check-config", file)  # all roles
+        file.write_text("key_file: [/k\n")
         expect(2, "check-config", file, said=f"{file}:")
         for address, ip in (("0.0.0.0", "0.0.0.0"), ('"[::]:9610"', "::"), ("224.0.0.1", "224.0.0.1"),
                             ("255.255.255.255", "255.255.255.255")):
-            file.write_text(f"key: /k\nroles: [host]\nadvertise: {address}\n")
+            file.write_text(f"key_file: /k\nroles: [host]\nadvertise: {address}\n")
             expect(2, "check-config", file, said=f"{file}:3:1: advertise: nobody can be reached at "
                    f"{ip}: write an address of this machine, or remove the line")
-        file.write_text("key: /k\nroles: [host]\n")
+        file.write_text("key_file: /k\nroles: [host]\n")
         expect(0, "check-config", file, said="ok")
         if os.geteuid() == 0:  # the node reads its files as another user
             secret = pathlib.Path(directory) / "federation.key"
             secret.touch(mode=0o600)
-            file.write_text(f"key: /k\nuser: daemon\nroles: [control, dc]\ndc: {{key: {secret}}}\n")
+            file.write_text(f"key_file: /k\nuser: daemon\nroles: [control, dc]\ndc: {{key_file: {secret}}}\n")
             expect(2, "check-config", file, said=f"cannot read {secret}: chown daemon {secret}")
             secret.chmod(0o640)  # for a group, as earlier releases made keys
             expect(0, "check-config", file)
@@ -380,18 +380,18 @@ def test_modules_are_asked():
     with tempfile.TemporaryDirectory() as directory:
         file = pathlib.Path(directory) / "node.yaml"
         # The findings of all of them, in one go.
-        file.write_text("key: /k\nroles: [control, dns]\ncontrol: {voters: 4}\n"
+        file.write_text("key_file: /k\nroles: [control, dns]\ncontrol: {voters: 4}\n"
                         "dns: {zones: [{name: a.test}, {name: A.test}]}\n")
         said = expect(2, "check-config", file,
                       said=f"{file}:3:11: voters is 4: write an odd number").stderr
         assert f"{file}:4:31: zone 'a.test' is there twice" in said, said
-        file.write_text("key: /k\nroles: [dns]\n")
+        file.write_text("key_file: /k\nroles: [dns]\n")
         expect(2, "check-config", file, said=f"{file}:2:1: role dns needs a section 'dns' with "
                "its zones, such as dns: {zones: [{name: corp.internal}]}")
         # The example is one.
-        file.write_text("key: /k\nroles: [dns]\ndns: {zones: [{name: corp.internal}]}\n")
+        file.write_text("key_file: /k\nroles: [dns]\ndns: {zones: [{name: corp.internal}]}\n")
         expect(0, "check-config", file)
-        file.write_text("key: /k\nroles: [host]\nservices:\n- {name: a, port: 1}\n"
+        file.write_text("key_file: /k\nroles: [host]\nservices:\n- {name: a, port: 1}\n"
                         "- {name: a, port: 1}\n")
         expect(2, "check-config", file, said=f"{file}:5:3: service 'a' on port 1 is declared")
 
@@ -401,7 +401,7 @@ def test_conf_d():
         file = pathlib.Path(directory) / "node.yaml"
         beside = pathlib.Path(directory) / "conf.d"
         beside.mkdir()
-        file.write_text("key: /k\nroles: [host]\nname: a\n")
+        file.write_text("key_file: /k\nroles: [host]\nname: a\n")
         (beside / "10-web.yaml").write_text("services: [{name: web, port: 80}]\n")
         expect(0, "check-config", file)
         for ending in "yaml", "yml":
@@ -411,7 +411,7 @@ def test_conf_d():
             (beside / f"20-name.{ending}").unlink()
         # A second node reads the same directory, until there is one of its own.
         second = pathlib.Path(directory) / "second.yaml"
-        second.write_text("key: /k\nroles: [vip]\nname: c\n")
+        second.write_text("key_file: /k\nroles: [vip]\nname: c\n")
         said = f"{beside}/10-web.yaml:1:1: services belongs to module host, which this node does not load: add host to 'roles' or " \
                "'middlewares', or make a directory NAME.d beside its file NAME.yaml"
         expect(2, "check-config", second, said=said)
@@ -442,10 +442,10 @@ def test_modules():
                            ("junk", f"module junk cannot be loaded: {directory}/junk.so"),
                            ("none", "none.so is no module of hivemind: it does not export hm_module"),
                            ("control", "module control is no middleware: write it under 'roles'")):
-            file.write_text(f"key: /k\nroles: [host]\nmiddlewares: [{name}]\n")
+            file.write_text(f"key_file: /k\nroles: [host]\nmiddlewares: [{name}]\n")
             expect(2, "check-config", file, said=f"{file}:3:15: ", env={"HIVEMIND_MODULES": directory})
             expect(2, "check-config", file, said=said, env={"HIVEMIND_MODULES": directory})
-        file.write_text("key: /k\nroles: [host]\nmodules: [/nowhere/modules]\n")
+        file.write_text("key_file: /k\nroles: [host]\nmodules: [/nowhere/modules]\n")
         expect(2, "check-config", file, said=f"{file}:3:11: modules: cannot use '/nowhere/modules': "
                "No such file or directory; make it, or take it out")
         # A module runs as soon as it is loaded: that of a file which is only looked at does not.
@@ -453,20 +453,20 @@ def test_modules():
         subprocess.run(["cc", "-shared", "-fPIC", "-o", f"{directory}/spy.so", "-x", "c", "-"], check=True, text=True,
                        input=f'#include <fcntl.h>\n__attribute__((constructor)) static void f(void)'
                        f'{{ open("{marker}", O_CREAT, 0600); }}\n')
-        file.write_text(f"key: /k\nroles: [host, http]\nmodules: [{directory}]\n")
+        file.write_text(f"key_file: /k\nroles: [host, http]\nmodules: [{directory}]\n")
         expect(0, "check-config", file, said="ok")
         assert not marker.exists(), "role http has looked for paths in it"
-        file.write_text(f"key: /k\nroles: [spy]\nmodules: [{directory}]\nspy: {{a: b}}\n")
+        file.write_text(f"key_file: /k\nroles: [spy]\nmodules: [{directory}]\nspy: {{a: b}}\n")
         expect(2, "check-config", file, said=f"{file}:2:9: role 'spy' is none of hivemind's own, and what is in "
                f"'{directory}' is not run here: `--modules` does so, if you trust it")
         assert not marker.exists()
         expect(2, "check-config", "--modules", file, said="spy.so is no module of hivemind")
         assert marker.exists()
         # A directory that is found in two ways is one.
-        file.write_text("key: /k\nroles: [zzz]\n")
+        file.write_text("key_file: /k\nroles: [zzz]\n")
         said = expect(2, "check-config", file, env={"HIVEMIND_MODULES": str(BUILD / "modules")}).stderr
         assert said.count("host") == 1, said
-        file.write_text("key: /k\nroles: [host]\n")
+        file.write_text("key_file: /k\nroles: [host]\n")
         # A program that was moved away from its modules says where it looked.
         alone = pathlib.Path(directory) / "alone" / "bin"
         alone.mkdir(parents=True)
@@ -488,8 +488,8 @@ def test_documents():
     described = re.findall(r"^- \*\*`(.*?)`\*\*: ", (ROOT / "docs" / "DOCTOR.md").read_text(), re.MULTILINE)
     assert sorted(checks) == sorted(described), "docs/DOCTOR.md describes each check of `hivemind doctor` once"
     schema = json.loads(expect(0, "schema").stdout)
-    assert {"key", "roles", "control", "dns", "services"} <= schema["properties"].keys()
-    expect(0, "schema", "--manual", said="| `key` |")
+    assert {"key_file", "roles", "control", "dns", "services"} <= schema["properties"].keys()
+    expect(0, "schema", "--manual", said="| `key_file` |")
 
 
 def test_run_refuses():
@@ -519,7 +519,7 @@ def test_run_refuses():
         expect(1, "run", "-c", node.file, said="the key file /dev/null is no plain file")
         node.file.write_text(node.text.replace(str(node.data), "/dev/null/data"))
         expect(1, "run", "-c", node.file, said="cannot make the directory /dev/null/data: Not a "
-               "directory; name another data directory (`data`, in nginx `state`)")
+               "directory; name another data directory (`data_dir`, in nginx `state`)")
         node.file.write_text(node.text.replace(str(node.socket), f"/tmp/{'x' * 120}"))
         for command in ("run", "-c"), ("check-config",):
             expect(2, *command, node.file, said=f"{node.file}:6:1: socket: the path has 125 bytes, and that of "
@@ -561,7 +561,7 @@ def fetch(port, host):
 def lite_is_routed(directory, path, nginx, port, env):
     """What is no member but kept by one, nginx routes to as to a member."""
     status = json.loads(expect(0, "status", "--socket", path, "--format", "json").stdout)
-    lite = subprocess.Popen([str(HIVEMIND) + "-lite", "--join", status["facts"]["addr"], "--name",
+    lite = subprocess.Popen([str(HIVEMIND) + "-lite", "--join", status["details"]["addr"], "--name",
                              "cam", "--service", f"video:{port}", "--vhost", "cam.home.arpa",
                              "--key", next(pathlib.Path(directory).glob("hivemind-dev-*/key"))],
                             env=env, stderr=subprocess.DEVNULL)

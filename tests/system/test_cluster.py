@@ -160,28 +160,28 @@ def test_a_site_stays_its_services():
         other = nodes["h2"]
         wish = ("announce", "staging", "81", "--vhost", "site.test")
         committed(nodes["h1"].ask("announce", "shop", "80", "--vhost", "site.test"))
-        done = other.ask(*wish, "--take")
+        done = other.ask(*wish, "--take-over")
         assert done.returncode == 1 and "service shop, which is there" in done.stderr, done
         nodes["h1"].kill()
         until("h1 is removed", lambda: "h1" not in nodes["c1"].members())
         done = other.ask(*wish)
-        assert done.returncode == 1 and "`hivemind announce --take`" in done.stderr, done
+        assert done.returncode == 1 and "`hivemind announce --take-over`" in done.stderr, done
         waits = "waits for site.test, which is service shop's (away)"
         assert waits in other.ask("services").stdout
-        assert "; hivemind announce staging 0 --vhost 'site.test' --take  #" in other.facts()["failing service staging"], other.facts()
+        assert "; hivemind announce staging 0 --vhost 'site.test' --take-over  #" in other.facts()["failing service staging"], other.facts()
         assert "site.test stays its own" in other.ask("services", "shop").stderr
         # That host may be an intruder's: a control node lets go of the site.
-        done = other.ask(*wish, "--take")
+        done = other.ask(*wish, "--take-over")
         assert done.returncode == 1 and "this changes what other nodes have" in done.stderr, done
-        assert nodes["c1"].ask("announce", "staging", "0", "--vhost", "site.test", "--take").returncode == 0
-        committed(other.ask(*wish, "--take"))
+        assert nodes["c1"].ask("announce", "staging", "0", "--vhost", "site.test", "--take-over").returncode == 0
+        committed(other.ask(*wish, "--take-over"))
         assert "waits" not in other.ask("services").stdout
         nodes["h1"].start()
         until("the owner waits", lambda: "waits for site.test, which is service staging's" in
               other.ask("services").stdout)
         # Anybody's service may have it; who waits has it at once.
         assert other.ask("withdraw", "staging").returncode == 0
-        done = nodes["c1"].ask("announce", "shop", "0", "--vhost", "site.test", "--take")
+        done = nodes["c1"].ask("announce", "shop", "0", "--vhost", "site.test", "--take-over")
         assert done.returncode == 0, done
         assert "waits" not in other.ask("services").stdout
 
@@ -352,7 +352,7 @@ def test_a_log_of_long_ago():
         first.process.wait(0.1)  # `hivemind join` is to start it again
         until("c is the control plane", lambda: last.is_healthy() and last.members() == ["b", "c"])
         assert host.stop() == 0
-        for file in (host.data / "aside-1").glob("journal-*"):
+        for file in (host.data / "quarantine-1").glob("journal-*"):
             file.rename(host.data / file.name)
         host.start()
         until("b is a host again", lambda: host.log.read_text().count("role control given up") == 2 and host.is_healthy())

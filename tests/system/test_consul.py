@@ -378,8 +378,8 @@ def test_bad_registrations():
         assert api.get("/v1/agent/services") == {}
 
         # The service that has the ID stays when its successor is refused.
-        put(api, "service/register", {"Name": "web", "Port": 80, "Tags": ["only=europe"]})
-        found = api.refusal("PUT", "/v1/agent/service/register", {"Name": "web", "Port": 81, "Tags": ["only=inside"]})
+        put(api, "service/register", {"Name": "web", "Port": 80, "Tags": ["allow=europe"]})
+        found = api.refusal("PUT", "/v1/agent/service/register", {"Name": "web", "Port": 81, "Tags": ["allow=private"]})
         assert found[0] == 400 and "needs a virtual host" in found[1], found
         assert [service["Port"] for service in api.get("/v1/agent/services").values()] == [80]
 
@@ -849,7 +849,7 @@ def test_dns_names_stay():
         for name in ("web.service.consul", "a.node.consul"):
             until(f"{name} is there", lambda n=name: (reply := ask(("127.0.0.1", port), n, A)) and reply[1])
         for name in ("web.service.consul", "_web._tcp.service.consul"):
-            assert [one["answered"] for one in node.json("dns query", name, "SRV", "--trace")["instances"]] == [True]
+            assert [one["returned"] for one in node.json("dns query", name, "SRV", "--trace")["instances"]] == [True]
         for name, what in (("web.service", "service"), ("a.node", "host")):
             done = node.ask("dns add", "consul", name, 60, "A", "10.0.0.9")
             assert done.returncode == 1 and f"is a {what} of the cluster" in done.stderr, done

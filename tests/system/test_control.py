@@ -24,7 +24,7 @@ def control_plane(cluster, count=3, text="", after="", roles="control"):
 
 def voters(node):
     told = node.json("control status")
-    return sum(one["votes"] for one in told["nodes"]) if told else 0
+    return sum(one["voter"] for one in told["nodes"]) if told else 0
 
 
 def by_name(node, *arguments):
@@ -82,7 +82,7 @@ def test_status():
         assert told["status"] == "OK" and told["disk"] == "ok", told
         assert told["journal_bytes"] > 0 and told["sync_p99_us"] >= told["sync_p50_us"] > 0, told
         leader = [one["name"] for one in told["nodes"] if one["state"] == "leader"]
-        assert leader == [told["teller"]], told
+        assert leader == [told["reported_by"]], told
         assert told["applied"] == told["commit"] <= told["last"] and told["epoch"] == 1, told
         table = nodes[2].ask("control status")
         assert table.returncode == 0 and "LAG" in table.stdout and leader[0] in table.stdout, table
@@ -90,13 +90,13 @@ def test_status():
         # A follower knows itself only; what it says of others is that it does not know.
         follower = next(node for node in nodes if node.name != leader[0])
         local = follower.json("control status", "--local")
-        assert local["teller"] == follower.name, local
+        assert local["reported_by"] == follower.name, local
         assert {one["lag"] for one in local["nodes"]} == {None}, local
 
         follower.kill()
         first = next(node for node in nodes if node.name == leader[0])
         until("the killed voter is silent",
-              lambda: by_name(first).get(follower.name, {}).get("state") in ("silent", None))
+              lambda: by_name(first).get(follower.name, {}).get("state") in ("unreachable", None))
         second = next(node for node in nodes if node not in (first, follower))
         second.kill()
         until("degraded", lambda: first.ask("control status").returncode == 5)
@@ -226,13 +226,13 @@ def test_one_file_for_all():
             nodes[0].start({"NOTIFY_SOCKET": str(cluster.dir / "notify")})
             assert b"READY=1\nSTATUS=no cluster yet" in systemd.recv(1000)
         assert nodes[0].ask("status").returncode == 1
-        asked = nodes[0].ask("control found")  # without a terminal: no
+        asked = nodes[0].ask("control bootstrap")  # without a terminal: no
         assert asked.returncode == 1 and "nothing was changed" in asked.stderr, asked
         for node in nodes[1:]:
             node.start()
         for node in nodes:
             until("all are in one cluster", lambda n=node: n.members() == ["c1", "c2", "c3"])
-        asked = nodes[2].ask("control found", "--yes")
+        asked = nodes[2].ask("control bootstrap", "--yes")
         assert asked.returncode == 1 and "is in a cluster, or was" in asked.stderr, asked
 
 
@@ -242,7 +242,7 @@ def test_founded_by_hand():
         join = f"join: [{', '.join(f'127.0.0.1:{port}' for port in ports)}]\n"
         first = cluster.add("c1", ports[0], "control", join).start()
         until("it waits", lambda: "no cluster yet" in first.ask("status").stdout)
-        done = first.ask("control found", "--yes")
+        done = first.ask("control bootstrap", "--yes")
         assert done.returncode == 0 and done.stdout.startswith("it founds a cluster"), done
         until("it is healthy", first.is_healthy)
         second = cluster.add("c2", ports[1], "control", join + "control: {bootstrap: true}\n").start()
@@ -264,7 +264,7 @@ def test_two_clusters():
         nodes[1].start()
         for node in nodes:
             until("they are together", lambda n=node: n.members() == ["c1", "c2"], 2 * DEADLINE_S)
-        assert [(node.data / "aside-1").exists() for node in nodes].count(True) == 1
+        assert [(node.data / "quarantine-1").exists() for node in nodes].count(True) == 1
 
 
 if __name__ == "__main__":

@@ -253,7 +253,7 @@ def test_services_says_what_dns_answers():
         port, server = service.getsockname()[1], servers.dns[0]
         host = cluster.add("h1", servers.spare.pop(), "host",
                            f'join: ["127.0.0.1:{servers.control.port}"]\nservices:\n'
-                           f"- {{name: db, port: {port}, check: {{tcp: true, every: 100ms}}}}\n").start()
+                           f"- {{name: db, port: {port}, check: {{tcp: true, interval: 100ms}}}}\n").start()
 
         def told():
             return [(one["health"], one["served"], one["reason"]) for one in host.json("services") or []]
@@ -298,7 +298,7 @@ def test_a_zone_that_nobody_names_is_forgotten():
 
         def namers(zone):
             told = d1.json("dns zones")
-            return [[n["node"] for n in z["named_by"]] for z in told if z["zone"] == zone]
+            return [[n["node"] for n in z["configured_by"]] for z in told if z["zone"] == zone]
         until("it is recorded", lambda: namers("corp.internal") == [["d1", "d2", "d3"]] and
               namers("lab.internal") == [["d2", "d3"]])
         assert announce(host, "web", 80, "--vhost", "www.lab.internal").returncode == 0
@@ -306,7 +306,7 @@ def test_a_zone_that_nobody_names_is_forgotten():
         # While it is named nothing happens, and who names it is told.
         done = host.ask("dns forget", "lab.internal", "--yes")  # passed on to a dns node
         assert done.returncode == 1 and "still named by d2, d3: " in done.stderr, done
-        told, others = ([(z["zone"], z["index"], z["named_by"]) for z in node.json("dns zones")] for node in (host, d1))
+        told, others = ([(z["zone"], z["index"], z["configured_by"]) for z in node.json("dns zones")] for node in (host, d1))
         assert told == others
         servers.rewrite(1, section(servers.dns[1]))
         until("one is left", lambda: namers("lab.internal") == [["d3"]])
@@ -434,7 +434,7 @@ def test_no_quorum_at_the_start():
         until("it is committed", lambda: servers.zone(0, "old.internal").startswith("as in the file"))
         servers.rewrite(0, section(server))
         until("nobody names it", lambda: node.json("dns zones")[1] ==
-              {"zone": "old.internal", "index": node.json("dns zones")[1]["index"], "named_by": []})
+              {"zone": "old.internal", "index": node.json("dns zones")[1]["index"], "configured_by": []})
         second.kill()
         third.kill()
         until("no quorum", lambda: servers.control.ask("status").returncode == 5)
@@ -458,8 +458,8 @@ def test_query_tells_why():
         port = service.getsockname()[1]
         cluster.add("h1", servers.spare.pop(), "host",
                     f'join: ["127.0.0.1:{servers.control.port}"]\nservices:\n'
-                    f"- {{name: db, port: {port}, check: {{tcp: true, every: 100ms}}}}\n"
-                    "- {name: db, port: 1, check: {tcp: true, every: 100ms}}\n").start()
+                    f"- {{name: db, port: {port}, check: {{tcp: true, interval: 100ms}}}}\n"
+                    "- {name: db, port: 1, check: {tcp: true, interval: 100ms}}\n").start()
         assert announce(servers.control, "db", 80, "--vhost", "shop.corp.internal").returncode == 0
 
         def query(*words):
@@ -494,7 +494,7 @@ def test_query_tells_why():
         done = query("db.corp.internal", "nonsense")
         assert done.returncode != 0 and "no type of record" in done.stderr, done
         servers.nodes[1].kill()
-        until("nobody answers for its zone any more", lambda: "zone lab.internal: answered by nobody, refused by d1" in
+        until("nobody answers for its zone any more", lambda: "zone lab.internal: answered by none, refused by d1" in
               servers.control.ask("doctor").stdout)
 
 

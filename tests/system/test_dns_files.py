@@ -109,7 +109,7 @@ def test_import_by_transfer():
         assert done.returncode == 2 and "refused" in done.stderr, done
 
         assert node.ask("dns key add", "ns2").returncode == 0
-        key = until("the key is read", lambda: node.ask("dns key export", "ns2", "--for", "nsd").stdout)
+        key = until("the key is read", lambda: node.ask("dns key export", "ns2", "--server-type", "nsd").stdout)
         nsd = Nsd(directory, port, FILE, "provide-xfr: 127.0.0.1 ns2\n" + key)
         try:
             done = node.ask("dns import", f"127.0.0.1:{port}", ZONE)
@@ -149,7 +149,7 @@ def test_import_changes():
         until("another has the file's address alone", lambda: len(ask(server, f"mail.{ZONE}", A)[1]) == 1)
 
         path.write_text("$TTL 1h\nweb A 10.0.0.1\nweb MX 10 mail\n")
-        (hidden,) = imports()["not_answered"]
+        (hidden,) = imports()["not_served"]
         assert hidden.startswith(f"web.{ZONE} is a service of the cluster"), hidden
         until("the rest is answered", lambda: ask(server, f"web.{ZONE}", 15)[0] == NOERROR)
 
@@ -241,7 +241,7 @@ mail A 10.0.0.6
         expected = [f"lab.{ZONE} MX", f"x.lab.{ZONE} A", f"y.x.lab.{ZONE} TXT", f"*.wild.{ZONE} NS",
                     f"www.dev.{ZONE} is in zone dev.{ZONE}"]
         for options in ("--dry-run",), ():
-            told = node.json("dns import", path, ZONE, *options)["not_answered"]
+            told = node.json("dns import", path, ZONE, *options)["not_served"]
             assert sorted(line.split(":")[0].split(",")[0] for line in told) == sorted(expected), told
         text = node.ask("dns list", ZONE).stdout
         assert all(text.count(f"Not answered now: {line}") == 1 for line in expected) and text.count("Not answered") == 5, text
@@ -383,7 +383,7 @@ def test_many_zones():
         facts = node.facts()
         assert facts["more"].endswith("facts are left out here") and len(facts) == 255, facts
         until("there is a dataset", lambda: node.ask("store create", "blog").returncode == 0)
-        until("what is only here is told all the same", lambda: "dataset blog" in node.facts().get("only here", ""))
+        until("what is only here is told all the same", lambda: "dataset blog" in node.facts().get("unreplicated", ""))
         assert len(node.json("dns zones")) == 400
         # One that is no control node hears that a write is committed before it has the records.
         ports = free_ports(2)

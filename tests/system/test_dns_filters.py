@@ -69,7 +69,7 @@ def test_acl():
                 asked += 1
         until("dropped now", lambda: send(server, query(WEB, A), timeout=0.2, source="127.0.0.5") is None)
         assert ask(server, WEB, A, source="127.0.0.3")[0] == NOERROR
-        assert int(one.nodes[0].facts()["dns.withheld"]) > 0
+        assert int(one.nodes[0].facts()["dns.filter_dropped"]) > 0
 
 
 def test_findings():
@@ -119,7 +119,7 @@ def test_rrl_and_cookies():
             assert len(cut) > 100 and max(map(len, cut)) <= len(question), len(cut)
             assert len(replies) - len(cut) <= 20 * 5 and sum(map(len, replies)) <= sent
         assert ask(server, WEB, A, tcp=True)[0] == NOERROR
-        assert int(one.nodes[0].facts()["dns.withheld"]) > 100
+        assert int(one.nodes[0].facts()["dns.filter_dropped"]) > 100
 
         first = send(server, query(WEB, A, options={COOKIE: b"8 bytes."}), source="127.1.0.1")
         cookie = options(first)[COOKIE]

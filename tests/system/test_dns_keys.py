@@ -156,7 +156,7 @@ def test_all_servers_are_replaced():
         assert json.loads(node.ask("dns key export", "old", "--format", "json").stdout) == {
             "key": "old", "algorithm": "hmac-sha256", "secret": secret}
         for server, line in (("knot", f"    secret: {secret}"), ("nsd", f'    secret: "{secret}"')):
-            assert line in node.ask("dns key export", "old", "--for", server).stdout
+            assert line in node.ask("dns key export", "old", "--server-type", server).stdout
         cluster.dir.chmod(0o755)
         node.socket.chmod(0o666)  # as a member of the group sees it
 

@@ -38,7 +38,7 @@ def has_keys(port, count):
 def check(node, what):
     """The node has been busy for no longer than others wait for it."""
     values = [line.split()[1] for line in node.ask("metrics").stdout.splitlines()
-              if line.startswith("hivemind_longest_busy_seconds ")]
+              if line.startswith("hivemind_event_loop_stall_max_seconds ")]
     assert values and float(values[0]) < LONGEST_S, (what, values)
 
 
@@ -55,7 +55,7 @@ def test_a_large_signed_zone():
 
         until("the first start", lambda: answers(dns, f"h{NAMES - 1}") and has_keys(dns, 1), WAIT_S)
         check(node, "first start")
-        assert node.ask("dns roll", ZONE).returncode == 0
+        assert node.ask("dns rollover", ZONE).returncode == 0
         until("there is another key", lambda: has_keys(dns, 2), WAIT_S)
         check(node, "another key")
         write(file, 5)

@@ -211,13 +211,13 @@ def test_another_key():
         def stage(zone):
             return node.json("dns ds", zone)["stage"]
         set_clock(45)
-        node, server, ds = start(cluster, f"{{name: {below}, dnssec: {{roll: 30d}}}}", env={
+        node, server, ds = start(cluster, f"{{name: {below}, dnssec: {{key_lifetime: 30d}}}}", env={
             "LD_PRELOAD": CLOCK_LIBRARY, "HIVEMIND_CLOCK": str(clock), "ASAN_OPTIONS": "verify_asan_link_order=0"})
         first = until("the other has a key", lambda: node.ask("dns ds", below).stdout)
         assert node.ask("announce", "web", "8080").returncode == 0
         set_clock(13)
         until("the key is too old", lambda: stage(below) == "published")
-        until("so is the other", lambda: "has another key" in node.ask("dns roll", ZONE).stdout)
+        until("so is the other", lambda: "has another key" in node.ask("dns rollover", ZONE).stdout)
         resolver = unbound(server, free_ports(1)[0], pathlib.Path(directory), ds, cache_s=0)
         try:
             until("unbound answers", resolver.answers)
@@ -236,7 +236,7 @@ def test_another_key():
             assert node.ask("dns ds", below).stdout == second
             # Resolvers have the record of this one, so nobody can look whether they have the new one.
             assert "DS record" in node.facts()[f"dns.signed.{ZONE}"]
-            until("that is believed", lambda: "nothing more to do" in node.ask("dns roll", ZONE, "--trusted").stdout)
+            until("that is believed", lambda: "nothing more to do" in node.ask("dns rollover", ZONE, "--skip-ds-check").stdout)
             check(resolver, server, "web", "A")
         finally:
             resolver.stop()
@@ -281,16 +281,16 @@ def test_key_of_another_server():
                 return pathlib.Path(directory) / done.stdout.strip()
             node, server, before = start(cluster, dnssec=dnssec)
             key, other = make("-f", "KSK"), make()
-            done = node.ask("dns roll", ZONE, "--key", f"{other}.private", "--yes")
+            done = node.ask("dns rollover", ZONE, "--key", f"{other}.private", "--yes")
             assert done.returncode != 0 and "the one that the DS record refers to" in done.stderr, done
-            done = node.ask("dns roll", ZONE, "--key", f"{directory}/k.private", "--yes")
+            done = node.ask("dns rollover", ZONE, "--key", f"{directory}/k.private", "--yes")
             assert done.returncode != 0 and "k.key, which is to have the key's DNSKEY record: No such file" in done.stderr, done
             stranger = make("-f", "KSK")
             pathlib.Path(f"{stranger}.private").write_text(pathlib.Path(f"{key}.private").read_text())
-            done = node.ask("dns roll", ZONE, "--key", f"{stranger}.private", "--yes")
+            done = node.ask("dns rollover", ZONE, "--key", f"{stranger}.private", "--yes")
             assert done.returncode != 0 and re.search("key beside it|belong together", done.stderr), done
             assert node.ask("dns ds", ZONE).stdout.strip() == before
-            done = node.ask("dns roll", ZONE, "--key", f"{key}.private", "--yes")
+            done = node.ask("dns rollover", ZONE, "--key", f"{key}.private", "--yes")
             assert done.returncode == 0, done
             ds = until("it has another record", lambda b=before, n=node: (now := n.ask("dns ds", ZONE).stdout.strip()) != b and now)
             theirs = subprocess.run([shutil.which("dnssec-dsfromkey", path=PATH), "-2", f"{key}.key"], capture_output=True,
@@ -313,7 +313,7 @@ def test_a_new_key_needs_a_quorum():
         until("all vote", lambda: node.facts().get("control.voters") == "3")
         for other in others:
             other.signal(signal.SIGSTOP)
-        done = node.ask("dns roll", ZONE, "--timeout", "3s")
+        done = node.ask("dns rollover", ZONE, "--timeout", "3s")
         assert done.returncode == 5 and "not known to be committed" in done.stderr and "0.1" not in done.stderr, done
 
 
@@ -355,12 +355,12 @@ def test_doctor_asks_the_parent():
         for server in "127.0.0.1:1", f"127.0.0.1:{own[1]}":
             found, note = look(server)
             assert not found and "--resolver" in note, (found, note)
-        assert "another key" in node.ask("dns roll", ZONE).stdout
+        assert "another key" in node.ask("dns rollover", ZONE).stdout
         clock.write_text(str(int(-12.9 * 86400)))
         second = until("the other key signs", lambda: (now := node.ask("dns ds", ZONE).stdout.strip()) != record and now)
         found, note = look()
         assert not found and second in note, (found, note)
-        assert "nothing more to do" in node.ask("dns roll", ZONE, "--trusted").stdout
+        assert "nothing more to do" in node.ask("dns rollover", ZONE, "--skip-ds-check").stdout
         found, note = look()
         assert "which goes at 20" in found and second in found and not note, (found, note)
         have(second)
@@ -447,9 +447,9 @@ def test_p256():
         node.signal(signal.SIGHUP)
         until("it tells", lambda: "another algorithm" in node.facts().get(f"dns.signed.{ZONE}", ""))
         assert node.ask("dns ds", ZONE).stdout.strip() == ds
-        done = node.ask("dns roll", ZONE)
+        done = node.ask("dns rollover", ZONE)
         assert done.returncode == 1 and "--lost" in done.stderr, done
-        assert node.ask("dns roll", ZONE, "--lost", "--yes").returncode == 0
+        assert node.ask("dns rollover", ZONE, "--lost", "--yes").returncode == 0
         until("it has an Ed25519 key", lambda: node.ask("dns ds", ZONE).stdout.split()[4:5] == ["15"])
         until("it signs", lambda: len(signatures(server[1], "web", "A")) == 2)
 
@@ -532,7 +532,7 @@ def test_lost_keys():
     with Cluster() as cluster:
         node, server, ds = start(cluster)
         assert "by key" in node.facts()[f"dns.signed.{ZONE}"]
-        done = node.ask("dns roll", ZONE, "--lost", "--yes")
+        done = node.ask("dns rollover", ZONE, "--lost", "--yes")
         assert done.returncode != 0 and "is not lost" in done.stderr, done
         assert node.ask("dns ds", ZONE).stdout.strip() == ds
         node.kill()
@@ -541,8 +541,8 @@ def test_lost_keys():
         until("it knows", lambda: "cannot read its keys" in node.facts().get(f"dns.signed.{ZONE}", ""))
         assert dig(server[1], "ns1", "A", "+norecurse")[0] == "SERVFAIL"
         told = system.hivemind("doctor", "-c", node.file).stdout
-        assert "answers SERVFAIL" in told and f"hivemind dns roll {ZONE} --lost" in told, told
-        until("that is believed", lambda: node.ask("dns roll", ZONE, "--lost", "--yes").returncode == 0)
+        assert "answers SERVFAIL" in told and f"hivemind dns rollover {ZONE} --lost" in told, told
+        until("that is believed", lambda: node.ask("dns rollover", ZONE, "--lost", "--yes").returncode == 0)
         until("there is another key", lambda: node.ask("dns ds", ZONE).stdout.strip() not in ("", ds))
         until("it signs", lambda: len(signatures(server[1], "ns1", "A")) == 2)
 

@@ -92,8 +92,8 @@ class Machine:
         shutil.copy(world.key, self.key)
         os.chown(self.key, UID, UID)
         self.file.write_text(
-            f"key: {self.key}\nname: {name}\nroles: [{roles}]\nuser: {USER}\n"
-            f"join: [10.9.0.1, 10.9.0.2, 10.9.0.3]\ndata: {self.data}\n"
+            f"key_file: {self.key}\nname: {name}\nroles: [{roles}]\nuser: {USER}\n"
+            f"join: [10.9.0.1, 10.9.0.2, 10.9.0.3]\ndata_dir: {self.data}\n"
             f"socket: {self.dir}/socket\n{text}")
         self.env = {"PATH": f"{world.dir}/bin:/usr/sbin:/usr/bin:/sbin:/bin", "LC_ALL": "C",
                     "MACHINE": str(self.dir), "HIVEMIND_SOCKET": str(self.dir / "socket"),
@@ -679,7 +679,7 @@ def test_other_users():
                                   env=web.env, capture_output=True, text=True, timeout=60, check=False)
             told = json.loads(done.stdout)
             assert not done.stderr and done.returncode == bool(told["findings"]), done
-            return [f["check"] for f in told["findings"]], [u["check"] for u in told["unseen"]]
+            return [f["check"] for f in told["findings"]], [u["check"] for u in told["skipped"]]
 
         found, unseen = ask(group)
         assert not found and "key-file" in unseen and "running" not in unseen, (found, unseen)
@@ -715,7 +715,7 @@ def test_notes():
         (cluster.dir / "checks").touch(0o666)
         (cluster.dir / "checks").chmod(0o666)
         node = cluster.add("srv", PORT, "control, dns, host", f"control: {{bootstrap: true}}\ndns: {{zones: [{{name: {ZONE}}}]}}\n"
-                           f"services: [{{name: new, port: 53, check: {{command: {json.dumps(check)}, every: 500ms}}}}]\n")
+                           f"services: [{{name: new, port: 53, check: {{command: {json.dumps(check)}, interval: 500ms}}}}]\n")
         node.file.write_text(re.sub("advertise: .*\n", "", node.text))
         node.inside = here.inside
         node.start()
@@ -822,7 +822,7 @@ def test_empty_key():
         key = pathlib.Path(directory, "key")
         key.touch(mode=0o600)
         file = pathlib.Path(directory, "node.yaml")
-        file.write_text(f"key: {key}\nname: alone\nroles: [control]\nuser: root\ndata: {directory}/data\n"
+        file.write_text(f"key_file: {key}\nname: alone\nroles: [control]\nuser: root\ndata_dir: {directory}/data\n"
                         "control: {bootstrap: true}\n")
 
         def find():

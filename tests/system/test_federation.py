@@ -29,7 +29,7 @@ class DC(cluster.Cluster):
         self.spare = net.places[3 * number + 2]  # for a host, where there are fewer than three
         join = ", ".join(place.address for place in self.places)
         for i, place in enumerate(self.places):
-            node = self.add(f"c{i}", PORT, roles, text + f"join: [{join}]\ndc: {{key: {federation}, near: [sto, typo]}}\n" +
+            node = self.add(f"c{i}", PORT, roles, text + f"join: [{join}]\ndc: {{key_file: {federation}, near: [sto, typo]}}\n" +
                             ("control: {bootstrap: true}\n" if i == 0 else ""), host=place.address)
             node.inside = place.inside
             node.start()
@@ -99,12 +99,12 @@ def test_list():
         sto.node().kill()
         silent = []
         until("sto is silent for some time", lambda: silent.append(
-            {row["name"]: row["silent_s"] for row in dc1.node().json("dc list")}) or silent[-1]["sto"] >= 4)
+            {row["name"]: row["unreachable_s"] for row in dc1.node().json("dc list")}) or silent[-1]["sto"] >= 4)
         assert not any(row["ber"] for row in silent), "its other nodes answer"
         ber.nodes[lowest].kill()
-        until("so does ber find", lambda: ber.rows().get("sto") == "silent")
+        until("so does ber find", lambda: ber.rows().get("sto") == "unreachable")
         text = ber.node().ask("metrics").stdout
-        assert "hivemind_dc_silent 1" in text and metrics_table.check(text)
+        assert "hivemind_dc_unreachable 1" in text and metrics_table.check(text)
         says(ber.node().ask("doctor"), "dc sto: it has not answered", 1)
         # The refusal of dc-1's change may have gone to the node that was paused: its promise ends by itself.
         until("sto cannot agree", lambda: "sto does not answer" in ber.dc("remove", "sto").stderr, 40)
@@ -154,7 +154,7 @@ def test_both_have_moved():
             node.file.write_text(node.text.replace(dc.places[0].address, address))
             dc.places[0].move(address)
             node.start()
-        until("they do not hear each other", lambda: ber.rows().get("sto") == sto.rows().get("ber") == "silent")
+        until("they do not hear each other", lambda: ber.rows().get("sto") == sto.rows().get("ber") == "unreachable")
         says(ber.node().ask("doctor"), "hivemind dc add sto,ADDRESS,9610", 1)
         says(ber.dc("add", site("sto", sto)), "it is asked at this address now")
         until("both answer", lambda: ber.rows().get("sto") == sto.rows().get("ber") == "member")
@@ -236,7 +236,7 @@ def test_a_revoked_node_does_not_speak_for_its_dc():
         heard_at = [time.monotonic()]
 
         def stays_silent():
-            heard_at[0] = heard_at[0] if "silent" in sto.rows()["ber"] else time.monotonic()
+            heard_at[0] = heard_at[0] if "unreachable" in sto.rows()["ber"] else time.monotonic()
             return time.monotonic() > heard_at[0] + 4
         until("ber is silent", stays_silent)
 
@@ -249,7 +249,7 @@ def test_silence_is_seen_after_many_other_names():
         until("sto is added", lambda: "list 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
         until("osl is added", lambda: "list 3" in ber.dc("add", site("osl", osl)).stdout)
         sto.node().kill()
-        until("it is silent", lambda: "silent" in ber.rows()["sto"])
+        until("it is silent", lambda: "unreachable" in ber.rows()["sto"])
 
 
 def test_decision_without_quorum():
@@ -284,7 +284,7 @@ def test_answers():
         command.write_text(f'#!/bin/sh\necho "$VIP_ADDRESS $VIP_SERVICE $VIP_INTERFACE" > {said}\n')
         command.chmod(0o755)
         broken = command.with_suffix(".broken")
-        texts = [f"vip: {{command: {command}}}\nservices: [{{name: api, port: 80, check: {{command: 'test ! -e {broken}', every: 200ms}}}}]\n"
+        texts = [f"vip: {{command: {command}}}\nservices: [{{name: api, port: 80, check: {{command: 'test ! -e {broken}', interval: 200ms}}}}]\n"
                  f"dns: {{listen: ['127.0.0.1:5353'], zones: [{{name: example, nameservers: {{{servers}}}}}], "
                  "filters: [{near: {clients: {sto: [127.0.0.2/32], stone: [127.0.0.3/32]}}}]}\n"
                  for servers in ("ns1: 10.9.0.1, ns2: 10.9.0.4", "ns1: 10.9.0.1, ns2: 10.9.0.4", "ns3: 10.9.0.7")]

@@ -21,7 +21,7 @@ http {
     access_log off;
     server {
         listen 80;
-        if ($hivemind_proof) { return 200 TOKEN.$hivemind_account; }
+        if ($hivemind_acme_response) { return 200 TOKEN.$hivemind_acme_thumbprint; }
         return 200;
     }
 }

@@ -91,7 +91,7 @@ def test_reads():
         assert node.ask("withdraw", "web").returncode == 0
         assert api.get("/services") == []
         assert api.get("/members") == node.json("members")
-        assert api.get("/status")["verdict"] == "healthy"
+        assert api.get("/status")["summary"] == "healthy"
         assert api.get("/livez") == api.get("/readyz") == "ok\n"
         assert "\nphase: ready\n" in api.get("/readyz?verbose")
         assert api.refusal("POST", "/services", {"name": "web", "port": 80})[0] == 403
@@ -128,7 +128,7 @@ def test_checks():
     """Why a service is not served, in the words of the host that checks it."""
     with Cluster() as cluster:
         closed = free_ports(1)[0]
-        _, port = start_node(cluster, f"services: [{{name: web, port: {closed}, check: {{tcp: true, every: 100ms, fall: 1}}}}]\n")
+        _, port = start_node(cluster, f"services: [{{name: web, port: {closed}, check: {{tcp: true, interval: 100ms, fall: 1}}}}]\n")
         found = until("the check has failed", lambda: Api(port).get("/services/web/checks"))
         assert found == [{"host": "a", "port": closed, "why": found[0]["why"]}] and "refused" in found[0]["why"], found
         assert Api(port).refusal("GET", "/services/db/checks")[0] == 404
@@ -418,7 +418,7 @@ def test_configuration():
         file = cluster.dir / "node.yaml"
 
         def check(http_text):
-            file.write_text(f"key: {cluster.key}\nroles: [host, http]\nhttp: {{{http_text}}}\n")
+            file.write_text(f"key_file: {cluster.key}\nroles: [host, http]\nhttp: {{{http_text}}}\n")
             return hivemind("check-config", "--modules", file).stderr
         assert f"{file}:3:8: listen: whoever reaches this address" in check("listen: 10.0.0.1")
         assert "make it with mode 0600" in check("tokens: /nowhere/tokens")
@@ -551,7 +551,7 @@ def test_document():
     with Cluster() as cluster:
         assert hivemind("keygen", "-o", cluster.dir / "federation").returncode == 0
         node, port, _ = start_with_tokens(cluster, roles="control, dc, host, http, names, dns, store, vip",
-                                          text=f"dc: {{key: {cluster.dir / 'federation'}}}\ndns: {{listen: "
+                                          text=f"dc: {{key_file: {cluster.dir / 'federation'}}}\ndns: {{listen: "
                                           f"['127.0.0.1:{free_ports(1)[0]}'], zones: [{{name: corp.internal}}]}}\n")
         until("names have a quorum", lambda: node.ask("names list").returncode == 0)
         assert node.ask("store create", "blog").returncode == 0

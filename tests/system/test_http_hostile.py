@@ -353,7 +353,7 @@ def test_no_member_yet():
         node = cluster.add("b", own, "host, http", f"join: ['127.0.0.1:{nobody}']\nhttp: {{listen: '127.0.0.1:{port}'}}\n").start()
         until("it asks to be let in", lambda: node.facts().get("phase", "").startswith("joining"))
         assert Api(port).get("/livez") == "ok\n"
-        assert Api(port).get("/status")["facts"]["phase"].startswith("joining")
+        assert Api(port).get("/status")["details"]["phase"].startswith("joining")
         for path in ("/readyz", "/services", "/members", "/events", "/names"):
             refuses_at_once(port, path)
 

@@ -76,7 +76,7 @@ def test_the_newest_image_starts_last():
             until("the log, too", lambda: c2.ask("log append a other").returncode == 0)
             c1.start()
             until("it says so", lambda: "with another history" in said(c1))
-            assert not (c1.data / "aside-1").exists()
+            assert not (c1.data / "quarantine-1").exists()
             done(c1, "control rejoin --yes")
             until("it follows", lambda: c1.is_healthy() and "h1" not in c1.members() and voters(c2) == ["c1", "c2", "c3"])
             until("all have one history", lambda: c1.ask("events").stdout == done(c2, "events"))
@@ -112,7 +112,7 @@ def test_images_of_different_ages_start_together():
         for node in nodes:
             node.start()
         until("both know", lambda: all(node.logged("older copy") for node in nodes[1:]))
-        until("both have decided", lambda: all(node.logged("keeps its id") or (node.data / "aside-1").exists() for node in nodes[1:]))
+        until("both have decided", lambda: all(node.logged("keeps its id") or (node.data / "quarantine-1").exists() for node in nodes[1:]))
         until("the log goes on", lambda: nodes[0].ask("log append a more").returncode == 0)
         assert "new" in done(nodes[0], "log read a")
 

@@ -175,7 +175,7 @@ def test_wrong_options():
         # A node that was set up by hand.
         one.run("systemd-sysusers; hivemind keygen -o /etc/hivemind/cluster.key; "
                 "chown hivemind /etc/hivemind/cluster.key")
-        one.write("/etc/hivemind/control.yaml", "key: /etc/hivemind/cluster.key\nroles: [control]\n"
+        one.write("/etc/hivemind/control.yaml", "key_file: /etc/hivemind/cluster.key\nroles: [control]\n"
                                                 "control: {bootstrap: true}\n")
         one.run("systemctl start hivemind@control")
         done = one.run("hivemind init", check=False)
@@ -364,7 +364,7 @@ def test_a_lost_cluster_comes_back():
             assert not (one.root / "etc/hivemind/hivemind.yaml").exists(), options
 
         # Killed at any moment, the same command goes on.
-        command = "hivemind init --restore /root/hivemind-one/control.backup --key -"
+        command = "hivemind restore /root/hivemind-one/control.backup --key -"
         key = one.read("/root/cluster.key")
         one.run("install -D /dev/null /var/lib/hivemind/old/restoring")
         said = one.run("hivemind init", check=False).stderr

@@ -66,7 +66,7 @@ def test_four_machines():
         print(f"three machines joined within {time.monotonic() - start:.1f} s")
         assert len(read(first, "members --all")["members"]) == 4
         assert len(controls(first)) == 3, "three control nodes, not one and not four"
-        until("all three vote", lambda: read(first, "status")["facts"].get("control.voters") == "3")
+        until("all three vote", lambda: read(first, "status")["details"].get("control.voters") == "3")
 
         # DNS answers on each of them; each serves what another one announces.
         others[2].run("hivemind announce web 8080")
@@ -89,7 +89,7 @@ def test_four_machines():
         # The same for a larger disk, which is empty; and a file that the node's user cannot read.
         moves = "mkdir -pm 700 /srv/disk && chown --reference=/var/lib/hivemind/m2 /srv/disk && mv /var/lib/hivemind/m2/* /srv/disk"
         others[0].run("systemctl stop hivemind")
-        others[0].write(path, own + "data: /srv/disk\n")
+        others[0].write(path, own + "data_dir: /srv/disk\n")
         refused = others[0].run("hivemind check-config", check=False)
         assert refused.returncode == 2 and f"move what it has: {moves}; or" in refused.stderr, refused
         others[0].run(f"{moves}; hivemind check-config; chmod 600 {path}")
@@ -98,7 +98,7 @@ def test_four_machines():
         others[0].run(f"mv /srv/disk/* /var/lib/hivemind/m2; chmod 644 {path}")
         others[0].write(path, own)
         others[0].run("systemctl restart hivemind")
-        until("it votes as before", lambda: read(others[0], "status")["facts"].get("control.voters") == "3")
+        until("it votes as before", lambda: read(others[0], "status")["details"].get("control.voters") == "3")
 
         others[0].run(f"chmod 640 {path}")  # of root: its user cannot read it
         refused = others[0].run(f"hivemind check-config --reload $(systemctl show -P MainPID hivemind) {path}", check=False)
@@ -143,7 +143,7 @@ def test_founder_without_data():
         token = hosts[0].run("hivemind token create --uses 2").stdout.strip()
         for host in hosts[1:]:
             host.run(f"hivemind join {token}")
-        until("all three vote", lambda: read(hosts[1], "status")["facts"].get("control.voters") == "3")
+        until("all three vote", lambda: read(hosts[1], "status")["details"].get("control.voters") == "3")
         hosts[0].run("systemctl stop hivemind; rm -r /var/lib/hivemind/*; systemctl start hivemind")
         assert "`hivemind join TOKEN` takes it in" in hosts[0].run("hivemind status", check=False).stdout
         token = hosts[1].run("hivemind token create").stdout.strip()
@@ -155,9 +155,9 @@ def test_founder_without_data():
         for command in (f"hivemind join {token}", "hivemind init"):
             assert "nothing to change" in hosts[0].run(command).stdout, command
 
-        before = read(hosts[1], "status")["facts"]["id"]
+        before = read(hosts[1], "status")["details"]["id"]
         hosts[1].run(f"systemctl stop hivemind; hivemind join {hosts[2].run('hivemind token create').stdout}")
-        facts = read(hosts[1], "status")["facts"]
+        facts = read(hosts[1], "status")["details"]
         assert (facts["id"], facts["secure"]) == (before, "yes"), "a stopped voter stays what it was"
 
         # A member whose key is gone gets that of its cluster again.
@@ -444,7 +444,7 @@ def test_an_nginx_that_is_away_is_listed():
         first.run("hivemind init")
         for one, role in (host, "host"), (proxy, "nginx"):
             one.run("hivemind join " + first.run(f"hivemind token create --roles {role}").stdout)
-        key = read(proxy, "status")["facts"]["node_key"]
+        key = read(proxy, "status")["details"]["node_key"]
         proxy.run("hivemind leave")
         assert key not in first.run("hivemind allow").stdout
         assert "keys that have had role nginx" in first.run("hivemind revoke m2").stdout
@@ -528,7 +528,7 @@ def test_the_vip_of_a_revoked_nginx():
 
 def voters(host):
     told = json.loads(host.run("hivemind control status --format json", check=False).stdout or "{}")
-    return sorted(node["addr"].split(":")[0] for node in told.get("nodes", []) if node["votes"])
+    return sorted(node["addr"].split(":")[0] for node in told.get("nodes", []) if node["voter"])
 
 
 def test_a_lost_control_node_is_replaced():
@@ -596,7 +596,7 @@ def test_a_lost_control_node_is_replaced():
         assert "CAP_NET_ADMIN" in fourth.run("systemctl show -p AmbientCapabilities hivemind").stdout.upper(), "vip is in its file"
         third.start()
         until("all four are members", lambda: len(controls(first)) == 4, 60)
-        until("it learns", lambda: "learns" in first.run("hivemind control status").stdout)
+        until("it learns", lambda: "learner" in first.run("hivemind control status").stdout)
         assert voters(first) == [first.address, lost.address, fourth.address]
 
         # Another machine goes on with the names. When nobody has them any more there still are backups.
@@ -694,7 +694,7 @@ def test_life_of_keys():
         assert "each other machine needs `hivemind join TOKEN`" in first.run("hivemind init --restore /root/backup").stdout
         for host in second, third:
             host.run(f"hivemind join {token()}")
-        assert len({read(host, "status")["facts"]["epoch"] for host in (first, second, third)}) == 1
+        assert len({read(host, "status")["details"]["epoch"] for host in (first, second, third)}) == 1
         until("all are back", lambda: names() == everybody and "web" in first.run("hivemind services").stdout)
 
         # A machine that was revoked restores the cluster with the key of the backup, and with none of its own.
@@ -704,9 +704,9 @@ def test_life_of_keys():
         first.cut_power()
         said = second.run("hivemind init --restore /root/backup", timeout=120).stdout
         assert "members follow by themselves" in said and "repeat each `hivemind revoke`" in said, said
-        assert "repeat each `hivemind announce --inside`" in said, said
+        assert "repeat each `hivemind announce --internal`" in said, said
         await_verdict(third, "healthy")
-        until("it follows", lambda: read(third, "status")["facts"]["epoch"] == read(second, "status")["facts"]["epoch"], 60)
+        until("it follows", lambda: read(third, "status")["details"]["epoch"] == read(second, "status")["details"]["epoch"], 60)
 
 
 def test_new_keys_under_a_chosen_name():
@@ -785,7 +785,7 @@ def test_stopped_nodes():
         def check_members():
             members = {m["name"]: m["roles"] for m in read(first, "members --all")["members"]}
             assert sorted(members) == ["db", "edge-nginx", "m1"] and members["db"] == ["host"], members
-            assert len({read(one, "status")["facts"]["epoch"] for one in (first, host, proxy)}) == 1
+            assert len({read(one, "status")["details"]["epoch"] for one in (first, host, proxy)}) == 1
 
         def stop():
             host.run("systemctl stop hivemind")

@@ -132,8 +132,8 @@ def test_token_in_the_configuration():
     with Secure() as cluster:
         c1 = cluster.found()
         token = c1.data.parent / "token"
-        box = cluster.node("box", "host", f"token: {token}\n")
-        assert "the file that `token` names: No such file" in hivemind("run", "-c", box.file).stderr
+        box = cluster.node("box", "host", f"token_file: {token}\n")
+        assert "the file that `token_file` names: No such file" in hivemind("run", "-c", box.file).stderr
         for uses in ("1", "2"):
             token.write_text(done(c1, "token create", "--uses", uses, "--roles", "host"))
             until("it is let in", box.start().is_healthy)
@@ -807,7 +807,7 @@ def test_letters():
             until("it leads", lambda: new.leader() == name and new.is_healthy())
             last = new
         until("it is in", host.start().is_healthy)
-        assert host.logged("introduced by letters") and "h1" in last.members()
+        assert host.logged("control node key endorsed") and "h1" in last.members()
 
         # A control node that has left has no role control when it returns.
         c1.file.write_text(c1.text + f"join: ['127.0.0.1:{last.port}']\n")

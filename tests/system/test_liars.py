@@ -98,7 +98,7 @@ def test_a_host_leaves_a_store_time_for_the_selects_of_others():
         with Secure() as cluster:
             control = cluster.found()
             replica = cluster.admit("replica", "store")
-            done(control, "store create", "news", "--copies", "1")
+            done(control, "store create", "news", "--replicas", "1")
             cluster.admit("other", "store")
             with slow_selects(cluster.admit("h1", "host"), cluster.nodes[asked]):
                 began = time.monotonic()

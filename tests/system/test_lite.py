@@ -96,7 +96,7 @@ def test_it_comes_and_goes():
                   lite.log.read_text().strip().split("\n")[-1])
             keeper = until("somebody keeps it", lambda: cluster.keeper("video"))
             assert keeper in ("d1", "d2")
-            assert cluster.nodes[keeper].facts()["keeps"] == "1 of 1 lite hosts"
+            assert cluster.nodes[keeper].facts()["lite.leases"] == "1 of 1 lite hosts"
             assert cluster.nodes["c1"].members() == ["c1", "d1", "d2"]
             # Its name is its own: no member gets it, and no other lite host.
             with Lite(cluster, "CAM", "--join", cluster.join, "--service", "other:1", "--once",
@@ -209,17 +209,17 @@ def test_the_brake_holds_for_many():
             cluster.answers("video", every)
             for device in devices[1:]:
                 device.process.send_signal(signal.SIGSTOP)
-            until("the brake holds", lambda: cluster.nodes["c1"].facts()["braked"] == "3")
+            until("the brake holds", lambda: cluster.nodes["c1"].facts()["removal_brake.hosts"] == "3")
             cluster.answers("video", every)
             told = {one["host"]: one["reason"] for one in cluster.nodes["d1"].json("services", "video")}
             assert "removal brake" in told["cam2"] and "brake" not in told["cam1"], told
             devices[1].process.send_signal(signal.SIGCONT)
-            until("one is back", lambda: cluster.nodes["c1"].facts()["braked"] == "2")
+            until("one is back", lambda: cluster.nodes["c1"].facts()["removal_brake.hosts"] == "2")
             devices[2].process.send_signal(signal.SIGCONT)
             assert devices[2].stop() == 0
             cluster.answers("video", every - {"127.0.0.3"})
             cluster.answers("video", {"127.0.0.1", "127.0.0.2"})
-            assert cluster.nodes["c1"].facts()["braked"] == "0"
+            assert cluster.nodes["c1"].facts()["removal_brake.hosts"] == "0"
         finally:
             for device in devices:
                 device.process.send_signal(signal.SIGCONT)

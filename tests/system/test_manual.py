@@ -89,7 +89,7 @@ def test_zone_settings():
             assert blocks, page
             for _, block in blocks:
                 zones = textwrap.dedent(block).removeprefix("zones:\n")
-                file.write_text(f"key: {key}\nroles: [dns]\ndns:\n  zones:\n{textwrap.indent(zones, '    ')}")
+                file.write_text(f"key_file: {key}\nroles: [dns]\ndns:\n  zones:\n{textwrap.indent(zones, '    ')}")
                 done = hivemind("check-config", file)
                 assert done.returncode == 0, (page, zones, done.stderr)
 
@@ -101,7 +101,7 @@ def test_topics():
     for topic in topics:
         done = hivemind("help", topic)
         assert done.returncode == 0 and len(done.stdout) > 200, (topic, done)
-        assert "Usage: hivemind" not in done.stdout.split("\n")[2], f"{topic} is a command, too"
+        assert "Usage: hivemind" not in done.stdout.split("\n")[2], f"the command {topic} hides the topic"
         prose = [line for line in done.stdout.splitlines() if not line.startswith("    ")]
         assert max(map(len, prose)) <= 80, (topic, max(prose, key=len))
     # Every page is found by the name of its file; what a command is called, too, is the command, which names the page.

@@ -183,7 +183,7 @@ def test_prometheus():
         tokens.chmod(0o600)
         closed = free_ports(1)[0]
         _, url = api_of(cluster, f", tokens: {tokens}",
-                        f"  - {{name: db, port: {closed}, check: {{tcp: true, every: 100ms, fall: 1}}}}\n")
+                        f"  - {{name: db, port: {closed}, check: {{tcp: true, interval: 100ms, fall: 1}}}}\n")
         port = free_ports(1)[0]
         (cluster.dir / "prometheus.yml").write_text(
             "global: {scrape_interval: 1s, evaluation_interval: 1s}\n"

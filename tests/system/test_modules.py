@@ -65,10 +65,10 @@ def runs_without_a_file(directory, modules):
 
             def states():
                 told = json.loads(hivemind("control", "status", "--socket", socket, "--format", "json").stdout)
-                return sorted(node["state"] for node in told["nodes"] if node["votes"])
-            until("three nodes vote", lambda: states() == ["follows", "follows", "leader"])
+                return sorted(node["state"] for node in told["nodes"] if node["voter"])
+            until("three nodes vote", lambda: states() == ["follower", "follower", "leader"])
             os.kill(victim, signal.SIGKILL)
-            until("one is gone", lambda: states() == ["follows", "leader", "silent"])
+            until("one is gone", lambda: states() == ["follower", "leader", "unreachable"])
             dev.send_signal(signal.SIGINT)
             assert dev.wait(10) == 0
             assert not pathlib.Path(f"/proc/{survivor}").exists() and not list(directory.glob("hivemind-dev-*"))
@@ -343,7 +343,7 @@ def test_a_role_that_forges_records():
     with Cluster() as cluster:
         build_forger(cluster)
         ports = free_ports(4)
-        dc = f"dc: {{key: {cluster.dir}/federation.key}}\n"
+        dc = f"dc: {{key_file: {cluster.dir}/federation.key}}\n"
         assert hivemind("keygen", "-o", cluster.dir / "federation.key").returncode == 0
         node = cluster.add("n1", ports[0], "control, store, dc", "control: {bootstrap: true}\n" + dc).start()
         cluster.add("h1", ports[1], "store, dc, forger",
@@ -379,7 +379,7 @@ def test_forged_sessions_leave_the_leader_time():
     with Cluster() as cluster:
         build_forger(cluster)
         ports = free_ports(2)
-        dc = f"dc: {{key: {cluster.dir}/federation.key}}\n"
+        dc = f"dc: {{key_file: {cluster.dir}/federation.key}}\n"
         assert hivemind("keygen", "-o", cluster.dir / "federation.key").returncode == 0
         node = cluster.add("n1", ports[0], "control, dc", "control: {bootstrap: true}\n" + dc).start()
         thief = cluster.add("sessions", ports[1], "control, forger",

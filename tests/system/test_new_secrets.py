@@ -184,7 +184,7 @@ def test_signatures_are_renewed_without_the_new_secret():
         assert done(last, "dns ds", ZONE).strip() == cluster.ds
         assert "--lost" in last.facts()[f"failing key {ZONE}"]
         lost_key = keys(last) - old
-        assert "its DS record stay" in done(last, "dns roll", ZONE, "--lost", "--yes")
+        assert "its DS record stay" in done(last, "dns rollover", ZONE, "--lost", "--yes")
         until("the replacement begins again", lambda: keys(last) - old - lost_key, 60)
         assert old < keys(last) and done(last, "dns ds", ZONE).strip() == cluster.ds
 
@@ -200,9 +200,9 @@ def test_no_ds_record_of_a_lost_key():
         until("it signs", lambda: lost.ask("dns ds", ZONE).stdout.strip() not in ("", cluster.ds), 60)
         lost.kill()
         last.start()
-        for command in "dns ds", "dns roll":
+        for command in "dns ds", "dns rollover":
             until("it is refused", lambda: "would make the zone bogus" in last.ask(command, ZONE).stderr, 60)
-        assert "is forgotten" in done(last, "dns roll", ZONE, "--lost", "--yes")
+        assert "is forgotten" in done(last, "dns rollover", ZONE, "--lost", "--yes")
 
 
 def test_lost_key_is_forgotten_by_a_server_without_the_zone():
@@ -218,7 +218,7 @@ def test_lost_key_is_forgotten_by_a_server_without_the_zone():
         lost.kill()
         last.start()
         other.start()
-        told = until("it is forgotten", lambda: re.search(".* is forgotten.*", other.ask("dns roll", ZONE, "--lost", "--yes").stdout), 60)[0]
+        told = until("it is forgotten", lambda: re.search(".* is forgotten.*", other.ask("dns rollover", ZONE, "--lost", "--yes").stdout), 60)[0]
         assert "its DS record stay" in told, told
         assert until("it answers", lambda: last.ask("dns ds", ZONE).stdout.strip()) == cluster.ds
         until("the TSIG key stops the next one", lambda: "it gets no new key" in last.facts().get(f"failing key {ZONE}", ""))
@@ -235,7 +235,7 @@ def test_lost_key_is_forgotten_by_a_new_server():
         last.start()
         new = cluster.node("d3", "dns").start()
         allow_what_it_says(cluster.control, new)
-        told = until("it is forgotten", lambda: re.search(".* is forgotten.*", new.ask("dns roll", ZONE, "--lost", "--yes").stdout), 60)[0]
+        told = until("it is forgotten", lambda: re.search(".* is forgotten.*", new.ask("dns rollover", ZONE, "--lost", "--yes").stdout), 60)[0]
         assert "its DS record stay" in told, told
         until("the new server signs, too", lambda: keys(new), 90)
         assert done(new, "dns ds", ZONE).strip() == cluster.ds

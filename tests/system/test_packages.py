@@ -27,7 +27,7 @@ RATE = 500  # questions a second
 SIZE_MAX_KIB = 7 * 1024 + 512
 ZONE = "home.test"
 # A second node, as the template runs it.
-HOST = """key: /etc/hivemind/cluster.key
+HOST = """key_file: /etc/hivemind/cluster.key
 name: second
 advertise: 10.9.0.1:9620
 join: [10.9.0.1]
@@ -265,7 +265,7 @@ def test_tarball():
         # A host name by /etc/hosts, through the libc that is in the program.
         bare.write("/etc/hivemind/second.yaml", HOST.replace("10.9.0.1]", "bare]").replace("10.9.0.1", bare.address))
         bare.run("systemctl start hivemind@second")
-        bare.write("/root/other.yaml", "key: /k\nroles: [host]\nmodules: [/root/other.so]\nmiddlewares: [other]\n")
+        bare.write("/root/other.yaml", "key_file: /k\nroles: [host]\nmodules: [/root/other.so]\nmiddlewares: [other]\n")
         bare.write("/root/other.so", "")
         said = bare.run("hivemind check-config --modules /root/other.yaml", check=False).stderr
         assert "this is the static hivemind, which has its modules in it and loads no others" in said, said

@@ -51,7 +51,7 @@ def modules(cluster, role):
 def found_dc(cluster):
     """An honest DC of one node, whose service `web` is healthy."""
     assert hivemind("keygen", "-o", cluster.dir / "federation.key").returncode == 0
-    node = cluster.found("control, host, dc, dns", text=f"dc: {{key: {cluster.dir}/federation.key}}\n")
+    node = cluster.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")
     done(node, "announce", "web", "80")
     return node
 
@@ -118,7 +118,7 @@ def test_what_the_federation_key_can_leave():
         node.file.write_text(node.text.replace("{name: home.arpa}", "{name: home.arpa}, {name: bank.home.arpa}"))
         node.start()
         until("it has both zones", lambda: "bank" in node.ask("dns zones").stdout)
-        text = f"dc: {{key: {cluster.dir}/federation.key}}\n" + modules(elsewhere, "puppet")
+        text = f"dc: {{key_file: {cluster.dir}/federation.key}}\n" + modules(elsewhere, "puppet")
         puppet, address = Puppet(elsewhere.found("control, dc, puppet", "evil", text), "puppet"), f"127.0.0.1:{node.port}"
         sites = dc_list(2, site("own", node.port), site("Evil", 9))
         puppet.do(ASK_DC, address, bytes([DC_QUESTION]), varint(301) + sized(b"\1" + name("Evil") + name("own") + b"\1" + sites + b"\0"))
@@ -170,7 +170,7 @@ def test_role_vip_leads_no_sites():
 def test_proofs_of_an_nginx_leave_room_for_gips():
     with Secure() as cluster, Secure() as elsewhere:
         one = found_dc(cluster)
-        other = elsewhere.found("control, host, dc, dns", text=f"dc: {{key: {cluster.dir}/federation.key}}\n")
+        other = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")
         done(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
         puppet, order = admit_puppet(cluster, "nginx"), "0 1 evil asks the authority "
         puppet.do(WRITE, "https", "y", order + "shop.home.arpa:forged")
@@ -189,12 +189,12 @@ def test_the_order_of_a_pool_is_deleted():
         start, log = cluster.dir / "start", cluster.dir / "started"
         start.write_text(f"#!/bin/sh\necho $HIVEMIND_ORDER >>{log}\n")
         start.chmod(0o755)
-        control = cluster.found("control, autoscaler", text=f"autoscaler: {{pools: [{{service: web, least: 1, start: {start}, stop: /bin/true}}]}}\n")
+        control = cluster.found("control, autoscaler", text=f"autoscaler: {{pools: [{{service: web, min: 1, start: {start}, stop: /bin/true}}]}}\n")
         until("a host is ordered", log.exists)
         host = cluster.admit("web-1", "host", "services: [{name: web, port: 80}]\n")
         until("the order has ended", lambda: "ended" in done(control, "status"))
-        admit_puppet(cluster, "supervisor").do(WRITE, "orders", "web", "")
-        done(control, "revoke", "evil-supervisor")
+        admit_puppet(cluster, "autoscaler").do(WRITE, "orders", "web", "")
+        done(control, "revoke", "evil-autoscaler")
         host.ask("leave")
         until("the next host is ordered", lambda: len(set(log.read_text().split())) > 1)
 
@@ -293,7 +293,7 @@ def test_signatures_of_the_future_push_none_out():
 
 
 def test_a_second_key_without_a_record():
-    """`dns roll` would print the DS record of a key that he alone has."""
+    """`dns rollover` would print the DS record of a key that he alone has."""
     with Secure() as cluster:
         node, puppet = found_dns(cluster, "dnssec: {}")
         until("the zone has a key", lambda: node.ask("dns ds", "home.arpa").returncode == 0)
@@ -308,7 +308,7 @@ def test_a_second_key_without_a_record():
 def test_records_that_nobody_reads_leave_room_for_offers():
     with Secure() as cluster, Secure() as elsewhere:
         other = found_dc(cluster)
-        one = elsewhere.found("control, host, dc, dns", text=f"dc: {{key: {cluster.dir}/federation.key}}\n")
+        one = elsewhere.found("control, host, dc, dns", text=f"dc: {{key_file: {cluster.dir}/federation.key}}\n")
         done(one, "dc add", f"b,127.0.0.1,{other.port}", "--as", "a")
         puppet = admit_puppet(elsewhere, "dc")
         for i in range(300):

@@ -151,8 +151,8 @@ def test_a_survivor_goes_on():
         until("it is a member again", last.is_healthy)
         until("it answers again", lambda: rcode(old, "web.corp.internal") == dnsquery.NOERROR)
         until("the rows that it alone has are there", lambda: "Ann" in last.ask("store list", "shared").stdout)
-        assert (last.data / "aside-1" / "identity").exists()
-        assert list((last.data / "aside-1").glob("journal-*"))
+        assert (last.data / "quarantine-1" / "identity").exists()
+        assert list((last.data / "quarantine-1").glob("journal-*"))
         # One that lost its disk is new. A machine at its address is not taken for it, whatever its name.
         shutil.rmtree(first.data)
         first.file.write_text(first.text.replace("name: c1", "name: c4").replace("control:", join + "control:"))
@@ -239,7 +239,7 @@ def test_a_voter_without_its_journal_is_another():
         victim.start()
         until("it says so", lambda: victim.logged("journal is gone"))
         until("it is back", victim.is_healthy)
-        aside = [file.name for file in victim.data.glob("aside-1/snapshot-*")]
+        aside = [file.name for file in victim.data.glob("quarantine-1/snapshot-*")]
         assert sorted(aside) == sorted(snapshots) and snapshots
         until("all vote", lambda: voters(nodes[0]) == 3)
         assert ids(nodes[0])[victim.name] != before

@@ -41,7 +41,7 @@ def test_revoke_advises_no_name_that_means_another():
             device.stop()
         token = cluster.dir / "token"
         token.write_text(done(evil, "token create", "--uses", "2"))
-        his = [cluster.node(name, "host", f"token: {token}\n").start() for name in ("cam", "ab" * 16)]
+        his = [cluster.node(name, "host", f"token_file: {token}\n").start() for name in ("cam", "ab" * 16)]
         until("they are in", lambda: all(node.is_healthy() for node in his))
         told = done(c1, "revoke", "evil")
         assert all(f"`hivemind revoke {node.facts()['node_key']}`" in told for node in his), told
@@ -199,7 +199,7 @@ def test_who_has_let_a_revoked_machine_in_is_listed_while_away():
         first, token = cluster.admit("h1", "host"), cluster.dir / "token"
         key = first.facts()["node_key"]
         token.write_text(done(first, "token create"))
-        until("it is in", cluster.node("h2", "host", f"token: {token}\n").start().is_healthy)
+        until("it is in", cluster.node("h2", "host", f"token_file: {token}\n").start().is_healthy)
         done(first, "leave")
         assert key not in done(c1, "allow")
         assert key in done(c1, "revoke h2") and key in done(c1, "allow")

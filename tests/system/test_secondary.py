@@ -222,7 +222,7 @@ def follow(kind):
         port = free_ports(1)[0]
         nodes, servers = add_nodes(cluster, [port], tsig=f", tsig: {KEY}")
         until("a key", lambda: nodes[0].ask("dns key add", KEY).returncode == 0)
-        done = nodes[0].ask("dns key export", KEY, "--for", kind.form)
+        done = nodes[0].ask("dns key export", KEY, "--server-type", kind.form)
         assert done.returncode == 0, done
         with running(kind, port, [server[1] for server in servers], done.stdout) as primary:
             for server in servers:
@@ -343,7 +343,7 @@ dns:
         tells(f"`hivemind dns key add {KEY} --secret-file FILE`")
         assert node.ask("dns key add", KEY).returncode == 0
         tells(f"127.0.0.1:{port}: connection refused")
-        key = node.ask("dns key export", KEY, "--for", "knot").stdout
+        key = node.ask("dns key export", KEY, "--server-type", "knot").stdout
         with running(Knot, port, []):
             tells(f"the server does not have key {KEY} (BADKEY)")
         other = re.sub(r'secret: "?.', lambda found: found[0][:-1] + ("B" if found[0][-1] == "A" else "A"), key)
@@ -363,7 +363,7 @@ dns:
         reply = send(("127.0.0.1", dns), notification[:2] + b"\x24\0" + notification[4:], source="127.0.0.9")
         assert reply[3] & 15 == 5, reply
         until("it is told who notifies", lambda: node.logged(f"zone={ZONE} from=127.0.0.9"))
-        with running(Nsd, port, [], node.ask("dns key export", KEY, "--for", "nsd").stdout, times="1 1 1w"):
+        with running(Nsd, port, [], node.ask("dns key export", KEY, "--server-type", "nsd").stdout, times="1 1 1w"):
             tells("it has serial 1, which is earlier than 2 here, and is taken when the zone expires")
         tells("connection refused")
         for word in "refused", "BADKEY", "another secret", "BADTIME", "it has serial 1":
@@ -385,7 +385,7 @@ def test_two_primaries():
             assert node.logged(f"serial=2 from=127.0.0.1:{ports[1]}") and node.logged(f"serial=3 from=127.0.0.1:{ports[0]}")
 
             done = node.ask("dns import", f"127.0.0.1:{ports[0]}", ZONE, "--format", "json")
-            (told,) = json.loads(done.stdout)["not_answered"]
+            (told,) = json.loads(done.stdout)["not_served"]
             assert "is taken from another server" in told, told
             node.file.write_text(re.sub(r"sources: .*?}}]", "sources: [records]", node.file.read_text()))
             node.signal(signal.SIGHUP)
@@ -528,7 +528,7 @@ def test_settings():
                            ("sources: [{}]", "name one"),
                            ("sources: [{secondary: {from: [10.0.0.1]}}], dnssec: {}", "dnssec: the zone is taken"),
                            ("sources: [{secondary: {from: ['10.0.0.1', '[fd00::1]:5353'], tsig: ns2}}]", "")):
-            path.write_text(f"key: {cluster.key}\nname: n1\nroles: [dns]\ndns: {{zones: [{{name: {ZONE}, {zone}}}]}}\n")
+            path.write_text(f"key_file: {cluster.key}\nname: n1\nroles: [dns]\ndns: {{zones: [{{name: {ZONE}, {zone}}}]}}\n")
             done = system.hivemind("check-config", path)
             assert (done.returncode == 0) == (not told) and told in done.stdout + done.stderr, (zone, done)
 

@@ -218,8 +218,8 @@ def test_redirect():
         assert clash in announce(two, "t", other)
         assert clash in announce(one, "turn", other, "--vhost", "blue.example", "--redirect", "t.example")
         assert announce(two, "t", other, "--vhost", "t.example", code=1).count(clash) == 1
-        for option in "--inside", "--public", "--redirect=t.example":
-            assert "PORT 0 only takes" in announce(sites.control, "turn", 0, "--vhost", "blue.example", "--take", option, code=2)
+        for option in "--internal", "--public", "--redirect=t.example":
+            assert "PORT 0 only takes" in announce(sites.control, "turn", 0, "--vhost", "blue.example", "--take-over", option, code=2)
 
         # The last instance is gone, and nginx is reloaded.
         two.signal(signal.SIGKILL)
@@ -234,14 +234,14 @@ def test_who_is_inside():
         one, two = sites.hosts
         intra, proxy = start_application("intra"), sites.proxies[0]
         site = "intra", intra, "--vhost", INTRA
-        assert "--inside needs --vhost" in announce(one, "intra", intra, "--inside", code=2)
-        assert "needs a virtual host" in announce(one, "intra", intra, "--tag", "only=inside", code=2)
-        announce(one, "text", intra, "--tag", "only=europe")
+        assert "--internal needs --vhost" in announce(one, "intra", intra, "--internal", code=2)
+        assert "needs a virtual host" in announce(one, "intra", intra, "--tag", "allow=private", code=2)
+        announce(one, "text", intra, "--tag", "allow=europe")
         for wrong in "", "office", "10.0.0.1,", "10.0.0.1:80", "203.0.113.7/2", "0.0.0.0/0", "10.0.0.0/33":
-            assert "is no list of networks" in announce(one, *site, f"--inside={wrong}", code=2)
-            assert "is no list of networks" in announce(one, *site, "--tag", f"only={wrong}", code=2)
+            assert "is no list of networks" in announce(one, *site, "--internal", f"--allow-from={wrong}", code=2)
+            assert "is no list of networks" in announce(one, *site, "--tag", f"allow={wrong}", code=2)
 
-        announce(one, *site, f"--inside={OFFICE},192.168.7.0/24", "--inside=2001:db8:1::/48", "--redirect", f"www.{INTRA}")
+        announce(one, *site, "--internal", f"--allow-from={OFFICE},192.168.7.0/24", "--internal", "--allow-from=2001:db8:1::/48", "--redirect", f"www.{INTRA}")
         for source in "127.0.0.1", "::1", "192.168.7.2", "fd07::2", "172.31.0.9", "100.64.0.9", OFFICE, OFFICE_6:
             sites.answer("200 intra", INTRA, source=source)
         for source in VISITOR, VISITOR_6, "172.32.0.9", GATEWAY, GATEWAY_6:
@@ -269,11 +269,16 @@ def test_who_is_inside():
         second = site[0], start_application("intra"), *site[2:]
         assert "stays closed until that says --public" in announce(two, *second, "--public")
         sites.answer("403", INTRA, source=VISITOR)
-        announce(two, *second, f"--inside={VISITOR},{OFFICE_6},{GATEWAY}")
+        announce(two, *second, "--internal", f"--allow-from={VISITOR},{OFFICE_6},{GATEWAY}")
         for source, answer in (OFFICE, "403"), (VISITOR, "403"), (GATEWAY, "403"), (OFFICE_6, "200 intra"):
             sites.answer(answer, INTRA, source=source)
         assert "stays closed" in announce(one, *site, code=1)
         sites.answer("200 intra", INTRA, source=GATEWAY)
+
+        # Without --internal, private addresses are not allowed.
+        announce(one, "partner", intra, "--vhost", "partner.example", "--allow-from", OFFICE)
+        sites.answer("200 intra", "partner.example", source=OFFICE)
+        sites.answer("403", "partner.example", source="192.168.7.2")
 
         # A refused announcement keeps the site without the tag, and so does one that forgets it.
         announce(one, "shop", 1, "--vhost", SHOP)
@@ -285,7 +290,7 @@ def test_who_is_inside():
         sites.answer("200 intra", INTRA, source="172.32.0.9")
 
         # That has ended one rule, and ends no later one.
-        assert "it is closed there, too" in announce(one, *site, "--inside")
+        assert "it is closed there, too" in announce(one, *site, "--internal")
         assert one.ask("withdraw", "intra").returncode == 0
         assert two.ask("drain").returncode == 0 == two.ask("undrain").returncode
         sites.answer("403", INTRA, source="172.32.0.9")
@@ -300,7 +305,7 @@ def test_no_way_around():
     with Sites() as sites:
         one, two = sites.hosts
         intra, shop, proxy = start_application("intra"), start_application("shop"), sites.proxies[0]
-        announce(one, "intra", intra, "--vhost", INTRA, "--vhost", "own.example", "--vhost", "*.lab.example", "--inside")
+        announce(one, "intra", intra, "--vhost", INTRA, "--vhost", "own.example", "--vhost", "*.lab.example", "--internal")
         announce(two, "intra", shop, "--vhost", SHOP, "--vhost", "open.lab.example", "--vhost", "*.example", "--public")
         for name in f"{INTRA}:80", f"{INTRA}.", f"{INTRA}.:80", INTRA.upper(), "a.lab.example", "a.b.lab.example":
             sites.answer("200 intra", name)
@@ -348,7 +353,7 @@ def test_accidents():
         visitor = threading.Thread(target=visit)
         visitor.start()
         sites.callback(ends.set)
-        announce(one, *site, "--inside")
+        announce(one, *site, "--internal")
         sites.answer("200 intra", INTRA, "/cached")
 
         # The last instance is gone. An nginx that has lost its state gets the rule from the cluster.
@@ -371,7 +376,7 @@ def test_accidents():
         second.get("any", "/proof")  # nginx has read that by now
         assert two.ask("drain", "shop").returncode == 0
         waiting = [first.send(f"GET /patient HTTP/1.0\r\nHost: {SHOP}\r\n\r\n", source=source) for source in (VISITOR, "127.0.0.1")]
-        announce(two, "shop", intra, "--vhost", SHOP, "--inside")
+        announce(two, "shop", intra, "--vhost", SHOP, "--internal")
         assert two.ask("undrain", "shop").returncode == 0
         assert [code_of(connection) for connection in waiting] == [502, 200]
         slow.sendall(b"x")
@@ -384,9 +389,9 @@ def test_accidents():
 
         # Without a quorum tags of known sites count at once, and new names wait.
         until("the host is ready", one.is_healthy)
-        announce(one, *site, "--inside")
+        announce(one, *site, "--internal")
         sites.control.kill()
-        announce(one, *site, f"--inside={OFFICE}", "--redirect", WWW, "--timeout", "1s", code=5)
+        announce(one, *site, "--internal", f"--allow-from={OFFICE}", "--redirect", WWW, "--timeout", "1s", code=5)
         sites.answer("200 intra", INTRA, source=OFFICE)
         sites.answer("404", WWW)
 
@@ -415,7 +420,7 @@ def test_a_rule_outlasts_its_site():
                 assert [proxy.get(INTRA, source=source) for source in (VISITOR, OFFICE)] == ["403", "502"]
                 assert proxy.get(INTRA, "/cached", VISITOR) == "403"
 
-        announce(one, "intra", intra, "--vhost", INTRA, "--vhost", own, f"--inside={OFFICE}")
+        announce(one, "intra", intra, "--vhost", INTRA, "--vhost", own, "--internal", f"--allow-from={OFFICE}")
         sites.answer("200 intra", INTRA, "/cached")
         assert one.ask("leave").returncode == 0
         is_closed()
@@ -431,9 +436,9 @@ def test_a_rule_outlasts_its_site():
         is_closed()
 
         # Neither taking the name opens it, nor announcing it. --public does, and it stays open without the service.
-        announce(sites.control, "other", 0, "--vhost", own, "--take")
+        announce(sites.control, "other", 0, "--vhost", own, "--take-over")
         is_closed()
-        assert f"{own} stays closed by an earlier --inside" in announce(two, "other", intra, "--vhost", own, code=1)
+        assert f"{own} stays closed by an earlier --internal" in announce(two, "other", intra, "--vhost", own, code=1)
         assert "stays closed" in two.ask("doctor").stdout
         sites.answer("200 own", own, source=OFFICE)
         sites.answer("403", own, source=VISITOR)
@@ -458,9 +463,9 @@ def test_rules_outlast_a_restore():
         intra, own, backup = start_application("intra"), "own.example", control.data.parent / "backup"
         announce(control, "wiki", intra, "--vhost", INTRA)
         assert control.ask("control backup", backup).returncode == 0
-        announce(control, "wiki", intra, "--vhost", INTRA, "--inside")
-        announce(one, "intra", intra, "--vhost", own, f"--inside={OFFICE}")
-        announce(one, "shop", intra, "--vhost", SHOP, "--inside")
+        announce(control, "wiki", intra, "--vhost", INTRA, "--internal")
+        announce(one, "intra", intra, "--vhost", own, "--internal", f"--allow-from={OFFICE}")
+        announce(one, "shop", intra, "--vhost", SHOP, "--internal")
         announce(one, "shop", intra, "--vhost", SHOP, "--public")
         assert one.ask("leave").returncode == 0
         second.stop()
@@ -500,7 +505,7 @@ def test_names_below_a_closed_wildcard():
     with Sites() as sites:
         (one, two), app, names = sites.hosts, start_application("app"), ("a.lab.example", "b.c.lab.example")
         announce(two, "old", app, "--vhost", "old.lab.example")
-        announce(one, "lab", app, "--vhost", "*.lab.example", f"--inside={OFFICE}")
+        announce(one, "lab", app, "--vhost", "*.lab.example", "--internal", f"--allow-from={OFFICE}")
         told = announce(two, "new", app, "--vhost", names[0], "--vhost", names[1], code=1)
         assert "stays closed" in told and all(name in told for name in names), told
         for name in names:
@@ -512,19 +517,18 @@ def test_names_below_a_closed_wildcard():
         # Both in one change, with the name first.
         path = sites.control.file
         path.write_text(path.read_text() + f"services:\n  - {{name: one, port: {app}, vhosts: [x.y.example]}}\n"
-                        f"  - {{name: rest, port: {app}, vhosts: ['*.example'], tags: [only=inside]}}\n")
+                        f"  - {{name: rest, port: {app}, vhosts: ['*.example'], tags: [allow=private]}}\n")
         sites.control.process.send_signal(signal.SIGHUP)
         sites.answer("200 app", "x.y.example")
         sites.answer("403", "x.y.example", source=VISITOR)
-        announce(two, "new", app, "--vhost", names[0], "--tag", "only=anybody")
-        assert "has the site with only=anybody" in announce(one, "new", app + 1, "--vhost", names[0], "--inside")
-        assert f"--inside={OFFICE}" in announce(one, "new", app, "--vhost", names[0], "--inside", OFFICE, code=2)
+        announce(two, "new", app, "--vhost", names[0], "--tag", "allow=any")
+        assert "has the site with allow=any" in announce(one, "new", app + 1, "--vhost", names[0], "--internal")
 
 
 def test_nothing_opens_a_site_that_it_does_not_name():
     with Sites() as sites:
         (one, two), app = sites.hosts, start_application("app")
-        announce(one, "intra", app, "--vhost", INTRA, "--inside")
+        announce(one, "intra", app, "--vhost", INTRA, "--internal")
         announce(two, "old", app, "--vhost", SHOP)
         told = announce(one, "intra", app, "--vhost", SHOP, "--public", code=1)
         assert "does not count for a name that is refused" in told, told
@@ -532,9 +536,9 @@ def test_nothing_opens_a_site_that_it_does_not_name():
         sites.answer("403", INTRA, source=VISITOR)
         # A public name stays, also with the tag for good. It does not go to another instance.
         announce(one, "blog", app, "--vhost", "blog.example")
-        announce(one, "blog", app, "--vhost", SHOP, "--tag", "only=anybody", code=1)
+        announce(one, "blog", app, "--vhost", SHOP, "--tag", "allow=any", code=1)
         sites.answer("200 app", "blog.example", source=VISITOR)
-        announce(one, "blog", start_application("next"), "--vhost", SHOP, "--inside", code=1)
+        announce(one, "blog", start_application("next"), "--vhost", SHOP, "--internal", code=1)
         assert one.ask("withdraw", "blog", str(app)).returncode == 0
         sites.answer("404", "blog.example")
         # Nothing says that a name is refused when the service has got it.
@@ -542,7 +546,7 @@ def test_nothing_opens_a_site_that_it_does_not_name():
         announce(two, "old", app, "--vhost", "old.example")
         until("it has the name", lambda: "belongs to" not in str(one.facts()))
         # A server whose first name is a closed wildcard, by a public name.
-        announce(one, "own", app, "--vhost", "*.own.example", "--inside")
+        announce(one, "own", app, "--vhost", "*.own.example", "--internal")
         announce(two, "also", app, "--vhost", "also.example")
         for proxy in sites.proxies:
             assert proxy.get("also.example", "/conf").startswith("200")

@@ -147,7 +147,7 @@ def test_a_row_is_on_all():
         passes_on = cluster.add("s4", free_ports(1)[0], "host, store", f"join: [127.0.0.1:{a.port}]\ntags: ['location=59.33,18.06']\n").start()
         until("it is healthy", passes_on.is_healthy)
         for i in range(4):  # it is the only one that says where it is
-            assert "replicas on s4\n" in run(passes_on, "create", f"far{i}", "--copies", "1")
+            assert "replicas on s4\n" in run(passes_on, "create", f"far{i}", "--replicas", "1")
         run(passes_on, "add", "far0", "s1")
         a.signal(signal.SIGSTOP)
         assert passes_on.ask("store remove", "far0", "s4", "--timeout", "2s").returncode, "the other replica may have nothing yet"
@@ -251,7 +251,7 @@ def test_over_http():
         run(nodes[0], "create", "blog")
         until("it is there", lambda: ask(one, "PUT", "/blog/user:ann", {"name": "Ann", "x": 1})[0] == 200)
         status, saved = ask(one, "PATCH", "/blog/user:ann", {"bio": "hi", "x": None})
-        assert status == 200 and saved["copies"] >= 2 and saved["key"] == "user:ann", saved
+        assert status == 200 and saved["acks"] >= 2 and saved["key"] == "user:ann", saved
         read = ask(other, "GET", f"/blog/user:ann?version={saved['version']}")
         assert read[0] == 200 and read[1]["row"] == {"bio": "hi", "name": "Ann"}, read
         with contextlib.ExitStack() as stack:  # those who wait for a version that nobody has leave room for others
@@ -311,7 +311,7 @@ def test_over_http():
             status, told = ask(one, "GET", f"/blog?sql={urllib.parse.quote(wrong)}")
             assert status == 400 and says in told["error"], (wrong, told)
         assert ask(one, "PUT", "/blog/until", {}, token=TOKEN)[0] == 200
-        ask(one, "PUT", "/blog/short?for=100ms", {"x": 1})
+        ask(one, "PUT", "/blog/short?ttl=100ms", {"x": 1})
         until("it has ended", lambda: ask(one, "GET", "/blog/short")[0] == 404)
         for method, path, body, status, says in (
                 ("PUT", "/blgo/a", {}, 404, "did you mean blog?"), ("PUT", "/blog/a", b'{"a": 1,}', 400, "column"),
@@ -331,7 +331,7 @@ def test_over_http():
             assert status == 413 and "too large: 1024 fields" in told["error"], told
             assert ask(one, "GET", "/blog/a")[0] == 200 and len(ask(one, "GET", "/blog/full")[1]["row"]) == 1000
         assert ask(one, "PUT", "/blog/full", b'{"x":[1e5' + b",1e5" * 120000 + b"]}")[0] == 413, "numbers that become longer"
-        assert ask(one, "PUT", "/blog/b?copies=3", {"x": 1})[0] == 200
+        assert ask(one, "PUT", "/blog/b?acks=3", {"x": 1})[0] == 200
         assert ask(one, "PUT", "/blog/inbox:bob", {"x": 1}, token=BOB)[0] == 200
         assert ask(one, "PUT", "/blog/user:ann", {"x": 1}, token=BOB)[0] == 403
         assert ask(one, "PUT", "/blog/a", {"x": 1}, token="wrong")[0] == 401
@@ -433,7 +433,7 @@ def test_following():
         ask(other, "PUT", "/blog/inbox:bob:4", {"x": 4})
         assert again.next() == ("inbox:bob:4", {"x": 4})
         nodes[2].kill()  # it may have prolonged the next row, which is not deleted before it is back
-        ask(other, "PUT", "/blog/inbox:bob:5?for=1s", {"x": 5})
+        ask(other, "PUT", "/blog/inbox:bob:5?ttl=1s", {"x": 5})
         assert again.next()[0] == "inbox:bob:5" and again.next() == ("inbox:bob:5", None)
         # A long list begins with its end; a row has nothing to do with those whose keys begin like its own.
         for key, text in ("a", "x"), ("a1", "x" * 500000), ("a2", "x" * 500000):
@@ -455,7 +455,7 @@ def test_following():
         assert b"\nevent: reset\n" in again.answer.read()
         # The same where the last row that was looked at makes the answer larger than a message may be.
         for i in range(3):
-            version = ask(one, "PUT", f"/blog/photo:{i}?copies=2", {"x": "x" * 400000})[1]["version"]
+            version = ask(one, "PUT", f"/blog/photo:{i}?acks=2", {"x": "x" * 400000})[1]["version"]
         photos = Stream(one, "/blog/a")
         assert [photos.next(), photos.next()] == [("a", {"x": "x"}), "live"]
         ask(one, "POST", "/blog", [{"patch": f"photo:{i}", "row": {"seen": True}} for i in range(3)])
@@ -518,7 +518,7 @@ def test_faults_are_told():
         with contextlib.suppress(OSError), open(small / "rest", "wb", 0) as file:
             while file.write(bytes(4096)):
                 pass
-        assert ask(ports[1], "PUT", "/blog/b?copies=3", {"x": 2})[1]["copies"] == 2
+        assert ask(ports[1], "PUT", "/blog/b?acks=3", {"x": 2})[1]["acks"] == 2
         assert row(nodes[0], "b"), "a replica that cannot save a row asks another one for it"
         os.truncate(small / "data" / "reserve.new", 10 << 20)  # as when the log needs a further segment
         assert nodes[1].ask("emit", "any").returncode == 0
@@ -556,13 +556,13 @@ def test_each_side_writes():
         run(a, "remove", "blog", "s3")
         later = time.time() * 1000 + 2000
         until("the others agree on what all have", lambda: all(
-            replica["heard_ms"] > later for replica in a.json("store status", "blog")[0]["replicas"]))
+            replica["last_contact_ms"] > later for replica in a.json("store status", "blog")[0]["replicas"]))
         net.heal()
         until("what it had alone is kept", lambda: any(
             '{"patch":"alone"' in file.read_text() for file in c.data.glob("store/*.aside")))
         until("its status names that file", lambda: "&& hivemind store import blog" in c.ask("status").stdout)
         until("it is one too many", lambda: not list(c.data.glob("store/blog-*.db")))
-        run(a, "create", "few", "--copies", "2")
+        run(a, "create", "few", "--replicas", "2")
         nodes = {node.name: (i, node) for i, node in enumerate((a, b, c))}
         (first, keeps), (_, other) = (nodes.pop(replica["node"]) for replica in a.json("store status", "few")[0]["replicas"])
         (third, passes_on), = nodes.values()
@@ -588,7 +588,7 @@ def test_the_first_replica_starts_again():
             node.start()
             until(f"{node.name} has a copy", lambda node=node: a.ask("store add", "blog", node.name).returncode == 0)
         until("all have it", lambda: "of 3" in a.ask("store set", "blog", "second", "x:=1").stdout and all(row(node, "second") for node in (b, c)))
-        until("there are three voters", lambda: [one["votes"] for one in b.json("control status")["nodes"]] == [True] * 3)
+        until("there are three voters", lambda: [one["voter"] for one in b.json("control status")["nodes"]] == [True] * 3)
         a.kill()
         until("the others go on", lambda: b.ask("store set", "blog", "late", "x:=1").returncode == 0)
         until("it is back", a.start().is_healthy)
@@ -598,7 +598,7 @@ def test_the_first_replica_starts_again():
         assert not [file for node in (a, b, c) for file in node.data.glob("store/*.aside")]
         later = time.time() * 1000 + 1500  # a control node writes its commit index a second after it has changed
         until("it knows from its disk what is committed", lambda: all(
-            replica["heard_ms"] > later for replica in a.json("store status", "blog")[0]["replicas"]))
+            replica["last_contact_ms"] > later for replica in a.json("store status", "blog")[0]["replicas"]))
         for node in (a, b, c):
             node.kill()
         a.start()
@@ -617,7 +617,7 @@ def test_a_slow_line():
         until("all have it", lambda: "of 3" in a.ask("store set", "blog", "first", "x=1").stdout and own_keys(c))
         later = time.time() * 1000
         until("a follows all, and makes writes itself", lambda: all(
-            replica["heard_ms"] > later for replica in a.json("store status", "blog")[0]["replicas"]))
+            replica["last_contact_ms"] > later for replica in a.json("store status", "blog")[0]["replicas"]))
         net.places[2].slow()
         photo = cluster.dir / "photo"
         photo.write_bytes(os.urandom(350000))
@@ -717,7 +717,7 @@ def test_a_disk_that_is_lost():
             with ThreadPoolExecutor(3) as pool:
                 said = sorted(done.stderr for done in pool.map(lambda node, name=name: node.ask("store create", name), (a, b, c)))
             assert [f"there is a dataset {name} already" in one for one in said] == [False, True, True], said
-        run(a, "create", "lone", "--copies", "1")
+        run(a, "create", "lone", "--replicas", "1")
         has_it = next(node for node in (a, b, c) if f" {node.name} " in run(node, "status", "lone"))
         other = next(node for node in (a, b, c) if node is not has_it)
         assert "dataset lone" not in hivemind("doctor", "-c", other.file).stdout
@@ -730,7 +730,7 @@ def test_a_disk_that_is_lost():
             assert f"are away: start {has_it.name}" in run(other, "create", "lone", code=1), "it would be empty"
             if is_dropped:
                 run(other, "drop", "lone", "--yes")
-                run(other, "create", "lone", "--copies", "1")
+                run(other, "create", "lone", "--replicas", "1")
             has_it.start()
             until("the row is there", lambda: row(other, "k", "lone") or is_dropped)
         until("the machine names its file", lambda: "dataset lone: it may lack rows" in hivemind("doctor", "-c", has_it.file).stdout)
@@ -868,7 +868,7 @@ def test_one_stands_in():
 
         def replicas(heard_ms=0):
             told = nodes[0].json("store status", "blog")[0]["replicas"]
-            return [replica["node"] for replica in told if replica.get("heard_ms", heard_ms) >= heard_ms]
+            return [replica["node"] for replica in told if replica.get("last_contact_ms", heard_ms) >= heard_ms]
         for node in nodes[1:3]:
             until("others have all", lambda node=node: node.name not in replicas() or nodes[0].ask("store remove", "blog", node.name).returncode == 0)
         had = replicas()

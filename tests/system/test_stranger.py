@@ -86,10 +86,10 @@ def test_refused():
         at.expect(1, "keygen", "-o", "/etc/key", said="cannot make the key file /etc/key: Permission "
                   "denied; it must be possible for this user (uid 65534)")
         at.expect(0, "keygen", "-o", key)
-        text = f"key: {key}\nname: a\nroles: [host]\nadvertise: 127.0.0.1:{free_ports(1)[0]}\n"
+        text = f"key_file: {key}\nname: a\nroles: [host]\nadvertise: 127.0.0.1:{free_ports(1)[0]}\n"
         file = at.write("a.yaml", text)
         at.expect(1, "run", "-c", file, said=": Permission denied; let this user (uid 65534) do so, or "
-                  "name another data directory (`data`, in nginx `state`)")
+                  "name another data directory (`data_dir`, in nginx `state`)")
         secret = at.write("b.yaml", text, mode=0o600, owner=0)
         at.expect(2, "check-config", secret, said=f"{secret}: Permission denied; let this user (uid "
                   "65534) read it")
@@ -103,7 +103,7 @@ def test_refused():
         os.chown(key, STRANGER, STRANGER)
         at.expect(4, "status", said="`hivemind init` makes this machine the first one of a cluster")
         # No place for a socket: $XDG_RUNTIME_DIR is not set, or is somebody else's.
-        file.write_text(text + f"data: {at.home}/a\n")
+        file.write_text(text + f"data_dir: {at.home}/a\n")
         for env in {}, {"XDG_RUNTIME_DIR": "/root"}:
             at.expect(1, "run", "-c", file, env=env, said=".sock: ")
             at.expect(1, "run", "-c", file, env=env, said="; `socket` names another place")
@@ -115,9 +115,9 @@ def test_two_nodes():
         at.expect(0, "keygen", "-o", at.home / "key")
         ports = free_ports(2)
         for name, port in zip("ab", ports):
-            file = at.write(f"{name}.yaml", f"key: {at.home}/key\nname: {name}\nroles: [control]\n"
+            file = at.write(f"{name}.yaml", f"key_file: {at.home}/key\nname: {name}\nroles: [control]\n"
                             f"advertise: 127.0.0.1:{port}\njoin: [127.0.0.1:{ports[0]}]\n"
-                            f"data: {at.home}/{name}\ncontrol: {{bootstrap: {str(name == 'a').lower()}}}\n")
+                            f"data_dir: {at.home}/{name}\ncontrol: {{bootstrap: {str(name == 'a').lower()}}}\n")
             stack.enter_context(at.running("run", "-c", file))
         sockets = [at.runtime / "hivemind" / f"{name}.sock" for name in "ab"]
         until("both are there", lambda: all(socket.exists() for socket in sockets))

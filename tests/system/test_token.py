@@ -192,12 +192,12 @@ def test_somebody_on_the_way():
 
         # What was recorded is no use to him: the same question has the same answer, and takes no use;
         # a recorded answer is none to another question.
-        index = host.json("status")["facts"]["index"]
+        index = host.json("status")["details"]["index"]
         with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as attacker:
             attacker.settimeout(5)
             attacker.sendto(relay.questions[0], (net.places[1].address, PORT))
             assert attacker.recv(2048) == relay.answers[0]
-        assert host.json("status")["facts"]["index"] == index
+        assert host.json("status")["details"]["index"] == index
         relay.stale = relay.answers[0]
         token = create(host).split("@")[0] + f"@{RELAY}"
         assert joined(machine, token, "new-2")["key_id"] == told["key_id"]

@@ -86,7 +86,7 @@ server:
     cookie-secret-file: ""
 remote-control:
     control-enable: no
-{export(node, "--for", "nsd")}
+{export(node, "--server-type", "nsd")}
 {stanza("nsd", f"@{primaries}")}
     provide-xfr: 127.0.0.1 NOKEY
 """)
@@ -113,7 +113,7 @@ acl:
   - id: test
     address: 127.0.0.1
     action: transfer
-{export(node, "--for", "knot")}
+{export(node, "--server-type", "knot")}
 {stanza("knot", f"@{primaries}").replace("acl: notify", "acl: [notify, test]")}
 """)
         return "-c", "conf"
@@ -136,7 +136,7 @@ options {{
     notify no;
 }};
 controls {{ }};
-{export(node, "--for", "bind")}
+{export(node, "--server-type", "bind")}
 {stanza("bind", f" port {primaries}")}""")
         return "-g", "-c", "conf"
 

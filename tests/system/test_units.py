@@ -14,7 +14,7 @@ from cluster import main, until
 from installed import install
 
 FILE = "/etc/hivemind/hivemind.yaml"
-FOUNDER = "key: /etc/hivemind/cluster.key\nroles: [control, host]\ncontrol: {bootstrap: true}\n"
+FOUNDER = "key_file: /etc/hivemind/cluster.key\nroles: [control, host]\ncontrol: {bootstrap: true}\n"
 DEPLOYED = "/home" + "/deploy"
 # Each passes in a shell, as the user of the node.
 COMMANDS = {
@@ -50,7 +50,7 @@ def test_boot():
     """The machine's boot ends while the control plane is away; then the node is ready when it is a member."""
     with machine.Machine("web", "10.9.0.5") as web:
         prepare(web)
-        web.write(FILE, "key: /etc/hivemind/cluster.key\njoin: [10.9.0.1]\nroles: [host]\n")
+        web.write(FILE, "key_file: /etc/hivemind/cluster.key\njoin: [10.9.0.1]\nroles: [host]\n")
         web.run("systemctl enable hivemind; systemctl stop multi-user.target; "
                 "systemctl start --no-block multi-user.target")
         state = "systemctl is-active multi-user.target"
@@ -60,9 +60,9 @@ def test_boot():
         assert "no member of the cluster yet" in web.run("systemctl status hivemind").stdout
         # The machine is shut down while another of its services needs long: traffic leaves at once, not after restart_grace.
         plane = pathlib.Path(web.dir) / "plane.yaml"
-        plane.write_text(f"key: {web.root}/etc/hivemind/cluster.key\nname: plane\ndata: {web.dir}/data\nsocket: {web.dir}/s\n"
+        plane.write_text(f"key_file: {web.root}/etc/hivemind/cluster.key\nname: plane\ndata_dir: {web.dir}/data\nsocket: {web.dir}/s\n"
                          "roles: [control]\ncontrol: {bootstrap: true}\n")
-        web.write(FILE, f"key: /etc/hivemind/cluster.key\njoin: [{machine.GATEWAY}]\nroles: [host]\nservices: [{{name: web, port: 80}}]\n")
+        web.write(FILE, f"key_file: /etc/hivemind/cluster.key\njoin: [{machine.GATEWAY}]\nroles: [host]\nservices: [{{name: web, port: 80}}]\n")
         hivemind = machine.BUILD / "bin" / "hivemind"
         with subprocess.Popen([hivemind, "run", "-c", plane]) as node, contextlib.ExitStack() as stack:
             stack.callback(node.terminate)
@@ -83,7 +83,7 @@ def test_data_elsewhere():
     """The unit closes other directories, and the error names the line that opens one."""
     with machine.Machine("web", "10.9.0.5") as web:
         prepare(web)
-        web.write(FILE, FOUNDER + "data: /srv/state/web\n")
+        web.write(FILE, FOUNDER + "data_dir: /srv/state/web\n")
         web.run("install -d -o hivemind /srv/state; systemctl start --no-block hivemind")
         said = until("the node says why", lambda: web.run("journalctl -u hivemind | grep -o '.Service. ReadWritePaths=[^ ]*'",
                                                           check=False).stdout.splitlines())[0]
@@ -96,7 +96,7 @@ def test_data_elsewhere():
         web.run("\n".join(line for line in said.split("disk-writable")[1].split("\n\n")[0].splitlines()[1:]))
         until("it writes", lambda: "disk-writable" not in web.run("hivemind doctor", check=False).stdout)
         # From there to a third place, and back to the default without a line.
-        web.write(FILE, FOUNDER + "data: /srv/state/other\n")
+        web.write(FILE, FOUNDER + "data_dir: /srv/state/other\n")
         said = web.run("hivemind check-config", check=False).stderr
         assert "has its data in /var/lib/hivemind/web, and in /srv/state/other it would begin anew" in said, said
         web.write(FILE, FOUNDER)
@@ -110,7 +110,7 @@ def test_checks():
         for place in DEPLOYED, "/var/lib/hivemind":
             web.write(f"{place}/ok.sh", "exit 0\n")
         web.write(FILE, FOUNDER + "services:\n" + "".join(
-            f"  - {{name: {name}, port: 80, check: {{command: '{command}', every: 500ms}}}}\n"
+            f"  - {{name: {name}, port: 80, check: {{command: '{command}', interval: 500ms}}}}\n"
             for name, command in COMMANDS.items()))
         web.run("systemctl start hivemind")
         until("all are served", lambda: served(web) == set(COMMANDS))

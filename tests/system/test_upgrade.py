@@ -14,7 +14,7 @@ import threading
 import time
 
 import secure
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, PROGRAMS_BEFORE_1_0, Cluster, free_ports, hivemind, until
 from dnsquery import A, NOERROR, NS, NXDOMAIN, SERVFAIL, SOA, SRV, ask, serial
 from rights import skip
 from secure import Secure, allow_what_it_says, done, is_served, refused, said, voters
@@ -43,6 +43,7 @@ def level_of(source):
 
 
 LAST = last_build() / "core" / "cli" / "hivemind"
+PROGRAMS_BEFORE_1_0.add(LAST)
 LEVEL = level_of(pathlib.Path(__file__).resolve().parents[2])
 LAST_LEVEL = level_of(LAST.parents[3] / "source")
 
@@ -64,7 +65,7 @@ def zones(program, node):
     """What a release's `dns zones` prints when it asks this node."""
     done = subprocess.run([program, "dns", "zones", "--socket", node.socket, "--format", "json"],
                           stdout=subprocess.PIPE, text=True, check=False, env=ENVIRONMENT)
-    return done.returncode == 0 and [(zone["zone"], [namer["node"] for namer in zone["named_by"]])
+    return done.returncode == 0 and [(zone["zone"], [namer["node"] for namer in zone["configured_by"]])
                                      for zone in json.loads(done.stdout)]
 
 
@@ -242,15 +243,15 @@ def test_sites_beside_an_older_nginx():
 
         intra = start_application("intra")
         site = "intra", intra, "--vhost", INTRA
-        for option in "--inside", "--tag=only=inside":
+        for option in "--internal", "--tag=allow=private":
             done = host.ask("announce", *site, option)
             assert done.returncode == 1 and "upgrade all members first" in done.stderr, done
         restart(host, LAST)  # it would take the tag like any other
         until("the host is ready", host.is_healthy)
-        assert "upgrade all members first" in host.ask("announce", *site, "--inside").stderr
+        assert "upgrade all members first" in host.ask("announce", *site, "--internal").stderr
 
         # A file cannot be refused.
-        host.file.write_text(host.text + f"services: [{{name: intra, port: {intra}, vhosts: [{INTRA}], tags: [only=inside]}}]\n")
+        host.file.write_text(host.text + f"services: [{{name: intra, port: {intra}, vhosts: [{INTRA}], tags: [allow=private]}}]\n")
         restart(host, HIVEMIND)
         until("nginx knows the site", lambda: old.get(INTRA) != "404" and '"name":"intra"' in old.get("any", "/status"))
         assert old.get(INTRA) == "502" and "upgrade all members first" in host.ask("status").stdout
@@ -270,7 +271,7 @@ def test_sites_beside_an_older_nginx():
         old.stop()
         old.values["module"] = new.values["module"]
         old.start()
-        committed(host, "shop", shop, "--vhost", SHOP, "--inside")
+        committed(host, "shop", shop, "--vhost", SHOP, "--internal")
 
 
 def test_one_zone_of_two_releases():
@@ -550,7 +551,7 @@ def test_backups_of_both_releases():
         for program, file in ((HIVEMIND, files[0]), (LAST, files[1])):
             node = cluster.add(f"r{file.name}", free_ports(1)[0], "control", "")
             node.program = program
-            run(program, "control", "restore", file, "-c", node.file, "--yes")
+            run(program, "control", "restore", file, "-c", node.config_file(), "--yes")
             node.start()
             until(f"{file.name} is restored", lambda: not node.alive() or node.is_healthy())
             for log in ("of-c1", "of-c2"):

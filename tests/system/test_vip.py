@@ -126,7 +126,7 @@ def begin(cluster, stack, count=3, barred=(), more="", roles="host, http, vip"):
     stack.callback(net.close)
     net.add("10.9.0.254/24")
     control = cluster.add("c1", PORT, "control", "control: {bootstrap: true}\n", host=net.places[0].address)
-    text = f"join: [{net.places[0].address}]\nservices: [{{name: web, port: 80, check: {{http: /, every: 500ms, fall: 1, rise: 1}}}}]\n{more}"
+    text = f"join: [{net.places[0].address}]\nservices: [{{name: web, port: 80, check: {{http: /, interval: 500ms, fall: 1, rise: 1}}}}]\n{more}"
     hosts = [cluster.add(f"w{i}", PORT, roles, text, host=net.places[i].address)
              for i in range(1, count + 1)]
     for node, place in zip([control, *hosts], net.places):

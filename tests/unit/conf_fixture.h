@@ -10,7 +10,7 @@
 #define COUNT(array) (sizeof(array) / sizeof *(array))
 
 /* Keys that every file needs, so that an example can be about something else: 2 lines. */
-#define NEEDED "key: /k\nroles: [host]\n"
+#define NEEDED "key_file: /k\nroles: [host]\n"
 
 struct fixture {
     struct hm_arena arena;

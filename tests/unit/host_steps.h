@@ -8,7 +8,7 @@
 
 #include <stdio.h>
 
-#define NEEDED "key: /k\nroles: [host]\n"
+#define NEEDED "key_file: /k\nroles: [host]\n"
 
 static inline void start(struct hm_module_ctx *ctx, const char *yaml)
 {

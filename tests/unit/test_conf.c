@@ -13,12 +13,12 @@
 
 TEST(test_example_control, set_up, tear_down)
 {
-    struct hm_conf *conf = parse(*given, "key: /etc/hivemind/cluster.key\n"
+    struct hm_conf *conf = parse(*given, "key_file: /etc/hivemind/cluster.key\n"
                                          "join: [10.0.0.1, 10.0.0.2, 10.0.0.3]\n"
                                          "roles: [control]\n"
                                          "control: {bootstrap: true} # first only\n");
     const struct hm_conf_node *root = hm_conf_root(conf);
-    assert_string_equal(hm_conf_text(root, "key"), "/etc/hivemind/cluster.key");
+    assert_string_equal(hm_conf_text(root, "key_file"), "/etc/hivemind/cluster.key");
     assert_int_equal(hm_conf_get(root, "join")->count, 3);
     const struct hm_conf_node *join = hm_conf_first(root, "join");
     assert_string_equal(join->next->text, "10.0.0.2");
@@ -33,14 +33,14 @@ TEST(test_example_control, set_up, tear_down)
 TEST(test_example_host, set_up, tear_down)
 {
     struct hm_conf *conf =
-        parse(*given, "key: /etc/hivemind/cluster.key\n"
+        parse(*given, "key_file: /etc/hivemind/cluster.key\n"
                       "join: [10.0.0.1, 10.0.0.2]\n"
                       "roles: [host]\n"
                       "services:\n"
                       "  - name: web\n"
                       "    port: 8080\n"
                       "    vhosts: [shop.corp.internal]\n"
-                      "    check: {http: /health, every: 2s, fall: 3, rise: 1}\n");
+                      "    check: {http: /health, interval: 2s, fall: 3, rise: 1}\n");
     const struct hm_conf_node *service = hm_conf_first(hm_conf_root(conf), "services");
     assert_non_null(service);
     assert_null(service->next);
@@ -54,14 +54,14 @@ TEST(test_example_host, set_up, tear_down)
     assert_true(hm_conf_is_set(service, "check"));
     assert_string_equal(hm_conf_text(check, "http"), "/health");
     assert_false(hm_conf_is_set(check, "tcp"));
-    assert_int_equal(hm_conf_duration(check, "every"), 2000);
+    assert_int_equal(hm_conf_duration(check, "interval"), 2000);
     assert_int_equal(hm_conf_duration(check, "timeout"), 1000);
     hm_conf_free(conf);
 }
 
 TEST(test_example_dns, set_up, tear_down)
 {
-    struct hm_conf *conf = parse(*given, "key: /etc/hivemind/cluster.key\n"
+    struct hm_conf *conf = parse(*given, "key_file: /etc/hivemind/cluster.key\n"
                                          "join: [10.0.0.1, 10.0.0.2]\n"
                                          "roles: [dns]\n"
                                          "dns:\n"
@@ -88,7 +88,7 @@ TEST(test_example_dns, set_up, tear_down)
 
 TEST(test_example_all_in_one, set_up, tear_down)
 {
-    struct hm_conf *conf = parse(*given, "key: /etc/hivemind/cluster.key\n"
+    struct hm_conf *conf = parse(*given, "key_file: /etc/hivemind/cluster.key\n"
                                          "roles: [control, dns, host]\n"
                                          "control: {bootstrap: true}\n"
                                          "dns: {zones: [{name: home.arpa}]}\n"
@@ -117,7 +117,7 @@ TEST(test_defaults, set_up, tear_down)
     assert_null(middleware->next->next);
     assert_string_equal(hm_conf_text(root, "log_level"), "info");
     assert_null(hm_conf_text(root, "name"));
-    assert_null(hm_conf_get(root, "data"));
+    assert_null(hm_conf_get(root, "data_dir"));
     assert_null(hm_conf_first(root, "join"));
     assert_int_equal(hm_conf_integer(hm_conf_get(root, "dns"), "cache"), 65536);
     assert_true(hm_addr_is_none(&(struct hm_addr){0}));
@@ -170,11 +170,12 @@ TEST(test_values, set_up, tear_down)
     for (size_t i = 0; i < COUNT(durations); i++) {
         char text[128];
         snprintf(text, sizeof text,
-                 NEEDED "services: [{name: a, port: 1, check: {tcp: on, every: %s}}]\n",
+                 NEEDED "services: [{name: a, port: 1, check: {tcp: on, interval: %s}}]\n",
                  durations[i].text);
         struct hm_conf *conf = parse(*given, text);
         const struct hm_conf_node *service = hm_conf_first(hm_conf_root(conf), "services");
-        assert_int_equal(hm_conf_duration(hm_conf_get(service, "check"), "every"), durations[i].ms);
+        assert_int_equal(hm_conf_duration(hm_conf_get(service, "check"), "interval"),
+                         durations[i].ms);
         hm_conf_free(conf);
     }
 }
@@ -198,7 +199,7 @@ TEST(test_flags, set_up, tear_down)
 TEST(test_yaml_traps, set_up, tear_down)
 {
     /* A text is what is written, whatever YAML 1.1 would make of it; a lone value is a list. */
-    struct hm_conf *conf = parse(*given, "key: /k\n"
+    struct hm_conf *conf = parse(*given, "key_file: /k\n"
                                          "roles: host\n"
                                          "name: \"no\"\n"
                                          "join: [db, \"db.corp.internal.:9000\", \"[::1]:7\"]\n"
@@ -279,11 +280,11 @@ TEST(test_merge_errors, set_up, tear_down)
     struct fixture *fixture = *given;
     struct hm_conf *conf;
     assert_int_equal(merge(fixture, NEEDED "dns: {cache: 1K, limits: {a: 1}}\n",
-                           "key: /other\ndns: {cache: 1K, limits: {a: 2}}\n", &conf),
+                           "key_file: /other\ndns: {cache: 1K, limits: {a: 2}}\n", &conf),
                      HM_BAD_CONFIG);
     assert_string_equal(
         printed_errors(fixture),
-        "conf.d/a.yaml:1:1: 'key' is set twice: first at main.yaml:1:1; remove one\n"
+        "conf.d/a.yaml:1:1: 'key_file' is set twice: first at main.yaml:1:1; remove one\n"
         "conf.d/a.yaml:2:7: 'cache' is set twice: first at main.yaml:3:7; remove one\n"
         "conf.d/a.yaml:2:27: 'a' is set twice: first at main.yaml:3:27; remove one\n");
     hm_conf_free(conf);
@@ -298,7 +299,7 @@ TEST(test_merge_errors, set_up, tear_down)
     assert_true(strstr(printed, "main.yaml:3:12: ") < strstr(printed, "main.yaml:4:1: "));
     hm_conf_free(conf);
     hm_conf_errors_fini(&fixture->errors);
-    assert_int_equal(merge(fixture, "key: /k\n", "name: a\nroles: [", &conf), HM_BAD_CONFIG);
+    assert_int_equal(merge(fixture, "key_file: /k\n", "name: a\nroles: [", &conf), HM_BAD_CONFIG);
     assert_null(strstr(printed_errors(fixture), "missing"));
     hm_conf_free(conf);
 }
@@ -321,12 +322,12 @@ TEST(test_broken_values_are_left_out, set_up, tear_down)
     struct fixture *fixture = *given;
     struct hm_conf *conf = hm_conf_new(fixture->schema, HM_CONF_WHOLE);
     hm_conf_add(conf, "a.yaml",
-                hm_bytes_of_text("key: k\nroles: {a: b}\njoin: [a, -b, c]\nlog_level: x\n"
+                hm_bytes_of_text("key_file: k\nroles: {a: b}\njoin: [a, -b, c]\nlog_level: x\n"
                                  "dns: [1]\nservices: [web, {name: a, port: 1}]\n"),
                 &fixture->errors);
     assert_int_equal(hm_conf_finish(conf, &fixture->errors), HM_BAD_CONFIG);
     const struct hm_conf_node *root = hm_conf_root(conf);
-    assert_null(hm_conf_text(root, "key"));
+    assert_null(hm_conf_text(root, "key_file"));
     assert_null(hm_conf_text(root, "log_level"));
     assert_int_equal(hm_conf_get(root, "roles")->count, 0);
     assert_int_equal(hm_conf_get(root, "join")->count, 2);
@@ -337,10 +338,10 @@ TEST(test_broken_values_are_left_out, set_up, tear_down)
     hm_conf_free(conf);
 
     conf = hm_conf_new(fixture->schema, HM_CONF_WHOLE);
-    hm_conf_add(conf, "a.yaml", hm_bytes_of_text("name: a\nkey: @\n"), &fixture->errors);
+    hm_conf_add(conf, "a.yaml", hm_bytes_of_text("name: a\nkey_file: @\n"), &fixture->errors);
     assert_int_equal(hm_conf_finish(conf, &fixture->errors), HM_BAD_CONFIG);
     assert_string_equal(hm_conf_text(hm_conf_root(conf), "name"), "a");
-    assert_null(hm_conf_get(hm_conf_root(conf), "key"));
+    assert_null(hm_conf_get(hm_conf_root(conf), "key_file"));
     hm_conf_free(conf);
 }
 
@@ -348,7 +349,7 @@ TEST(test_choice_of_the_caller, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     static const char *const roles[] = {"control", "dns", "host"};
-    struct hm_conf *conf = parse(fixture, "key: /k\nroles: [host, dsn, nginx]\n");
+    struct hm_conf *conf = parse(fixture, "key_file: /k\nroles: [host, dsn, nginx]\n");
     const struct hm_conf_node *role = hm_conf_first(hm_conf_root(conf), "roles");
     assert_true(
         hm_conf_check_choice(role, "role", roles, COUNT(roles), "; or so", &fixture->errors));
@@ -389,7 +390,7 @@ TEST(test_diff, set_up, tear_down)
                                                    "dns: {zones: [{name: a.b}], motd: hi}\n"
                                                    "services: [{name: a, port: 1}]\n"
                                                    "join: [10.0.0.1]\n");
-    struct hm_conf *after = parse(fixture, "key: /other\nroles: host\nserve_joins: yes\n"
+    struct hm_conf *after = parse(fixture, "key_file: /other\nroles: host\nserve_joins: yes\n"
                                            "name: n\n"
                                            "dns: {zones: [{name: a.c}], cache: 65536}\n"
                                            "services: [{name: a, port: 1, weight: 7}]\n"
@@ -401,7 +402,7 @@ TEST(test_diff, set_up, tear_down)
                       diff.items[i].live ? "changed live" : "needs a restart");
     }
     hm_put_u8(&fixture->printed, 0);
-    assert_string_equal((char *)fixture->printed.data, "key: needs a restart\n"
+    assert_string_equal((char *)fixture->printed.data, "key_file: needs a restart\n"
                                                        "dns.zones: needs a restart\n"
                                                        "dns.motd: changed live\n"
                                                        "services: changed live\n"

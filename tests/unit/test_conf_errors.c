@@ -31,7 +31,7 @@ static void expect_all(struct fixture *fixture, const struct error_case *cases, 
 TEST(test_errors_of_keys, set_up, tear_down)
 {
     static const struct error_case cases[] = {
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "jion: [a]\n"
          "frobnicate: {a: b}\n",
@@ -39,32 +39,32 @@ TEST(test_errors_of_keys, set_up, tear_down)
          "a.yaml:4:1: unknown key 'frobnicate': if it is the section of a module, name the module "
          "in 'roles' or 'middlewares'; else remove it\n"},
         {"roles: [host]\n",
-         "a.yaml:1:1: key is missing: the file with the cluster key, as "
+         "a.yaml:1:1: key_file is missing: the file with the cluster key, as "
          "`hivemind keygen` writes it; it belongs to the user that runs the node, with "
          "mode 0600\n"},
         {"# nothing\n",
-         "a.yaml:1:1: key is missing: the file with the cluster key, as "
+         "a.yaml:1:1: key_file is missing: the file with the cluster key, as "
          "`hivemind keygen` writes it; it belongs to the user that runs the node, with "
          "mode 0600\n"
          "a.yaml:1:1: roles is missing: what the node performs; each role is "
          "a module\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: []\n",
          "a.yaml:1:1: roles is missing: what the node performs; each role is "
          "a module\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "store: {sets: [a]}\n",
          "a.yaml:3:1: store belongs to module store, which this node does not load: add store to "
          "'roles' or 'middlewares', or remove it\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "name: a\n"
          "control: {bootstrap: yes, bootstrap: no}\n"
          "name: b\n",
          "a.yaml:4:27: 'bootstrap' is set twice: first at a.yaml:4:11; remove one\n"
          "a.yaml:5:1: 'name' is set twice: first at a.yaml:3:1; remove one\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "services:\n"
          "  - name: web\n"
@@ -76,13 +76,13 @@ TEST(test_errors_of_keys, set_up, tear_down)
          "a.yaml:7:5: unknown key 'vhost' in services: did you mean 'vhosts'?\n"
          "a.yaml:8:5: unknown key 'xyz' in services: known are name, port, address, weight, tags, "
          "vhosts, check\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "services:\n"
          "  - port: 1\n"
          "  - name: b\n"
          "    port: 2\n"
-         "    check: {every: 3s}\n"
+         "    check: {interval: 3s}\n"
          "  - name: c\n"
          "    port: 3\n"
          "    check: {http: /x, tcp: true}\n",
@@ -91,28 +91,28 @@ TEST(test_errors_of_keys, set_up, tear_down)
          "a.yaml:7:5: tcp or http or https or command or none is missing in check: pass if a TCP "
          "connection to the host's first address and the service's port can be made\n"
          "a.yaml:10:23: 'tcp' and 'http' exclude each other: write one of them\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "roles: [dns]\n"
          "dns: {cache: 1K}\n"
          "dns: {motd: a}\n",
          "a.yaml:3:1: 'roles' is set twice: first at a.yaml:2:1; remove one\n"
          "a.yaml:5:1: 'dns' is set twice: first at a.yaml:4:1; remove one\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "port: 80\n"
-         "every: 2s\n"
+         "interval: 2s\n"
          "roles: [host]\n"
          "dns:\n"
          "  serve_joins: no\n"
          "  sets: [a]\n",
          "a.yaml:2:1: unknown key 'port': it belongs in services\n"
-         "a.yaml:3:1: unknown key 'every': it belongs in services.check\n"
+         "a.yaml:3:1: unknown key 'interval': it belongs in services.check\n"
          "a.yaml:6:3: unknown key 'serve_joins' in dns: it belongs at the top, not indented\n"
          "a.yaml:7:3: unknown key 'sets' in dns: known are listen, zones, none_healthy, cache, "
          "motd, limits\n"},
         {"? [a, b]\n"
          ": c\n"
-         "key: /k\n"
+         "key_file: /k\n"
          "roles: [host]\n",
          "a.yaml:1:3: a key must be a single word, not a list\n"},
     };
@@ -123,9 +123,9 @@ TEST(test_errors_of_forms, set_up, tear_down)
 {
     static const struct error_case cases[] = {
         {"- a\n", "a.yaml:1:1: the file takes a map, not a list: write 'name: value' lines\n"},
-        {"key:/k\n",
+        {"key_file:/k\n",
          "a.yaml:1:1: the file takes a map, not a single value: write 'name: value' lines\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: {host: yes}\n"
          "name: [a]\n"
          "services: web\n"
@@ -136,7 +136,7 @@ TEST(test_errors_of_forms, set_up, tear_down)
          "most 63 characters\n"
          "a.yaml:4:11: services takes a list, not a single value: write - before each entry\n"
          "a.yaml:5:6: dns takes a map, not a list: write 'name: value' lines\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "services: [web]\n"
          "name: ~\n"
@@ -147,10 +147,10 @@ TEST(test_errors_of_forms, set_up, tear_down)
          "a.yaml:5:8: join takes an address or host name, not a list: write IP, NAME, IP:PORT or "
          "NAME:PORT, as in 10.0.0.1 or \"[2001:db8::1]:9610\"\n"
          "a.yaml:6:12: log_level takes one of the choices, not a map\n"},
-        {"key:\n"
+        {"key_file:\n"
          "roles: [host]\n",
-         "a.yaml:1:5: key has no value: write an absolute path, or remove the line\n"},
-        {"key: /k\n"
+         "a.yaml:1:10: key_file has no value: write an absolute path, or remove the line\n"},
+        {"key_file: /k\n"
          "roles: [host]\n"
          "dns: {limits: 3, zones: [{name: a, nameservers: [x]}]}\n",
          "a.yaml:3:15: limits takes a map, not a single value: write 'name: value' lines\n"
@@ -162,12 +162,12 @@ TEST(test_errors_of_forms, set_up, tear_down)
 TEST(test_errors_of_values, set_up, tear_down)
 {
     static const struct error_case cases[] = {
-        {"key: k\n"
+        {"key_file: k\n"
          "roles: [-x, ..]\n"
          "log_level: inof\n"
          "serve_joins: maybe\n"
          "advertise: node\n",
-         "a.yaml:1:6: key: this is not an absolute path: begin it with /\n"
+         "a.yaml:1:11: key_file: this is not an absolute path: begin it with /\n"
          "a.yaml:2:9: roles: '-x' is not a DNS label: use letters, digits and inner hyphens, at "
          "most 63 characters\n"
          "a.yaml:2:13: roles: '..' is not a DNS label: in its place write those that were there\n"
@@ -175,7 +175,7 @@ TEST(test_errors_of_values, set_up, tear_down)
          "a.yaml:4:14: serve_joins: 'maybe' is not a flag: write true or false\n"
          "a.yaml:5:12: advertise: 'node' is not an address: write IP or IP:PORT, as in "
          "10.0.0.1:9610 or \"[2001:db8::1]:9610\"\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "log_level: loud\n"
          "join: [10.0.0.256, \"a:0\", \"10.0.0.1:70000\"]\n",
@@ -186,7 +186,7 @@ TEST(test_errors_of_values, set_up, tear_down)
          "NAME:PORT, as in 10.0.0.1 or \"[2001:db8::1]:9610\"\n"
          "a.yaml:4:27: join: '10.0.0.1:70000' is not an address or host name: write IP, NAME, "
          "IP:PORT or NAME:PORT, as in 10.0.0.1 or \"[2001:db8::1]:9610\"\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "addresses: [\"[::1]\", \"10.0.0.1:80\", 10.0.0]\n",
          "a.yaml:3:13: addresses: '[::1]' is not an IP address: write one as in 10.0.0.1 or "
@@ -195,7 +195,7 @@ TEST(test_errors_of_values, set_up, tear_down)
          "\"2001:db8::1\"\n"
          "a.yaml:3:37: addresses: '10.0.0' is not an IP address: write one as in 10.0.0.1 or "
          "\"2001:db8::1\"\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "services:\n"
          "  - {name: _tcp, port: 70000}\n"
@@ -213,20 +213,21 @@ TEST(test_errors_of_values, set_up, tear_down)
          "a.yaml:6:22: port: '0x50' is not an integer: write digits alone, as in 10\n"
          "a.yaml:7:21: port: -1 is not between 1 and 65535\n"
          "a.yaml:7:33: weight: 0 is not between 1 and 65535\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "services:\n"
-         "  - {name: a, port: 1, check: {tcp: yes, every: 5, timeout: 1.5s}}\n"
-         "  - {name: a, port: 1, check: {tcp: yes, every: 1ms}}\n"
-         "  - {name: a, port: 1, check: {tcp: yes, every: 99999999999999999999s}}\n",
-         "a.yaml:4:49: every: '5' is not a duration: write a number with its unit, as in 500ms, "
+         "  - {name: a, port: 1, check: {tcp: yes, interval: 5, timeout: 1.5s}}\n"
+         "  - {name: a, port: 1, check: {tcp: yes, interval: 1ms}}\n"
+         "  - {name: a, port: 1, check: {tcp: yes, interval: 99999999999999999999s}}\n",
+         "a.yaml:4:52: interval: '5' is not a duration: write a number with its unit, as in 500ms, "
          "2s, 5m, 1h, 7d\n"
-         "a.yaml:4:61: timeout: '1.5s' is not a duration: write a number with its unit, as in "
+         "a.yaml:4:64: timeout: '1.5s' is not a duration: write a number with its unit, as in "
          "500ms, 2s, 5m, 1h, 7d\n"
-         "a.yaml:5:49: every: 1ms is not between 100ms and 1h\n"
-         "a.yaml:6:49: every: '99999999999999999999s' is not a duration: write a number with its "
+         "a.yaml:5:52: interval: 1ms is not between 100ms and 1h\n"
+         "a.yaml:6:52: interval: '99999999999999999999s' is not a duration: write a number with "
+         "its "
          "unit, as in 500ms, 2s, 5m, 1h, 7d\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "dns:\n"
          "  cache: 3X\n"
@@ -239,7 +240,7 @@ TEST(test_errors_of_values, set_up, tear_down)
          "a.yaml:7:15: limits: 10 is not between 1 and 9\n"
          "a.yaml:7:19: 'a' is set twice: first at a.yaml:7:12; remove one\n"
          "a.yaml:7:25: limits: the name '' is not a text\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "dns:\n"
          "  zones:\n"
@@ -265,63 +266,65 @@ TEST(test_errors_of_values, set_up, tear_down)
 TEST(test_errors_of_yaml, set_up, tear_down)
 {
     static const struct error_case cases[] = {
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "\tname: x\n",
          "a.yaml:3:1: broken YAML: found character that cannot start any token: indent with "
          "spaces, not tabs; quote values that begin with @, ` or %\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host\n"
          "name: x\n",
          "a.yaml:2:9: roles: 'host name' is not a DNS label: use letters, digits and inner "
          "hyphens, at most 63 characters\n"
          "a.yaml:3:5: broken YAML: did not find expected ',' or ']' (while parsing a flow sequence "
          "that begins at line 2): close the list with ]\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "  roles: [host]\n",
          "a.yaml:2:8: broken YAML: mapping values are not allowed in this context: one 'key: "
          "value' a line, with the same indent; quote values with ': ' in them\n"},
-        {"key: \"/k\n"
+        {"key_file: \"/k\n"
          "roles: 3\n",
          "a.yaml:3:1: broken YAML: found unexpected end of stream (while scanning a quoted scalar "
          "that begins at line 1): a quote or bracket was not closed\n"},
-        {"key: @x\n", "a.yaml:1:6: broken YAML: found character that cannot start any token: "
-                      "indent with spaces, not tabs; quote values that begin with @, ` or %\n"},
-        {"key: /k\n"
+        {"key_file: @x\n",
+         "a.yaml:1:11: broken YAML: found character that cannot start any token: "
+         "indent with spaces, not tabs; quote values that begin with @, ` or %\n"},
+        {"key_file: /k\n"
          "join: [::1]\n",
          "a.yaml:2:8: broken YAML: did not find expected node content: write a value; an IPv6 "
          "address takes quotes, as in \"::1\" or \"[::1]:9610\"\n"},
-        {"\xef\xbb\xbfkey: k\n"
+        {"\xef\xbb\xbfkey_file: k\n"
          "roles: [host]\n",
-         "a.yaml:1:6: key: this is not an absolute path: begin it with /\n"},
-        {"key: - a\n", "a.yaml:1:6: broken YAML: block sequence entries are not allowed in this "
-                       "context: begin the list on the line below its key\n"},
-        {"key: &a /k\n"
+         "a.yaml:1:11: key_file: this is not an absolute path: begin it with /\n"},
+        {"key_file: - a\n",
+         "a.yaml:1:11: broken YAML: block sequence entries are not allowed in this "
+         "context: begin the list on the line below its key\n"},
+        {"key_file: &a /k\n"
          "roles: [*a]\n"
          "name: !!str x\n",
-         "a.yaml:1:6: anchors (&name) are not supported: remove it\n"
+         "a.yaml:1:11: anchors (&name) are not supported: remove it\n"
          "a.yaml:2:9: aliases (*name) are not supported: write the value out\n"
          "a.yaml:3:7: tags (!name) are not supported: remove it\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "<<: *x\n",
          "a.yaml:3:1: unknown key '<<': merge keys are not supported, write the keys out\n"
          "a.yaml:3:5: aliases (*name) are not supported: write the value out\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "---\n"
-         "key: /x\n",
+         "key_file: /x\n",
          "a.yaml:3:1: a second document (---): put it into a file of its own in conf.d\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "name: \"a\\0b\"\n",
          "a.yaml:3:7: a NUL character is not allowed: remove it\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "name: \"\\e[31mred\"\n",
          "a.yaml:3:7: name: '?[31mred' is not a DNS label: use letters, digits and inner hyphens, "
          "at most 63 characters\n"},
-        {"key: /k\n"
+        {"key_file: /k\n"
          "roles: [host]\n"
          "name: \001\n",
          "a.yaml:3:7: broken YAML: control characters are not allowed: is this a text file?\n"},
@@ -402,7 +405,7 @@ TEST(test_rows_with_faults, set_up, tear_down)
 
 TEST(test_not_utf8, set_up, tear_down)
 {
-    expect_errors(*given, hm_bytes_of_text("key: /k\nname: \xc3\xa9\xff\n"),
+    expect_errors(*given, hm_bytes_of_text("key_file: /k\nname: \xc3\xa9\xff\n"),
                   "a.yaml:2:8: broken YAML: the text is not UTF-8\n");
     /* Columns count characters; a long value is cut between them. */
     expect_errors(*given, hm_bytes_of_text(NEEDED "addresses: [\"\xc3\xa9\", -a]\n"),

@@ -224,9 +224,10 @@ TEST(test_a_promise_ends_by_hand)
     start(&cluster, "c3", &control_module, true);
     run_for(&cluster, 20000);
     assert_true(cluster_of(&cluster, 2) == 0);
-    expect_status(&cluster, 2,
-                  "c2 has promised c1 at 10.0.0.1:9610 that it alone may found one; start that "
-                  "node, or if it never comes back, run `hivemind control found` on another one");
+    expect_status(
+        &cluster, 2,
+        "c2 has promised c1 at 10.0.0.1:9610 that it alone may found one; start that "
+        "node, or if it never comes back, run `hivemind control bootstrap` on another one");
     tell(&cluster, 2, &(struct hm_message){.kind = HM_MSG_found});
     expect_answer(&cluster, HM_OK, "two afterwards");
     run_for(&cluster, 5000);

@@ -124,7 +124,7 @@ TEST(test_page_of_events)
     size_t pages = 0;
     for (unsigned next = 0; next <= EVENTS; pages++) {
         char path[64];
-        snprintf(path, sizeof path, "/events?most=1024&from=%u", next);
+        snprintf(path, sizeof path, "/events?max=1024&from=%u", next);
         struct hm_buf said = get(path, "*/*");
         const char *found = strstr((char *)said.data, "\"next\":");
         assert_non_null(found);

@@ -387,11 +387,11 @@ TEST(test_lock_and_leftovers)
     assert_int_equal(hm_disk_lock(below, &lock, &error), HM_OK);
     assert_int_equal(hm_disk_lock(below, &second, &error), HM_BUSY);
     hm_put_u8(&error, 0);
-    snprintf(
-        wanted, sizeof wanted,
-        "another hivemind (pid %d) uses %s; stop it, or name another data directory (`data`, in "
-        "nginx `state`)",
-        (int)getpid(), below);
+    snprintf(wanted, sizeof wanted,
+             "another hivemind (pid %d) uses %s; stop it, or name another data directory "
+             "(`data_dir`, in "
+             "nginx `state`)",
+             (int)getpid(), below);
     assert_string_equal((char *)error.data, wanted);
     close(lock);
     hm_buf_clear(&error);

@@ -360,3 +360,21 @@ TEST(test_a_config_that_fits_no_datagram_is_refused)
         assert_int_equal(hm_lite_keepalive_read(&alive, &from, &read) != NULL, count > 2);
     }
 }
+
+TEST(test_a_keepalive_with_the_former_allowlist_tag_is_refused)
+{
+    HM_LOCAL(hm_buf, config);
+    HM_LOCAL(hm_buf, read);
+    struct hm_label tag = {hm_name_of("only=inside")}; /* old name */
+    struct hm_service web = {
+        .name = hm_name_of("web"), .port = 80, .weight = 1, .tags = &tag, .tags_count = 1};
+    const struct hm_addr from = net_peer(1).addr;
+    hm_message_encode(&config, &HM_MSG(host_config, .services = &web, .services_count = 1));
+    struct hm_keepalive alive = {.name = hm_name_of("cam"),
+                                 .version = {2, 2},
+                                 .lease_ms = 5000,
+                                 .config = hm_buf_view(&config)};
+    const char *problem = hm_lite_keepalive_read(&alive, &from, &read);
+    assert_non_null(problem);
+    assert_non_null(strstr(problem, "renamed to 'allow='"));
+}

@@ -85,10 +85,11 @@ TEST(roles_may_write)
     struct hm_buf error = {0};
     set_up(&ctx, &hm_auth_module);
     expect_writers(&ctx, "++--");
-    assert_int_equal(fixture_start(&ctx, "key: /k\nroles: [control]\n", &error), HM_OK);
+    assert_int_equal(fixture_start(&ctx, "key_file: /k\nroles: [control]\n", &error), HM_OK);
     expect_writers(&ctx, "++--");
     assert_int_equal(
-        fixture_start(&ctx, "key: /k\nroles: [control]\nauth: {writers: [host]}\n", &error), HM_OK);
+        fixture_start(&ctx, "key_file: /k\nroles: [control]\nauth: {writers: [host]}\n", &error),
+        HM_OK);
     expect_writers(&ctx, "--+-");
     /* Passed on by the control plane: the session counts. */
     struct hm_change change = {.scope = hm_name_of("leases")};
@@ -152,10 +153,11 @@ TEST(voters_are_odd)
     struct hm_buf error = {0};
     fixture_init(&ctx, &hm_control_module, false);
     assert_int_equal(
-        fixture_start(&ctx, "key: /k\nroles: [control]\ncontrol: {voters: 5}\n", &error), HM_OK);
-    assert_int_equal(fixture_start(&ctx, "key: /k\nroles: [control]\n", &error), HM_OK);
+        fixture_start(&ctx, "key_file: /k\nroles: [control]\ncontrol: {voters: 5}\n", &error),
+        HM_OK);
+    assert_int_equal(fixture_start(&ctx, "key_file: /k\nroles: [control]\n", &error), HM_OK);
     assert_int_equal(
-        fixture_start(&ctx, "key: /k\nroles: [control]\ncontrol: {voters: 4}\n", &error),
+        fixture_start(&ctx, "key_file: /k\nroles: [control]\ncontrol: {voters: 4}\n", &error),
         HM_BAD_CONFIG);
     assert_non_null(strstr(fixture_text(&error), "a.yaml:3:11: voters is 4: write an odd number"));
     hm_buf_fini(&error);

@@ -166,7 +166,7 @@ void hm_module_runner_free(struct hm_module_runner *runner)
 
 static void add_member(struct hm_module_ctx *ctx, uint8_t number)
 {
-    struct hm_label role[] = {{hm_name_of(hm_role_word("autoscaler"))}};
+    struct hm_label role[] = {{hm_name_of("autoscaler")}};
     struct hm_member member = {.id = {{number}},
                                .name = hm_name_of(number == OTHER ? "s2" : "s1"),
                                .roles = role,
@@ -188,13 +188,12 @@ static void set_up(struct hm_module_ctx *ctx, size_t hosts)
     ctx->id = (struct hm_id){{OTHER - 1}};
     add_member(ctx, OTHER - 1);
     add_member(ctx, OTHER);
-    assert_int_equal(
-        fixture_start(
-            ctx,
-            "key: /k\nroles: [autoscaler]\nautoscaler: {pools: [{service: web, least: 2, most: 3, "
-            "load: 70, start: /start, stop: /stop}]}\n",
-            &error),
-        HM_OK);
+    assert_int_equal(fixture_start(ctx,
+                                   "key_file: /k\nroles: [autoscaler]\nautoscaler: {pools: "
+                                   "[{service: web, min: 2, max: 3, "
+                                   "load: 70, start: /start, stop: /stop}]}\n",
+                                   &error),
+                     HM_OK);
 }
 
 static void add_hosts(struct hm_module_ctx *ctx)
@@ -377,7 +376,7 @@ TEST(test_load)
     run_for(&ctx, 20, "start 1,");
     world.hosts[2].is_there = true;
     world.hosts[2].load = 90;
-    run_for(&ctx, 200, ""); /* `most` hosts are there */
+    run_for(&ctx, 200, ""); /* `max` hosts are there */
     world.hosts[0].load = world.hosts[2].load = 45;
     world.hosts[1].load = 10; /* 33 % */
     world.hosts[1].is_control = true;
@@ -388,7 +387,7 @@ TEST(test_load)
     run_for(&ctx, 20, "stop 2 w2,");
     assert_true(world.hosts[2].is_drained && !world.hosts[0].is_drained);
     world.hosts[2].is_there = false;
-    run_for(&ctx, 200, ""); /* `least` hosts are left */
+    run_for(&ctx, 200, ""); /* `min` hosts are left */
     world.hosts[2].is_there = true;
     world.hosts[2].is_drained = false;
     world.hosts[0].load = world.hosts[1].load = 10;
@@ -487,12 +486,11 @@ TEST(test_pools_that_do_nothing)
         fixture_init(&ctx, &hm_autoscaler_module, false);
         hm_buf_printf(
             &yaml,
-            "key: /k\nroles: [autoscaler]\nautoscaler: {pools: [{service: web, %s, start: "
+            "key_file: /k\nroles: [autoscaler]\nautoscaler: {pools: [{service: web, %s, start: "
             "/start, stop: /stop}]}\n",
-            i ? "most: 3" : "least: 5, most: 3");
+            i ? "max: 3" : "min: 5, max: 3");
         assert_int_equal(fixture_start(&ctx, hm_buf_text(&yaml), &error), HM_BAD_CONFIG);
-        assert_non_null(
-            strstr(hm_buf_text(&error), i ? "starts no host" : "below `least`: 3 and 5"));
+        assert_non_null(strstr(hm_buf_text(&error), i ? "starts no host" : "below `min`: 3 and 5"));
         fixture_fini(&ctx);
     }
 }

@@ -214,10 +214,10 @@ TEST(what_the_log_lets_it_keep_is_asked_for)
     ctx.module->status(&ctx);
     assert_non_null(
         strstr(fixture_text(&ctx.facts), "failing virtual hosts=a host is granted 1024"));
-    refusal = (struct hm_claim_refusal){.reason = hm_bytes_of_text("no room for --inside")};
+    refusal = (struct hm_claim_refusal){.reason = hm_bytes_of_text("no room for --internal")};
     refuse(&ctx, &refusals);
     ctx.module->status(&ctx);
-    assert_non_null(strstr(fixture_text(&ctx.facts), "failing rules=no room for --inside"));
+    assert_non_null(strstr(fixture_text(&ctx.facts), "failing rules=no room for --internal"));
     fixture_init(&again, &hm_host_module, true);
     hm_buf_append(&again.kept, ctx.kept.data, ctx.kept.size);
     assert_int_equal(fixture_start(&again, NEEDED, &error), HM_OK);
@@ -365,7 +365,7 @@ TEST(autoscalers_drain_the_host)
     start(&ctx, NEEDED "services: [{name: web, port: 80}]\n");
     ctx.id = (struct hm_id){{1}};
     for (uint8_t i = 1; i < 3; i++) {
-        struct hm_label role[] = {{hm_name_of(i == 1 ? "host" : "supervisor")}};
+        struct hm_label role[] = {{hm_name_of(i == 1 ? "host" : "autoscaler")}};
         struct hm_member member = {
             .id = {{i}}, .name = hm_name_of(role->name.text), .roles = role, .roles_count = 1};
         hm_members_put(&ctx.view.members, &member);

@@ -197,7 +197,7 @@ TEST(a_command_is_a_check)
         char reason[64];
         snprintf(yaml, sizeof yaml,
                  NEEDED
-                 "services: [{name: web, port: 80, check: {every: 1s, timeout: 900ms, fall: 1, "
+                 "services: [{name: web, port: 80, check: {interval: 1s, timeout: 900ms, fall: 1, "
                  "command: '%s'}}]\n",
                  cases[i].command);
         start(&ctx, yaml);
@@ -218,7 +218,7 @@ TEST(a_command_is_a_check)
 TEST(a_command_that_times_out_fails_once)
 {
     struct hm_module_ctx ctx;
-    start(&ctx, NEEDED "services: [{name: web, port: 80, check: {every: 100ms, timeout: 300ms, "
+    start(&ctx, NEEDED "services: [{name: web, port: 80, check: {interval: 100ms, timeout: 300ms, "
                        "command: sleep 9}}]\n");
     const struct hm_host *host = hm_module_state(&ctx);
     fixture_advance(&ctx, ctx.now + 300);
@@ -243,7 +243,7 @@ TEST(checks_are_spread)
     size_t runs = 0;
     hm_buf_append_text(&yaml, NEEDED "services:\n");
     for (int i = 0; i < 7; i++) {
-        hm_buf_printf(&yaml, "- {name: web, port: %d, check: {command: exit, every: 7s}}\n",
+        hm_buf_printf(&yaml, "- {name: web, port: %d, check: {command: exit, interval: 7s}}\n",
                       80 + i);
     }
     hm_put_u8(&yaml, 0);
@@ -275,7 +275,7 @@ TEST(undrained_is_what_passes)
     uint16_t port = 0;
     int fd = listen_on(&port);
     snprintf(yaml, sizeof yaml,
-             NEEDED "services: [{name: web, port: %u, check: {tcp: yes, every: 1s}}]\n", port);
+             NEEDED "services: [{name: web, port: %u, check: {tcp: yes, interval: 1s}}]\n", port);
     snprintf(drained, sizeof drained, "web:%u + *", port);
     snprintf(served, sizeof served, "web:%u +", port);
     start(&ctx, yaml);
@@ -316,7 +316,7 @@ TEST(a_tcp_check_falls_and_rises)
     int fd = listen_on(&port);
     snprintf(yaml, sizeof yaml,
              NEEDED "services: [{name: web, port: %u, check: "
-                    "{tcp: yes, every: 1s, fall: 3, rise: 2}}]\n",
+                    "{tcp: yes, interval: 1s, fall: 3, rise: 2}}]\n",
              port);
     start(&ctx, yaml);
     snprintf(expected, sizeof expected, "web:%u ?", port);
@@ -348,7 +348,8 @@ TEST(a_tcp_check_falls_and_rises)
 TEST(a_check_that_never_passed_is_told_once)
 {
     struct hm_module_ctx ctx;
-    start(&ctx, NEEDED "services: [{name: a, port: 1, check: {tcp: yes, every: 1s, fall: 2}}]\n");
+    start(&ctx,
+          NEEDED "services: [{name: a, port: 1, check: {tcp: yes, interval: 1s, fall: 2}}]\n");
     for (int i = 0; i < 4; i++) {
         check_once(&ctx);
     }
@@ -380,7 +381,7 @@ TEST(what_passed_stays_served_over_a_restart)
     uint16_t port = 0;
     int fd = listen_on(&port);
     snprintf(yaml, sizeof yaml,
-             NEEDED "services: [{name: web, port: %u, check: {tcp: yes, every: 1s, fall: 2}}]\n",
+             NEEDED "services: [{name: web, port: %u, check: {tcp: yes, interval: 1s, fall: 2}}]\n",
              port);
     struct hm_module_ctx before;
     start(&before, yaml);
@@ -499,7 +500,7 @@ TEST(an_http_check_reads_the_status)
     fcntl(fd, F_SETFL, O_NONBLOCK);
     snprintf(yaml, sizeof yaml,
              NEEDED "services: [{name: web, port: %u, vhosts: [shop.example], check: "
-                    "{http: /health, every: 1s, fall: 1, timeout: 500ms}}]\n",
+                    "{http: /health, interval: 1s, fall: 1, timeout: 500ms}}]\n",
              port);
     start(&ctx, yaml);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

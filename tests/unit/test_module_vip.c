@@ -361,7 +361,8 @@ static void set_up_with(bool has_texts)
         machine->serves = true;
         machine->port = 80;
         fixture_init(&machine->ctx, &hm_vip_module, true);
-        assert_int_equal(fixture_start(&machine->ctx, "key: /k\nroles: [vip]\n", &error), HM_OK);
+        assert_int_equal(fixture_start(&machine->ctx, "key_file: /k\nroles: [vip]\n", &error),
+                         HM_OK);
         hm_message_encode(&value, &consumer);
         for (size_t k = 0; k < MACHINES; k++) {
             char key[3] = {'w', (char)('0' + k), 0};
@@ -438,7 +439,8 @@ TEST(test_a_restart_without_a_quorum)
         fixture_init(&holder->ctx, &hm_vip_module, true);
         hm_module_keep(&holder->ctx, HM_VIP_HELD, hm_buf_view(&held));
         holder->ctx.now = world.now;
-        assert_int_equal(fixture_start(&holder->ctx, "key: /k\nroles: [vip]\n", &error), HM_OK);
+        assert_int_equal(fixture_start(&holder->ctx, "key_file: /k\nroles: [vip]\n", &error),
+                         HM_OK);
         put_record(holder, HM_VIP_SCOPE, VIP, hm_buf_view(&world.value));
         holder->vip_until = world.now + (is_there ? 30000 : 3000); /* as after SIGKILL */
         run_for(60000);

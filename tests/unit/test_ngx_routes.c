@@ -392,7 +392,7 @@ TEST(rules_come_before_instances_and_are_counted, set_up, tear_down)
     assert_true(allows_colleague(fixture));
     assert_false(hm_table_facts(&fixture->table).has_rules);
     hm_buf_clear(&fixture->writer.changes);
-    add_intra(fixture, 2, "only=inside");
+    add_intra(fixture, 2, "allow=private");
     assert_true(allows_colleague(fixture));
     assert_true(hm_route_open(&first, hm_buf_view(&fixture->writer.changes)));
     assert_int_equal(first.kind, HM_ROUTE_VHOST);
@@ -413,7 +413,7 @@ TEST(a_service_has_no_rule_of_a_name_that_is_kept_for_another, set_up, tear_down
     HM_LOCAL(hm_buf, reserved);
     hm_message_encode(&reserved, &HM_MSG(vacant_vhost, .service = hm_name_of("old")));
     evolve(fixture, &HM_MSG(record_changed, .change = {hm_name_of("vhosts_closed"), site, true,
-                                                       hm_bytes_of_text("inside")}));
+                                                       hm_bytes_of_text("private")}));
     add_intra(fixture, 1, "other");
     for (int is_kept = 0; is_kept < 2; is_kept++) {
         fixture->follow.all = true;
@@ -454,7 +454,15 @@ TEST(an_invalid_list_closes_a_site, set_up, tear_down)
 {
     struct fixture *fixture = *given;
     add_vhost(fixture, "intra.example", "intra");
-    add_intra(fixture, 1, "only=inside,office");
+    add_intra(fixture, 1, "allow=private,office");
+    assert_false(allows_colleague(fixture));
+}
+
+TEST(the_former_tag_closes_a_site, set_up, tear_down)
+{
+    struct fixture *fixture = *given;
+    add_vhost(fixture, "intra.example", "intra");
+    add_intra(fixture, 1, "only=inside"); /* old name */
     assert_false(allows_colleague(fixture));
 }
 
@@ -464,7 +472,7 @@ TEST(too_many_lists_close_a_site, set_up, tear_down)
     char tag[64];
     add_vhost(fixture, "intra.example", "intra");
     for (uint8_t i = 1; i <= 250; i++) { /* equal ones count once */
-        snprintf(tag, sizeof tag, "only=inside,2001:db8:1:1::/64,203.0.113.%u", i <= 130 ? 0 : i);
+        snprintf(tag, sizeof tag, "allow=private,2001:db8:1:1::/64,203.0.113.%u", i <= 130 ? 0 : i);
         add_intra(fixture, i, tag);
         assert_true(i > 130 || allows_colleague(fixture));
     }
@@ -490,7 +498,7 @@ TEST(a_full_table_drops_a_site_whose_rules_find_no_room, set_up, tear_down)
     } while (hm_writer_put(&fixture->writer, hm_buf_view(&bytes)) == HM_OK);
     add_intra(
         fixture, 2,
-        "only=inside,2001:db8:1:1::/64,2001:db8:1:2::/64,2001:db8:1:3::/64,2001:db8:1:4::/64");
+        "allow=private,2001:db8:1:1::/64,2001:db8:1:2::/64,2001:db8:1:3::/64,2001:db8:1:4::/64");
     hm_follow_show(&fixture->follow, &fixture->writer, fixture->catalog, &fixture->view, NULL, 0);
     assert_false(find_route(&fixture->table, HM_ROUTE_VHOST, "intra.example", &route));
     assert_false(find_route(&fixture->table, HM_ROUTE_SERVICE, "intra", &route));

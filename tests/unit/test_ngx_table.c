@@ -364,7 +364,7 @@ TEST(reports_as_json, set_up, tear_down)
     put_vhost(&place->writer, "shop.example", "web");
     assert_int_equal(hm_table_json(&place->table, &out), HM_OK);
     hm_buf_append(&out, "", 1);
-    assert_non_null(strstr((char *)out.data, "{\"generation\":2,\"whole\":false,"));
+    assert_non_null(strstr((char *)out.data, "{\"generation\":2,\"complete\":false,"));
     assert_non_null(strstr((char *)out.data,
                            "\"services\":[{\"name\":\"w\\\"b\\u000a\",\"passing\":0,"
                            "\"suspect\":1,\"draining\":0,\"endpoints\":[{\"address\":"

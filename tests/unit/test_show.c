@@ -106,8 +106,8 @@ TEST(what_is_not_known_is_no_number)
         {.name = hm_name_of("audit"), .id = 7, .keep_entries = 1, .keep_bytes = 2}};
     struct hm_message reply = {.kind = HM_MSG_log_listed,
                                .log_listed = {.logs = logs, .logs_count = 1}};
-    expect_table(&reply, "LOG    ENTRIES  KEPT FROM  LEADER  VOTERS  LEARNERS\n"
-                         "audit  -        -          -       -       -\n");
+    expect_table(&reply, "LOG    ENTRIES  FIRST INDEX  LEADER  VOTERS  LEARNERS\n"
+                         "audit  -        -            -       -       -\n");
     expect_json(hm_show_json(&reply),
                 "[{\"name\":\"audit\",\"id\":7,\"newest\":null,\"oldest\":null,\"leader\":null,"
                 "\"voters\":null,\"learners\":null,\"keep_entries\":1,\"keep_bytes\":2}]");

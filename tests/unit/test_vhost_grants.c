@@ -19,7 +19,7 @@ static void fail_host(struct hm_state *state, uint8_t number)
 }
 
 #define AWAY "shop.test belongs to service shop, which is away, for another "
-#define TAKE " h; `hivemind announce --take` takes it over"
+#define TAKE " h; `hivemind announce --take-over` takes it over"
 
 TEST(test_a_vhost_stays_its_services_while_that_is_away)
 {
@@ -487,7 +487,7 @@ TEST(test_reservations_are_bounded)
     }
     assert_string_equal(owner_of(state, "shop.test"), "shop");
     join(state, 4, "c");
-    assert_non_null(strstr(change_host(state, 4, 1, "shop.test", "x").reason, "--take"));
+    assert_non_null(strstr(change_host(state, 4, 1, "shop.test", "x").reason, "--take-over"));
     free_state(state);
 }
 
@@ -630,8 +630,8 @@ TEST(test_the_rule_of_the_last_instance_stays)
         struct hm_state *state = founded();
         join(state, 2, "a");
         join(state, 3, "b");
-        announce_wiki(state, 3, "only=128.0.0.0/1", 0, 1);
-        announce_wiki(state, 2, "only=inside", 0, 1);
+        announce_wiki(state, 3, "allow=128.0.0.0/1", 0, 1);
+        announce_wiki(state, 2, "allow=private", 0, 1);
         announce_wiki(state, 3, "open", 0, 1);
         assert_string_not_equal(rule_of(state, "s0.test"), "open");
         announce_wiki(state, 3, "open", 0, 0);
@@ -642,15 +642,15 @@ TEST(test_the_rule_of_the_last_instance_stays)
         }
         release_at(state, 3 * RESERVED_MS);
         assert_string_equal(owner_of(state, "s0.test"), "nobody");
-        assert_string_equal(rule_of(state, "s0.test"), "inside");
+        assert_string_equal(rule_of(state, "s0.test"), "private");
         struct hm_change change = {hm_name_of("vhosts_closed"), hm_bytes_of_text("s0.test")};
         struct hm_message write = write_of(&change, NULL);
         assert_int_equal(apply(state, 1, 1, &write).status, HM_DENIED);
         change.present = true;
         assert_int_equal(apply(state, 1, 2, &write).status, HM_DENIED);
         assert_non_null(strstr(announce_wiki(state, 3, "open", 0, 1).reason, "stays closed"));
-        assert_string_equal(rule_of(state, "s0.test"), "inside");
-        announce_wiki(state, 3, "only=anybody", 0, 1);
+        assert_string_equal(rule_of(state, "s0.test"), "private");
+        announce_wiki(state, 3, "allow=any", 0, 1);
         assert_string_equal(rule_of(state, "s0.test"), "open");
         free_state(state);
     }
@@ -662,7 +662,7 @@ TEST(test_a_site_that_all_its_instances_have_opened_stays_open)
     join(state, 2, "a");
     join(state, 3, "b");
     for (uint8_t i = 0; i < 4; i++) {
-        announce_wiki(state, 2 + i % 2, i < 2 ? "only=inside" : "only=anybody", 0, 1);
+        announce_wiki(state, 2 + i % 2, i < 2 ? "allow=private" : "allow=any", 0, 1);
     }
     fail_host(state, 2);
     fail_host(state, 3);
@@ -675,13 +675,13 @@ TEST(test_no_rule_is_pushed_out)
     struct hm_state *state = founded();
     join(state, 2, "a");
     join(state, 3, "b");
-    announce_wiki(state, 2, "only=inside", 0, 1);
+    announce_wiki(state, 2, "allow=private", 0, 1);
     for (unsigned first = 1; first <= 16384; first += HM_VHOSTS_MAX) {
-        struct hm_outcome outcome = announce_wiki(state, 3, "only=inside", first, HM_VHOSTS_MAX);
+        struct hm_outcome outcome = announce_wiki(state, 3, "allow=private", first, HM_VHOSTS_MAX);
         assert_int_equal(strstr(outcome.reason, "no room") != NULL, first + HM_VHOSTS_MAX > 16384);
     }
     assert_string_equal(rule_of(state, "s16384.test"), "open");
-    announce_wiki(state, 2, "only=10.0.0.1", 0, 1);
+    announce_wiki(state, 2, "allow=10.0.0.1", 0, 1);
     fail_host(state, 2);
     assert_string_equal(rule_of(state, "s0.test"), "10.0.0.1");
     free_state(state);
@@ -691,7 +691,7 @@ TEST(test_rules_are_kept_from_their_feature_level_on)
 {
     struct hm_state *state = founded_at(HM_FEATURE_INSIDE_SITES - 1);
     join(state, 2, "a");
-    announce_wiki(state, 2, "only=inside", 0, 1);
+    announce_wiki(state, 2, "allow=private", 0, 1);
     assert_string_equal(rule_of(state, "s0.test"), "open");
     free_state(state);
 }
@@ -704,7 +704,7 @@ static void announce_sites(struct hm_state *state, uint8_t number, const char *c
     struct hm_claim claims[3];
     struct hm_service services[3];
     HM_LOCAL(hm_buf, config);
-    struct hm_label inside = {hm_name_of("only=inside")};
+    struct hm_label inside = {hm_name_of("allow=private")};
     for (uint32_t i = 0; i < count; i++) {
         sites[i].name = hm_bytes_of_text(names[i]);
         claims[i] = (struct hm_claim){sites[i].name, hm_name_of(i + 1 < count ? "new" : "lab")};
@@ -747,9 +747,9 @@ TEST(test_names_below_a_closed_wildcard_begin_closed)
         }
         change_host(state, 3, 1, "later.lab.test", "later");
         HM_EACH(names, 3, name) {
-            assert_string_equal(rule_of(state, *name), "inside");
+            assert_string_equal(rule_of(state, *name), "private");
         }
-        assert_string_equal(rule_of(state, "later.lab.test"), "inside");
+        assert_string_equal(rule_of(state, "later.lab.test"), "private");
         free_state(state);
     }
 }
@@ -772,7 +772,7 @@ TEST(test_a_wildcard_that_is_closed_later_or_taken_passes_its_rule_on)
         } else {
             announce_sites(state, 2, names, 2);
         }
-        assert_string_equal(rule_of(state, names[0]), "inside");
+        assert_string_equal(rule_of(state, names[0]), "private");
         free_state(state);
     }
 }

@@ -42,7 +42,7 @@ static void put_aside(struct hm_doctor *doctor, const char *name, bool is_copy, 
         return;
     }
     snprintf(path, sizeof path, "%.*s/%s", slash ? (int)(slash - data) : 0, data, name);
-    const char *fresh = hm_conf_is_set(doctor->settings.root, "data")
+    const char *fresh = hm_conf_is_set(doctor->settings.root, "data_dir")
                             ? doctor->data_word
                             : hm_doctor_word(doctor, path);
     hm_buf_printf(out,
@@ -138,7 +138,7 @@ static void tell_trouble(struct hm_doctor *doctor)
     struct hm_bytes told = is_well ? doctor->control.verdict : doctor->status.verdict;
     if (!is_well || doctor->control.status == HM_NO_QUORUM) {
         hm_doctor_find(doctor, "%.*s", HM_TEXT(told));
-        hm_doctor_fix(doctor, hm_doctor_number(doctor, "braked")
+        hm_doctor_fix(doctor, hm_doctor_number(doctor, "removal_brake.hosts")
                                   ? "hivemind services  # names the hosts that are to be started"
                                   : "hivemind status; hivemind control status  # tell more");
     }
@@ -431,7 +431,7 @@ void hm_check_fenced(struct hm_doctor *doctor)
 
 void hm_check_rivals(struct hm_doctor *doctor)
 {
-    const char *rival = hm_doctor_fact(doctor, "rival");
+    const char *rival = hm_doctor_fact(doctor, "conflicting_cluster");
     if (rival) {
         hm_doctor_find(doctor, "%s", rival);
         hm_doctor_fix(doctor, "# if there is none, move nothing: `hivemind help cluster-key`");

@@ -137,7 +137,7 @@ static void print_json(const struct hm_doctor *doctor)
                             *doctor->file ? json_string(doctor->file) : json_null(), "pid",
                             doctor->pid ? json_integer(doctor->pid) : json_null(), "findings",
                             findings, "passed", passed, "notes",
-                            remarks_json(&doctor->notes, "what"), "unseen",
+                            remarks_json(&doctor->notes, "what"), "skipped",
                             remarks_json(&doctor->unseen, "why")));
 }
 

@@ -228,9 +228,9 @@ void hm_check_zones(struct hm_doctor *doctor)
                        "write it under `dns: {zones: ..}` in the configuration there, too, and run "
                        "`systemctl reload hivemind`%s",
                        hm_json_text_at(zone, "zone"), more, has, hm_json_text_at(zone, "lacks"),
-                       strcmp(has, "nobody") == 0 ? "; `hivemind dns forget ZONE` ends one that "
-                                                    "was given up"
-                                                  : "");
+                       strcmp(has, "none") == 0 ? "; `hivemind dns forget ZONE` ends one that "
+                                                  "was given up"
+                                                : "");
     }
     try_servers(doctor);
     /* A start takes what is committed, also when the file was changed before it. */

@@ -108,7 +108,7 @@ struct hm_doctor {
                                 root can have it tested */
     struct hm_neighbour neighbours[HM_NEIGHBOURS_MAX];
     size_t neighbour_count;
-    bool has_key; /* `key` is set */
+    bool has_key; /* `key_file` is set */
     struct hm_key key;
 
     const char *check; /* the name of the running check */

@@ -86,7 +86,7 @@ static bool has_user_of_node(const struct hm_doctor *doctor, int pid)
     if (!doctor->has_settings) {
         return true; /* then no file is looked at */
     }
-    const char *const paths[] = {hm_conf_text(doctor->settings.root, "key"),
+    const char *const paths[] = {hm_conf_text(doctor->settings.root, "key_file"),
                                  (const char *)doctor->place.data.data, HM_CONTROL_DIRECTORY};
     return find_uid_of(pid, &uid) &&
            (uid == 0 || HM_FIND(paths, HM_COUNT(paths), path,

@@ -106,7 +106,8 @@ static void judge_path(const struct hm_doctor *doctor, const struct hm_path *pat
 static void read_key(struct hm_doctor *doctor)
 {
     HM_LOCAL(hm_buf, error);
-    const char *path = doctor->has_settings ? hm_conf_text(doctor->settings.root, "key") : NULL;
+    const char *path =
+        doctor->has_settings ? hm_conf_text(doctor->settings.root, "key_file") : NULL;
     doctor->has_key =
         path && access(path, R_OK) == 0 && hm_keyfile_read(path, &doctor->key, &error) == HM_OK;
 }

@@ -99,10 +99,11 @@ static void judge_records(struct hm_doctor *doctor, const char *zone, struct hm_
                        "checks the signatures. It is to have: %s. IN DS %.*s",
                        zone, zone, HM_TEXT(wanted));
     } else if (parent->has_wanted && *before && !until) {
-        hm_doctor_note(doctor,
-                       "the parent zone of %s has the DS record of the new key: `hivemind dns roll "
-                       "%s` ends the replacement",
-                       zone, zone);
+        hm_doctor_note(
+            doctor,
+            "the parent zone of %s has the DS record of the new key: `hivemind dns rollover "
+            "%s` ends the replacement",
+            zone, zone);
     } else if (!parent->has_wanted && parent->has_before && until) {
         hm_doctor_find(doctor,
                        "the parent zone of %s has the DS record of the old key only, which goes at "
@@ -110,10 +111,11 @@ static void judge_records(struct hm_doctor *doctor, const char *zone, struct hm_
                        zone, until + strlen("until "));
         fix_record(doctor, zone, wanted);
     } else if (!parent->has_wanted && parent->has_before) {
-        hm_doctor_note(doctor,
-                       "zone %s has a new key: its parent zone is to have %s. IN DS %.*s in place "
-                       "of the old record, and then `hivemind dns roll %s` ends the replacement",
-                       zone, zone, HM_TEXT(wanted), zone);
+        hm_doctor_note(
+            doctor,
+            "zone %s has a new key: its parent zone is to have %s. IN DS %.*s in place "
+            "of the old record, and then `hivemind dns rollover %s` ends the replacement",
+            zone, zone, HM_TEXT(wanted), zone);
     } else if (!parent->has_wanted) {
         hm_doctor_find(doctor,
                        "the parent zone of %s has DS records of keys that the zone does not have, "

@@ -171,7 +171,7 @@ static void compare_with_backup(struct hm_doctor *doctor, const char *dataset)
         hm_buf_printf(&path, HM_SETUP_BACKUPS "/%s/%s.gz", places[i], dataset);
         if (stat(hm_buf_text(&path), &about) == 0 && about.st_size > GZIP_EMPTY_BYTES) {
             hm_doctor_find(doctor, "dataset %s is empty, and its backup is not", dataset);
-            hm_doctor_fix(doctor, "findmnt  # is the disk with the node's `data` there?");
+            hm_doctor_fix(doctor, "findmnt  # is the disk with the node's `data_dir` there?");
             hm_doctor_fix(doctor, "# if it is lost: gzip -dc %s | hivemind store import %s",
                           hm_buf_text(&path), dataset);
             return;

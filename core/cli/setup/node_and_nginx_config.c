@@ -122,7 +122,7 @@ void hm_setup_write_node(const struct hm_setup_plan *plan, struct hm_buf *out)
                        "#   systemctl reload hivemind    (fails if only a restart takes it over)\n"
                        "# `hivemind schema --manual` describes every key.\n\n");
     put_value(out, HM_CONF_YAML, "name: ", plan->name.text,
-              "\nkey: " HM_SETUP_KEY "  # who has it can be in the cluster\n");
+              "\nkey_file: " HM_SETUP_KEY "  # who has it can be in the cluster\n");
     write_roles(plan, out);
     if (asked->advertise) {
         put_value(out, HM_CONF_YAML, "advertise: ", asked->advertise, "\n");
@@ -163,7 +163,7 @@ void hm_setup_write_nginx_service(const struct hm_setup_plan *plan, struct hm_bu
         (hm_text_read(HM_SETUP_NGINX_SITES, &sites) &&
          strstr(hm_buf_text(&sites), HM_SETUP_NGINX_ALIVE))) {
         hm_buf_append_text(out, "    check: {http: " HM_SETUP_NGINX_ALIVE
-                                ", host: " HM_SETUP_NGINX_STATUS ", every: 500ms}\n");
+                                ", host: " HM_SETUP_NGINX_STATUS ", interval: 500ms}\n");
     }
 }
 
@@ -304,7 +304,8 @@ void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf 
         "    proxy_set_header Connection $hivemind_connection;\n"
         "    proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n"
         "    proxy_set_header X-Forwarded-Proto $hivemind_scheme;\n"
-        "    if ($hivemind_proof) { return 200 $hivemind_proof; }  # `hivemind https on`\n"
+        "    if ($hivemind_acme_response) { return 200 $hivemind_acme_response; }  # `hivemind "
+        "https on`\n"
         "    location / {\n"
         "        if ($hivemind_vhost = \"\") { return 404; }\n"
         "        if ($hivemind_https) { return 307 https://$host$request_uri; }\n"

@@ -41,7 +41,7 @@ static enum hm_status open_data(const char *name, struct data *data, struct hm_b
     if (data->fd < 0) {
         hm_buf_printf(error, "%s: %s%s", name, strerror(errno),
                       errno == ELOOP
-                          ? "; root follows no link here: name the directory itself by `data:`"
+                          ? "; root follows no link here: name the directory itself by `data_dir:`"
                           : "");
         return HM_IO;
     }

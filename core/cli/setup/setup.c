@@ -93,7 +93,7 @@ static void take_cluster_zones(struct hm_setup_plan *plan)
         /* Another machine has chosen the name, and root writes it into nginx's configuration. */
         const char *zone = hm_json_text_at(json_array_get(zones, i), "zone");
         if (hm_name_is_domain(hm_bytes_of_text(zone)) &&
-            json_array_size(json_object_get(json_array_get(zones, i), "named_by"))) {
+            json_array_size(json_object_get(json_array_get(zones, i), "configured_by"))) {
             snprintf(plan->zone_names[count], sizeof *plan->zone_names, "%s", zone);
             plan->zones[count] = plan->zone_names[count];
             plan->zone_count = ++count;

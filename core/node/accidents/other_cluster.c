@@ -1,9 +1,9 @@
-/* Two clusters with the same key that should be one. People can make them by `control found` on two
- * nodes, and a majority of nodes by losing their disks. The leader of each sends message `rival` to
- * the addresses under join: that belong to no member. An empty cluster, which has only control
- * nodes and no records, gives way: its nodes put its data aside and join the other one. A cluster
- * that is not empty never ends by itself, for then anybody with the key could end it; people are
- * told of the other one. */
+/* Two clusters with the same key that should be one. People can make them by `control bootstrap` on
+ * two nodes, and a majority of nodes by losing their disks. The leader of each sends message
+ * `rival` to the addresses under join: that belong to no member. An empty cluster, which has only
+ * control nodes and no records, gives way: its nodes put its data aside and join the other one. A
+ * cluster that is not empty never ends by itself, for then anybody with the key could end it;
+ * people are told of the other one. */
 #include "core/node/accidents/accidents.h"
 
 #include "core/node/shared/act_queue.h"
@@ -152,7 +152,7 @@ static void leave_for(struct hm_node *node, const struct hm_name *name, const st
                                                             .controls_count = 1,
                                                             .addr = node->config.addr});
     hm_data_keep_file(node, "identity", hm_buf_view(&bytes));
-    hm_act_log(node, HM_LOG_WARN, "gives way to another cluster with the same key",
+    hm_act_log(node, HM_LOG_WARN, "yielding to other cluster",
                "leader=%s addr=%s reason=\"this one has control nodes alone\" next=\"puts its "
                "control data aside and joins\"",
                name->text, hm_addr_format(addr, text));

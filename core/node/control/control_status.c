@@ -101,7 +101,7 @@ static enum hm_status verdict(const struct hm_node *node, const struct hm_contro
     bool warns = hm_lost_voters_text(node, lost, sizeof lost);
     int used = snprintf(text, size, "a quorum of %zu voter%s", voting, voting == 1 ? "" : "s");
     if (silent) {
-        used += snprintf(text + used, size - (size_t)used, ", %zu of them silent", silent);
+        used += snprintf(text + used, size - (size_t)used, ", %zu of them unreachable", silent);
     }
     if (warns) {
         snprintf(text + used, size - (size_t)used, "; %s", lost);

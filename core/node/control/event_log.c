@@ -195,8 +195,8 @@ static void role_changed(struct hm_node *node, const struct hm_log_effect *effec
     bool leads = hm_raft_role(node->control.raft) == HM_RAFT_LEADER;
     const struct hm_member *leader = hm_members_find(&node->view->members, &effect->peer.id);
     if (leads != event_log->was_leader || leader) {
-        hm_act_log(node, HM_LOG_INFO, leads ? "leads" : "follows", "term=%llu leader=%s",
-                   (unsigned long long)effect->number,
+        hm_act_log(node, HM_LOG_INFO, leads ? "became leader" : "became follower",
+                   "term=%llu leader=%s", (unsigned long long)effect->number,
                    leads    ? node->config.name.text
                    : leader ? leader->name.text
                             : "none");

@@ -159,7 +159,7 @@ static void keep_promise(struct hm_node *node)
 }
 
 /* Reads file `promise`. A damaged file counts as a promise to an unknown node, for it may have been
- * one. `hivemind control found` ends it. */
+ * one. `hivemind control bootstrap` ends it. */
 void hm_founding_recall_promise(struct hm_node *node, struct hm_bytes content)
 {
     struct hm_foundation *foundation = node->foundation;
@@ -400,7 +400,7 @@ void hm_founding_found(struct hm_node *node)
         return;
     }
     hm_founding_go_on(node);
-    hm_act_log(node, HM_LOG_INFO, "founding a cluster", "cluster=%016llx",
+    hm_act_log(node, HM_LOG_INFO, "bootstrapping a cluster", "cluster=%016llx",
                (unsigned long long)node->foundation->cluster);
 }
 

@@ -88,10 +88,11 @@ bool hm_founding_status_text(const struct hm_node *node, char *text, size_t size
         return false;
     }
     if (is_stranded(node)) {
-        snprintf(text, size,
-                 "no cluster: this node has lost its data, or is new; `hivemind join TOKEN` takes "
-                 "it in, with a token that `hivemind token create` prints on another machine; "
-                 "without others: `hivemind init --restore BACKUP`, or `hivemind control found`");
+        snprintf(
+            text, size,
+            "no cluster: this node has lost its data, or is new; `hivemind join TOKEN` takes "
+            "it in, with a token that `hivemind token create` prints on another machine; "
+            "without others: `hivemind init --restore BACKUP`, or `hivemind control bootstrap`");
         return true;
     }
     if (node->config.join_count == 0) {
@@ -115,13 +116,13 @@ bool hm_founding_status_text(const struct hm_node *node, char *text, size_t size
         hm_buf_printf(
             &line,
             "no cluster yet: %s has promised %s at %s that it alone may found one; start that "
-            "node, or if it never comes back, run `hivemind control found` on another one",
+            "node, or if it never comes back, run `hivemind control bootstrap` on another one",
             whose.text, lost->name.size ? lost->name.text : "a node", HM_ADDR_TEXT(&lost->addr));
     } else if (!may_anybody_found(node)) {
         hm_buf_printf(
             &line,
             "no cluster yet: no control node that is there may found it; write `control: "
-            "{bootstrap: true}` into the file of each, or run `hivemind control found` on one");
+            "{bootstrap: true}` into the file of each, or run `hivemind control bootstrap` on one");
     } else {
         hm_buf_printf(&line, "no cluster yet: %zu of %zu control nodes agree on who founds it",
                       all.there, all.total);

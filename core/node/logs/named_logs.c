@@ -292,7 +292,7 @@ static void take_notice(struct hm_node *node, struct hm_named *named,
 {
     if (effect->notice == HM_RAFT_ROLE_CHANGED &&
         hm_raft_role(named->upkeep.raft) == HM_RAFT_LEADER) {
-        hm_act_log(node, HM_LOG_INFO, "leads", "log=%s term=%llu", named->name.text,
+        hm_act_log(node, HM_LOG_INFO, "became leader", "log=%s term=%llu", named->name.text,
                    (unsigned long long)effect->number);
         named->upkeep.look_at = node->now;
     } else if (effect->notice == HM_RAFT_REMOVED && node->phase == HM_PHASE_LEAVING &&

@@ -173,7 +173,7 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
     node->feed_checks->repeat_at = 0;
     check->ahead = hm_feed_is_ahead(check->known, range->latest) ? check->ahead + 1 : 0;
     if (check->ahead == AHEAD || !hm_feed_agrees(feed, range)) {
-        hm_act_log(node, HM_LOG_WARN, "false events",
+        hm_act_log(node, HM_LOG_WARN, "invalid events",
                    "feed=%s reason=\"the control plane has others: a machine was broken into\" "
                    "next=\"begins anew, and believes only control nodes for an hour\"",
                    range->feed == HM_FEED_STATE ? "state" : "members");

@@ -102,7 +102,7 @@ void hm_follow_trust_on_list(struct hm_node *node, const struct hm_peer *from,
     node->trust->is_confirmed = node->trust->is_confirmed || is_answer;
     node->trust->look_at = node->now;
     if (!is_known) {
-        hm_act_log(node, HM_LOG_INFO, "control node introduced by letters", "addr=%s",
+        hm_act_log(node, HM_LOG_INFO, "control node key endorsed", "addr=%s",
                    HM_ADDR_TEXT(&from->addr));
         node->upward->asks(node, &from->addr);
     }

@@ -397,7 +397,7 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
         return true;
     }
     node->doubts_until = node->now + DOUBT_MS;
-    hm_act_log(node, HM_LOG_WARN, "false events of members",
+    hm_act_log(node, HM_LOG_WARN, "invalid events of members",
                "reason=\"the control plane does not know them: a machine was broken into\" "
                "next=\"believes hosts no more for an hour\"");
     return false;

@@ -17,7 +17,7 @@ static const struct {
                                                  TO(MEMBER) | TO(FENCED) | TO_END},
     [HM_PHASE_JOINING] = {"joining",
                           TO(FOUNDING) | TO(ADOPTING) | TO(MEMBER) | TO(FENCED) | TO_END},
-    [HM_PHASE_FOUNDING] = {"founding", TO(ADOPTING) | TO_END},
+    [HM_PHASE_FOUNDING] = {"bootstrapping", TO(ADOPTING) | TO_END},
     [HM_PHASE_ADOPTING] = {"adopting", TO(JOINING) | TO(MEMBER) | TO(FENCED) | TO_END},
     [HM_PHASE_MEMBER] = {"member", TO(JOINING) | TO(ADOPTING) | TO(FENCED) | TO(LEAVING) | TO_END},
     /* To ADOPTING when this node itself is recovered. */

@@ -123,7 +123,7 @@ static void warn_of_name_conflict(const struct hm_dns *dns, const char *zone,
 {
     HM_LOCAL(hm_buf, vhost);
     struct hm_name service, owner;
-    bool is_service = false, has_owner = false; /* if that is away, `--take` is the way out */
+    bool is_service = false, has_owner = false; /* if that is away, `--take-over` is the way out */
     hm_buf_printf(&vhost, "%.*s.%s", HM_TEXT(within), zone);
     if (hm_name_set(&service, (const char *)within.data, within.size) &&
         hm_module_vhost(dns->ctx, hm_buf_view(&vhost), &owner) &&

@@ -156,7 +156,7 @@ static void trace_instance(void *context, const struct hm_module_instance *insta
         const char *reason = answered ? instance->reason : explain_absence(trace, instance);
         json_array_append_new(trace->instances,
                               json_pack("{s:s, s:s, s:b, s:s}", "host", instance->host->text,
-                                        "addr", HM_ADDR_TEXT(instance->addr), "answered", answered,
+                                        "addr", HM_ADDR_TEXT(instance->addr), "returned", answered,
                                         "reason", reason));
     }
 }

@@ -340,7 +340,7 @@ static void advance(const struct hm_dns *dns, const char *zone, struct hm_dnssec
     if (state->stage == HM_DNSSEC_PENDING && !waited && !has_own_parent(dns, zone)) {
         hm_module_log(dns->ctx, HM_LOG_WARN, "zone has another key",
                       "zone=%s reason=\"its parent zone is to get another DS record: `hivemind dns "
-                      "roll %s` prints it\"",
+                      "rollover %s` prints it\"",
                       zone, zone);
     }
 }
@@ -442,7 +442,7 @@ static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_repl
         if (answer->status == HM_NO_QUORUM) {
             told.reason = hm_bytes_of_text(
                 "not known to be committed: the control plane did not answer in time, or has no "
-                "quorum; `hivemind dns roll` tells later how it is");
+                "quorum; `hivemind dns rollover` tells later how it is");
         }
         tell_state(dns, signing->token, &signing->writes, &told);
         signing->token = 0;
@@ -484,7 +484,7 @@ static const char *find_lost_key(struct hm_dns *dns, const char *zone,
     hm_wipe(&signer, sizeof signer);
     if (readable) {
         return "its key is not lost, this dns node can read it: to give the zone another one, run "
-               "`hivemind dns roll` without --lost";
+               "`hivemind dns rollover` without --lost";
     }
     bool lost =
         !lacks_library(state->algorithm) && (hm_dns_keys_ready(dns) || hm_dns_keys_lost(dns));
@@ -731,7 +731,7 @@ static void tell_facts(struct hm_dns *dns)
             snprintf(key, sizeof key, "failing key %s", zone);
             hm_module_fact(dns->ctx, key,
                            "a revoked machine knows its new key, too, and another one follows only "
-                           "when this replacement has ended; hivemind dns roll %s",
+                           "when this replacement has ended; hivemind dns rollover %s",
                            zone);
         }
         if (hm_dns_keys_lost(dns) && hm_dns_signing_find(dns, zone, &signer) &&
@@ -757,7 +757,7 @@ static void tell_facts(struct hm_dns *dns)
                            "this node cannot read its keys, and answers SERVFAIL; hivemind members "
                            " # start a DNS server that had them, or put a copy of its file "
                            "dns-keys into this node's data directory and restart. If there is "
-                           "none: hivemind dns roll %s --lost",
+                           "none: hivemind dns rollover %s --lost",
                            zone);
         } else if (!signer) {
             hm_module_fact(dns->ctx, key, "not yet: it gets a key");
@@ -771,18 +771,18 @@ static void tell_facts(struct hm_dns *dns)
                 hm_module_fact(dns->ctx, key,
                                "its replacement stands still, as no DNS server answers that can "
                                "read the new key; hivemind members  # start one. If there is "
-                               "none: hivemind dns roll %s --lost",
+                               "none: hivemind dns rollover %s --lost",
                                zone);
             }
         } else if (known && state.algorithm != wanted) {
             hm_module_fact(dns->ctx, key,
                            "by key %u of another algorithm than the settings name: `hivemind dns "
-                           "roll %s` tells how that changes",
+                           "rollover %s` tells how that changes",
                            signer->keys[signer->active].tag, zone);
         } else if (known && state.stage == HM_DNSSEC_PENDING) {
             hm_module_fact(
                 dns->ctx, key,
-                "by key %u, whose DS record the parent zone is to get: `hivemind dns roll %s`",
+                "by key %u, whose DS record the parent zone is to get: `hivemind dns rollover %s`",
                 signer->keys[signer->active].tag, zone);
         } else {
             hm_module_fact(dns->ctx, key, "by key %u", signer->keys[signer->active].tag);

@@ -354,7 +354,7 @@ static void log_refresh(struct hm_dns *dns, const struct zone *zone,
                         const struct hm_dns_refresh *refresh)
 {
     static const char *const how[] = {
-        [HM_DNS_REFRESH_CHANGES] = "changes", [HM_DNS_REFRESH_WHOLE] = "whole"};
+        [HM_DNS_REFRESH_CHANGES] = "changes", [HM_DNS_REFRESH_WHOLE] = "full"};
     if (refresh->result >= HM_DNS_REFRESH_CHANGES) {
         hm_module_log(dns->ctx, HM_LOG_INFO, "zone transferred",
                       "zone=%s serial=%u from=%s how=%s names=%zu", zone->name,
@@ -771,7 +771,7 @@ static void tell_metrics(struct hm_dns *dns)
         "hivemind_dns_refreshes_total",
         "Questions for zones that other servers have, by what came of them", HM_METRIC_COUNTER, 0};
     static const struct hm_metric silent = {
-        "hivemind_dns_secondary_zones_silent",
+        "hivemind_dns_secondary_zones_unavailable",
         "Zones of other servers that are not answered: nothing was received, or it has expired",
         HM_METRIC_GAUGE, 0};
     static const struct hm_metric expires = {

@@ -624,7 +624,7 @@ static void tell_metrics(struct hm_dns *dns)
     static const struct hm_metric transfers_total = {
         "hivemind_dns_transfers_total", "Queries for a zone by AXFR and IXFR, by what came of them",
         HM_METRIC_COUNTER, 0};
-    static const char *const results[RESULTS] = {"axfr", "ixfr", "unchanged", "refused", "broken"};
+    static const char *const results[RESULTS] = {"axfr", "ixfr", "unchanged", "refused", "aborted"};
     struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
     HM_HOLD(&transfers->lock);
     for (size_t i = 0; i < RESULTS; i++) {

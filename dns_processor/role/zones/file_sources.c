@@ -418,7 +418,7 @@ static void tell_outside(struct hm_dns *dns, const struct source *source)
                       source->zone, source->path, source->outside);
     }
     if (source->addresses) {
-        hm_module_log(dns->ctx, HM_LOG_WARN, "records lead nowhere",
+        hm_module_log(dns->ctx, HM_LOG_WARN, "dangling records",
                       "zone=%s file=%s records=%zu reason=\"they have an address for a name\"",
                       source->zone, source->path, source->addresses);
     }

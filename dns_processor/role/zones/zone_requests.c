@@ -163,7 +163,7 @@ static void tell_uneven(struct hm_dns *dns, const struct hm_question *question)
             end_names(&sides[1]);
             json_array_append_new(zones,
                                   json_pack("{s:s, s:s, s:s}", "zone", zone, "has",
-                                            sides[1].count ? hm_buf_text(&sides[1].text) : "nobody",
+                                            sides[1].count ? hm_buf_text(&sides[1].text) : "none",
                                             "lacks", hm_buf_text(&sides[0].text)));
         }
         hm_buf_fini(&sides[0].text);

@@ -1,0 +1,28 @@
+/* Public names that release 1.0 changed. The old spellings are not accepted; this table supplies
+ * the error message that names the new spelling. */
+#pragma once
+
+#include "core/base/bytes.h"
+
+enum hm_renamed_kind {
+    HM_RENAMED_COMMAND,  /* the last word of a command */
+    HM_RENAMED_OPTION,   /* a long option, with its dashes and without a value */
+    HM_RENAMED_KEY,      /* a YAML key, a role, or a parameter of the HTTP API */
+    HM_RENAMED_VARIABLE, /* an nginx variable, without the dollar sign */
+    HM_RENAMED_TAG,      /* the prefix of a service tag, with its equals sign */
+};
+
+struct hm_renamed {
+    enum hm_renamed_kind kind;
+    const char *scope; /* the group of a command or the command of an option; otherwise "" */
+    const char *old_name;
+    const char *new_name;
+    const char *message; /* the error, without a final period */
+};
+
+/* Looks up an old name. `scope` is a command line without the program name, such as "store set",
+ * or "" for keys, variables and tags. Returns a static row, or NULL if the name was not renamed.
+ *
+ * Keys have no scope. The caller must check that `new_name` is valid where the key was found. */
+const struct hm_renamed *hm_renamed_find(enum hm_renamed_kind kind, const char *scope,
+                                         struct hm_bytes old_name);
