@@ -18,16 +18,12 @@ if get_option('prefix') == '/usr' and import('fs').exists('/etc/debian_version')
   zsh_place = 'zsh/vendor-completions'
 endif
 install_data('completion/_hivemind', install_dir: get_option('datadir') / zsh_place)
-# What `hivemind help TOPIC` prints (core/cli/help_topics.c): found here, too, by a program that is not installed.
-foreach document : ['ARCHITECTURE', 'AUTOSCALER', 'CONSUL', 'CONTAINERS', 'DNS', 'DNSSEC', 'DOCTOR', 'EVENTS', 'FEDERATION', 'FOUNDING', 'HTTP', 'INSTALL', 'INTRUDERS', 'JOINING', 'KEYS', 'LIMITS', 'LITE', 'LOG',
-    'MEMBERSHIP', 'METRICS', 'MODULES', 'NAMES', 'NGINX', 'NODES', 'PERFORMANCE', 'PROTOCOL', 'RECOVERY', 'STORE', 'TRANSFERS',
-    'UPGRADE', 'VIP', 'WIRE']
-  configure_file(input: document + '.md', output: document + '.md', copy: true, install: true,
-    install_dir: get_option('datadir') / 'hivemind/help')
-endforeach
-# Beside the documents, which name them.
+# The pages that `hivemind help` prints. A program that is not installed reads them from the build directory.
+documents += custom_target('help', output: 'help', depfile: 'help.d',
+  command: [find_program('assemble_manual.py'), '@OUTPUT@', '@DEPFILE@'],
+  install: true, install_dir: get_option('datadir') / 'hivemind')
+# The pages refer to the examples by this path.
 install_subdir('examples', install_dir: get_option('datadir') / 'hivemind/help', install_tag: 'devel')
-subdir('recipes')
 install_data('monitoring/alerts.yml', 'monitoring/grafana.json',
   install_dir: get_option('datadir') / 'doc/hivemind/monitoring')
 install_subdir('../conf.examples', install_dir: get_option('datadir') / 'doc/hivemind',

@@ -75,7 +75,7 @@ const struct hm_topic hm_topics[] = {
 bool hm_document_read(const char *name, struct hm_buf *text)
 {
     char path[PATH_MAX];
-    bool found = hm_program_file("../share/hivemind/help", "../../docs", name, path) &&
+    bool found = hm_program_file("../share/hivemind/help", "../../docs/help", name, path) &&
                  hm_text_read(path, text);
     if (!found) {
         hm_complain("the document %s is not installed (share/hivemind/help/%s): %s", name, name,
