@@ -350,7 +350,7 @@ do_deb() {
     fi
     debian/repository.sh build/deb "${2:-}"
     ls build/deb/*.deb
-    echo "for many machines, build/deb is an apt repository: docs/recipes/packages.md"
+    echo "for many machines, build/deb is an apt repository: docs/how-to/apt-repository.md"
     echo "to install a node, and nginx as one, on this machine, as root:"
     echo "  apt install$(printf ' ./%s' build/deb/hivemind_*.deb build/deb/libnginx-mod-http-*.deb)"
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # repository.sh DIR [KEY]: makes the packages in DIR an apt repository, signed with this key of gpg, or else with one that
 # it makes once for this user. DIR/hivemind.sources is what a machine needs, with an address in place of ADDRESS: the web server
-# writes it when it sends the file (docs/recipes/packages.md), so that a new release takes no address away.
+# writes it when it sends the file (docs/how-to/apt-repository.md), so that a new release takes no address away.
 set -euo pipefail
 cd "$1"
 key=${2:-}

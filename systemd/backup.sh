@@ -98,7 +98,7 @@ save_rows() {
     find "$here/store" -name '*.gz' -mtime +7 -delete # of datasets that were dropped
 }
 
-# The repository of this machine (docs/recipes/packages.md), else the packages as apt finds them.
+# The repository of this machine (docs/how-to/apt-repository.md), else the packages as apt finds them.
 save_packages() {
     mkdir "$here/packages.new"
     if [ -d /srv/packages ]; then

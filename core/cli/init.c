@@ -123,7 +123,7 @@ static int read_key(struct init *init, const char *file, const char *backup)
         hm_complain(
             "no backup has the cluster's key, and " HM_SETUP_KEY
             " is not here: name a copy by `--key KEYFILE`; every machine of the cluster "
-            "has one at that place; if none is left, `hivemind help recovery` goes on without the "
+            "has one at that place; if none is left, `hivemind help restore` goes on without the "
             "key");
     } else if (status != HM_OK && error.size) {
         hm_complain("%s", hm_buf_text(&error));

@@ -89,15 +89,14 @@ static void control_facts(struct hm_node *node)
         if (hm_raft_abstains(log) && !hm_raft_has_quorum(log, node->now)) {
             fact(node, key,
                  "this machine's disk is an older copy, and no other node leads the log; # %s: "
-                 "docs/RECOVERY.md, \"A named log\"",
+                 "`hivemind help recovery`",
                  hm_raft_is_sole_voter(log)
                      ? "it has no other voter"
                      : "start its other voters; if they run, restart this node");
         } else if (hm_generation_knows_log(node) && hm_named_logs_is_stuck(node, *named)) {
-            fact(
-                node, key,
-                "it has no quorum, as its voters are away or no longer have its role; # start "
-                "them with the role. If they are gone for good: docs/RECOVERY.md, \"A named log\"");
+            fact(node, key,
+                 "it has no quorum, as its voters are away or no longer have its role; # start "
+                 "them with the role. If they are gone for good: `hivemind help recovery`");
         }
     }
     HM_LOCAL(hm_buf, fenced);

@@ -711,7 +711,7 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
             hm_name_equal_nocase(&machine.keys[0].permit.name, &nginx)) {
             hm_buf_printf(text,
                           "Only an nginx has this name. If a backup of %s was restored, the "
-                          "restored node has its key, which is not out: `hivemind help recovery`\n",
+                          "restored node has its key, which is not out: `hivemind help restore`\n",
                           name);
         }
         revoke_machine(state, &request->name, &machine, text, out);

@@ -1,5 +1,5 @@
 /* Feature levels: what a process supports. During an upgrade two releases run side by side
- * (docs/UPGRADE.md), so new features begin in two ways:
+ * (docs/how-to/rolling-upgrade.md), so new features begin in two ways:
  * - What concerns one peer, such as a new message, begins when that peer has the level.
  * - What concerns all nodes, such as a rule of `apply` or a new form of stored data, begins when
  *   the level is committed, which is when every member supports it. Otherwise voters would decide

@@ -15,7 +15,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "No control node hears a majority: nothing joins, changes or is removed"
-          action: "Start the control nodes that are down; if a majority is lost for good, read docs/RECOVERY.md"
+          action: "Start the control nodes that are down; if a majority is lost for good, read docs/how-to/quorum-loss.md"
       - alert: HivemindVoterDown
         expr: hivemind_control_voter_up == 0
         for: 5m

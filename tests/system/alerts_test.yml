@@ -41,7 +41,7 @@ tests:
           - exp_labels: {severity: critical, job: hivemind}
             exp_annotations:
               summary: "No control node hears a majority: nothing joins, changes or is removed"
-              action: "Start the control nodes that are down; if a majority is lost for good, read docs/RECOVERY.md"
+              action: "Start the control nodes that are down; if a majority is lost for good, read docs/how-to/quorum-loss.md"
       - alertname: HivemindVoterDown
         eval_time: 10m
         exp_alerts:

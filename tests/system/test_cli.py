@@ -485,8 +485,8 @@ def test_documents():
     expect(0, "doctor", "--manual", said="When something does not work")
     told = json.loads(hivemind("doctor", "-c", "/nowhere", "--format", "json").stdout)
     checks = set(told["passed"]) | {finding["check"] for finding in told["findings"]}
-    described = re.findall(r"^- \*\*`(.*?)`\*\*: ", (ROOT / "docs" / "DOCTOR.md").read_text(), re.MULTILINE)
-    assert sorted(checks) == sorted(described), "docs/DOCTOR.md describes each check of `hivemind doctor` once"
+    described = re.findall(r"^\| `([a-z-]+)` \|", (ROOT / "docs/reference/doctor.md").read_text(), re.MULTILINE)
+    assert sorted(checks) == sorted(described), "docs/reference/doctor.md describes each check of `hivemind doctor` once"
     schema = json.loads(expect(0, "schema").stdout)
     assert {"key_file", "roles", "control", "dns", "services"} <= schema["properties"].keys()
     expect(0, "schema", "--manual", said="| `key_file` |")

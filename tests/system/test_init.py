@@ -231,7 +231,7 @@ def test_missing_key():
 
 
 def test_without_the_key():
-    """The steps of docs/RECOVERY.md, where nobody has it any more."""
+    """The steps of docs/how-to/backup-and-restore.md, where nobody has it any more."""
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
         one.run("hivemind init; hivemind role add names store; hivemind announce web 8080 --vhost web.home.arpa; hivemind store create blog; "
@@ -239,8 +239,9 @@ def test_without_the_key():
                 "mkdir /mnt/backups; mv /var/backups/hivemind /mnt/backups/hivemind-srv-1-0; systemctl stop hivemind nginx; "
                 "rm -r /etc/hivemind /var/lib/hivemind/* /etc/nginx/*/*hivemind.conf; systemctl disable hivemind-backup.timer")
         said = one.run("hivemind init --restore /mnt/backups/hivemind-srv-1-0", check=False).stderr
-        assert "`hivemind help recovery` goes on without the key" in said, said
-        steps = re.search(r"\n## Without the key\n.*?\n\n((?:    [^\n]*\n)+)", (SOURCE / "docs/RECOVERY.md").read_text(), re.S)[1]
+        assert "hivemind help restore" in said, said
+        steps = re.search(r"\n## Restore without the cluster key\n.*?\n\n((?:    [^\n]*\n)+)",
+                          (SOURCE / "docs/how-to/backup-and-restore.md").read_text(), re.S)[1]
         one.run("mkdir /var/lib/hivemind/earlier; touch /var/lib/hivemind/earlier/dns-keys")
         one.run("set -e\n" + steps.replace("/usr/lib/", "$(dirname $(readlink -f $(command -v hivemind)))/../lib/"))
         assert one.run("hivemind store get blog a x; hivemind names check printer").stdout == "1\nalice\n"
@@ -296,7 +297,7 @@ def test_changed_by_hand():
 
 
 def test_a_lost_cluster_comes_back():
-    """The steps of docs/RECOVERY.md: the first machine is a new one, another control node has its files, and a host lives."""
+    """The steps of docs/how-to/backup-and-restore.md: the first machine is a new one, another control node has its files, and a host lives."""
     with contextlib.ExitStack() as stack:
         two, three = (stack.enter_context(machine.Machine(name, f"10.9.0.{number}"))
                       for number, name in enumerate(("two", "three"), 2))

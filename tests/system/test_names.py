@@ -237,7 +237,7 @@ def test_an_image_from_before_another_node_had_a_copy():
         assert names(first, "register", "late", "--owner", "bob").returncode != 0
         first.stop()
         second.start()
-        # The way out of docs/RECOVERY.md.
+        # The way out of docs/how-to/quorum-loss.md.
         third.stop()
         until("recovered", lambda: second.ask("control recover", "--yes").returncode == 0)
         until("no name is lost", lambda: names(second, "check", "late").stdout == "alice\n")

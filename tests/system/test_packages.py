@@ -102,6 +102,16 @@ def with_version(host, name):
     return f"/root/{name}-next.deb"
 
 
+def test_install_tutorial():
+    with Recipe("install") as recipe, machine.Machine("one", "10.9.0.1") as one:
+        for name in "hivemind", "libnginx-mod-http-hivemind":
+            one.put(package(name), f"/root/{package(name).name}")
+        output = one.run("set -e; cd /root\n" + recipe.next("sh"), timeout=200).stdout
+        assert one.run("dpkg-query -W -f '${Version}' hivemind").stdout in output.splitlines()[-1], output
+        one.run("hivemind init")
+        assert "one-nginx" in one.run("hivemind members --all").stdout
+
+
 def test_life_of_a_package():
     with machine.Machine("one", "10.9.0.1") as one:
         names = "hivemind", "libnginx-mod-http-hivemind", "libnginx-mod-stream-hivemind"
@@ -215,8 +225,8 @@ def test_new_release():
     """The recipes for packages and for a new release, on three machines that serve all the while."""
     with contextlib.ExitStack() as stack:
         os.environ["XDG_DATA_HOME"] = stack.enter_context(tempfile.TemporaryDirectory())
-        recipe = stack.enter_context(Recipe("new-release"))
-        packages = stack.enter_context(Recipe("packages"))
+        recipe = stack.enter_context(Recipe("rolling-upgrade"))
+        packages = stack.enter_context(Recipe("apt-repository"))
         hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in (1, 2, 3)]
         install(hosts[0], "nginx")
         make_repository(hosts[0].root / "srv/packages", "")

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
-"""The recipes of docs/recipes, as they are printed, on bare Debians with systemd. Only their addresses are
-replaced by those of the test."""
+"""Runs the commands of the tutorials and how-to guides on minimal Debian machines with systemd. Only the
+IP addresses are changed."""
 
 import contextlib
 import http.client
@@ -57,7 +57,8 @@ def fetch_packages(*packages):
 
 
 # Packages that single recipes need.
-NEEDED = {"test_https": ("certbot",),
+NEEDED = {"test_quick_start": ("curl", "bind9-dnsutils"),
+          "test_https": ("certbot",),
           "test_ansible": ("ansible-core", "openssh-server", "openssh-client", "sudo"),
           "test_container": ("podman",),
           "test_nginx_container": ("podman",),
@@ -152,14 +153,29 @@ def is_healthy(host):
     return host.run("hivemind status", check=False).returncode == 0
 
 
+def test_quick_start():
+    with Recipe("quick-start") as recipe, machine.Machine("m1", "10.9.0.1") as host:
+        install(host, "nginx")
+        take_packages(host)
+        host.run("apt-get install -y curl bind9-dnsutils", timeout=400)
+        recipe.run(host)
+        assert "healthy" in recipe.run(host)
+        recipe.run(host)
+        until("the application listens", lambda: host.run("curl -s http://10.9.0.1:8080", check=False).returncode == 0)
+        assert re.search(r"^web +m1 +10.9.0.1:8080 .* yes +web.home.arpa", recipe.run(host), re.M)
+        assert recipe.run(host) == "10.9.0.1\nHello from web\n"
+        host.run("curl -fsS http://127.0.0.1:8610/")
+        recipe.run(host)
+        until("the name no longer resolves", lambda: not is_answered(host, "web.home.arpa"))
+
+
 def test_home_server():
     with Recipe("home-server") as recipe, machine.Machine("nas", "10.9.0.1") as nas:
         install(nas, "nginx")
         nas.write("/etc/nginx/conf.d/films.conf", WEB % (8096, "films") + WEB % (2342, "photos"))
-        announce = recipe.next("sh")
-        recipe.run(nas)  # dnsmasq, which is to be there before
+        recipe.run(nas)  # installs dnsmasq
         nas.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")  # as for all who ask it
-        nas.run(f"set -e\n{announce}")
+        recipe.run(nas)
         assert fetch(nas, "films.home.arpa") == (200, "films")
         assert "10.9.0.1" in nas.run("getent hosts films.home.arpa").stdout
         assert is_answered(nas, "films.home.arpa"), "also for other devices"
@@ -172,10 +188,10 @@ def test_home_server():
               fetch(nas, "films.home.arpa") == (200, "films"))
 
 
-def test_three_servers():
+def test_three_node_cluster():
     """Then work on them: a restart, one that leaves, one that died and is replaced."""
     with contextlib.ExitStack() as stack:
-        recipe = stack.enter_context(Recipe("three-servers"))
+        recipe = stack.enter_context(Recipe("three-node-cluster"))
         one, two, three = hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}"))
                                    for n in (1, 2, 3)]
         for host in hosts:

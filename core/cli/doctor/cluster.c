@@ -406,7 +406,7 @@ void hm_check_voters(struct hm_doctor *doctor)
     if (silent > 1 && silent == doctor->neighbour_count && is_member(doctor)) {
         hm_doctor_find(doctor,
                        "none of the %zu other nodes answers: this machine is cut off, or they are "
-                       "all off; only if they are gone for good, see docs/RECOVERY.md",
+                       "all off; only if they are gone for good, see `hivemind help recovery`",
                        silent);
         hm_doctor_fix(doctor, "ip -br link; ip route  # is its cable in, and its network up?");
         return;

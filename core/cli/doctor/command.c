@@ -9,8 +9,8 @@
 #define KEY_MANUAL   0x400
 #define KEY_RESOLVER 0x401
 
-/* Causes come before their consequences. docs/DOCTOR.md says of each check what it looks at, why
- * that matters, and what its fix does. */
+/* Causes come before their consequences. docs/reference/doctor.md describes each check and its
+ * fix. */
 static const struct {
     const char *name;
     hm_doctor_run *run;

@@ -1,6 +1,6 @@
 /* Recovery when a majority of the control nodes is lost for good: `hivemind control recover` lets
  * one survivor go on alone, in a new generation of the log. Control nodes of the old generation are
- * fenced when they meet the new one: they no longer vote or commit. docs/RECOVERY.md. */
+ * fenced when they meet the new one: they no longer vote or commit. docs/how-to/quorum-loss.md. */
 #include "core/node/control/recovery.h"
 #include "core/node/control/event_log.h"
 

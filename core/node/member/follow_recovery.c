@@ -245,7 +245,7 @@ bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size
              "of this node, or has none that this node knows; if you have restored it there: "
              "`hivemind join TOKEN` here, with a token from there%s",
              HM_ADDR_TEXT(&following->answered_by),
-             node->is_control      ? ", after its control data is put aside: docs/RECOVERY.md"
+             node->is_control ? ", after its control data is put aside: `hivemind help recovery`"
              : following->again_at ? ", or there the command that `hivemind allow` lists"
                                    : "");
     return true;
