@@ -370,8 +370,8 @@ def test_container():
         recipe = stack.enter_context(Recipe("container"))
         hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in (1, 2, 3)]
         one, two, three = hosts
-        containerfile, build, join, unit, start = [
-            recipe.next(language) for language in ("dockerfile", "sh", "sh", "ini", "sh")]
+        containerfile = (pathlib.Path(__file__).resolve().parents[2] / "Containerfile").read_text()
+        build, join, unit, start = [recipe.next(language) for language in ("sh", "sh", "ini", "sh")]
         for host in hosts:
             take_packages(host)
             host.run("apt-get install -y podman", timeout=400)
