@@ -65,8 +65,8 @@ class Control:
         message = varint(kind) + varint(len(body)) + body
         self.socket.sendall(struct.pack("<I", len(message)) + message)
 
-    def announce(self, service, port, vhost, timeout_ms=10000):
-        vhosts = varint(1) + varint(len(vhost)) + vhost.encode()
+    def announce(self, service, port, vhost=None, timeout_ms=10000):
+        vhosts = varint(1) + sized(vhost.encode()) if vhost else varint(0)
         self.send(ANNOUNCE, name(service) + varint(port) + varint(0) + varint(0) + vhosts +
                   varint(0) + varint(timeout_ms))
 

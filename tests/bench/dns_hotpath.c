@@ -63,7 +63,7 @@ int main(int argc, char **argv)
         services_sign(map, names);
     }
     printf("%zu names put in %.0f ms\n", names, (seconds() - started) * 1e3);
-    struct question *questions = services_questions(names, ASKED);
+    struct question *questions = services_questions(SERVICES_ZONE, names, ASKED);
     for (size_t i = 0; i < ASKED; i++) {
         if (argc > 3) {
             question_ask_missing(&questions[i]);

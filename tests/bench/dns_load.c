@@ -1,7 +1,7 @@
-/* dns_load udp|tcp PORT NAMES SECONDS [cookies]: sends queries for the services of dns_services.h
- * to a DNS server on 127.0.0.1. There are always many open queries, and the process never sleeps,
- * so that the server never pays for waking it. Prints the number of answers, and of answers without
- * a record. */
+/* dns_load udp|tcp PORT NAMES SECONDS [cookies | ZONE]: sends queries for the services of
+ * dns_services.h to a DNS server on 127.0.0.1. There are always many open queries, and the process
+ * never sleeps, so that the server never pays for waking it. Prints the number of answers, and of
+ * answers without a record. */
 #include "tests/bench/dns_services.h"
 
 #include "core/base/assert.h"
@@ -152,14 +152,16 @@ static void load_tcp(struct load *load, uint16_t port)
 int main(int argc, char **argv)
 {
     if (argc < 5) {
-        (void)fprintf(stderr, "usage: dns_load udp|tcp PORT NAMES SECONDS [cookies]\n");
+        (void)fprintf(stderr, "usage: dns_load udp|tcp PORT NAMES SECONDS [cookies | ZONE]\n");
         return 2;
     }
     uint16_t port = (uint16_t)strtoul(argv[2], NULL, 10);
-    struct load load = {.questions = services_questions(strtoul(argv[3], NULL, 10), ASKED),
+    bool uses_cookies = argc > 5 && strcmp(argv[5], "cookies") == 0;
+    const char *zone = argc > 5 && !uses_cookies ? argv[5] : SERVICES_ZONE;
+    struct load load = {.questions = services_questions(zone, strtoul(argv[3], NULL, 10), ASKED),
                         .seconds = strtod(argv[4], NULL)};
     int fd = connect_to(port, SOCK_DGRAM);
-    if (argc > 5) {
+    if (uses_cookies) {
         take_cookie(&load, fd);
     }
     if (strcmp(argv[1], "tcp") == 0) {

@@ -17,10 +17,10 @@ void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const cha
     (void)ctx, (void)level, (void)event, (void)format;
 }
 
-static struct hm_dns_name apex_name(void)
+static struct hm_dns_name parse_name(const char *text)
 {
     struct hm_dns_name name;
-    enum hm_status status = hm_dns_name_parse("corp.internal", &name);
+    enum hm_status status = hm_dns_name_parse(text, &name);
     HM_ASSERT(status == HM_OK);
     return name;
 }
@@ -37,7 +37,7 @@ static struct hm_dns_name service_name(const struct hm_dns_name *apex, size_t i)
 
 void services_put(struct hm_dns_map *map, size_t i)
 {
-    struct hm_dns_name apex = apex_name();
+    struct hm_dns_name apex = parse_name(SERVICES_ZONE);
     struct hm_dns_name name = service_name(&apex, i);
     struct hm_dns_set set = {.type = HM_DNS_A, .ttl = 5, .max = 8};
     for (uint8_t last = 1; last <= 2; last++) {
@@ -51,7 +51,7 @@ void services_put(struct hm_dns_map *map, size_t i)
 
 struct hm_dns_map *services_map(size_t count)
 {
-    struct hm_dns_name apex = apex_name();
+    struct hm_dns_name apex = parse_name(SERVICES_ZONE);
     struct hm_dns_map *map = hm_dns_map_new();
     struct hm_dns_zone *zone;
     enum hm_status status = hm_dns_map_add_zone(map, &apex, false, &zone);
@@ -66,7 +66,7 @@ struct hm_dns_map *services_map(size_t count)
 /* The same zone as an image. */
 static struct hm_dns_image *services_image(size_t count)
 {
-    struct hm_dns_name apex = apex_name();
+    struct hm_dns_name apex = parse_name(SERVICES_ZONE);
     uint8_t soa[2 + HM_DNS_SOA_NUMBERS_SIZE] = {0};
     struct hm_bytes rdata = {soa, sizeof soa};
     struct hm_dns_image *image = hm_dns_image_new(&apex, rdata, 0);
@@ -86,7 +86,7 @@ static struct hm_dns_image *services_image(size_t count)
 
 void services_sign(struct hm_dns_map *map, size_t count)
 {
-    struct hm_dns_name apex = apex_name();
+    struct hm_dns_name apex = parse_name(SERVICES_ZONE);
     static const uint8_t seed[HM_DNSSEC_SEED_BYTES] = {1};
     struct hm_dnssec_signer signer = {.key_count = 1, .time = 1780000000};
     HM_ASSERT(hm_dnssec_key_read((struct hm_bytes){seed, sizeof seed}, &signer.keys[0]));
@@ -98,7 +98,7 @@ void services_sign(struct hm_dns_map *map, size_t count)
 
 struct hm_dns_map *services_secondary(size_t count)
 {
-    struct hm_dns_name apex = apex_name();
+    struct hm_dns_name apex = parse_name(SERVICES_ZONE);
     struct hm_dns_map *map = hm_dns_map_new();
     struct hm_dns_zone *zone;
     enum hm_status status = hm_dns_map_add_zone(map, &apex, false, &zone);
@@ -140,9 +140,9 @@ struct hm_dns_filters *services_filters(const char *yaml)
     return filters;
 }
 
-struct question *services_questions(size_t names, size_t count)
+struct question *services_questions(const char *zone, size_t names, size_t count)
 {
-    struct hm_dns_name apex = apex_name();
+    struct hm_dns_name apex = parse_name(zone);
     struct hm_random random;
     hm_random_init(&random, 1);
     struct question *questions = hm_alloc(count, sizeof *questions);

@@ -4,6 +4,8 @@
 
 #include "dns_processor/server/answer_query.h"
 
+#define SERVICES_ZONE "corp.internal"
+
 struct question {
     uint8_t size;
     uint8_t packet[127];
@@ -30,8 +32,9 @@ void services_put(struct hm_dns_map *map, size_t i);
  * are wrong. */
 struct hm_dns_filters *services_filters(const char *yaml);
 
-/* Questions for the A records of a random choice of `names` services; the caller frees them. */
-struct question *services_questions(size_t names, size_t count);
+/* Returns `count` queries for the A records of random services among the first `names`, below
+ * `zone`. The caller frees the array. */
+struct question *services_questions(const char *zone, size_t names, size_t count);
 
 /* Adds EDNS with a cookie: `size` bytes of it. */
 void question_add_cookie(struct question *question, const uint8_t *cookie, uint8_t size);
