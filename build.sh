@@ -7,9 +7,9 @@ export NINJA_STATUS='  %p ' # as show_progress has it for packages
 
 # verb | arguments | description. The function do_VERB below runs it.
 verbs='
-build   | [KIND]               | build the product: build/bin, build/modules, build/nginx; KIND: tests, san, fuzz
+build   | [KIND]               | build the product: build/bin, build/modules, build/nginx; KIND: quick, tests, san, fuzz
 demo    | [--once | WHICH]     | run a whole cluster on this machine; --once checks it without a person; WHICH: blog, federation
-test    | [--full]             | all tests; ends with `N passed, N failed`; --full adds the long ones
+test    | [TIER]               | run the quick tests (6 minutes); TIER: --integration (25 minutes), --full (all, hours)
 sim     | [SEED..] [--planted] | replay simulated clusters from seeds; --scenario [NAME]; find planted bugs
 fuzz    | [NAME] [SECONDS]     | run one fuzzer of tests/fuzz, or all, for SECONDS (60) each
 bench   | [NAME] [--json FILE] | measure beside the peers; without NAME: list what there is
@@ -27,12 +27,16 @@ libraries='libuv1-dev libsodium-dev liburcu-dev libyaml-dev libjansson-dev libld
 nginx_headers='libpcre2-dev zlib1g-dev' # what nginx's own headers include
 running='nginx libnginx-mod-stream curl iproute2 procps python3'
 checking='python3 clang-format git'
-fuzzing='clang libclang-rt-14-dev libcmocka-dev llvm' # llvm has the symbolizer: exceptions name functions
+fuzzing='clang libclang-rt-dev libcmocka-dev llvm' # llvm has the symbolizer: exceptions name functions
+quick_testing='bind9-dnsutils libcmocka-dev'
 testing='bind9-dnsutils chromium libcmocka-dev g++ man-db openssl pebble uacme zsh'
 dns_peers='caddy dnstap-ldns fstrm-bin haproxy unbound dnsmasq-base nsd knot bind9 pdns-server pdns-backend-sqlite3 bind9-utils knot-dnssecutils knot-dnsutils ldnsutils'
 machines='mmdebstrap nftables'
 monitoring='prometheus python3-consul'
 packaging='debhelper gnupg nginx-dev'
+
+prefix=/usr/local
+werror=${HIVEMIND_WERROR:-false} # true makes compiler warnings errors; the integration tests and CI set it
 
 help() {
     echo "usage: ./build.sh [VERB] [ARGUMENTS]; without a verb: build"
@@ -173,18 +177,20 @@ configure() {
     echo "$stamp" >"$dir/.configured"
 }
 
-# configure_plain [tests]: configures build/. The tests are left out until a verb needs them, because they
-# take as long to configure as the product; from then on they stay in.
+# configure_plain [tests]: configures build/ for installation below $prefix. Every option that meson would otherwise
+# guess from the installed packages is explicit, so that no result depends on which verb ran first. The tests take as
+# long to configure as the product, so they are omitted until a verb needs them.
 configure_plain() {
-    local tests=false nginx_src=
+    local tests=false nginx_src= multiarch
     if [ -n "${1:-}" ] || grep -qs '^build tests/' build/build.ninja; then tests=true; fi
-    # nginx's headers are those of Debian's nginx-dev. It is unpacked where it is not installed, since it brings 120
-    # packages more, for the making of packages.
+    # The nginx headers come from Debian's nginx-dev. That package depends on 120 others, so it is only unpacked.
     if [ ! -e /usr/share/nginx/src ] && unpack build/nginx-dev nginx-dev; then
         nginx_src=$PWD/build/nginx-dev/usr/share/nginx/src
     fi
-    # Names and lines are what a backtrace shows; more information for debuggers takes a sixth of the time to compile.
-    CC=${CC:-gcc} configure build -Dtests=$tests -Dnginx_src="$nginx_src" -Dc_args=-g1
+    multiarch=$(${CC:-gcc} -print-multiarch 2>/dev/null || true) # empty on systems that are not based on Debian
+    # -g1 is enough for backtraces, and compiles faster than -g.
+    CC=${CC:-gcc} configure build -Dtests=$tests -Dnginx_src="$nginx_src" -Dc_args=-g1 -Dwerror="$werror" \
+        -Dprefix="$prefix" ${multiarch:+-Dlibdir=lib/$multiarch}
 }
 
 # compile DIR TARGET..: a terminal shows how far it is. What compilers say is shown when they fail: the linker warns of each
@@ -200,10 +206,13 @@ compile() {
     fi
 }
 
-# Kinds of builds. plain: the product. tests: the product, the benches, and the tests that run without
-# sanitizers. san: the product and all other tests by gcc with ASan and UBSan; warnings in the product are no
-# errors there, because gcc gives false ones for instrumented code. fuzz:
-# the product and the fuzzers, by clang with sanitizers.
+# do_build [KIND]
+#   plain  the product
+#   quick  the product and the programs of the quick tests
+#   tests  the product, the benchmarks, and the integration tests that run without sanitizers
+#   san    the product and the other tests, built by gcc with ASan and UBSan. Warnings in the product are not errors
+#          here, because gcc reports false positives for instrumented code.
+#   fuzz   the product and the fuzzers, built by clang with sanitizers
 do_build() {
     local kind=${1:-plain} dir=build-${1:-plain} target=all
     # Lines are all that a sanitizer prints: more information for debuggers takes a sixth of the time to compile.
@@ -213,6 +222,11 @@ do_build() {
         dir=build target=product
         need $compiler $libraries $nginx_headers
         configure_plain
+        ;;
+    quick)
+        dir=build target='product quick_tests'
+        need $compiler $libraries $nginx_headers $quick_testing
+        configure_plain tests
         ;;
     tests)
         dir=build target='product benches plain_tests'
@@ -227,9 +241,9 @@ do_build() {
     fuzz)
         need $compiler $libraries $fuzzing
         CC=clang configure $dir -Db_sanitize=address,undefined -Db_lundef=false -Doptimization="${HIVEMIND_FUZZ_OPTIMIZATION:-1}" \
-            -Dfuzz=true "$strict"
+            -Dfuzz=true -Dwerror="$werror" "$strict"
         ;;
-    *) usage_error "build: no kind \"$kind\": plain, tests, san (gcc, sanitizers), fuzz (clang, fuzzers)" ;;
+    *) usage_error "build: no kind \"$kind\": plain, quick, tests, san (gcc, sanitizers), fuzz (clang, fuzzers)" ;;
     esac
     compile "$dir" $target
 }
@@ -242,15 +256,21 @@ do_demo() {
 }
 
 do_test() {
-    if [ $# -gt 1 ] || [[ ${1:---full} != --full ]]; then usage_error "test: only --full"; fi
-    local packages="$compiler $libraries $nginx_headers $running $checking $fuzzing $testing $dns_peers
-        $machines $monitoring $packaging" programs=$PWD/build-san/programs npm=
-    if [ $# -gt 0 ]; then
-        packages+=' lintian'
-        npm=$(command -v npm) || packages+=' npm' # npm may be there without Debian's package
-    fi
+    local packages="$compiler $libraries $nginx_headers $running $checking $quick_testing"
+    local integration="$fuzzing $testing $dns_peers $machines $monitoring $packaging"
+    local programs=$PWD/build/programs npm=
+    case "$*" in
+    '') ;;
+    --integration) packages+=" $integration" ;;
+    --full)
+        packages+=" $integration lintian"
+        npm=$(command -v npm) || packages+=' npm' # npm may be installed without Debian's package
+        ;;
+    *) usage_error "test: unknown tier \"$*\"; use --integration, --full, or no option for the quick tests" ;;
+    esac
     need $packages
-    resolver_for_tests
+    if [ $# -gt 0 ]; then resolver_for_tests; fi
+    # The tests see only the programs of these packages, so a missing package is noticed on every machine.
     if command -v dpkg-query >/dev/null; then
         tests/programs.py "$programs" $packages
         if [ -n "$npm" ]; then ln -sf "$npm" "$(command -v node)" "$programs"; fi
@@ -320,12 +340,8 @@ do_tidy() {
 
 # build_for PREFIX: builds the product for installation below PREFIX, which is written into units and *.pc.
 build_for() {
-    need $compiler $libraries $nginx_headers
-    configure_plain
-    if ! grep -qx "prefix = $1" build/meson-private/cmd_line.txt; then
-        meson configure build -Dprefix="$1"
-    fi
-    compile build product
+    prefix=$1
+    do_build plain
 }
 
 do_install() {

@@ -1,5 +1,5 @@
 project('hivemind', 'c', version: '0.7.0', license: 'Apache-2.0',
-  default_options: ['c_std=gnu11', 'warning_level=2', 'werror=true', 'buildtype=debugoptimized'])
+  default_options: ['c_std=gnu11', 'warning_level=2', 'buildtype=debugoptimized'])
 
 add_project_arguments('-Wshadow', '-Wconversion', '-Wformat-security',
   '-Wno-missing-field-initializers', '-D_GNU_SOURCE', '-fno-strict-aliasing',

@@ -1,7 +1,15 @@
-# Suites: unit, scenario, sim, system run in the sanitizer build; `plain` in the build that is shipped
-# (what sanitizers cannot enter: our module inside Debian's nginx), and so `plain_simulations`; `full` only with
-# --full, and so `plain_full` in the build that is shipped. Simulations and scenarios run while others wait: they only
-# compute, and no clock counts for them. A test that needs the machine to itself says `is_parallel: false`.
+# Suites, and the tier of tests/run.sh that runs them:
+#
+#   suite                build without sanitizers   build with sanitizers
+#   unit, scenario, sim  quick                      integration
+#   smoke                quick
+#   system                                          integration
+#   plain                integration                                       needs Debian's nginx, or measures time
+#   plain_simulations    integration                                       many seeds
+#   plain_full           full
+#   full                                            full
+#
+# A test that needs the machine to itself sets `is_parallel: false`.
 fewer_rights = find_program('fewer_rights.sh') # programs of C and shell run by it; main() of cluster.py uses it for others
 ldns = dependency('ldns', required: false) # reads what role dns answers
 cmocka = dependency('cmocka', required: false)
@@ -24,6 +32,7 @@ endif
 # Sources with the bugs of sim/planted.txt, which tests have to notice.
 planted = generator(find_program('sim/plant.py'), output: '@BASENAME@.c', depfile: '@BASENAME@.d',
   arguments: [meson.current_source_dir() / 'sim/planted.txt', '@INPUT@', '@OUTPUT@', '@DEPFILE@'])
+quick_tests = [] # programs that the quick tier needs besides the product
 plain_tests = [] # programs and libraries that the suites `plain..` need beside the product
 if cmocka.found() and ldns.found()
   subdir('unit')
@@ -39,5 +48,6 @@ subdir('scenario')
 # What `./build.sh bench` and `./build.sh build tests` build beside the product.
 if get_option('b_sanitize') == 'none'
   alias_target('benches', benches, scale)
+  alias_target('quick_tests', quick_tests)
   alias_target('plain_tests', plain_tests)
 endif

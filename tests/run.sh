@@ -1,25 +1,32 @@
 #!/usr/bin/env bash
-# All tests: house rules, builds, test programs under sanitizers, fuzzers. Called by ./build.sh test,
-# which installs what this uses. Each rule, build, test program and fuzzer counts as one; the last
-# line is `N passed, N failed`. --full adds the suite `full`, and lets fuzzers look for new inputs.
+# Runs one tier of the tests. Called by `./build.sh test`, which installs the packages that the tier needs.
 #
-# Most tests wait more than they compute. So what only computes (compilers, simulations, fuzzers) runs beside them, and
-# gives way to them.
+#   (no option)    quick: house rules, unit tests, Raft scenarios, a few simulation seeds, a smoke test with real processes
+#   --integration  sanitizers, system tests, packages, more simulation seeds, the fuzzers' corpora
+#   --full         both of these, the long tests, and fuzzing for new inputs
+#
+# Each rule, build, test program and fuzzer counts as one test. The last line is `N passed, N failed`.
 set -uo pipefail
 cd "$(dirname "$0")/.."
 exec </dev/null
-logs=build-san/logs
-fuzz_seconds=0 # they try their corpora, which are the same for everybody
-export HIVEMIND_FUZZ_OPTIMIZATION=0 # for that they need not be fast, and are compiled in half the time
-export HIVEMIND_BACK_OFF=1 # tests check less often in a long wait: a command costs 30 ms of CPU under sanitizers
-simulations=(sim scenario) # suites of programs that only compute
-# Suites; `plain..`: what cannot run under sanitizers, such as Debian's nginx, and long simulations.
-left_out=("${simulations[@]}" plain plain_simulations plain_full full)
-shipped=(plain) # suites that run in the build that is shipped
-if [ "${1:-}" = --full ]; then
-    left_out=("${simulations[@]}" plain plain_simulations plain_full)
+tier=${1:---quick}
+tier=${tier#--}
+logs=build/logs/$tier
+export HIVEMIND_BACK_OFF=1 # tests poll less often during a long wait: a command costs 30 ms of CPU under sanitizers
+if [ "$tier" != quick ]; then export HIVEMIND_WERROR=true; fi
+
+# Meson suites; tests/meson.build describes them.
+simulations=(sim scenario)
+not_sanitized=("${simulations[@]}" smoke plain plain_simulations plain_full)
+shipped=(plain)
+if [ "$tier" = full ]; then
     shipped+=(plain_full)
-    fuzz_seconds=30 HIVEMIND_FUZZ_OPTIMIZATION=1
+    fuzz_seconds=30
+    export HIVEMIND_FUZZ_OPTIMIZATION=1
+else
+    not_sanitized+=(full)
+    fuzz_seconds=0 # only replay the corpora, so that the result is the same for everybody
+    export HIVEMIND_FUZZ_OPTIMIZATION=0 # compiles in half the time
 fi
 
 mkdir -p "$logs"
@@ -48,12 +55,14 @@ $(excerpt "$3" | sed 's/\x1b\[[0-9;]*[mK]//g; s/^/    /')"
     fi
 }
 
-# step NAME COMMAND..: one test that is a command.
+# step NAME COMMAND..: runs a command as one test, and fails if the command fails.
 step() {
-    local name=$1 log=$logs/${1// /-}.log start=$SECONDS
+    local name=$1 log=$logs/${1// /-}.log start=$SECONDS verdict=ok
     shift
-    if "$@" >"$log" 2>&1; then result ok "$name" "$log"; else result FAIL "$name" "$log"; fi
+    "$@" >"$log" 2>&1 || verdict=FAIL
+    result $verdict "$name" "$log"
     echo "$name: $((SECONDS - start)) s"
+    [ $verdict = ok ]
 }
 
 # rules: one result for each line of tidy.
@@ -65,6 +74,7 @@ rules() {
         own=$logs/tidy-$rule.log
         case "$verdict" in
         ok) result ok "tidy $rule" "$log" ;;
+        skip) grep "^skip $rule " "$log" ;;
         FAIL)
             awk -v rule="$rule" '/^[^ ]/ {on = $1 == "FAIL" && $2 == rule} on' "$log" >"$own"
             result FAIL "tidy $rule" "$own"
@@ -74,7 +84,8 @@ rules() {
     tail -n 1 "$log"
 }
 
-# programs NAME DIR MESON-TEST-ARGUMENT..: one result for each test program of a build directory.
+# programs NAME DIR MESON-TEST-ARGUMENT..: records one result for each test program of a build directory. If $retries
+# is set, a failed program is queued for retry_failed instead.
 programs() {
     local what=$1 dir=$2 base=${1// /-} start=$SECONDS verdict suite name log
     local all=$logs/$base.log json=$dir/meson-logs/$base.json failed= meson_failed=
@@ -86,22 +97,22 @@ programs() {
         return
     fi
     while read -r verdict suite name; do
-        log=$logs/test-$suite-$name.log
+        log=$logs/test-$dir-$suite-$name.log
         case "$verdict" in
         ok | skip) result "$verdict" "$name" "$log" ;;
         FAIL)
             failed=1
-            echo "$dir $suite $name" >>"$logs/again"
+            if [ -n "${retries:-}" ]; then echo "$dir $suite $name" >>"$logs/retry"; else result FAIL "$name" "$log"; fi
             ;;
         esac
-    done < <(python3 - "$json" "$logs" <<'END'
+    done < <(python3 - "$json" "$logs/test-$dir" <<'END'
 import json, sys
 
 verdicts = {"OK": "ok", "EXPECTEDFAIL": "ok", "SKIP": "skip"}
 for line in open(sys.argv[1], encoding="utf-8"):
     test = json.loads(line)
     suite, name = test["name"].split(":", 1)[1].split(" / ")  # PROJECT:SUITE / NAME
-    with open(f"{sys.argv[2]}/test-{suite}-{name}.log", "w", encoding="utf-8") as file:
+    with open(f"{sys.argv[2]}-{suite}-{name}.log", "w", encoding="utf-8") as file:
         file.write(f'{" ".join(test["command"])}: {test["result"]}\n')
         file.write((test.get("stdout") or "") + (test.get("stderr") or ""))
     print(verdicts.get(test["result"], "FAIL"), suite, name)
@@ -111,26 +122,27 @@ END
     echo "$what: $((SECONDS - start)) s"
 }
 
-# again: runs failed test programs once more, each alone, since some wait in vain on a machine that compiles meanwhile.
-# What fails then has failed; what passes is named with its first log, which may show a race. Where many failed, that is
-# not the reason. The suite is needed because suites have tests of the same name.
-again() {
+# retry_failed: runs each failed test program once more, alone, because a test can time out while compilers run beside
+# it. A program that passes now is counted separately and shown with its first log, which may reveal a race. If more than
+# five programs failed, load is not the cause, and none is retried.
+retry_failed() {
     local dir suite name log alone
-    [ -e "$logs/again" ] || return 0
+    [ -e "$logs/retry" ] || return 0
     while read -r dir suite name; do
-        log=$logs/test-$suite-$name.log
-        alone=$logs/alone-$suite-$name.log
-        if [ "$(wc -l <"$logs/again")" -gt 5 ]; then
+        log=$logs/test-$dir-$suite-$name.log
+        alone=$logs/alone-$dir-$suite-$name.log
+        if [ "$(wc -l <"$logs/retry")" -gt 5 ]; then
             result FAIL "$name" "$log"
         elif meson test -C "$dir" --no-rebuild --logbase "alone-$suite-$name" --timeout-multiplier 3 --print-errorlogs \
             --suite "$suite" "$name" </dev/null >"$alone" 2>&1; then
             result ok "$name" "$alone"
-            echo "passed alone, failed beside others: $name: $log"
+            second_attempts+=("$name")
+            echo "$name failed on its first attempt: $log"
             excerpt "$log" | sed 's/^/    /'
         else
             result FAIL "$name" "$alone"
         fi
-    done <"$logs/again"
+    done <"$logs/retry"
 }
 
 # skipped: prints what was left out, by the logs of the tests that ended well: whole programs, and tests of others.
@@ -170,7 +182,7 @@ beside() {
 # What the tests of the build that is shipped need: packages come from the build, machines from Debian, and the last
 # release from the history. The tests say what is wrong with the latter two.
 shipped_build() {
-    step "build gcc" ./build.sh build tests
+    step "build gcc with all tests" ./build.sh build tests
     python3 tests/system/machine.py prepare >"$logs/machine.log" 2>&1
     tests/system/last_release.sh build >"$logs/last-release.log" 2>&1
 }
@@ -183,38 +195,58 @@ rest() {
     programs "simulations with sanitizers" build-san --num-processes 2 "${simulations[@]/#/--suite=}"
 }
 
-rules
-step "tidy sees violations" tests/tidy_test.sh
-step "build gcc with sanitizers" ./build.sh build san
-beside shipped_build
-shipped_build=$!
-beside rest "$shipped_build"
-programs "tests with sanitizers" build-san --num-processes 5 "${left_out[@]/#/--no-suite=}"
-wait "$shipped_build"
-if [ "${1:-}" = --full ]; then step "tarball" ./build.sh tarball; fi
-step "packages" ./build.sh deb
-if [ "${1:-}" = --full ]; then
-    step "packages under lintian" lintian --fail-on error,warning --allow-root build/deb/*.deb
-fi
-beside programs "simulations" build --num-processes 2 --suite=plain_simulations
-programs "tests of what is shipped" build --num-processes 4 "${shipped[@]/#/--suite=}"
-# Most tests have no CAP_SYS_ADMIN, unless they name a need for it (tests/system/rights.py). These two begin with all rights.
-# They run alone, since they get no second try.
-wait
-if unshare --mount true 2>/dev/null; then
-    step "nginx without CAP_SYS_ADMIN" meson test -C build --no-rebuild --logbase fewer-rights --timeout-multiplier 3 \
-        --print-errorlogs --wrapper "$PWD/tests/fewer_rights.sh" nginx nginx_cluster
-fi
-again
+quick_tests() {
+    rules
+    step "build gcc" ./build.sh build quick || return
+    programs "unit tests and simulations" build --num-processes "$(($(nproc) + 1))" --suite=unit "${simulations[@]/#/--suite=}"
+    programs "smoke test" build --suite=smoke
+}
 
-passed=$(grep -c '^ok ' "$results")
-failed=$(grep -c '^FAIL ' "$results")
-if [ "$failed" != 0 ]; then
-    echo "failed, with their logs:"
-    sed -n 's/^FAIL /  /p' "$results"
-fi
-skipped=$(skipped)
-if [ -n "$skipped" ]; then echo "skipped, as this machine lacks what they need:
-$skipped"; fi
-echo "$passed passed, $failed failed${skipped:+, $(wc -l <<<"$skipped") skipped}"
-[ "$failed" = 0 ]
+# Most system tests wait more than they compute, so compilers, simulations and fuzzers run beside them at a lower priority.
+integration_tests() {
+    local retries=1 shipped_build
+    step "tidy sees violations" tests/tidy_test.sh
+    step "build gcc with sanitizers" ./build.sh build san
+    beside shipped_build
+    shipped_build=$!
+    beside rest "$shipped_build"
+    programs "tests with sanitizers" build-san --num-processes 5 "${not_sanitized[@]/#/--no-suite=}"
+    wait "$shipped_build"
+    if [ "$tier" = full ]; then step "tarball" ./build.sh tarball; fi
+    step "packages" ./build.sh deb
+    if [ "$tier" = full ]; then
+        step "packages under lintian" lintian --fail-on error,warning --allow-root build/deb/*.deb
+    fi
+    beside programs "simulations" build --num-processes 2 --suite=plain_simulations
+    programs "tests of what is shipped" build --num-processes 4 "${shipped[@]/#/--suite=}"
+    wait
+    # Most tests run without CAP_SYS_ADMIN unless they declare that they need it (tests/system/rights.py). These two start
+    # with all capabilities, so they are repeated without. They run alone because they are not retried.
+    if unshare --mount true 2>/dev/null; then
+        step "nginx without CAP_SYS_ADMIN" meson test -C build --no-rebuild --logbase fewer-rights --timeout-multiplier 3 \
+            --print-errorlogs --wrapper "$PWD/tests/fewer_rights.sh" nginx nginx_cluster
+    fi
+    retry_failed
+}
+
+print_summary() {
+    local passed failed skipped
+    passed=$(grep -c '^ok ' "$results")
+    failed=$(grep -c '^FAIL ' "$results")
+    if [ "$failed" != 0 ]; then
+        echo "Failed tests and their logs:"
+        sed -n 's/^FAIL /  /p' "$results"
+    fi
+    skipped=$(skipped)
+    if [ -n "$skipped" ]; then printf 'Skipped because a prerequisite is missing:\n%s\n' "$skipped"; fi
+    if [ "$tier" != quick ]; then
+        echo "passed only on the second attempt: ${#second_attempts[@]}${second_attempts[*]:+ (${second_attempts[*]})}"
+    fi
+    echo "$passed passed, $failed failed${skipped:+, $(wc -l <<<"$skipped") skipped}"
+    [ "$failed" = 0 ]
+}
+
+second_attempts=()
+if [ "$tier" != integration ]; then quick_tests; fi
+if [ "$tier" != quick ]; then integration_tests; fi
+print_summary

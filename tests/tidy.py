@@ -347,10 +347,17 @@ def run(tree, command):
         ([f"{command[0]} failed"] if done.returncode else [])
 
 
+class Skipped(Exception):
+    """A rule cannot be checked on this machine. The argument is the reason."""
+
+
 def formatting(tree):
     tool = shutil.which("clang-format-14") or shutil.which("clang-format")
     if tool is None:
         return ["clang-format is not installed (./build.sh tidy installs it)"]
+    version = subprocess.run([tool, "--version"], capture_output=True, text=True, check=False).stdout
+    if "version 14." not in version:
+        raise Skipped("the sources follow clang-format 14 (Debian 12); other versions format them differently")
     batches = [tree.c[i:i + 16] for i in range(0, len(tree.c), 16)]
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
         found = pool.map(lambda b: run(tree, [tool, "--dry-run", "-Werror", "-style=file", *b]),
@@ -389,14 +396,19 @@ RULES = [
 
 def main():
     tree = Tree(sys.argv[1])
-    failed = 0
+    failed = skipped = 0
     for name, what, rule in RULES:
-        found = list(rule(tree))
+        try:
+            found = list(rule(tree))
+        except Skipped as reason:
+            print(f"skip {name:16} {reason}")
+            skipped += 1
+            continue
         failed += bool(found)
         print(f"{'FAIL' if found else 'ok':4} {name:16} {what}")
         for line in found:
             print(f"       {line}")
-    print(f"tidy: {len(RULES) - failed} rules kept, {failed} broken, {len(tree.text)} files")
+    print(f"tidy: {len(RULES) - failed - skipped} rules kept, {failed} broken, {len(tree.text)} files")
     sys.exit(1 if failed else 0)
 
 

@@ -97,7 +97,8 @@ planted names core/wire/vague.c 'static int run(void)\n{\n    return 1;\n}\n'
 planted structs core/wire/twice.c 'struct hm_a {\n    int b;\n};\n\nstruct hm_a {\n    int c;\n};\n'
 planted numbers core/base/low.h '#define HM_MODE 1\n'
 planted files core/base/long.c "$(printf 'int x;\\n%.0s' {1..901})"
-planted format core/base/format.c 'int  x ;\n'
+clean
+if ! "$here/tidy.sh" "$tree" | grep '^skip format'; then planted format core/base/format.c 'int  x ;\n'; fi
 planted shell run.sh 'if true; then\n'
 
 for rule in $("$here/tidy.sh" "$tree" | awk '$1 == "ok" || $1 == "FAIL" {print $2}'); do

@@ -1,6 +1,7 @@
 # Transcripts: raft_NAME.txt is run by raft_scenario and must say what happens, to the letter.
 # `build/tests/scenario/raft_scenario --rewrite FILE` makes it so; read the difference before it lands.
 raft_scenario = executable('raft_scenario', 'raft_scenario.c', dependencies: engine)
+quick_tests += raft_scenario
 raft_scenarios = ['election', 'replication', 'conflict', 'figure_8', 'snapshot', 'membership',
   'read', 'disk', 'unpersisted', 'self_removal', 'chunks', 'replacement', 'clock', 'patience', 'far', 'set_back']
 foreach name : raft_scenarios

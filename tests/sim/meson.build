@@ -36,6 +36,7 @@ test('sim_dc_add', sim, args: ['--scenario', 'dc_add'], suite: 'plain_simulation
 # Membership alone, of many.
 scale_sources = files('scale.c', 'scale_check.c', 'scale_main.c', 'scale_events.c')
 scale = executable('scale', scale_sources, dependencies: [state, engine])
+quick_tests += [sim, scale]
 foreach experiment, nodes : {'churn': '200', 'stalls': '200', 'cycles': '200', 'flips': '300', 'law': '1000', 'far': '300',
     'events': '100', 'bootstrap': '2000'}
   test('scale_' + experiment, scale, args: [experiment, nodes], suite: 'sim', timeout: 240)

@@ -66,6 +66,9 @@ if nginx_module
       env: ['HIVEMIND_BUILD=' + meson.project_build_root(), 'HIVEMIND_CLOCK_LIBRARY=' + clock.full_path()])
   endforeach
 endif
+# Runs the configuration blocks of the README.
+test('smoke', find_program('test_smoke.py'), suite: 'smoke', timeout: 120,
+  env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
 # The demo with its accidents: what the README promises, on the binaries that ship.
 test('demo', fewer_rights, args: [files('demo.sh'), meson.project_build_root(), '--once'], suite: 'plain',
   timeout: 240, is_parallel: false, priority: -1)

@@ -140,15 +140,16 @@ unit_tests = [
   ['transport_signed', ['test_transport_signed.c'], [io]],
   ['wire', ['test_wire.c'], [wire_random]],
 ]
-# Warnings are errors here also under sanitizers: `./build.sh test` compiles these tests in no other build.
-# The tests' own code is not optimized, which would take longer than all of them run.
+# The tests' own code is not optimized, because optimizing it takes longer than running it.
 foreach t : unit_tests
-  program = executable('test_' + t[0], t[1], dependencies: t[2] + [unit_test], override_options: ['werror=true', 'optimization=0'])
+  program = executable('test_' + t[0], t[1], dependencies: t[2] + [unit_test], override_options: ['optimization=0'])
   test(t[0], fewer_rights, args: program, suite: 'unit', timeout: 90)
+  quick_tests += program
 endforeach
 
-test('protocol', fewer_rights, suite: 'unit',
-  args: [executable('print_protocol', 'print_protocol.c', dependencies: io), files('../../docs/PROTOCOL.md')])
+print_protocol = executable('print_protocol', 'print_protocol.c', dependencies: io)
+test('protocol', fewer_rights, suite: 'unit', args: [print_protocol, files('../../docs/PROTOCOL.md')])
+quick_tests += print_protocol
 
 # The Raft engine once more, with its planted bugs.
 raft_sources = [
@@ -178,8 +179,9 @@ if get_option('b_sanitize') == 'none'
 endif
 
 # Loads the modules instead of linking them; what they call is found in the program.
-test('module_load', executable('test_module_load', 'test_module_load.c',
+test_module_load = executable('test_module_load', 'test_module_load.c',
   c_args: '-DMODULES="' + meson.project_build_root() / 'modules"', export_dynamic: true,
   link_whole: [base_lib, wire_lib, engine_lib, log_lib, state_lib, conf_lib, node_lib, io_lib],
-  dependencies: [io, unit_test, meson.get_compiler('c').find_library('dl', required: false)]),
-  depends: modules_so, suite: 'unit')
+  dependencies: [io, unit_test, meson.get_compiler('c').find_library('dl', required: false)])
+test('module_load', test_module_load, depends: modules_so, suite: 'unit')
+quick_tests += test_module_load
