@@ -27,6 +27,13 @@ ENVIRONMENT = {"UBSAN_OPTIONS": "halt_on_error=1", "ASAN_OPTIONS": "intercept_tl
                "PATH": os.environ.get("PATH", "/usr/bin:/bin"), "LC_ALL": "C"}
 
 
+def corrupt_byte(data, offset):
+    """Returns a copy of `data` with the byte at `offset` inverted. A fixed replacement byte could equal the original."""
+    corrupt = bytearray(data)
+    corrupt[offset] ^= 0xff
+    return bytes(corrupt)
+
+
 def until(what, check, seconds=DEADLINE_S):
     """Calls `check` until its result is true, and returns that result. `what` names the condition in the
     failure after `seconds`. With BACKS_OFF the pauses grow with the wait."""

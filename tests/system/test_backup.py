@@ -13,7 +13,7 @@ import subprocess
 import time
 
 import dnsquery
-from cluster import ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, main, until
+from cluster import ENVIRONMENT, HIVEMIND, Cluster, corrupt_byte, free_ports, hivemind, main, until
 from rights import needs
 from test_consul import index_of, set_key
 from test_control import control_plane, voters
@@ -209,7 +209,7 @@ def test_a_backup_misses_nothing():
         wrong = cluster.dir / "wrong"
         for content, said in ((data[:-1], "is cut off"), (data[:300], "is cut off"),
                               (b"", "in its header"), (b"x" * 100, "it is no backup"),
-                              (data[:-100] + b"?" + data[-99:], "do not match their checksum; the daily backup has other days beside it"),
+                              (corrupt_byte(data, -100), "do not match their checksum; the daily backup has other days beside it"),
                               (data[:8] + b"\2" + data[9:], "it is of format 2")):
             wrong.write_bytes(content)
             bad(hivemind("control", "backup", "--check", wrong), 1, str(wrong), said)

@@ -5,7 +5,7 @@ disks."""
 import os
 import shutil
 
-from cluster import BUILD, Cluster, free_ports, until
+from cluster import BUILD, Cluster, corrupt_byte, free_ports, until
 from dnsquery import A, NOERROR, NXDOMAIN, REFUSED, SERVFAIL, ask, ttl
 
 CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
@@ -104,7 +104,7 @@ def test_a_copy_that_does_not_count():
             site.dns.kill()
 
         starts(sound[:-100], 0, "the file is damaged")
-        starts(sound[:500] + b"?" + sound[501:], 0, "the file is damaged")
+        starts(corrupt_byte(sound, 500), 0, "the file is damaged")
         starts(b"", 0, "the file is damaged")
         starts(sound, 4 * DAY_S, "older than three days")
         starts(sound, 2 * DAY_S, None)
