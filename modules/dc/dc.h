@@ -23,7 +23,6 @@ enum {
 /* Until a change of the list is given up. */
 #define HM_DC_CHANGE_MS 10000u
 
-#define HM_DC_SCOPE    "dc"
 #define HM_DC_GIPS_MAX 256u
 
 /* What role dc remembers of its GIPs. */
@@ -73,7 +72,6 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
 #define HM_DC_ADDRS_MAX 8u
 #define HM_DC_SEEN_MAX  (2 * HM_DC_SITES_MAX) /* some may have left */
 #define HM_DC_LOOK_MS   1000u
-#define HM_DC_HOLD_MS   30000u /* plans and promises end by themselves */
 
 /* A question to another DC, or a write that has to be committed before one is answered. */
 struct hm_dc_job {

@@ -2,7 +2,6 @@
 #include "core/roles/records.h"
 #include "modules/dc/dc.h"
 
-#define KEY      "state"
 #define WRITE_MS 8000u
 
 static bool has_addr(const struct hm_dc_site *site, const struct hm_addr *addr)
@@ -36,7 +35,8 @@ void hm_dc_draft_fini(struct hm_dc_draft *draft)
 
 struct hm_dc_record *hm_dc_load(struct hm_module_ctx *ctx, struct hm_dc_draft *draft)
 {
-    const struct hm_module_record *record = hm_role_record(ctx, HM_DC_SCOPE, hm_bytes_of_text(KEY));
+    const struct hm_module_record *record =
+        hm_role_record(ctx, HM_DC_SCOPE, hm_bytes_of_text(HM_DC_STATE_KEY));
     *draft = (struct hm_dc_draft){.message.kind = HM_MSG_dc_record};
     if (record) {
         draft->index = record->index;
@@ -73,6 +73,6 @@ uint64_t hm_dc_save(struct hm_module_ctx *ctx, struct hm_dc_draft *draft)
     hm_message_encode(&value, &draft->message);
     return hm_bytes_equal(hm_buf_view(&value), draft->before)
                ? 0
-               : hm_role_write(ctx, HM_DC_SCOPE, hm_bytes_of_text(KEY), draft->index,
+               : hm_role_write(ctx, HM_DC_SCOPE, hm_bytes_of_text(HM_DC_STATE_KEY), draft->index,
                                hm_buf_view(&value), WRITE_MS);
 }

@@ -52,6 +52,14 @@ static void tell_end(struct hm_module_ctx *ctx, const struct hm_dc_record *own)
     dc->plan.token = 0;
 }
 
+/* Has the plan or promise in the record expired? The stored deadline survives restarts. The local
+ * timer covers a deadline that was written by a node with a wrong clock. */
+static bool has_expired(const struct hm_dc *dc, const struct hm_dc_record *own, hm_ms now)
+{
+    return (own->deadline_ms && hm_wall_ms() >= own->deadline_ms) ||
+           now >= dc->since + HM_DC_HOLD_MS;
+}
+
 void hm_dc_go_on(struct hm_module_ctx *ctx)
 {
     struct hm_dc *dc = hm_module_state(ctx);
@@ -88,7 +96,7 @@ void hm_dc_go_on(struct hm_module_ctx *ctx)
         dc->plan.asked |= dc->plan.votes.missing;
     } else if (dc->plan.token && (dc->plan.is_written || *dc->plan.refusal)) {
         tell_end(ctx, own);
-    } else if (own->asker.size && now >= dc->since + HM_DC_HOLD_MS) {
+    } else if (own->asker.size && has_expired(dc, own, now)) {
         end_plan(ctx, &draft);
     }
     uint32_t elsewhere = 0;
@@ -112,6 +120,7 @@ static uint64_t begin_plan(struct hm_module_ctx *ctx, uint64_t token, struct hm_
     if (dc->plan.token) {
         hm_buf_printf(why, "a change by this node is being decided: try again when it is over");
     } else if (hm_dc_plan(own, change, &draft->arena, why) == HM_OK) {
+        own->deadline_ms = hm_wall_ms() + HM_DC_HOLD_MS;
         memset(&dc->plan, 0, sizeof dc->plan);
         dc->plan.token = token;
         dc->plan.list = own->plan.number;
@@ -206,11 +215,34 @@ static uint64_t remove_sites(struct hm_module_ctx *ctx, uint64_t token, const ch
     return begin_plan(ctx, token, &draft, &change, why);
 }
 
+/* Returns true, with an error in `why`, if the state of this DC forbids a GIP or drain command. */
+static bool state_forbids(const struct hm_dc_draft *draft, uint32_t command, const char *text,
+                          struct hm_buf *why)
+{
+    uint8_t state = draft->message.dc_record.state;
+    bool adds = command == HM_DC_GIP_ADD;
+    if ((adds || command == HM_DC_GIP_REMOVE) &&
+        hm_dc_state_blocks(draft->before, hm_wall_ms(), adds ? HM_ADDRESS_ADD : HM_ADDRESS_REMOVE,
+                           "GIP", why)) {
+        return true;
+    }
+    bool drains = command == HM_DC_DRAIN && *text == '1';
+    bool is_outside = state == HM_DC_STANDALONE || state == HM_DC_LEAVING;
+    /* An expired invitation has not made this DC a member. */
+    bool lacks_membership = adds ? is_outside || state == HM_DC_INVITED : drains && is_outside;
+    if (lacks_membership) {
+        hm_buf_printf(
+            why,
+            "only a member of a federation has GIPs, and others that stand in: `hivemind dc add`");
+    }
+    return lacks_membership;
+}
+
 void hm_dc_obey(struct hm_module_ctx *ctx, uint64_t token, uint32_t command, struct hm_bytes body)
 {
     char text[4096];
     HM_LOCAL(hm_dc_draft, draft);
-    uint8_t state = hm_dc_load(ctx, &draft)->state;
+    (void)hm_dc_load(ctx, &draft);
     HM_LOCAL(hm_buf, why);
     uint64_t write = 0;
     enum hm_status status = HM_DENIED; /* if there is no write */
@@ -219,12 +251,7 @@ void hm_dc_obey(struct hm_module_ctx *ctx, uint64_t token, uint32_t command, str
         write = add_site(ctx, token, hm_dc_lower(text), &status, &why);
     } else if (command == HM_DC_REMOVE) {
         write = remove_sites(ctx, token, hm_dc_lower(text), &why);
-    } else if ((state == HM_DC_STANDALONE || state == HM_DC_LEAVING) &&
-               (command == HM_DC_GIP_ADD || (command == HM_DC_DRAIN && *text == '1'))) {
-        hm_buf_printf(
-            &why,
-            "only a member of a federation has GIPs, and others that stand in: `hivemind dc add`");
-    } else {
+    } else if (!state_forbids(&draft, command, text, &why)) {
         write = hm_gips_command(ctx, command, text, &why);
     }
     if (write) {
@@ -241,8 +268,6 @@ void hm_dc_obey(struct hm_module_ctx *ctx, uint64_t token, uint32_t command, str
 
 void hm_dc_tell_list(struct hm_module_ctx *ctx, uint64_t token)
 {
-    static const char *const states[] = {"standalone", "invited", "member", "candidate-review",
-                                         "leaving"};
     struct hm_dc *dc = hm_module_state(ctx);
     HM_LOCAL(hm_dc_draft, draft);
     struct hm_dc_record *own = hm_dc_load(ctx, &draft);
@@ -257,7 +282,7 @@ void hm_dc_tell_list(struct hm_module_ctx *ctx, uint64_t token)
         bool is_self = hm_name_equal(name, &self.name);
         hm_ms silent = hm_dc_silent_ms(ctx, site);
         const char *state = is_self && hm_gips_are_drained(ctx) ? "drained"
-                            : is_self                           ? states[own->state % 5]
+                            : is_self                           ? hm_dc_state_name(own->state)
                             : site->elsewhere                   ? "elsewhere"
                             : silent                            ? "silent"
                                                                 : "member";

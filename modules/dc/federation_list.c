@@ -48,6 +48,7 @@ void hm_dc_release(struct hm_dc_record *own)
     own->state = own->list.federation && !is_first ? HM_DC_MEMBER : HM_DC_STANDALONE;
     own->list = own->state == HM_DC_MEMBER ? own->list : (struct hm_dc_list){0};
     own->asker = (struct hm_name){0};
+    own->deadline_ms = 0;
     own->plan = (struct hm_dc_list){0};
 }
 
@@ -74,6 +75,7 @@ static void take_list(struct hm_dc_record *own, const struct hm_dc_list *list,
 {
     own->list = *list;
     own->asker = (struct hm_name){0};
+    own->deadline_ms = 0;
     own->plan = (struct hm_dc_list){0};
     own->state = HM_DC_MEMBER;
     if (!has(list, &own->name)) {

@@ -3,6 +3,7 @@
  * writes it on condition that nobody else has. Only then it answers, or asks others. */
 #pragma once
 
+#include "core/wire/dc_state.h"
 #include "core/wire/message.h"
 
 #define HM_DC_SITES_MAX 50u
@@ -12,14 +13,6 @@
 /* The number of the list with which a DC leaves without asking the others. As these do not know
  * that, none of their lists brings it back until one of them invites it. */
 #define HM_DC_NO_LIST UINT64_MAX
-
-enum hm_dc_state {
-    HM_DC_STANDALONE, /* in no federation */
-    HM_DC_INVITED,    /* has promised to come into one, and waits for its list */
-    HM_DC_MEMBER,
-    HM_DC_REVIEW,  /* a change of the list is being decided, here or in another DC */
-    HM_DC_LEAVING, /* is off the list, which none of the others has confirmed yet */
-};
 
 enum hm_dc_what { HM_DC_COMPARE = 1, HM_DC_REACH, HM_DC_PROMISE, HM_DC_RELEASE };
 

@@ -1,4 +1,5 @@
 /* Questions of other DCs, and their answers. */
+#include "core/io/clock.h"
 #include "modules/dc/dc.h"
 
 #include <stdio.h>
@@ -24,6 +25,9 @@ void hm_dc_take_question(struct hm_module_ctx *ctx, uint64_t token, struct hm_by
     enum hm_status status = hm_message_decode_only(body, HM_MSG_dc_ask, &draft.arena, &ask);
     if (status == HM_OK) {
         status = hm_dc_hear(own, &ask.dc_ask, &draft.arena, &why);
+        if (status == HM_OK && ask.dc_ask.what == HM_DC_PROMISE) {
+            own->deadline_ms = hm_wall_ms() + HM_DC_HOLD_MS;
+        }
         if (status == HM_OK && (ask.dc_ask.what == HM_DC_PROMISE ||
                                 (ask.dc_ask.what == HM_DC_RELEASE && !own->asker.size))) {
             draft.before = (struct hm_bytes){0};

@@ -1,6 +1,8 @@
 /* Requests: VIPs are added, removed, moved and listed. */
 #include "core/base/utf8.h"
+#include "core/io/clock.h"
 #include "core/roles/records.h"
+#include "core/wire/dc_state.h"
 #include "modules/vip/vip.h"
 
 #include <string.h>
@@ -195,6 +197,24 @@ static bool may_ask(struct hm_module_ctx *ctx, const struct hm_question *questio
     return may && hm_module_may_command(ctx, question);
 }
 
+/* Returns true, with an error in `error`, if the federation state blocks a request that adds,
+ * removes or moves a VIP. `vip` is NULL for an unknown address. HM_VIP_TAKE is a forwarded add or
+ * move. HM_VIP_LEAD is never blocked, because it completes an add that was already accepted. */
+static bool federation_blocks(const struct hm_module_ctx *ctx, uint32_t request,
+                              const struct hm_vip *vip, struct hm_buf *error)
+{
+    const struct hm_module_record *record =
+        hm_role_record(ctx, HM_DC_SCOPE, hm_bytes_of_text(HM_DC_STATE_KEY));
+    if (!record || request == HM_VIP_LEAD) {
+        return false;
+    }
+    bool adds = request == HM_VIP_ADD || (request == HM_VIP_TAKE && !(vip && vip->index));
+    enum hm_address_change change = adds                       ? HM_ADDRESS_ADD
+                                    : request == HM_VIP_REMOVE ? HM_ADDRESS_REMOVE
+                                                               : HM_ADDRESS_MOVE;
+    return hm_dc_state_blocks(record->value, hm_wall_ms(), change, "VIP", error);
+}
+
 void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
     struct hm_vips *vips = hm_module_state(ctx);
@@ -205,6 +225,7 @@ void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
     char length[8] = "";
     char names[2][HM_NAME_MAX + 1] = {"", ""};
     struct hm_addr addr = {0};
+    HM_LOCAL(hm_buf, error);
     snprintf(body, sizeof body, "%.*s", HM_TEXT(question->body));
     (void)!sscanf(words, "%55[^/ ]%7[^ ]", text, length);
     (void)!sscanf(body, "%*s %63s %63s", names[0], names[1]);
@@ -227,6 +248,8 @@ void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
         hm_vip_tell(ctx, &token, HM_BAD_ARGUMENT, "",
                     "'%s' is no address that a machine can have: write it as in 10.0.0.100/24",
                     text);
+    } else if (federation_blocks(ctx, question->number, vip, &error)) {
+        hm_vip_tell(ctx, &token, HM_DENIED, "", "%s", hm_buf_text(&error));
     } else if (question->number == HM_VIP_LEAD) { /* this node may not know the new VIP yet */
         lead_sites(ctx, token, &addr, zone ? zone + 1 : "");
     } else if (vip && vip->token) {

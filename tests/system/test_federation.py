@@ -274,6 +274,58 @@ def test_decision_without_quorum():
         until("the change is over", lambda: set(asker.json("dc list")[i]["state"] for i in (0, 1)) == {"member"})
 
 
+def test_states_block_address_changes():
+    """The states invited and candidate-review block VIP and GIP commands until the stored deadline."""
+    places.enter()
+    with contextlib.ExitStack() as stack:
+        pool = stack.enter_context(concurrent.futures.ThreadPoolExecutor())
+        text = ("vip: {command: /bin/true}\nservices: [{name: web, port: 80, check: {none: true}}]\n"
+                "dns: {listen: ['127.0.0.1:5353'], zones: [{name: example}]}\n")
+        ber, sto, osl = stack.enter_context(three(1, [text] * 3, roles="control, dc, dns, host, vip"))
+        member, candidate = ber.node(), osl.node()
+        add_vip = ("vip add", "203.0.113.9", "--service", "web")
+        add_gip = ("dc gip add", "new.example", "--service", "web")
+
+        def assert_blocked(node, state, *command):
+            result = node.ask(*command)
+            says(result, f"state {state}", 1)
+            assert re.search(r"deadline \d{4}-\d\d-\d\dT", result.stderr), result
+
+        until("sto is added", lambda: ber.dc("add", site("sto", sto), "--as", "ber").returncode == 0)
+        until("sto is a member", lambda: sto.rows().get("sto") == "member")
+        for node in (member, candidate):
+            for address in ("203.0.113.1", "203.0.113.2"):
+                until("the VIP is added", lambda n=node, a=address: n.ask("vip add", a, "--service", "web").returncode == 0)
+        says(ber.dc("gip", "add", "shop.example", "--service", "web"), "is a GIP")
+
+        # sto cannot vote, so the change stays undecided.
+        sto.node().signal(signal.SIGSTOP)
+        pool.submit(ber.dc, "add", site("osl", osl))
+        until("osl is invited", lambda: "invited" in osl.rows().values())
+        for command in (add_vip, ("vip remove", "203.0.113.1"), ("vip move", "203.0.113.1", "c0"),
+                        add_gip, ("dc gip remove", "shop.example")):
+            assert_blocked(member, "candidate-review", *command)
+        for command in (("dc drain",), ("dc undrain",), ("vip list",), ("dc gip list",)):
+            assert member.ask(*command).returncode == 0, command
+        member.kill()  # ber can no longer end the invitation
+        assert_blocked(candidate, "invited", *add_vip)
+        assert_blocked(candidate, "invited", *add_gip)
+        assert candidate.ask("vip move", "203.0.113.1", "c0").returncode == 0
+        assert candidate.ask("vip remove", "203.0.113.2").returncode == 0
+
+        # Without role dc the record stays unchanged, and only its deadline ends the block.
+        candidate.stop()
+        candidate.file.write_text(re.sub("^dc: .*$", "", candidate.text.replace("control, dc,", "control,"), flags=re.MULTILINE))
+        candidate.start()
+        until("the state is still enforced", lambda: "state invited" in candidate.ask(*add_vip).stderr)
+        until("the deadline passes", lambda: candidate.ask(*add_vip).returncode == 0, 40)
+
+        # A restart does not extend the state.
+        member.start()
+        until("the review is over", lambda: ber.rows().get("ber") == "member", 15)
+        until("commands are accepted", lambda: member.ask(*add_gip).returncode == 0)
+
+
 def test_answers():
     """A name leads to another data centre while its service is not healthy in this one."""
     places.enter()

@@ -68,8 +68,9 @@ def dc_list(number, *sites):
     return varint(7) + varint(number) + name("x") + varint(len(sites)) + b"".join(sites)
 
 
-def dc_record(state, sites, asker="", change=0, plan=bytes(4)):
-    return varint(300) + sized(name("own") + bytes([state]) + sites + name(asker) + varint(change) + plan + varint(0))
+def dc_record(state, sites, asker="", change=0, plan=bytes(4), deadline_ms=0):
+    return varint(300) + sized(name("own") + bytes([state]) + sites + name(asker) + varint(change) + plan + varint(0) +
+                               varint(deadline_ms))
 
 
 def cpu_seconds(node):
