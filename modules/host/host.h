@@ -27,9 +27,11 @@ struct hm_host {
     struct hm_buf refusals;           /* message refusals; or empty */
     struct hm_buf container_problems; /* a line each: engine, container, why; or its list's hash */
     /* Some services passed, or were temporary, before the restart; nothing is published until it is
-     * known whether this node is still the same member. */
+     * known whether this node is still the same member. Set only at the start: a change report
+     * relies on `version` being 0 while this flag is set. */
     bool undecided;
-    bool holds_back; /* sites with the tag only= were published as draining, for older members */
+    uint64_t version; /* of the host config that was published last; 0: none yet */
+    bool holds_back;  /* sites with the tag only= were published as draining, for older members */
 };
 
 /* A decoded request. */

@@ -12,6 +12,8 @@
 #define UNDECIDED_MS 50u  /* from one look whether this is still the same member to the next */
 #define LEVEL_MS     250u /* the same for the feature level, while sites wait for it */
 
+#define FIRST_VERSION 1u /* of the host config, after each start of the node */
+
 struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service *service)
 {
     struct hm_addr addr = hm_tags_address(service->tags, service->tags_count);
@@ -37,13 +39,11 @@ static bool has_inside_sites(const struct hm_host *host)
 
 uint64_t hm_host_publish(struct hm_host *host)
 {
-    /* Nobody can be refused a tag only= in a file. So the service waits as a draining one, and
-     * nothing is published before this node knows of which releases the members are. */
-    host->undecided |=
-        has_inside_sites(host) && !hm_module_joined(host->ctx) && !hm_module_feature(host->ctx);
+    /* A tag only= in a file cannot be refused, so the service is published as draining instead. */
     host->holds_back = has_inside_sites(host) && hm_host_has_older_members(host);
     if (host->undecided) {
-        return 1; /* the first version, which follows when it is known who passes */
+        HM_ASSERT(host->version == 0);
+        return FIRST_VERSION; /* will contain every change made until then */
     }
     const struct hm_host_services *services = &host->settings.services;
     HM_AUTO_FREE struct hm_service *list = hm_alloc(services->count + 1, sizeof *list);
@@ -66,8 +66,8 @@ uint64_t hm_host_publish(struct hm_host *host)
                .services_count = (uint32_t)services->count);
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, &config);
-    uint64_t version = hm_module_publish(host->ctx, hm_buf_view(&bytes));
-    return version;
+    host->version = hm_module_publish(host->ctx, hm_buf_view(&bytes));
+    return host->version;
 }
 
 void hm_host_wake(struct hm_host *host)
@@ -158,6 +158,8 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
     warn_of_addresses(host);
     hm_host_recall_passed(host);
     hm_host_recall_temporary(host);
+    /* Internal-only sites wait until this node has learned whether all members enforce only=. */
+    host->undecided |= has_inside_sites(host) && !hm_module_joined(ctx) && !hm_module_feature(ctx);
     hm_checks_tick(&host->checks, hm_module_now(ctx));
     if (hm_host_decide_passed(host)) {
         hm_host_publish(host);

@@ -229,6 +229,26 @@ def test_revoke():
         until("it serves", lambda: is_served(dns, "web"))
 
 
+def test_revoked_host_reports_no_commit():
+    """No command on a revoked host reports a commit, whether or not the command changes anything."""
+    with Secure() as cluster:
+        c1 = cluster.found()
+        host = cluster.admit("h1", "host", WEB)
+        wiki = ("announce", "wiki", "8082", "--vhost", "wiki.home.arpa", "--inside")
+        until("the internal site is committed", lambda: host.ask(*wiki).returncode == 0)
+        done(c1, "revoke", "h1")
+        until("the host reports its revocation", lambda: "hivemind revoke --undo h1" in said(host), 70)
+        unchanged = (wiki, ("announce", "web", "8080"), ("undrain",))
+        changing = (("announce", "api", "8081"), ("drain", "web"), ("withdraw", "api"), ("drain",))
+        for command in unchanged + changing:
+            result = host.ask(*command, "--timeout", "300ms")
+            assert result.returncode == 5 and "committed at" not in result.stdout, result
+
+        done(c1, "revoke", "--undo", "h1")
+        until("the host commits again", lambda: "committed at" in host.ask("announce", "shop", "8083").stdout, 70)
+        assert "shop:8083" in done(c1, "events")
+
+
 def test_nobody_is_told_to_start_a_revoked_voter():
     with Secure() as cluster:
         c1 = cluster.found()

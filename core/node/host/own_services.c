@@ -49,6 +49,7 @@ void hm_own_config_republish(struct hm_node *node)
     struct hm_own_config *own = node->own_config;
     if (own->version.boot) {
         own->version.seq++;
+        own->committed = (struct hm_version){0}; /* it belonged to the previous membership */
         struct hm_host_state state = own_state(node);
         (void)hm_push_publish(&node->pusher, node->now, &state);
     }

@@ -111,6 +111,11 @@ void hm_serving_report_begin(struct hm_node *node, uint64_t token, struct hm_ver
     if (!origin) {
         return;
     }
+    if (version.seq == 0) { /* hm_module_publish has failed; any earlier commit would match */
+        hm_incoming_answer_status(node, token, HM_BAD_ARGUMENT,
+                                  "cannot publish the change: the host config is invalid");
+        return;
+    }
     if (reports->count >= CHANGE_WAITS_MAX) {
         hm_incoming_answer_status(node, token, HM_FULL, "%u changes are waited for already",
                                   CHANGE_WAITS_MAX);
@@ -286,10 +291,12 @@ static struct hm_bytes refused_of(const struct hm_own_config *own, const struct 
 }
 
 /* Notes the result of the first commit that has the change. Later commits may be new tries for what
- * this one refused. */
+ * this one refused. A commit is ignored while the node is not a member: when a node is removed or
+ * revoked, its config is removed from the replicated state too. */
 static void note_commit(const struct hm_node *node, struct hm_change_wait *wait)
 {
-    if (wait->committed || hm_version_is_newer(&wait->version, &node->own_config->committed)) {
+    if (wait->committed || node->phase != HM_PHASE_MEMBER ||
+        hm_version_is_newer(&wait->version, &node->own_config->committed)) {
         return;
     }
     HM_LOCAL(hm_arena, arena);
