@@ -9,6 +9,7 @@ struct hm_conf {
     struct hm_arena arena;     /* nodes and texts */
     struct hm_conf_node *root; /* never NULL */
     uint32_t documents;        /* files read so far */
+    bool is_yaml;              /* the current document is YAML, so errors may explain YAML */
     bool cut;                  /* a file could not be read to its end, so missing keys are not
                                   reported */
 };

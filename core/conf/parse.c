@@ -48,7 +48,15 @@ static void refuse_form(struct reader *reader, struct hm_conf_node *node)
     }
     const char *name = key ? key->name : "the file";
     const char *wanted = hm_conf_type_words(key ? key->type : HM_CONF_MAP)->article;
-    if (node->shape == HM_CONF_LIST) {
+    if (!reader->conf->is_yaml) {
+        hm_conf_error(reader->errors, &at, "%s takes %s, not %s", name,
+                      node->shape == HM_CONF_LIST  ? "a list"
+                      : node->shape == HM_CONF_ONE ? wanted
+                                                   : "a map",
+                      hm_conf_events_at_nothing(&reader->events)
+                          ? "null"
+                          : hm_conf_events_word(&reader->events));
+    } else if (node->shape == HM_CONF_LIST) {
         hm_conf_error(reader->errors, &at, "%s takes a list, not %s: write %s", name,
                       hm_conf_events_word(&reader->events),
                       key->type == HM_CONF_MAP ? "- before each entry" : "[one, two]");
@@ -67,6 +75,17 @@ static void refuse_form(struct reader *reader, struct hm_conf_node *node)
     hm_conf_events_skip(&reader->events);
 }
 
+/* A YAML file must not have leading zeros in a number, because YAML 1.1 reads 010 as 8. Elsewhere
+ * the number is decimal. */
+static const char *skip_leading_zeros(enum hm_conf_type type, const char *text)
+{
+    bool is_number = type == HM_CONF_INTEGER || type == HM_CONF_SIZE || type == HM_CONF_DURATION;
+    while (is_number && text[0] == '0' && text[1] >= '0' && text[1] <= '9') {
+        text++;
+    }
+    return text;
+}
+
 static void read_scalar(struct reader *reader, struct hm_conf_node *node)
 {
     if (!hm_conf_events_at(&reader->events, YAML_SCALAR_EVENT) ||
@@ -78,6 +97,9 @@ static void read_scalar(struct reader *reader, struct hm_conf_node *node)
     if (!text) {
         node->broken = true;
         return;
+    }
+    if (!reader->conf->is_yaml) {
+        text = skip_leading_zeros(node->key->type, text);
     }
     HM_LOCAL(hm_buf, why);
     if (!hm_conf_value_read(node, text, &reader->conf->arena, &why)) {
@@ -196,8 +218,14 @@ static struct hm_conf_node *open_entry(struct reader *reader, struct hm_conf_nod
     struct hm_conf *conf = reader->conf;
     struct hm_conf_node *node = hm_conf_child(map, name);
     if (node && (node->document == conf->documents || !can_merge(node))) {
-        hm_conf_error(reader->errors, &at, "%s is set twice: first at %s:%u:%u; remove one",
-                      HM_QUOTED(name), node->origin.file, node->origin.line, node->origin.column);
+        if (conf->is_yaml) {
+            hm_conf_error(reader->errors, &at, "%s is set twice: first at %s:%u:%u; remove one",
+                          HM_QUOTED(name), node->origin.file, node->origin.line,
+                          node->origin.column);
+        } else {
+            hm_conf_error(reader->errors, &at, "%s is already set in %s: set it only once",
+                          HM_QUOTED(name), node->origin.file);
+        }
         return NULL;
     }
     if (!node) {
@@ -308,13 +336,32 @@ static void read_file(struct reader *reader)
     }
 }
 
-void hm_conf_add(struct hm_conf *conf, const char *file, struct hm_bytes text,
-                 struct hm_conf_errors *errors)
+/* Returns the position of the first character of the new document. */
+static struct hm_conf_origin begin_document(struct hm_conf *conf, const char *name)
 {
-    struct hm_conf_origin start = {copy_name(conf, file), ++conf->documents, 1, 1};
+    struct hm_conf_origin start = {copy_name(conf, name), ++conf->documents, 1, 1};
     if (conf->documents == 1) {
         conf->root->origin = start;
     }
+    return start;
+}
+
+void hm_conf_add_tokens(struct hm_conf *conf, const char *source,
+                        const struct hm_conf_tokens *tokens, struct hm_conf_errors *errors)
+{
+    struct reader reader = {.conf = conf, .errors = errors};
+    conf->is_yaml = false;
+    hm_conf_events_init_tokens(&reader.events, begin_document(conf, source), tokens, errors);
+    hm_conf_events_advance(&reader.events);
+    read_value(&reader, conf->root);
+    conf->cut |= reader.events.over;
+}
+
+void hm_conf_add(struct hm_conf *conf, const char *file, struct hm_bytes text,
+                 struct hm_conf_errors *errors)
+{
+    struct hm_conf_origin start = begin_document(conf, file);
+    conf->is_yaml = true;
     if (text.size > HM_CONF_BYTES_MAX) {
         hm_conf_error(errors, &start, "the file is larger than 4 MiB: put parts of it into conf.d");
         conf->cut = true;

@@ -40,6 +40,33 @@ struct hm_conf *hm_conf_new(const struct hm_conf_schema *schema, enum hm_conf_mo
 void hm_conf_add(struct hm_conf *conf, const char *file, struct hm_bytes text,
                  struct hm_conf_errors *errors);
 
+/* One element of a document that is not YAML, such as the parameters of an HTTP request. */
+struct hm_conf_token {
+    enum hm_conf_token_kind {
+        HM_CONF_TOKEN_MAP_START, /* followed by alternating keys (scalars) and values */
+        HM_CONF_TOKEN_MAP_END,
+        HM_CONF_TOKEN_LIST_START,
+        HM_CONF_TOKEN_LIST_END,
+        HM_CONF_TOKEN_SCALAR,
+        HM_CONF_TOKEN_NULL,
+    } kind;
+    const char *text; /* of a scalar, decoded; valid until the next token is read */
+    uint32_t line;    /* from 1 */
+    uint32_t column;  /* from 1, in characters */
+};
+
+/* A parser that yields the tokens of one well-formed map. `next` is not called after the token that
+ * closes this map. */
+struct hm_conf_tokens {
+    struct hm_conf_token (*next)(void *context);
+    void *context;
+};
+
+/* Like hm_conf_add, for a document that another parser reads. The types and limits of the schema
+ * apply, but no rule of YAML does, and errors give no hints about YAML syntax. */
+void hm_conf_add_tokens(struct hm_conf *conf, const char *source,
+                        const struct hm_conf_tokens *tokens, struct hm_conf_errors *errors);
+
 /* Called once, after the last file: checks required keys, and fills in defaults. HM_BAD_CONFIG if
  * there are any errors. The tree can be read in both cases. */
 HM_MUST_USE enum hm_status hm_conf_finish(struct hm_conf *conf, struct hm_conf_errors *errors);

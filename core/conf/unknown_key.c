@@ -37,13 +37,14 @@ void hm_conf_print_way_out(const struct hm_conf *conf, const struct hm_conf_sche
     /* Only a node's file has roles. Requests and settings of DNS filters are parsed here, too. */
     bool takes_modules = schema == conf->schema && hm_conf_row(schema, "roles");
     HM_LOCAL(hm_buf, path);
-    if (strcmp(name, "<<") == 0) {
+    if (conf->is_yaml && strcmp(name, "<<") == 0) {
         hm_buf_append_text(text, "merge keys are not supported, write the keys out");
     } else if (best) {
         hm_buf_printf(text, "did you mean '%s'?", best);
     } else if (find_elsewhere(conf->schema, name, &path)) {
-        hm_buf_append_text(text,
-                           path.size ? "it belongs in " : "it belongs at the top, not indented");
+        hm_buf_append_text(text, path.size       ? "it belongs in "
+                                 : conf->is_yaml ? "it belongs at the top, not indented"
+                                                 : "it belongs at the top level");
         hm_buf_append(text, path.data, path.size);
     } else if (takes_modules) {
         hm_buf_append_text(text, "if it is the section of a module, name the module in 'roles' or "

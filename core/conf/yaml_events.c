@@ -33,6 +33,12 @@ void hm_conf_events_fini(struct hm_conf_events *events)
     yaml_parser_delete(&events->yaml);
 }
 
+void hm_conf_events_init_tokens(struct hm_conf_events *events, struct hm_conf_origin start,
+                                const struct hm_conf_tokens *tokens, struct hm_conf_errors *errors)
+{
+    *events = (struct hm_conf_events){.errors = errors, .start = start, .tokens = tokens};
+}
+
 static struct hm_conf_origin place_of_mark(const struct hm_conf_events *events, yaml_mark_t mark)
 {
     struct hm_conf_origin origin = events->start;
@@ -50,7 +56,6 @@ static void give_up(struct hm_conf_events *events, struct hm_conf_origin at, con
 {
     hm_conf_error(events->errors, &at, "%s", text);
     events->over = true;
-    yaml_event_delete(&events->event);
 }
 
 /* Converts an offset to line and column. libyaml only gives the offset of bytes that it cannot
@@ -154,9 +159,38 @@ static void refuse_extras(struct hm_conf_events *events)
     }
 }
 
+/* Presents a token as an event, which borrows the token's text. A scalar counts as quoted, so that
+ * no text has a special meaning; null is an empty plain scalar. */
+static yaml_event_t convert_token(struct hm_conf_token token)
+{
+    static const yaml_event_type_t types[] = {
+        [HM_CONF_TOKEN_MAP_START] = YAML_MAPPING_START_EVENT,
+        [HM_CONF_TOKEN_MAP_END] = YAML_MAPPING_END_EVENT,
+        [HM_CONF_TOKEN_LIST_START] = YAML_SEQUENCE_START_EVENT,
+        [HM_CONF_TOKEN_LIST_END] = YAML_SEQUENCE_END_EVENT,
+        [HM_CONF_TOKEN_SCALAR] = YAML_SCALAR_EVENT,
+        [HM_CONF_TOKEN_NULL] = YAML_SCALAR_EVENT,
+    };
+    bool has_text = token.kind == HM_CONF_TOKEN_SCALAR;
+    const char *text = has_text ? token.text : "";
+    return (yaml_event_t){
+        .type = types[token.kind],
+        .data.scalar = {.value = (yaml_char_t *)text,
+                        .length = strlen(text),
+                        .style =
+                            has_text ? YAML_DOUBLE_QUOTED_SCALAR_STYLE : YAML_PLAIN_SCALAR_STYLE},
+        .start_mark = {.line = token.line - 1, .column = token.column - 1},
+    };
+}
+
 void hm_conf_events_advance(struct hm_conf_events *events)
 {
     if (events->over) {
+        return;
+    }
+    if (events->tokens) {
+        events->event = convert_token(events->tokens->next(events->tokens->context));
+        check_limits(events);
         return;
     }
     yaml_event_delete(&events->event);

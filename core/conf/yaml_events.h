@@ -1,18 +1,21 @@
 /* Reads a YAML file as libyaml's events, with limits. Refuses parts of YAML that configurations do
- * not need. For this folder only. */
+ * not need. The tokens of another parser are presented as the same events, without libyaml's
+ * parser. For this folder only. */
 #pragma once
 
 #include "core/base/bytes.h"
 #include "core/conf/error_list.h"
+#include "core/conf/parse.h"
 
 #include <yaml.h>
 
 struct hm_conf_events {
     struct hm_conf_errors *errors;
-    struct hm_conf_origin start; /* line 1, column 1 of the file */
+    struct hm_conf_origin start;         /* line 1, column 1 of the file */
+    const struct hm_conf_tokens *tokens; /* NULL: libyaml parses `text` */
     struct hm_bytes text;
     yaml_parser_t yaml;
-    yaml_event_t event; /* the current event; of type YAML_NO_EVENT at the end */
+    yaml_event_t event; /* the current event; meaningless once `over` is set */
     unsigned depth;     /* open maps and lists, including the current one */
     size_t values;
     bool over; /* a syntax error or a limit was reported, and reading has ended */
@@ -23,6 +26,11 @@ struct hm_conf_events {
 void hm_conf_events_init(struct hm_conf_events *events, struct hm_conf_origin start,
                          struct hm_bytes text, struct hm_conf_errors *errors);
 void hm_conf_events_fini(struct hm_conf_events *events);
+
+/* Starts reading `tokens`, which must outlive `events`. There are no stream or document events, and
+ * nothing is allocated: do not call hm_conf_events_fini. */
+void hm_conf_events_init_tokens(struct hm_conf_events *events, struct hm_conf_origin start,
+                                const struct hm_conf_tokens *tokens, struct hm_conf_errors *errors);
 
 /* Goes to the next event, and reports errors in it. */
 void hm_conf_events_advance(struct hm_conf_events *events);

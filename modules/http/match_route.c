@@ -4,6 +4,7 @@
 #include "core/base/words.h"
 #include "core/conf/similar_words.h"
 #include "core/conf/tree.h"
+#include "modules/http/json_tokens.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -158,14 +159,13 @@ static json_t *read_url(const struct hm_http_route *route, const struct hm_http_
     return values;
 }
 
-/* Reads JSON as YAML, so that parameters have the types, limits and errors of a configuration
- * file. */
-static void add_json(struct hm_conf *conf, const char *source, const json_t *json,
-                     struct hm_conf_errors *errors)
+static void add_url(struct hm_conf *conf, const struct hm_http_route *route,
+                    const struct hm_http_target *target, struct hm_conf_errors *errors)
 {
+    json_auto_t *values = read_url(route, target);
     HM_LOCAL(hm_buf, text);
-    hm_json_append(json, 0, &text);
-    hm_conf_add(conf, source, hm_buf_view(&text), errors);
+    hm_json_append(values, 0, &text);
+    hm_http_add_json(conf, URL, hm_buf_view(&text), errors);
 }
 
 static bool add_body(struct hm_conf *conf, struct hm_bytes body, struct hm_conf_errors *errors,
@@ -181,10 +181,8 @@ static bool add_body(struct hm_conf *conf, struct hm_bytes body, struct hm_conf_
     }
     if (!json_is_object(json)) {
         hm_buf_append_text(why, "the body is one JSON object, as {\"name\": \"web\"}");
-    } else if (memchr(body.data, '\\', body.size)) {
-        add_json(conf, BODY, json, errors); /* YAML has no surrogates as in "\ud83d\ude00" */
     } else {
-        hm_conf_add(conf, BODY, body, errors);
+        hm_http_add_json(conf, BODY, body, errors);
     }
     return why->size == 0;
 }
@@ -207,8 +205,7 @@ struct hm_conf *hm_http_routes_read(const struct hm_http_route *route,
 {
     HM_LOCAL(hm_conf_errors, errors);
     struct hm_conf *conf = hm_conf_new(&route->parameters, HM_CONF_WHOLE);
-    json_auto_t *values = read_url(route, target);
-    add_json(conf, URL, values, &errors);
+    add_url(conf, route, target, &errors);
     if ((body.size == 0 || add_body(conf, body, &errors, why)) &&
         hm_conf_finish(conf, &errors) != HM_OK) {
         tell_errors(&errors, why);

@@ -214,6 +214,58 @@ TEST(test_parameters)
     hm_conf_free(conf);
 }
 
+static void assert_first_tag(const char *path, const char *body, const char *expected)
+{
+    HM_LOCAL(hm_buf, why);
+    struct hm_conf *conf = read_parameters(&post, path, body, &why);
+    assert_string_equal(hm_buf_text(&why), "");
+    assert_string_equal(hm_conf_first(hm_conf_root(conf), "tags")->text, expected);
+    assert_int_equal(hm_conf_integer(hm_conf_root(conf), "port"), 80);
+    hm_conf_free(conf);
+}
+
+/* Valid URLs and JSON that YAML rejects, or reads as a different value. */
+TEST(test_parameters_are_not_yaml)
+{
+    static const char *const texts[] = {
+        "user:\xef\xbf\xbf", /* U+FFFF */
+        "\xef\xbf\xbe",      /* U+FFFE */
+        "a \xe2\x80\xa8 b",  /* U+2028, a line break in YAML */
+        "a \xc2\x85 b",      /* U+0085, likewise */
+        "\x7f\xc2\x80",      "null", "~",
+    };
+    HM_EACH(texts, HM_COUNT(texts), text) {
+        HM_LOCAL(hm_buf, body);
+        hm_buf_printf(&body, "{\"tags\": [\"%s\"]}", *text);
+        assert_first_tag("/services?name=web&port=80", hm_buf_text(&body), *text);
+    }
+    assert_first_tag("/services?name=web&port=080&tags=user:%ef%bf%bf", "", texts[0]);
+    assert_first_tag("/services?name=web&port=80&tags=a+%e2%80%a8+b", "", texts[2]);
+    assert_first_tag("/services?name=web&port=80", "{\"tags\":[\"user:\\uffff\"]}", texts[0]);
+    assert_first_tag("/services?name=web", "\t{\"port\"\n:80,\r\n\t\"tags\":[\"\\\\\",\"\\\"\"]}\t",
+                     "\\");
+}
+
+TEST(test_errors_do_not_explain_yaml)
+{
+    static const struct {
+        const char *body;
+        const char *error;
+    } cases[] = {
+        {"{\"port\": null}", "port takes an integer, not null"},
+        {"{\"port\": 80, \"<<\": 1}", "unknown key '<<': known are"},
+        {"{\"port\": 80, \"name\": \"db\"}", "'name' is already set in the URL"},
+        {"{\"tags\": [\"\\n\xc3\xa4\"], \"port\": []}", "line 1, column 27: "},
+        {"{\"port\": [[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[\"a\"]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]}",
+         "nested deeper"},
+    };
+    HM_EACH(cases, HM_COUNT(cases), one) {
+        struct hm_buf why = {0};
+        assert_null(read_parameters(&post, "/services?name=web", one->body, &why));
+        assert_said(&why, one->error);
+    }
+}
+
 TEST(test_wrong_parameters)
 {
     static const struct {
