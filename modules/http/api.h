@@ -6,6 +6,7 @@
 #include "modules/http/consul_blocking.h"
 #include "modules/http/event_stream.h"
 #include "modules/http/handle_request.h"
+#include "modules/http/machine_names.h"
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -28,6 +29,7 @@ struct hm_http_api {
     struct hm_http_shared shared[2]; /* of the HTTP thread; the second for HM_HTTP_MEDIA_TYPE */
     bool consul;                     /* Consul's API is offered, too */
     struct hm_addr address;          /* of this node */
+    struct hm_machine_names names;
     struct hm_http_indexes indexes;
     /* hm_keys_version of this node's records, and, for its thread, the index at which a record was
      * deleted last. */

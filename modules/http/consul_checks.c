@@ -295,7 +295,7 @@ static void add_check(struct hm_http_call *call, const struct hm_http_consul_ser
     struct hm_http_refusal refusal = {0};
     struct hm_http_check check;
     HM_LOCAL(hm_buf, text);
-    if (!hm_http_check_read(body, &instance->addr, &check, &refusal)) {
+    if (!hm_http_check_read(body, call->api, &instance->addr, &check, &refusal)) {
         hm_http_refuse(call, refusal.http_status, "%s", refusal.text);
         return;
     }

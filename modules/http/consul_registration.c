@@ -153,9 +153,16 @@ bool hm_http_is_here(const char *text)
     return hm_addr_is_wildcard(&addr) || hm_route_is_own(&addr);
 }
 
+/* Returns true if `text` is an address of this machine, its host name, or its name in the cluster.
+ */
+static bool is_this_machine(struct hm_http_api *api, const char *text)
+{
+    return hm_http_is_here(text) || hm_machine_names_contain(&api->names, text);
+}
+
 /* Reads where an HTTP or TCP check connects to: "https://HOST:PORT/PATH", "HOST:PORT". */
-static void read_target(const char *text, const struct hm_addr *service, struct hm_check_tag *tag,
-                        struct hm_http_refusal *refusal)
+static void read_target(const char *text, struct hm_http_api *api, const struct hm_addr *service,
+                        struct hm_check_tag *tag, struct hm_http_refusal *refusal)
 {
     struct hm_addr to;
     char host[256];
@@ -183,7 +190,7 @@ static void read_target(const char *text, const struct hm_addr *service, struct 
                "with a path of at most 150 bytes, or 127.0.0.1:8080",
                text);
     } else if (!tag->here && !(hm_addr_parse(host, 0, &to) && hm_addr_same_ip(&to, service)) &&
-               !hm_http_is_here(host)) {
+               !is_this_machine(api, host)) {
         refuse(refusal, 400,
                "a check connects to this machine alone, and %.60s is none of its "
                "addresses",
@@ -204,7 +211,7 @@ uint32_t hm_http_consul_time(const json_t *object, const char *name,
     return (uint32_t)ms;
 }
 
-bool hm_http_check_read(const json_t *body, const struct hm_addr *service,
+bool hm_http_check_read(const json_t *body, struct hm_http_api *api, const struct hm_addr *service,
                         struct hm_http_check *out, struct hm_http_refusal *refusal)
 {
     static const char *const others[] = {
@@ -228,7 +235,7 @@ bool hm_http_check_read(const json_t *body, const struct hm_addr *service,
         }
     }
     if (*http || *tcp) {
-        read_target(*http ? http : tcp, service, tag, refusal);
+        read_target(*http ? http : tcp, api, service, tag, refusal);
         if (tag->port == service->port) { /* then where its clients reach the service */
             tag->port = 0;
             tag->here = 0;
@@ -260,8 +267,8 @@ bool hm_http_check_read(const json_t *body, const struct hm_addr *service,
     return refusal->http_status == 0;
 }
 
-static void add_check(const json_t *body, struct hm_http_registration *out, bool is_one,
-                      struct hm_http_refusal *refusal)
+static void add_check(const json_t *body, struct hm_http_api *api, struct hm_http_registration *out,
+                      bool is_one, struct hm_http_refusal *refusal)
 {
     struct hm_http_check *check = &out->checks[out->checks_count];
     HM_LOCAL(hm_buf, tag);
@@ -269,7 +276,7 @@ static void add_check(const json_t *body, struct hm_http_registration *out, bool
         refuse(refusal, 400, "a service has at most %u checks", HM_HTTP_CHECKS_MAX);
         return;
     }
-    if (hm_http_check_read(body, &out->instance.addr, check, refusal)) {
+    if (hm_http_check_read(body, api, &out->instance.addr, check, refusal)) {
         out->checks_count++;
         if (!*check->tag.id && !is_one) {
             char id[sizeof check->tag.id];
@@ -299,13 +306,13 @@ static void read_numbers(const json_t *body, struct hm_http_registration *out,
 
 /* Reads where others reach the service. It becomes a tag unless that is the node's address, which
  * may change. */
-static void read_address(const json_t *body, const struct hm_http_api *api,
+static void read_address(const json_t *body, struct hm_http_api *api,
                          struct hm_http_registration *out, struct hm_http_refusal *refusal)
 {
     const char *text = hm_http_consul_text(body, "Address", refusal);
     char tag[sizeof HM_ADDRESS_TAG + HM_ADDR_TEXT_BYTES] = HM_ADDRESS_TAG;
     struct hm_addr addr = {0};
-    if (*text && !hm_addr_parse(text, 0, &addr) && !hm_http_is_here(text)) {
+    if (*text && !hm_addr_parse(text, 0, &addr) && !is_this_machine(api, text)) {
         refuse(refusal, 501, "Address %.60s is no IP address, and no name of this machine", text);
     }
     if (!hm_addr_is_wildcard(&addr) && !hm_addr_is_loopback(&addr) &&
@@ -319,9 +326,8 @@ static void read_address(const json_t *body, const struct hm_http_api *api,
     out->instance = (struct hm_instance_view){.service = out->announce.service, .addr = addr};
 }
 
-bool hm_http_registration_read(const json_t *body, const struct hm_http_api *api,
-                               struct hm_arena *arena, struct hm_http_registration *out,
-                               struct hm_http_refusal *refusal)
+bool hm_http_registration_read(const json_t *body, struct hm_http_api *api, struct hm_arena *arena,
+                               struct hm_http_registration *out, struct hm_http_refusal *refusal)
 {
     const char *name = hm_http_consul_text(body, "Name", refusal);
     const json_t *check = typed_field(body, "Check", JSON_OBJECT, refusal);
@@ -345,10 +351,10 @@ bool hm_http_registration_read(const json_t *body, const struct hm_http_api *api
     read_id(body, out, refusal);
     read_tags(body, out, refusal);
     if (json_object_size(check)) { /* some clients send an empty object */
-        add_check(check, out, json_array_size(checks) == 0, refusal);
+        add_check(check, api, out, json_array_size(checks) == 0, refusal);
     }
     for (size_t i = 0; i < json_array_size(checks); i++) {
-        add_check(json_array_get(checks, i), out,
+        add_check(json_array_get(checks, i), api, out,
                   json_array_size(checks) == 1 && !json_object_size(check), refusal);
     }
     return refusal->http_status == 0;

@@ -29,11 +29,10 @@ struct hm_http_refusal {
 };
 
 /* Reads a registration, whose tags are in `arena`. False: it is refused. */
-bool hm_http_registration_read(const json_t *body, const struct hm_http_api *api,
-                               struct hm_arena *arena, struct hm_http_registration *out,
-                               struct hm_http_refusal *refusal);
+bool hm_http_registration_read(const json_t *body, struct hm_http_api *api, struct hm_arena *arena,
+                               struct hm_http_registration *out, struct hm_http_refusal *refusal);
 /* Reads a check of a service with this address and port. False: it is refused. */
-bool hm_http_check_read(const json_t *body, const struct hm_addr *service,
+bool hm_http_check_read(const json_t *body, struct hm_http_api *api, const struct hm_addr *service,
                         struct hm_http_check *out, struct hm_http_refusal *refusal);
 /* Is this an address of this machine, or its name? */
 bool hm_http_is_here(const char *text);

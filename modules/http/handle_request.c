@@ -681,6 +681,7 @@ void hm_http_api_init(struct hm_http_api *api)
     pthread_mutex_init(&api->lock, NULL);
     api->routes = hm_http_routes_own;
     hm_http_feed_init(&api->feed, api, &hm_http_event_source);
+    hm_machine_names_init(&api->names);
 }
 
 void hm_http_api_use_rights(struct hm_http_api *api, struct hm_http_rights *rights)
@@ -704,4 +705,5 @@ void hm_http_api_fini(struct hm_http_api *api)
     }
     json_decref(api->registered);
     pthread_mutex_destroy(&api->lock);
+    hm_machine_names_fini(&api->names);
 }

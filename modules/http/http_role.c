@@ -362,6 +362,7 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
         (note->kind == HM_CHANGE_RECORD && strncmp(note->scope.text, HM_SCOPE_KEYS, 3) == 0)) {
         note_keys(ctx, note);
     }
+    hm_machine_names_update(&http->api.names, ctx, note);
     if (http->api.consul && http->server) {
         raise_index(ctx, note);
     }
@@ -464,6 +465,7 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
     http->api.node = &node_functions;
     http->api.post = hm_module_post;
     http->api.address = *hm_module_address(ctx);
+    http->api.names.node = *hm_module_name(ctx);
     http->api.ctx = ctx;
     enum hm_status status = start_server(ctx, error);
     if (status == HM_EXISTS) { /* the node's vote, DNS server and VIPs do not wait for it */

@@ -62,7 +62,7 @@ static void read_registration(const uint8_t *data, size_t size)
     struct hm_http_check check;
     struct hm_http_refusal other = {0};
     struct hm_check_tag again;
-    if (hm_http_check_read(body, &api.address, &check, &other)) {
+    if (hm_http_check_read(body, &api, &api.address, &check, &other)) {
         HM_LOCAL(hm_buf, tag);
         hm_check_tag_write(&check.tag, &tag);
         HM_ASSERT(hm_check_tag_read(hm_buf_text(&tag) + strlen(HM_CHECK_TAG), &again) &&

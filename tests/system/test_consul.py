@@ -42,6 +42,33 @@ def index_of(api, path):
     return int(headers["X-Consul-Index"]), said
 
 
+def test_own_name_in_a_cluster_zone():
+    """The node's DNS names count as this machine, in Address and as the target of a check."""
+    with Cluster() as cluster:
+        zones = "[{name: corp.internal}, {name: consul, compat: consul}]"
+        node, api = start(cluster, tokens=True, roles="control, dns, host, http",
+                          text=f"dns: {{listen: ['127.0.0.1:{free_ports(1)[0]}'], zones: {zones}}}\n")
+
+        def register(**fields):
+            return api.send("PUT", "/v1/agent/service/register", {"Name": "shop", "Port": 8080, **fields})[0]
+
+        def add_check(name):
+            check = {"Name": "port", "ServiceID": "shop", "TCP": f"{name}:8080", "Interval": "2s"}
+            return api.send("PUT", "/v1/agent/check/register", check)[0]
+
+        for name in ("a.host.corp.internal", "A.Host.Corp.Internal.", "a.ns.host.corp.internal", "a.node.consul", "a"):
+            check = {"HTTP": f"http://{name}:8080/", "Interval": "2s"}
+            until(f"{name} is accepted", lambda n=name, c=check: register(Address=n, Check=c) == 200)
+            assert api.get("/v1/agent/service/shop")["Address"] == "127.0.0.1"
+            assert add_check(name) == 200, name
+        for name in ("b.host.corp.internal", "ab.host.corp.internal", "a.host.example.com", "a.corp.internal",
+                     "a.host.corp.internal.example.com", "a.host."):
+            assert register(Address=name) == 501 and add_check(name) == 400, name
+        node.stop()
+        until("the node is ready again", node.start().is_healthy)
+        until("the name is accepted after a restart", lambda: register(Address="a.host.corp.internal") == 200)
+
+
 def test_reads():
     with Cluster() as cluster:
         node, api = start(cluster)

@@ -1,0 +1,80 @@
+#include "modules/http/machine_names.h"
+
+#include "core/base/ids.h"
+#include "core/base/memory.h"
+
+#include <ctype.h>
+#include <string.h>
+
+void hm_machine_names_init(struct hm_machine_names *names)
+{
+    *names = (struct hm_machine_names){.zones = json_object()};
+    pthread_mutex_init(&names->lock, NULL);
+}
+
+void hm_machine_names_fini(struct hm_machine_names *names)
+{
+    json_decref(names->zones);
+    pthread_mutex_destroy(&names->lock);
+}
+
+static void add_zone(json_t *zones, struct hm_bytes zone)
+{
+    json_object_setn_new(zones, (const char *)zone.data, zone.size, json_true());
+}
+
+void hm_machine_names_update(struct hm_machine_names *names, const struct hm_module_ctx *ctx,
+                             const struct hm_change_note *note)
+{
+    bool is_zone = note->kind == HM_CHANGE_RECORD && hm_name_is(&note->scope, HM_SCOPE_ZONES);
+    if (!is_zone && note->kind != HM_CHANGE_ALL) {
+        return;
+    }
+    const struct hm_records *records = hm_module_records(ctx);
+    const struct hm_name scope = hm_name_of(HM_SCOPE_ZONES);
+    pthread_mutex_lock(&names->lock);
+    if (!is_zone) {
+        const struct hm_module_record *record;
+        size_t index = hm_module_records_after(records, &scope, (struct hm_bytes){0});
+        json_object_clear(names->zones);
+        while ((record = hm_module_record_at(records, &scope, index++))) {
+            add_zone(names->zones, record->key);
+        }
+    } else if (hm_module_find_record(records, &scope, note->key)) {
+        add_zone(names->zones, note->key);
+    } else {
+        json_object_deln(names->zones, (const char *)note->key.data, note->key.size);
+    }
+    pthread_mutex_unlock(&names->lock);
+}
+
+/* Returns true if `suffix`, the lower-case text after a node name, is one of the domains under
+ * which the cluster publishes its nodes (docs/DNS.md, docs/CONSUL.md). */
+static bool is_node_domain(struct hm_machine_names *names, const char *suffix)
+{
+    static const char *const infixes[] = {".host.", ".ns.host.", ".node."};
+    pthread_mutex_lock(&names->lock);
+    bool is_found = HM_FIND(infixes, HM_COUNT(infixes), infix,
+                            strncmp(suffix, *infix, strlen(*infix)) == 0 &&
+                                json_object_get(names->zones, suffix + strlen(*infix))) != NULL;
+    pthread_mutex_unlock(&names->lock);
+    return is_found;
+}
+
+bool hm_machine_names_contain(struct hm_machine_names *names, const char *name)
+{
+    char lower[HM_DOMAIN_MAX + 1] = "";
+    size_t size = strlen(name);
+    size -= size > 0 && name[size - 1] == '.';
+    if (size == 0 || size > HM_DOMAIN_MAX) {
+        return false;
+    }
+    for (size_t i = 0; i < size; i++) {
+        lower[i] = (char)tolower((unsigned char)name[i]);
+    }
+    if (strncasecmp(lower, names->node.text, names->node.size) != 0) {
+        return false;
+    }
+    const char *suffix = lower + names->node.size;
+    return *suffix == '\0' || is_node_domain(names, suffix);
+}
