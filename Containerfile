@@ -3,7 +3,7 @@
 #   hivemind, hivemind-lite   from the tarball that `./build.sh tarball` creates
 #   passwd                    one line for the user that the node runs as: hivemind:x:900:900::/:
 #
-# docs/recipes/container.md has the complete procedure.
+# docs/how-to/run-in-a-container.md has the complete procedure.
 FROM scratch
 COPY hivemind hivemind-lite /bin/
 COPY passwd /etc/passwd

@@ -1,7 +1,7 @@
-/* Keys and sessions of Consul's API (docs/CONSUL.md), as records of the event log. The records of
- * three scopes are the messages key_value, key_session and key_delay of core/wire/messages.def.
- * Nodes with role http change them by conditional writes, which every release decides alike; the
- * leader ends sessions (core/node/logs/consul_sessions.h). */
+/* Keys and sessions of Consul's API (docs/reference/consul-api.md), as records of the event log.
+ * The records of three scopes are the messages key_value, key_session and key_delay of
+ * core/wire/messages.def. Nodes with role http change them by conditional writes, which every
+ * release decides alike; the leader ends sessions (core/node/logs/consul_sessions.h). */
 #pragma once
 
 #include "core/state/records.h"

@@ -189,10 +189,10 @@ static bool has_room_in_scopes(const struct hm_state *state, const struct hm_req
         size_t written = HM_SUM(request->changes, i + 1, one,
                                 one->present && hm_name_equal(&one->scope, &change->scope));
         if (range.end - range.first + written > most) {
-            hm_state_refuse(
-                out, HM_FULL,
-                "the cluster has room for %zu records of %s: docs/LIMITS.md says what counts", most,
-                change->scope.text);
+            hm_state_refuse(out, HM_FULL,
+                            "the cluster has room for %zu records of %s: docs/reference/limits.md "
+                            "says what counts",
+                            most, change->scope.text);
             return false;
         }
     }

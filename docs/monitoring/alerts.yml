@@ -1,4 +1,4 @@
-# Alerts for a Hivemind cluster: docs/METRICS.md. For `rule_files` of Prometheus.
+# Alerts for a Hivemind cluster: docs/how-to/monitoring.md. For `rule_files` of Prometheus.
 groups:
   - name: hivemind
     rules:

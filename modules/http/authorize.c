@@ -105,7 +105,8 @@ bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_right right)
         if (!has_tokens(call->api)) {
             hm_http_refuse(call, 403,
                            "without tokens this node lets everybody read and nobody change "
-                           "anything: name a file with tokens under http.tokens (docs/HTTP.md)");
+                           "anything: name a file with tokens under http.tokens "
+                           "(docs/how-to/web-ui-and-http-api.md)");
         } else if (call->grant->right == HM_HTTP_NOTHING) {
             call->challenge = "Bearer realm=\"hivemind\"";
             hm_http_refuse(call, 401,

@@ -1,5 +1,5 @@
-/* The part of Consul's HTTP API that common tools use (docs/CONSUL.md), enabled by `http: {consul:
- * yes}`. */
+/* The part of Consul's HTTP API that common tools use (docs/reference/consul-api.md), enabled by
+ * `http: {consul: yes}`. */
 #pragma once
 
 #include "core/wire/check_tag.h"

@@ -164,7 +164,7 @@ static enum hm_status put_key(struct run *run)
     if (status == HM_OK && !has_room(run, old, value->value.size)) {
         return refuse(run, HM_FULL,
                       "there are as many keys as a cluster, or a token with a scope, can have, or "
-                      "bytes in them (docs/LIMITS.md): delete some");
+                      "bytes in them (docs/reference/limits.md): delete some");
     }
     hm_keys_change(run->records, HM_SCOPE_KEYS, request->key, &request->value, &run->arena,
                    &run->write);

@@ -448,10 +448,10 @@ static void read_operation(struct hm_http_call *call, const json_t *json,
         sodium_base642bin(bytes, size, value, size, NULL, &size, NULL,
                           sodium_base64_VARIANT_ORIGINAL) != 0 ||
         (out->lock != HM_KEYS_PLAIN && !read_session(call, session, &out->session))) {
-        hm_http_refuse(
-            call, 400,
-            "an operation is {\"KV\": {\"Verb\": .., \"Key\": .., \"Value\": BASE64, "
-            "\"Session\": UUID, \"Index\": NUMBER}}, with a verb that docs/CONSUL.md names");
+        hm_http_refuse(call, 400,
+                       "an operation is {\"KV\": {\"Verb\": .., \"Key\": .., \"Value\": BASE64, "
+                       "\"Session\": UUID, \"Index\": NUMBER}}, with a verb that "
+                       "docs/reference/consul-api.md names");
         return;
     }
     out->scope = HM_SCOPE_KEYS;

@@ -439,10 +439,12 @@ static bool find_route(struct hm_http_call *call, const struct hm_http_target *t
     } else if (http_status == 404 && target->segment_count &&
                strcmp(target->segments[0], "v1") == 0) {
         bool consul = call->api->consul;
-        hm_http_refuse(call, consul ? 501 : 404, "%s",
-                       consul ? "this part of Consul's API is not here: docs/CONSUL.md has what is"
-                              : "this node does not speak Consul's API: `http: {consul: yes}` in "
-                                "its file and a restart change that");
+        hm_http_refuse(
+            call, consul ? 501 : 404, "%s",
+            consul
+                ? "this part of Consul's API is not here: docs/reference/consul-api.md has what is"
+                : "this node does not speak Consul's API: `http: {consul: yes}` in "
+                  "its file and a restart change that");
     } else if (http_status == 405 && strcmp(method, "OPTIONS") == 0) {
         struct hm_buf none = {0};
         call->allow = (const char *)allow.data;

@@ -11,7 +11,7 @@ static const struct hm_conf_key keys[] = {
      .help = "a file with a line `TOKEN RIGHT [SCOPE..]` for each who may ask; RIGHT is read, "
              "announce, write or admin. It belongs to the node's user, with mode 0600"},
     {"consul", HM_CONF_FLAG, .fallback = "no",
-     .help = "also answer programs that speak Consul's API, as docs/CONSUL.md says"},
+     .help = "also answer programs that speak Consul's API, as docs/reference/consul-api.md says"},
 };
 const struct hm_conf_schema hm_http_schema = {keys, HM_COUNT(keys), "The HTTP API of this node."};
 

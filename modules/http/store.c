@@ -132,7 +132,7 @@ static void post_changes(struct hm_http_call *call, const struct hm_message *rep
                        "{\"append\": PREFIX, ..} and {\"delete\": KEY}",
                        good + 1);
     } else if (HM_FIND(changes, count, change, change->key.size > HM_WIRE_TEXT_BYTES_MAX)) {
-        hm_http_refuse(call, 400, "a key is too long: docs/LIMITS.md, \"Datasets\"");
+        hm_http_refuse(call, 400, "a key is too long: see docs/reference/limits.md");
     } else {
         ask_to_write(call, changes, (uint32_t)count);
     }

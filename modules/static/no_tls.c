@@ -1,6 +1,6 @@
 /* What Debian's libmicrohttpd.a wants of GnuTLS, which cannot be linked: some of what that needs
- * has no archive. Role http leaves TLS to nginx (docs/HTTP.md) and starts its server without, so
- * the library calls nothing of this but the first two. */
+ * has no archive. Role http leaves TLS to nginx (docs/how-to/web-ui-and-http-api.md) and starts its
+ * server without, so the library calls nothing of this but the first two. */
 #include <stdlib.h>
 
 int gnutls_global_init(void);

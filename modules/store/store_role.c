@@ -1,5 +1,5 @@
-/* Role store: replicated datasets that every site can read and write. docs/STORE.md says what it
- * promises. */
+/* Role store: replicated datasets that every site can read and write. docs/develop/store.md says
+ * what it promises. */
 #include "core/base/memory.h"
 #include "core/io/clock.h"
 #include "modules/store/store.h"

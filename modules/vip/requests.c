@@ -258,7 +258,7 @@ void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
                !hm_vip_may_add(ctx, &addr)) {
         bool is_full = vips->count >= HM_VIPS_MAX;
         hm_vip_tell(ctx, &token, is_full ? HM_FULL : HM_EXISTS, "", "%s %s", text,
-                    is_full ? "is refused: there are too many VIPs (docs/LIMITS.md)"
+                    is_full ? "is refused: there are too many VIPs (docs/reference/limits.md)"
                             : "is in use: it is the own address of a control node");
     } else if (question->number == HM_VIP_TAKE) {
         take_vip(ctx, token, &addr, length, &service);

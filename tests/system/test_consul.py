@@ -118,7 +118,7 @@ def test_what_is_not_there():
     with Cluster() as cluster:
         _, api = start(cluster)
         for method, path in (("GET", "/v1"), ("GET", "/v1?pretty"), ("GET", "/v1/"), ("PUT", "/v1/acl/token"), ("GET", "/v1/connect/ca/roots")):
-            assert api.refusal(method, path) == (501, "this part of Consul's API is not here: docs/CONSUL.md has what is")
+            assert api.refusal(method, path) == (501, "this part of Consul's API is not here: docs/reference/consul-api.md has what is")
         assert api.refusal("GET", "/v1/kv/app/limit")[0] == api.refusal("GET", "/v1/kv/?recurse")[0] == 404
         assert api.refusal("GET", "/v1/health/service/web?dc=dc2")[0] == 400
         assert api.refusal("GET", "/v1/health/service/web?index=many&wait=1s")[0] == 400

@@ -474,8 +474,8 @@ def test_slow_clients():
 
 
 def test_behind_nginx():
-    """With the server block of docs/HTTP.md: over TLS, by token and by cookie."""
-    block = re.search(r"```nginx\n(server \{.*?^\})", (ROOT / "docs" / "HTTP.md").read_text(), re.S | re.M)[1]
+    """With the server block of docs/how-to/web-ui-and-http-api.md: over TLS, by token and by cookie."""
+    block = re.search(r"```nginx\n(server \{.*?^\})", (ROOT / "docs/how-to/web-ui-and-http-api.md").read_text(), re.S | re.M)[1]
     with Cluster() as cluster:
         _, port, _ = start_with_tokens(cluster)
         tls = free_ports(1)[0]

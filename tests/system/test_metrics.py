@@ -14,11 +14,12 @@ import urllib.request
 
 import dnsquery
 from cluster import BUILD, Cluster, free_ports, main, until
-from metrics_table import DOCUMENT, check, documented
+from metrics_table import check, documented
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 CLOCK_LIBRARY = os.environ.get("HIVEMIND_CLOCK_LIBRARY", BUILD / "tests" / "system" / "clock.so")
 MONITORING = ROOT / "docs" / "monitoring"
+GUIDE = ROOT / "docs" / "how-to" / "monitoring.md"
 SAMPLE = re.compile(r'^(\w+)(?:{(.*)})? ([0-9.]+)$')
 
 
@@ -149,8 +150,8 @@ def api_of(cluster, http="", services=""):
 
 
 def documented_scraping(url):
-    """The example of docs/METRICS.md for prometheus.yml, for the node at `url`; the token in it."""
-    text = re.search(r"```yaml\n# prometheus.yml[^\n]*\n(.*?)```", DOCUMENT.read_text(), re.S)[1]
+    """The example of docs/how-to/monitoring.md for prometheus.yml, for the node at `url`; the token in it."""
+    text = re.search(r"```yaml\n# prometheus.yml[^\n]*\n(.*?)```", GUIDE.read_text(), re.S)[1]
     tokens = set(re.findall(r"credentials: (\w+)", text))
     assert len(tokens) == 1 and "http://10.0.0.5:8610/" in text, text
     return text.replace("http://10.0.0.5:8610", url), tokens.pop()

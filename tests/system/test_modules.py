@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The examples of docs/MODULES.md are built against an installation, as a reader would do, and run."""
+"""The examples of docs/develop/plugins.md are built against an installation, as a reader would do, and run."""
 
 import json
 import os
@@ -14,7 +14,7 @@ from test_dns_filters import WEB, Servers
 from test_events import ROOT
 from test_http import Api
 
-DOC = (ROOT / "docs" / "MODULES.md").read_text()
+DOC = (ROOT / "docs/develop/plugins.md").read_text()
 
 
 def install(place):

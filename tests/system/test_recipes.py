@@ -384,7 +384,7 @@ def pack_programs(path):
 def test_container():
     """A cluster of two containers, with a third machine that has no node."""
     with contextlib.ExitStack() as stack:
-        recipe = stack.enter_context(Recipe("container"))
+        recipe = stack.enter_context(Recipe("run-in-a-container"))
         hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}")) for n in (1, 2, 3)]
         one, two, three = hosts
         containerfile = (pathlib.Path(__file__).resolve().parents[2] / "Containerfile").read_text()
@@ -433,7 +433,7 @@ def test_nginx_container():
     package = next((machine.BUILD / "deb").glob("libnginx-mod-http-hivemind_*.deb"), None)
     assert package, "`./build.sh deb` makes the module's package"
     with contextlib.ExitStack() as stack:
-        recipe = stack.enter_context(Recipe("nginx-container"))
+        recipe = stack.enter_context(Recipe("nginx-in-a-container"))
         one = stack.enter_context(machine.Machine("m1", "10.9.0.1"))
         two = stack.enter_context(machine.Machine("m2", "10.9.0.2"))
         install(one, "nginx")

@@ -1,5 +1,5 @@
 /* Devices of a secure cluster: each one in the log has a permit, and each lease ends
- * (docs/LITE.md). */
+ * (docs/how-to/lite-client.md). */
 #include "core/node/shared/outgoing_requests.h"
 #include "tests/unit/secure_world.h"
 

@@ -6,7 +6,7 @@
  *
  * Commands run in the process of the command line, which has no node. They ask a node, by messages
  * of the role (hivemind/module.h, hook `asked`). Usage, help, exit codes, tables and JSON are the
- * same as for all other commands. docs/MODULES.md has an example. */
+ * same as for all other commands. docs/develop/plugins.md has an example. */
 #ifndef HIVEMIND_COMMAND_H
 #define HIVEMIND_COMMAND_H
 

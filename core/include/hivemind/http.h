@@ -8,7 +8,7 @@
  * blanks and in the order of the rows: {"name":"a","for":30000}. Durations are in milliseconds,
  * sizes in bytes. Those without a value and a default are left out. The body of the answer is the
  * JSON that the client gets. Rights, errors and /openapi.json are the same as for all other paths.
- * docs/MODULES.md has an example. */
+ * docs/develop/plugins.md has an example. */
 #ifndef HIVEMIND_HTTP_H
 #define HIVEMIND_HTTP_H
 

@@ -3,7 +3,7 @@
  * A *server* is this process as others know it: an id, an address, a directory. It hosts
  * *participants*, each in one *log*, known by its name. The participants of a log agree on one
  * sequence of *entries*; each applies them, in that order, to a state machine of the program's own.
- * docs/LOG.md explains the model and what is guaranteed.
+ * docs/develop/libhivemind.md explains the model and what is guaranteed.
  *
  *     hivemind_server_new    who this process is
  *     hivemind_open          a participant and its state machine, for every log

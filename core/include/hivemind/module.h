@@ -4,7 +4,7 @@
  *     const struct hm_module hm_module = { .abi = HM_MODULE_ABI, .name = "...", ... };
  *
  * A module is a role, which a node performs, or a middleware, which sees requests before they are
- * handled. docs/MODULES.md begins with an empty folder.
+ * handled. docs/develop/plugins.md begins with an empty folder.
  *
  * Newer releases load a module that was built for an older HM_MODULE_ABI_NUMBER (from
  * HM_MODULE_ABI_OLDEST on). So nothing in this header, <hivemind/types.h>, conf.h and machine.h is
@@ -154,7 +154,7 @@ struct hm_module {
      * control node has the role, and is replicated by the control nodes that have it. The machine's
      * context is hm_module_state. Every node can write to the log and query the machine:
      * hm_module_ask_machine, or the messages log_write and log_query. `admit` may be NULL: then
-     * writers have sessions as in any log (docs/LOG.md). */
+     * writers have sessions as in any log (docs/develop/replicated-logs.md). */
     const struct hm_machine *machine;
     /* Checks a configuration for errors that the schema cannot express, and adds each at its
      * position. Called before init and reload, which only get configurations without errors. There

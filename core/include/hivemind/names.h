@@ -2,7 +2,7 @@
  * `hivemind names`, this is to a program: asked and added in one atomic step, kept by a quorum.
  *
  * A name belongs to one owner until he releases it. Both are texts: 1 to 255 bytes of UTF-8 without
- * control characters, compared byte by byte. docs/NAMES.md says what is promised.
+ * control characters, compared byte by byte. docs/develop/unique-names.md says what is promised.
  *
  * The rules of <hivemind/log.h> hold here too. */
 #ifndef HIVEMIND_NAMES_H
