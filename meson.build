@@ -56,7 +56,7 @@ demo = [hivemind, modules_so, dns_so, http_so]
 if nginx_module
   demo += ngx_hivemind
 endif
-product = [demo, store_so, lite, libhivemind, documents, abi]
+product = [demo, store_so, lite, libhivemind, documents, abi, nginx_addon]
 if get_option('b_sanitize') == 'none'
   product += libhivemind_a
 endif

@@ -5,24 +5,49 @@ ngx_table_lib = static_library('hm_ngx_table',
   dependencies: node)
 ngx_table = declare_dependency(link_with: ngx_table_lib, dependencies: node)
 
+order_certificate = custom_target('order_certificate', input: 'order_certificate.sh', output: 'order_certificate.h', capture: true,
+  command: [find_program('../modules/http/embed.py'), '@INPUT@'])
+# The node is compiled with our own warnings, and takes nothing of nginx.
+nginx_node_lib = static_library('hm_ngx_node', order_certificate, 'certificate_orders.c', 'certificate_records.c', 'certificate_state.c', 'node_feeder.c', shared_role_sources,
+  dependencies: [ngx_table, io, jansson], build_by_default: false)
+
+# The files that are compiled against a particular nginx, either below or by nginx's own build.
+nginx_http_names = ['certificate.c', 'ngx_hivemind_directives.c', 'ngx_hivemind_control.c', 'ngx_hivemind_master.c',
+  'ngx_hivemind_saved_table.c', 'ngx_hivemind_start.c', 'ngx_hivemind_node.c',
+  'ngx_hivemind_upstream.c', 'ngx_http_hivemind_certificates.c',
+  'ngx_http_hivemind_request_loops.c', 'ngx_http_hivemind_site_rules.c',
+  'ngx_http_hivemind_sites.c', 'ngx_http_hivemind_status.c', 'ngx_http_hivemind_sticky.c',
+  'ngx_http_hivemind_upstream.c', 'ngx_http_hivemind_variables.c']
+nginx_stream_names = ['ngx_hivemind_upstream.c', 'ngx_stream_hivemind_upstream.c']
+nginx_sources = files(nginx_http_names, 'ngx_modules.c')
+stream_sources = files(nginx_stream_names, 'ngx_stream_modules.c')
+# The two module files share the table and other memory, so they have to be made from the same sources.
+nginx_build = custom_target('ngx_hivemind_build', output: 'ngx_hivemind_build.h', capture: true,
+  command: ['sh', '-c', 'echo "#define NGX_HIVEMIND_BUILD $2$1-$(export LC_ALL=C; cat "$0"/*.[ch] | sha256sum | cut -c1-12)$2"',
+    meson.current_source_dir(), meson.project_version(), '"'],
+  depends: ngx_table_lib, depend_files: [nginx_sources, stream_sources, 'ngx_hivemind.h', 'ngx_hivemind_upstream.h'])
+nginx_sources += nginx_build
+# Nothing of ours is seen by nginx's other modules, and everything is found at the start.
+nginx_module_link = ['-Wl,--exclude-libs,ALL', '-Wl,-z,relro,-z,now']
+
+# The input of nginx's own build (see the file `config`). It is built even if meson finds no nginx headers.
+nginx_archives = [nginx_node_lib, ngx_table_lib, io_lib, node_lib, state_lib, log_lib, engine_lib, wire_lib, conf_lib, base_lib]
+nginx_addon = [nginx_archives, nginx_build]
+nginx_archive_paths = []
+foreach archive : nginx_archives
+  nginx_archive_paths += archive.full_path()
+endforeach
+configure_file(input: 'config.vars.in', output: 'config.vars', configuration: {
+  'http_sources': ' '.join(nginx_http_names),
+  'stream_sources': ' '.join(nginx_stream_names),
+  'archives': ' '.join(nginx_archive_paths),
+  'packages': ' '.join([jansson.name(), sodium.name(), uv.name(), yaml.name()]),
+  'link_flags': ' '.join(nginx_module_link),
+})
+
 if nginx_module
-  order_certificate = custom_target('order_certificate', input: 'order_certificate.sh', output: 'order_certificate.h', capture: true,
-    command: [find_program('../modules/http/embed.py'), '@INPUT@'])
-  # The node is compiled with our own warnings, and takes nothing of nginx.
-  nginx_node_lib = static_library('hm_ngx_node', order_certificate, 'certificate_orders.c', 'certificate_records.c', 'certificate_state.c', 'node_feeder.c', shared_role_sources, dependencies: [ngx_table, io, jansson])
-  nginx_sources = files('certificate.c', 'ngx_hivemind_directives.c', 'ngx_hivemind_control.c', 'ngx_hivemind_master.c',
-    'ngx_hivemind_saved_table.c', 'ngx_hivemind_start.c', 'ngx_hivemind_node.c', 'ngx_hivemind_upstream.c', 'ngx_http_hivemind_certificates.c', 'ngx_http_hivemind_request_loops.c', 'ngx_http_hivemind_site_rules.c', 'ngx_http_hivemind_sites.c', 'ngx_http_hivemind_status.c', 'ngx_http_hivemind_sticky.c', 'ngx_http_hivemind_upstream.c', 'ngx_http_hivemind_variables.c', 'ngx_modules.c')
-  # The two module files share the table and other memory, so they have to be made from the same sources.
-  stream_sources = files('ngx_hivemind_upstream.c', 'ngx_stream_hivemind_upstream.c')
-  nginx_build = custom_target('ngx_hivemind_build', output: 'ngx_hivemind_build.h', capture: true,
-    command: ['sh', '-c', 'echo "#define NGX_HIVEMIND_BUILD $2$1-$(export LC_ALL=C; cat "$0"/*.[ch] | sha256sum | cut -c1-12)$2"',
-      meson.current_source_dir(), meson.project_version(), '"'],
-    depends: ngx_table_lib, depend_files: [nginx_sources, stream_sources, 'ngx_hivemind.h', 'ngx_hivemind_upstream.h'])
-  nginx_sources += nginx_build
   # nginx's handlers have arguments that not every handler wants.
   nginx_module_args = ['-Wno-unused-parameter', '-Wno-conversion']
-  # Nothing of ours is seen by nginx's other modules, and everything is found at the start.
-  nginx_module_link = ['-Wl,--exclude-libs,ALL', '-Wl,-z,relro,-z,now']
   ngx_hivemind = shared_module('ngx_hivemind', nginx_sources, name_prefix: '',
     c_args: nginx_module_args, link_args: nginx_module_link, link_with: nginx_node_lib,
     dependencies: [nginx, ngx_table, io], install: true, install_dir: 'lib/nginx/modules')

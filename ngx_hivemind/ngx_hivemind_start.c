@@ -8,6 +8,7 @@
 #include "core/base/memory.h"
 #include "core/io/process.h"
 #include "ngx_hivemind/ngx_hivemind.h"
+#include "ngx_hivemind/ngx_hivemind_build.h"
 
 #include <ngx_event.h>
 
@@ -15,6 +16,9 @@
 
 /* The user of the node's process, which the module's package makes. */
 #define NODE_USER "hivemind-nginx"
+
+/* ngx_stream_hivemind.so checks that both files come from the same build. */
+const char ngx_hivemind_build[] = NGX_HIVEMIND_BUILD;
 
 struct hm_table ngx_hivemind_table = {.fd = -1};
 struct hm_table ngx_hivemind_certificates = {.fd = -1};

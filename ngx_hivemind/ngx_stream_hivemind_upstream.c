@@ -201,6 +201,3 @@ static ngx_stream_module_t context = {
 
 ngx_module_t ngx_stream_hivemind_module = {NGX_MODULE_V1, &context, commands, NGX_STREAM_MODULE,
                                            .init_process = ngx_hivemind_init_worker};
-
-ngx_module_t *ngx_modules[] = {&ngx_stream_hivemind_module, NULL};
-char *ngx_module_names[] = {"ngx_stream_hivemind_module", NULL};
