@@ -54,7 +54,7 @@ if nginx_module
                             'test_new_keys_under_a_chosen_name', 'test_a_token_leads_to_its_own_control_plane',
                             'test_stopped_nodes', 'test_an_nginx_that_is_away_is_listed', 'test_a_repeated_join_adds_no_nginx',
                             'test_the_vip_of_a_revoked_nginx']],
-    ['packages', 'plain', ['test_life_of_a_package', 'test_tarball']], # those that `./build.sh deb` has made
+    ['packages', 'plain', ['test_life_of_a_package', 'test_removal_never_breaks_nginx', 'test_tarball']], # those that `./build.sh deb` has made
     ['packages', 'plain_full', ['test_new_release']],
     ['recipes', 'plain_full', []],
     ['engines', 'plain_full', []],

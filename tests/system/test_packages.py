@@ -193,6 +193,47 @@ def test_life_of_a_package():
         assert one.run("systemctl --failed --quiet").stdout == ""
 
 
+def test_removal_never_breaks_nginx():
+    with machine.Machine("one", "10.9.0.1") as one:
+        node, http, stream = names = "hivemind", "libnginx-mod-http-hivemind", "libnginx-mod-stream-hivemind"
+        for name in names:
+            one.put(package(name), f"/root/{name}.deb")
+        install(one, "nginx", *(f"/root/{name}.deb" for name in names))
+        one.run(f"hivemind init --zone {ZONE}")
+
+        def assert_refused(command, file):
+            done = one.run(f"{command} 2>&1", check=False, timeout=100)
+            assert done.returncode != 0 and f"{file} needs it" in done.stdout, (command, done.stdout)
+            one.run("test -s /etc/hivemind/cluster.key && nginx -t")
+
+        # The directive is in a file that the stream block includes.
+        block, upstream = "/etc/nginx/modules-enabled/90-stream.conf", "/etc/nginx/streams/db"
+        one.write(block, "stream { include streams/*; server { listen 5432; proxy_pass db; } }\n")
+        one.write(upstream, "upstream db {\n    'hivemind'\n        service=db;\n}\n")
+        for command in (f"apt-get remove -y {stream}", f"apt-get remove -y {http}", f"apt-get purge -y {node}", f"dpkg --purge {node}",
+                        f"apt-get purge -y {node} {http}"):
+            assert_refused(command, upstream)
+            one.run("hivemind status && test -e /usr/lib/nginx/modules/ngx_stream_hivemind.so")
+        node_file = "/etc/nginx/modules-enabled/80-hivemind.conf"
+        one.run(f"cp {node_file} /root/saved; cat {block} >>{node_file}; rm {block}")
+        assert_refused(f"dpkg --remove {stream}", upstream)
+        one.run(f"cp /root/saved {node_file}")  # nginx no longer reads the upstream's file
+
+        site = "/etc/nginx/sites-enabled/own"
+        for text in "hivemind_status;", "return 200 ${hivemind_vhost};", "proxy_pass http://hivemind_sites;":
+            one.write(site, f"server {{ listen 81; location / {{ {text} }} }}\n")
+            assert_refused(f"dpkg --remove {stream} {http}", site)
+        assert stream not in one.run("dpkg-query -W -f '${db:Status-Status} ${Package}\\n' | grep ^installed").stdout
+
+        # A removal keeps the key, so only the later purge is refused.
+        one.run(f"apt-get remove -y {node}", timeout=100)
+        assert_refused(f"apt-get purge -y {node}", site)
+
+        one.write(site, "# hivemind_status;\nmap $host $hivemind_own { default hivemind; }\n"
+                        "server { listen 81; server_name hivemind; return 200 '; hivemind $hivemind_own'; }\n")
+        one.run(f"apt-get purge -y {node} {http} && systemctl restart nginx", timeout=100)
+
+
 def make_repository(place, suffix):
     """An apt repository as `./build.sh deb` leaves it, of packages whose version ends so."""
     place.mkdir(parents=True, exist_ok=True)
