@@ -1,6 +1,6 @@
 # The half that knows nothing of nginx, tested alone.
 ngx_table_lib = static_library('hm_ngx_table',
-  'balance_load.c', 'endpoint_counts.c', 'instances_to_routes.c', 'known_failures.c', 'table_json.c', 'table_route.c', 'router_scores.c', 'site_rules.c', 'table.c', 'table_file_format.c',
+  'balance_load.c', 'endpoint_counts.c', 'forwarded_headers.c', 'instances_to_routes.c', 'known_failures.c', 'table_json.c', 'table_route.c', 'router_scores.c', 'site_rules.c', 'table.c', 'table_file_format.c',
   'table_writer.c',
   dependencies: node)
 ngx_table = declare_dependency(link_with: ngx_table_lib, dependencies: node)
@@ -15,7 +15,7 @@ nginx_node_lib = static_library('hm_ngx_node', order_certificate, 'certificate_o
 nginx_http_names = ['certificate.c', 'ngx_hivemind_directives.c', 'ngx_hivemind_control.c', 'ngx_hivemind_master.c',
   'ngx_hivemind_saved_table.c', 'ngx_hivemind_start.c', 'ngx_hivemind_node.c',
   'ngx_hivemind_upstream.c', 'ngx_http_hivemind_certificates.c',
-  'ngx_http_hivemind_request_loops.c', 'ngx_http_hivemind_site_rules.c',
+  'ngx_http_hivemind_request_loops.c', 'ngx_http_hivemind_scheme.c', 'ngx_http_hivemind_site_rules.c',
   'ngx_http_hivemind_sites.c', 'ngx_http_hivemind_status.c', 'ngx_http_hivemind_sticky.c',
   'ngx_http_hivemind_upstream.c', 'ngx_http_hivemind_variables.c']
 nginx_stream_names = ['ngx_hivemind_upstream.c', 'ngx_stream_hivemind_upstream.c']

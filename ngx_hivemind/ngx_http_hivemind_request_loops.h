@@ -22,14 +22,6 @@ ngx_int_t ngx_http_hivemind_mark(ngx_http_request_t *r, const struct hm_name *se
 /* True if a header of the request, whose name is in lower case, has this text in its value. */
 bool ngx_http_hivemind_has_header(ngx_http_request_t *r, const char *name, const char *text);
 
-/* True if the visitor has asked by HTTPS, here or at a proxy that says so. */
-static inline bool ngx_http_hivemind_is_https(ngx_http_request_t *r)
-{
-    /* A subrequest has no `http_connection`. */
-    return r->main->http_connection->ssl ||
-           ngx_http_hivemind_has_header(r, "x-forwarded-proto", "https");
-}
-
 /* Adds a header to the answer; both texts have to last as long as the request. NULL: no memory. */
 ngx_table_elt_t *ngx_http_hivemind_add_header(ngx_http_request_t *r, const char *name,
                                               const char *value);

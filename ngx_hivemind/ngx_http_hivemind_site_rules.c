@@ -1,8 +1,10 @@
 /* Applies the rules of sites (site_rules.h) to requests. */
 #include "core/base/words.h"
 #include "core/io/interface_addresses.h"
+#include "ngx_hivemind/forwarded_headers.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
+#include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 
 /* The last look-ups of this worker: of a request's site, of its server, and of any other name. */
@@ -27,29 +29,52 @@ static bool is_gateway(const struct hm_addr *addr)
     return HM_FIND(gateways, count, gateway, hm_addr_same_ip(gateway, addr));
 }
 
-/* True if the site allows each address of a list with commas. The log names one that it does not.
- */
+/* Returns true if `client` is an address that the site allows. Logs a refusal. */
+static bool allows_client(const ngx_connection_t *c, const struct hm_site *site,
+                          struct hm_bytes client)
+{
+    struct hm_addr addr = {0};
+    bool is_addr = hm_forwarded_parse_address(client, &addr);
+    if (is_addr && hm_site_allows(site, &addr, is_gateway(&addr))) {
+        return true;
+    }
+    ngx_log_error(NGX_LOG_ERR, c->log, 0,
+                  "hivemind: \"%*s\" is not for %s%s; `hivemind announce "
+                  "--inside=NETWORK` lets others in. The rule outlasts its service, "
+                  "until the name is announced with --public",
+                  site->name_size, site->name,
+                  is_addr ? HM_IP_TEXT(&addr) : "a visitor whom a proxy gives no address",
+                  is_gateway(&addr) ? ", the default gateway, which may bring anybody" : "");
+    return false;
+}
+
+/* Returns true if the site allows every address in a comma-separated list. */
 static bool allows_all(const ngx_connection_t *c, const struct hm_site *site, ngx_str_t list)
 {
-    for (u_char *at = list.data, *end = at + list.len; at < end;) {
-        char text[HM_ADDR_TEXT_BYTES];
-        struct hm_addr addr = {0};
-        u_char *comma = ngx_strlchr(at, end, ',');
-        struct hm_bytes rest = {at, (size_t)((comma ? comma : end) - at)}, word;
-        at += rest.size + 1;
-        while ((word = hm_text_word(&rest)).size) {
-            bool is_addr = hm_text_copy(word, text, sizeof text) && hm_addr_parse(text, 0, &addr);
-            if (!is_addr || !hm_site_allows(site, &addr, is_gateway(&addr))) {
-                ngx_log_error(
-                    NGX_LOG_ERR, c->log, 0,
-                    "hivemind: \"%*s\" is not for %s%s; `hivemind announce "
-                    "--inside=NETWORK` lets others in. The rule outlasts its service, "
-                    "until the name is announced with --public",
-                    site->name_size, site->name,
-                    is_addr ? HM_IP_TEXT(&addr) : "a visitor whom a proxy gives no address",
-                    is_gateway(&addr) ? ", the default gateway, which may bring anybody" : "");
-                return false;
-            }
+    struct hm_bytes rest = {list.data, list.len}, client;
+    while ((client = hm_forwarded_next_item(&rest)).size) {
+        if (!allows_client(c, site, client)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/* Returns true if the site allows every client that a request header names. */
+static bool allows_header(const ngx_connection_t *c, const struct hm_site *site,
+                          const ngx_table_elt_t *header)
+{
+    struct hm_bytes key = {header->lowcase_key, header->lowcase_key ? header->key.len : 0};
+    if (hm_text_is(key, "x-forwarded-for") || hm_text_is(key, "x-real-ip")) {
+        return allows_all(c, site, header->value);
+    }
+    if (!hm_text_is(key, "forwarded")) {
+        return true;
+    }
+    struct hm_bytes rest = {header->value.data, header->value.len}, client;
+    while (hm_forwarded_next_parameter(&rest, "for", &client)) {
+        if (!allows_client(c, site, client)) {
+            return false;
         }
     }
     return true;
@@ -82,11 +107,7 @@ static bool admits(ngx_http_request_t *r, const struct hm_site *site)
     bool admitted = !lacks_headers(r) && admits_connection(r->connection, site);
     for (ngx_list_part_t *part = &r->headers_in.headers.part; part; part = part->next) {
         HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
-            struct hm_bytes key = {header->lowcase_key, header->key.len};
-            if (admitted && key.data &&
-                (hm_text_is(key, "x-forwarded-for") || hm_text_is(key, "x-real-ip"))) {
-                admitted = allows_all(r->connection, site, header->value);
-            }
+            admitted = admitted && allows_header(r->connection, site, header);
         }
     }
     return admitted;

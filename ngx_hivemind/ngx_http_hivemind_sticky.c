@@ -1,6 +1,7 @@
 #include "ngx_hivemind/ngx_http_hivemind_sticky.h"
 
 #include "ngx_hivemind/ngx_http_hivemind_request_loops.h"
+#include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 
 #define NAME_LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
 #define TEXT_BYTES   160 /* the longest text of a cookie */

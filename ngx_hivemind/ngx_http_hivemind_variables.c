@@ -4,6 +4,7 @@
 #include "ngx_hivemind/certificate.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_http_hivemind_certificates.h"
+#include "ngx_hivemind/ngx_http_hivemind_scheme.h"
 #include "ngx_hivemind/ngx_http_hivemind_sites.h"
 
 /* The variable $hivemind_vhost: the request's host if it is a virtual host of the cluster, else
@@ -51,18 +52,21 @@ static ngx_int_t get_proof(ngx_http_request_t *r, ngx_http_variable_value_t *v, 
  * has had the site's certificate for a minute, and the others have it by now. */
 static ngx_int_t get_https(ngx_http_request_t *r, ngx_http_variable_value_t *v, uintptr_t data)
 {
-    static ngx_str_t names[] = {ngx_string("scheme"), ngx_string("http_x_forwarded_proto")};
     struct hm_bytes host = {r->headers_in.server.data, r->headers_in.server.len};
     struct hm_name since = {0};
     (void)!hm_balance_find_vhost(&ngx_hivemind_certificates, HM_ROUTE_CERTIFICATE, host, &since,
                                  NULL);
     bool has = since.size && hm_wall_ms() >= strtoull(since.text, NULL, 10) + 60000;
-    for (size_t i = 0; has && i < HM_COUNT(names); i++) {
-        const ngx_http_variable_value_t *scheme =
-            ngx_http_get_variable(r, &names[i], ngx_hash_key(names[i].data, names[i].len));
-        has = scheme && (scheme->not_found || scheme->len != strlen("https"));
-    }
-    *v = (ngx_http_variable_value_t){.len = has, .valid = 1, .data = (u_char *)"1"};
+    *v = (ngx_http_variable_value_t){
+        .len = has && !ngx_http_hivemind_is_https(r), .valid = 1, .data = (u_char *)"1"};
+    return NGX_OK;
+}
+
+/* The variable $hivemind_scheme: the scheme that the client used, "http" or "https". */
+static ngx_int_t get_scheme(ngx_http_request_t *r, ngx_http_variable_value_t *v, uintptr_t data)
+{
+    const char *scheme = ngx_http_hivemind_is_https(r) ? "https" : "http";
+    *v = (ngx_http_variable_value_t){.len = strlen(scheme), .valid = 1, .data = (u_char *)scheme};
     return NGX_OK;
 }
 
@@ -78,9 +82,12 @@ ngx_int_t ngx_http_hivemind_add_variables(ngx_conf_t *cf)
         {ngx_string("hivemind_account"), .get_handler = get_proof},
         {ngx_string("hivemind_proof"), .get_handler = get_proof, .data = 1},
         {ngx_string("hivemind_https"), .get_handler = get_https},
+        /* Changeable, because earlier releases of `init` defined this variable with `map`. */
+        {ngx_string("hivemind_scheme"), .get_handler = get_scheme,
+         .flags = NGX_HTTP_VAR_CHANGEABLE},
     };
     HM_EACH(variables, HM_COUNT(variables), row) {
-        ngx_http_variable_t *variable = ngx_http_add_variable(cf, &row->name, 0);
+        ngx_http_variable_t *variable = ngx_http_add_variable(cf, &row->name, row->flags);
         if (variable == NULL) {
             return NGX_ERROR;
         }

@@ -43,6 +43,7 @@ if nginx_module
     ['units', 'plain', []],
     ['sites', 'plain', []],
     ['nginx_addon', 'plain', []],
+    ['nginx_proxies', 'plain', []],
     ['init', 'plain', ['test_first_machine', 'test_wrong_options', 'test_missing_key']],
     ['init', 'plain_full', ['test_odd_names', 'test_interrupted', 'test_a_persons_files', 'test_changed_by_hand', 'test_tls_of_ones_own',
       'test_purge', 'test_port_80_taken', 'test_beside_resolved', 'test_beside_dnsmasq', 'test_without_systemd',

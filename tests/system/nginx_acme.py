@@ -451,7 +451,9 @@ def test_orders(nginx, cluster, ports):
         # Visitors without TLS come back with it, until it is switched off.
         pass_time(60)
         until("both redirect", lambda: plain("shop.example") == ["307 https://shop.example/?a"] * 2)
-        assert plain("shop.example", "-H", "X-Forwarded-Proto: https") == ["200 "] * 2
+        for header in "X-Forwarded-Proto: https", "X-Forwarded-Proto: https, http", "Forwarded: proto=https":
+            assert plain("shop.example", "-H", header) == ["200 "] * 2, header
+        assert plain("shop.example", "-H", "X-Forwarded-Proto: other") == ["307 https://shop.example/?a"] * 2
         assert plain("inner.lan") == ["200 "] * 2
 
         # The authority is asked daily whether it wants a certificate renewed. After two thirds of its time it is.

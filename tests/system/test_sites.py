@@ -176,6 +176,7 @@ def test_redirect():
         sites.answer(f"308 http://{SHOP}/a%20b?c=%0d", WWW, "/a%20b?c=%0d")
         assert sites.proxies[0].headers["Cache-Control"] == "max-age=3600"
         sites.answer(f"308 https://{SHOP}:8443/", "OLD.example.:8443", X_Forwarded_Proto="https")
+        sites.answer(f"308 http://{SHOP}/", WWW, X_Forwarded_Proto="http, https")
         sites.answer(f"308 http://{SHOP}:1/", f"{WWW}:1@evil.example")
         sites.answer("200 proof", WWW, "/proof")
         for name in SHOP, "second.example":
@@ -259,6 +260,15 @@ def test_who_is_inside():
             sites.answer("403", INTRA, X_Forwarded_For=visitor)
         sites.answer("403", INTRA, X_Forwarded_For="10.0.0.1", x_forwarded_for=VISITOR)
         sites.answer("403", INTRA, X_Real_IP=VISITOR)
+        for forwarded in ("proto=https", f"for=10.0.0.1;by={VISITOR};host={VISITOR}", f'For="{OFFICE}:5000", for="10.0.0.1:_port"',
+                          'for="[fd00::1]";proto=https,for="[fd00::1]:5000"'):
+            sites.answer("200 intra", INTRA, Forwarded=forwarded)
+        for forwarded in (f"for={VISITOR}", f'proto=https; FOR="{VISITOR}:_port"', f'for="[{VISITOR_6}]:4711"', f'for="[{VISITOR_6}]"',
+                          f"for=10.0.0.1, for={VISITOR}", f"for=10.0.0.1;for={VISITOR}", "for=unknown", "for=_hidden", 'for=""', "for",
+                          f'host=", for={VISITOR}', f'for="10.0.0.1, for={VISITOR}', f"for = {VISITOR}", "for=" + "1" * 200):
+            sites.answer("403", INTRA, Forwarded=forwarded)
+        sites.answer("403", INTRA, Forwarded="for=10.0.0.1", forwarded=f"for={VISITOR}")
+        sites.answer("403", INTRA, source=VISITOR, Forwarded="for=10.0.0.1")
         sites.answer("403", INTRA, source=VISITOR, X_Forwarded_For="10.0.0.1")
         for client, code in (VISITOR, 403), ("10.0.0.1", 200):
             assert code_of(proxy.send(f"PROXY TCP4 {client} 10.0.0.2 1 2\r\nGET / HTTP/1.0\r\nHost: {INTRA}\r\n\r\n", "tls", "127.0.0.2", "127.0.0.1")) == code

@@ -272,9 +272,7 @@ void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf 
              "upstream hivemind_sites { hivemind vhost=$host wait=10s; keepalive 64; "
              "keepalive_timeout 1s; }\n"
              "map $http_upgrade $hivemind_connection { default upgrade; '' ''; }  # WebSocket\n"
-             "map $http_x_forwarded_proto $hivemind_scheme { default $scheme; https https; }  # a "
-             "proxy before this one may end TLS\n\n"
-             "server {\n");
+             "\nserver {\n");
     write_listen(plan->http_port, "", out);
     if (plan->https) {
         write_listen(443, " ssl", out);

@@ -1,0 +1,26 @@
+#include "ngx_hivemind/ngx_http_hivemind_scheme.h"
+
+#include "core/base/memory.h"
+#include "core/base/words.h"
+#include "ngx_hivemind/forwarded_headers.h"
+
+bool ngx_http_hivemind_is_https(ngx_http_request_t *r)
+{
+    /* A subrequest has no `http_connection`. */
+    if (r->main->http_connection->ssl) {
+        return true;
+    }
+    struct hm_bytes x_forwarded_proto = {0}, forwarded_proto = {0};
+    for (ngx_list_part_t *part = &r->headers_in.headers.part; part; part = part->next) {
+        HM_EACH((ngx_table_elt_t *)part->elts, part->nelts, header) {
+            struct hm_bytes key = {header->lowcase_key, header->lowcase_key ? header->key.len : 0};
+            struct hm_bytes value = {header->value.data, header->value.len};
+            if (x_forwarded_proto.size == 0 && hm_text_is(key, "x-forwarded-proto")) {
+                x_forwarded_proto = hm_forwarded_next_item(&value);
+            } else if (forwarded_proto.size == 0 && hm_text_is(key, "forwarded")) {
+                (void)hm_forwarded_next_parameter(&value, "proto", &forwarded_proto);
+            }
+        }
+    }
+    return hm_forwarded_is_https(x_forwarded_proto) || hm_forwarded_is_https(forwarded_proto);
+}
