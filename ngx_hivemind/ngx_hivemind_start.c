@@ -9,6 +9,7 @@
 #include "core/io/process.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 #include "ngx_hivemind/ngx_hivemind_build.h"
+#include "ngx_hivemind/ngx_hivemind_stream_check.h"
 
 #include <ngx_event.h>
 
@@ -87,6 +88,7 @@ static char *init_conf(ngx_cycle_t *cycle, void *data)
     struct ngx_hivemind_conf *conf = data;
     if (conf->configured) {
         find_user(cycle, conf);
+        ngx_hivemind_check_stream_servers(cycle);
         if (conf->sites == NGX_CONF_UNSET && !conf->has_sites) {
             ngx_log_error(NGX_LOG_WARN, cycle->log, 0,
                           "no upstream has \"hivemind vhost=$host\", but DNS leads the visitors of "

@@ -87,5 +87,53 @@ def test_scheme_defined_by_map():
         assert (get_scheme(), get_scheme("X-Forwarded-Proto: secure")) == ("http", "https")
 
 
+def test_stream_server_that_hides_the_client():
+    if not NGINX_STREAM.exists():
+        rights.skip("libnginx-mod-stream is not installed")
+    wildcard, loopback, proxied, front, middle, other = free_ports(6)
+    listen = f"listen 127.0.0.1:{front};"
+    with nginx_directory() as directory:
+        servers = (f"server {{ listen {wildcard}; listen 127.0.0.1:{loopback}; listen 127.0.0.1:{proxied} proxy_protocol; "
+                   f"listen unix:{directory}/http; }}")
+
+        def find_warnings(stream, modules=""):
+            """Returns FILE:LINE of each server that nginx warns about."""
+            (directory / "stream.conf").write_text(f"stream {{ {stream} }}")
+            command = write_config(directory, servers, "include stream.conf;", f"load_module {NGINX_STREAM}; {modules}")
+            done = subprocess.run([*command, "-t"], capture_output=True, text=True, check=False)
+            assert done.returncode == 0, done.stderr
+            return re.findall(r"\[warn\].*stream server in \S*/(\S+) .*proxy_protocol", done.stderr)
+
+        def server(target, more=""):
+            return f"server {{ {listen} proxy_pass {target}; {more} }}"
+
+        next_hop = f"server {{ listen 127.0.0.1:{middle}; proxy_pass 127.0.0.1:{proxied}; proxy_protocol on; }}"
+        for stream in (server(f"127.0.0.1:{loopback}"), server(f"localhost:{loopback}"), server(f"127.0.0.9:{wildcard}"),
+                       server(f"0.0.0.0:{wildcard}"), server(f"'[::ffff:127.0.0.1]:{loopback}'"), server(f"unix:{directory}/http"),
+                       server(f"127.0.0.1:{proxied}"),  # the client could send a forged PROXY header
+                       "proxy_protocol on;" + server(f"127.0.0.1:{loopback}", "proxy_protocol off;"),
+                       f"upstream web {{ server 192.0.2.1:1; server 127.0.0.1:{loopback} backup; }}" + server("web"),
+                       f"map $remote_addr $to {{ '' 192.0.2.1:1; default 127.0.0.1:{loopback}; }}" + server("$to"),
+                       f"upstream a_web {{ server 127.0.0.1:{wildcard}; }} geo $to {{ default a; }}" + server("${to}_web"),
+                       server("127.0.0.1:$port", f"set $port {loopback};"), server(f"$server_addr:{wildcard}"),
+                       server("$ssl_preread_server_name"), server(f"127.0.0.1:{middle}") + next_hop):
+            assert find_warnings(stream) == ["stream.conf:1"], stream
+        for stream in ("", server(f"127.0.0.1:{other}"), server(f"127.0.0.2:{loopback}"), server(f"192.0.2.1:{wildcard}"),
+                       server(f"[::1]:{wildcard}"), server(f"unix:{directory}/other"), server(f"$server_addr:{other}"),
+                       server(f"127.0.0.1:{proxied}", "proxy_protocol on;"), server(f"127.0.0.1:{proxied}") + "proxy_protocol on;",
+                       server(f"127.0.0.1:{other}") + next_hop,
+                       f"server {{ listen 127.0.0.1:{front} udp; proxy_pass 127.0.0.1:{loopback}; }}",
+                       f"upstream unused {{ server 127.0.0.1:{loopback}; }}" + server(f"127.0.0.1:{other}"),
+                       f"map $remote_addr $to {{ default 127.0.0.1:{other}; }}" + server("$to"),
+                       f"server {{ {listen} # proxy_pass 127.0.0.1:{loopback};\n return '}}'; }}"):
+            assert find_warnings(stream) == [], stream
+
+        (directory / "web.part").write_text("# a comment\n\n" + server(f'"127.0.0.1:{loopback}"'))
+        assert find_warnings("include *.part;") == ["web.part:3"]
+        module = f"load_module {BUILD}/nginx/ngx_stream_hivemind.so;"
+        for service, expected in ("nginx-sites", ["stream.conf:1"]), ("db", []):
+            assert find_warnings(f"upstream web {{ hivemind service={service}; }}" + server("web"), module) == expected
+
+
 if __name__ == "__main__":
     main()
