@@ -8,6 +8,8 @@
 #include "core/base/memory.h"
 #include "core/io/process.h"
 #include "ngx_hivemind/ngx_hivemind.h"
+#include "ngx_hivemind/ngx_hivemind_build.h"
+#include "ngx_hivemind/ngx_hivemind_stream_check.h"
 
 #include <ngx_event.h>
 
@@ -15,6 +17,9 @@
 
 /* The user of the node's process, which the module's package makes. */
 #define NODE_USER "hivemind-nginx"
+
+/* ngx_stream_hivemind.so checks that both files come from the same build. */
+const char ngx_hivemind_build[] = NGX_HIVEMIND_BUILD;
 
 struct hm_table ngx_hivemind_table = {.fd = -1};
 struct hm_table ngx_hivemind_certificates = {.fd = -1};
@@ -83,6 +88,7 @@ static char *init_conf(ngx_cycle_t *cycle, void *data)
     struct ngx_hivemind_conf *conf = data;
     if (conf->configured) {
         find_user(cycle, conf);
+        ngx_hivemind_check_stream_servers(cycle);
         if (conf->sites == NGX_CONF_UNSET && !conf->has_sites) {
             ngx_log_error(NGX_LOG_WARN, cycle->log, 0,
                           "no upstream has \"hivemind vhost=$host\", but DNS leads the visitors of "

@@ -42,6 +42,8 @@ if nginx_module
     ['doctor_units', 'plain', []],
     ['units', 'plain', []],
     ['sites', 'plain', []],
+    ['nginx_addon', 'plain', []],
+    ['nginx_proxies', 'plain', []],
     ['init', 'plain', ['test_first_machine', 'test_wrong_options', 'test_missing_key']],
     ['init', 'plain_full', ['test_odd_names', 'test_interrupted', 'test_a_persons_files', 'test_changed_by_hand', 'test_tls_of_ones_own',
       'test_purge', 'test_port_80_taken', 'test_beside_resolved', 'test_beside_dnsmasq', 'test_without_systemd',
@@ -53,7 +55,7 @@ if nginx_module
                             'test_new_keys_under_a_chosen_name', 'test_a_token_leads_to_its_own_control_plane',
                             'test_stopped_nodes', 'test_an_nginx_that_is_away_is_listed', 'test_a_repeated_join_adds_no_nginx',
                             'test_the_vip_of_a_revoked_nginx']],
-    ['packages', 'plain', ['test_life_of_a_package', 'test_tarball']], # those that `./build.sh deb` has made
+    ['packages', 'plain', ['test_life_of_a_package', 'test_removal_never_breaks_nginx', 'test_tarball']], # those that `./build.sh deb` has made
     ['packages', 'plain_full', ['test_new_release']],
     ['recipes', 'plain_full', []],
     ['engines', 'plain_full', []],
