@@ -54,7 +54,7 @@ const struct hm_topic hm_topics[] = {
     {"architecture", "ARCHITECTURE.md", NULL, "how the program is built, and where to begin"},
     {"membership", "MEMBERSHIP.md", NULL, "how members watch each other, and what it costs"},
     {"wire", "WIRE.md", NULL, "how messages between nodes are sealed"},
-    {"messages", "PROTOCOL.md", NULL, "every message between nodes"},
+    {"messages", "internals/protocol.md", NULL, "every message between nodes"},
     {"home-server", "recipes/home-server.md", NULL, "applications at home, found by their names"},
     {"three-servers", "recipes/three-servers.md", NULL,
      "a small company, where any server may fail"},

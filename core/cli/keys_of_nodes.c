@@ -1,4 +1,5 @@
-/* `hivemind allow`, `revoke` and `control secure`: who may be in the cluster (docs/KEYS.md). */
+/* `hivemind allow`, `revoke` and `control secure`: who may be in the cluster
+ * (docs/security/node-keys.md). */
 #include "core/cli/cli.h"
 #include "core/cli/module_loader.h"
 #include "core/conf/similar_words.h"

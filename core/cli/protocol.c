@@ -1,4 +1,4 @@
-/* `hivemind protocol`: prints the reference of all messages, docs/PROTOCOL.md. */
+/* `hivemind protocol`: prints the reference of all messages, docs/internals/protocol.md. */
 #include "core/cli/cli.h"
 #include "core/cli/help_topics.h"
 
@@ -7,7 +7,7 @@
 static int run_protocol(struct hm_given *)
 {
     HM_LOCAL(hm_buf, text);
-    bool found = hm_document_read("PROTOCOL.md", &text);
+    bool found = hm_document_read("internals/protocol.md", &text);
     fwrite(text.data, 1, text.size, stdout);
     return found ? EXIT_OK : EXIT_FAILED;
 }

@@ -1,4 +1,4 @@
-"""Secure clusters for tests (docs/KEYS.md), on loopback."""
+"""Secure clusters for tests (docs/security/node-keys.md), on loopback."""
 
 import re
 

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Roles of a secure cluster that are allowed, and end: by `allow --undo`, or with a revoked nginx (docs/KEYS.md)."""
+"""Roles of a secure cluster that are allowed, and end: by `allow --undo`, or with a revoked nginx (docs/security/node-keys.md)."""
 
 import re
 import shutil

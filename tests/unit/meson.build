@@ -148,7 +148,7 @@ foreach t : unit_tests
 endforeach
 
 print_protocol = executable('print_protocol', 'print_protocol.c', dependencies: io)
-test('protocol', fewer_rights, suite: 'unit', args: [print_protocol, files('../../docs/PROTOCOL.md')])
+test('protocol', fewer_rights, suite: 'unit', args: [print_protocol, files('../../docs/internals/protocol.md')])
 quick_tests += print_protocol
 
 # The Raft engine once more, with its planted bugs.

@@ -1,5 +1,5 @@
-/* Prints docs/PROTOCOL.md from the message table. With the path of that file as its argument it
- * compares the two instead. */
+/* Prints docs/internals/protocol.md from the message table. With the path of that file as its
+ * argument it compares the two instead. */
 #include "core/io/text_file.h"
 #include "core/wire/message.h"
 

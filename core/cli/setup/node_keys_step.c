@@ -1,6 +1,6 @@
 /* Steps that give the nodes of this machine their keys, and the letters by which a secure cluster
- * lets them in (docs/KEYS.md). The data directories belong to other users, so root follows no link
- * there. */
+ * lets them in (docs/security/node-keys.md). The data directories belong to other users, so root
+ * follows no link there. */
 #include "core/cli/cli.h"
 #include "core/cli/setup/services_ready.h"
 #include "core/cli/setup/steps.h"
