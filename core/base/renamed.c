@@ -12,6 +12,7 @@
 #define KEY(old, new)             HM_RENAMED_KEY, "", old, new, RENAMED(old, new)
 #define VARIABLE(old, new)        HM_RENAMED_VARIABLE, "", old, new, RENAMED("$" old, "$" new)
 #define TAG(old, new)             HM_RENAMED_TAG, "", old, new, "the tag " RENAMED(old, new)
+#define TOPIC(old, new)           HM_RENAMED_TOPIC, "", old, new, "the help topic " RENAMED(old, new)
 
 /* Text after a macro continues the message of that row. */
 static const struct hm_renamed table[] = {
@@ -41,6 +42,15 @@ static const struct hm_renamed table[] = {
     {VARIABLE("hivemind_proof", "hivemind_acme_response")},
 
     {TAG("only=", "allow=") ": use allow=private for only=inside, and allow=any for only=anybody"},
+
+    {TOPIC("data-centres", "multi-datacenter")},
+    {TOPIC("devices", "lite-client")},
+    {TOPIC("floating-addresses", "vip")},
+    {TOPIC("founding", "bootstrap")},
+    {TOPIC("intruders", "threat-model")},
+    {TOPIC("new-release", "upgrade")},
+    {TOPIC("own-events", "custom-events")},
+    {TOPIC("three-servers", "three-node-cluster")},
 };
 
 const struct hm_renamed *hm_renamed_find(enum hm_renamed_kind kind, const char *scope,

@@ -10,6 +10,7 @@ enum hm_renamed_kind {
     HM_RENAMED_KEY,      /* a YAML key, a role, or a parameter of the HTTP API */
     HM_RENAMED_VARIABLE, /* an nginx variable, without the dollar sign */
     HM_RENAMED_TAG,      /* the prefix of a service tag, with its equals sign */
+    HM_RENAMED_TOPIC,    /* a topic of `hivemind help` */
 };
 
 struct hm_renamed {
@@ -21,7 +22,8 @@ struct hm_renamed {
 };
 
 /* Looks up an old name. `scope` is a command line without the program name, such as "store set",
- * or "" for keys, variables and tags. Returns a static row, or NULL if the name was not renamed.
+ * or "" for keys, variables, tags and topics. Returns a static row, or NULL if the name was not
+ * renamed.
  *
  * Keys have no scope. The caller must check that `new_name` is valid where the key was found. */
 const struct hm_renamed *hm_renamed_find(enum hm_renamed_kind kind, const char *scope,

@@ -78,7 +78,9 @@ static void print_verbs(const struct hm_command *const *verbs, int width, FILE *
 static void print_topics(FILE *out)
 {
     int column = 0;
-    fputs("`hivemind help TOPIC` explains one of these:", out);
+    fputs("`hivemind help WORD` searches the headings of the manual.\n"
+          "`hivemind help TOPIC` prints one of these topics:",
+          out);
     for (const struct hm_topic *topic = hm_topics; topic->name; topic++) {
         int size = (int)strlen(topic->name) + 1;
         bool next = column == 0 || column + size > 76;
@@ -161,6 +163,35 @@ static const struct hm_command *find_command(const struct hm_command *group, con
     return *others_of(group, word);
 }
 
+/* Returns whether `hivemind help WORDS` refers to the manual instead of a command. If a command and
+ * a topic have the same name, the topic wins, because the command also has --help. */
+static bool is_manual_request(int count, char **words)
+{
+    const struct hm_topic *topic = hm_topic_find(words[0]);
+    if (!find_command(&hm_command_hivemind, words[0])) {
+        return true;
+    }
+    return count == 1 && topic && strcmp(topic->name, words[0]) == 0;
+}
+
+static int print_manual(int count, char **words)
+{
+    const struct hm_renamed *renamed =
+        hm_renamed_find(HM_RENAMED_TOPIC, "", hm_bytes_of_text(words[0]));
+    if (renamed) {
+        hm_complain("%s", renamed->message);
+        return EXIT_USAGE;
+    }
+    const struct hm_topic *topic = count == 1 ? hm_topic_find(words[0]) : NULL;
+    if (!topic) {
+        return hm_topic_search(words, (size_t)count);
+    }
+    if (find_command(&hm_command_hivemind, words[0])) {
+        printf("For the usage of the command, run `hivemind %s --help`.\n\n", words[0]);
+    }
+    return hm_topic_print(topic);
+}
+
 static int run_group(const struct hm_command *group, int argc, char **argv)
 {
     static const char *const help[] = {"help", "--help", "-h", "-?", NULL};
@@ -176,14 +207,8 @@ static int run_group(const struct hm_command *group, int argc, char **argv)
         puts(argp_program_version);
         return EXIT_OK;
     }
-    const struct hm_topic *topic =
-        helps && group == &hm_command_hivemind ? hm_topic_find(argv[2]) : NULL;
-    if (topic && (strcmp(topic->name, argv[2]) == 0 || !find_command(group, argv[2]))) {
-        return hm_topic_print(topic);
-    }
-    if (topic && argc == 3) { /* "help dns" is about the command, and DNS.md has another name */
-        printf("`%s help %s` prints the manual's page %s.\n\n", argv[0], topic->name, topic->file);
-        fflush(stdout);
+    if (helps && group == &hm_command_hivemind && is_manual_request(argc - 2, argv + 2)) {
+        return print_manual(argc - 2, argv + 2);
     }
     if (helps) { /* "help log append" is "log append --help" */
         memmove(argv + 1, argv + 2, (size_t)(argc - 2) * sizeof *argv);

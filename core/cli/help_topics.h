@@ -1,22 +1,28 @@
-/* Topics of `hivemind help TOPIC`: documents, or sections of them. */
+/* `hivemind help`: prints pages of the manual, or sections of pages. */
 #pragma once
 
 #include "core/base/bytes.h"
 
 struct hm_topic {
     const char *name;
-    const char *file;    /* in docs/ */
-    const char *heading; /* heading of the section; NULL: the whole document */
+    const char *file;    /* the page, relative to docs/ */
+    const char *heading; /* the heading of a section, or NULL for the whole page */
     const char *about;
 };
 
-/* The last row has no name. */
+/* All topics. The name of the last row is NULL. */
 extern const struct hm_topic hm_topics[];
 
-/* Finds a topic by its name, or by that of its document, as DNS.md or dns; NULL: none. */
+/* Finds a topic by its name, or by the file name of its page with or without the folder and ".md".
+ * Returns a static row, or NULL. */
 const struct hm_topic *hm_topic_find(const char *name);
-/* Reads a document of docs/, such as "DNS.md", which is installed with the program. False: it is
- * missing, which was reported. */
+/* Appends an installed page, such as "reference/dns.md", to `text`. Prints an error and returns
+ * false if the page cannot be read. */
 bool hm_document_read(const char *name, struct hm_buf *text);
 /* Prints a topic, formatted for a terminal. Returns the exit code. */
 int hm_topic_print(const struct hm_topic *topic);
+/* Searches the headings of the manual for all `count` words. A word matches the beginning of a word
+ * in a heading, ignoring case; a topic name limits the search to that page. Prints the section if
+ * there is one best match, and otherwise lists the matches. Returns the exit code, which is
+ * EXIT_USAGE if nothing matches. */
+int hm_topic_search(char *const *words, size_t count);

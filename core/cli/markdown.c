@@ -5,135 +5,246 @@
 #include <stdio.h>
 #include <string.h>
 
+/* Markdown indents code blocks, and the content of list items, by this many spaces. */
+#define INDENT 4u
+
+struct renderer {
+    size_t width;
+    bool bold;
+    bool in_fence;       /* between two lines of three backquotes */
+    size_t list_indent;  /* indentation of the current list item's content; 0 outside lists */
+    struct hm_buf words; /* the paragraph that has not been printed yet, still as Markdown */
+    size_t first_indent; /* indentation of the paragraph's first line */
+    size_t next_indent;  /* indentation of the paragraph's other lines */
+};
+
+/* ---- lines ---- */
+
 static bool begins_with(struct hm_bytes line, const char *text)
 {
     return hm_bytes_begin(line, hm_bytes_of_text(text));
 }
 
-/* The level of a heading, 2 for "## Ports"; 0: no heading. */
-static size_t heading_level(struct hm_bytes line)
+static struct hm_bytes skip_bytes(struct hm_bytes line, size_t count)
 {
-    size_t level = 0;
-    while (level < line.size && line.data[level] == '#') {
-        level++;
-    }
-    return level < line.size && line.data[level] == ' ' ? level : 0;
+    return (struct hm_bytes){line.data + count, line.size - count};
 }
 
-struct hm_bytes hm_markdown_section(struct hm_bytes text, const char *heading)
+static size_t count_leading(struct hm_bytes line, char character)
 {
-    struct hm_bytes rest = text;
-    struct hm_bytes line;
-    struct hm_bytes section = {0};
-    size_t own = 0;
-    bool code = false;
-    while (heading && hm_text_line(&rest, &line)) {
-        size_t level = code ? 0 : heading_level(line);
-        code ^= begins_with(line, "```");
-        if (own && level && level <= own) {
-            section.size = (size_t)(line.data - section.data);
-            return section;
-        }
-        struct hm_bytes title = {line.data + level + 1, line.size - level - 1};
-        if (!own && level && hm_bytes_equal(title, hm_bytes_of_text(heading))) {
-            own = level;
-            section = (struct hm_bytes){line.data, (size_t)(rest.data + rest.size - line.data)};
-        }
+    size_t count = 0;
+    while (count < line.size && line.data[count] == character) {
+        count++;
     }
-    return heading ? section : text;
+    return count;
 }
 
-/* Appends text without backquotes; of a link only its text. */
+static bool is_fence(struct hm_bytes line)
+{
+    return begins_with(skip_bytes(line, count_leading(line, ' ')), "```");
+}
+
+/* Returns 2 for "## Ports", and 0 for a line that is not a heading. */
+static size_t get_heading_level(struct hm_bytes line)
+{
+    size_t level = count_leading(line, '#');
+    return begins_with(skip_bytes(line, level), " ") ? level : 0;
+}
+
+/* Returns the size of the list marker, "- " or "12. ", that begins `line`, or 0. */
+static size_t measure_list_marker(struct hm_bytes line)
+{
+    size_t digits = 0;
+    while (digits < line.size && isdigit(line.data[digits])) {
+        digits++;
+    }
+    return begins_with(skip_bytes(line, digits), digits ? ". " : "- ") ? digits + 2 : 0;
+}
+
+/* ---- sections ---- */
+
+/* Advances `*rest` past the next heading outside code blocks, and returns its level or 0. */
+static size_t read_heading(struct hm_bytes *rest, struct hm_bytes *line)
+{
+    bool in_fence = false;
+    while (hm_text_line(rest, line)) {
+        in_fence ^= is_fence(*line);
+        if (!in_fence && get_heading_level(*line)) {
+            return get_heading_level(*line);
+        }
+    }
+    return 0;
+}
+
+bool hm_markdown_next_section(struct hm_bytes *rest, struct hm_markdown_section *section)
+{
+    const struct hm_bytes text = *rest;
+    struct hm_bytes heading;
+    size_t level = read_heading(rest, &heading);
+    if (level == 0) {
+        return false;
+    }
+    struct hm_bytes following = *rest;
+    struct hm_bytes next;
+    size_t next_level;
+    do {
+        next_level = read_heading(&following, &next);
+    } while (next_level > level);
+    const uint8_t *end = next_level ? next.data : text.data + text.size;
+    *section = (struct hm_markdown_section){
+        .level = level,
+        .title = skip_bytes(heading, level + 1),
+        .text = {heading.data, (size_t)(end - heading.data)},
+    };
+    return true;
+}
+
+/* ---- rendering ---- */
+
+/* Returns the offset of the "]" if `text` begins with a link, "[label](target)", and otherwise 0.
+ * `*size` receives the size of the whole link. */
+static size_t measure_link(struct hm_bytes text, size_t *size)
+{
+    const uint8_t *bracket = begins_with(text, "[") ? memchr(text.data, ']', text.size) : NULL;
+    size_t offset = bracket ? (size_t)(bracket - text.data) : 0;
+    const uint8_t *end = bracket && begins_with(skip_bytes(text, offset), "](")
+                             ? memchr(bracket, ')', text.size - offset)
+                             : NULL;
+    *size = end ? (size_t)(end - text.data) + 1 : 0;
+    return end ? offset : 0;
+}
+
+/* Appends `text` without backquotes, bold markers, escapes and link targets. */
 static void put_plain(struct hm_buf *out, struct hm_bytes text)
 {
-    for (size_t i = 0; i < text.size; i++) {
-        const uint8_t *end;
-        if (text.data[i] == ']' && i + 1 < text.size && text.data[i + 1] == '(' &&
-            (end = memchr(text.data + i, ')', text.size - i))) {
-            i = (size_t)(end - text.data);
-        } else if (text.data[i] != '`' && text.data[i] != '[') {
-            hm_put_u8(out, text.data[i]);
+    bool in_code = false;
+    while (text.size) {
+        size_t link_size;
+        size_t label_end = measure_link(text, &link_size);
+        size_t used = 1;
+        if (text.data[0] == '`') {
+            in_code = !in_code;
+        } else if (!in_code && label_end) {
+            put_plain(out, (struct hm_bytes){text.data + 1, label_end - 1});
+            used = link_size;
+        } else if (!in_code && begins_with(text, "**")) {
+            used = 2;
+        } else if (!in_code && text.size > 1 && text.data[0] == '\\' && ispunct(text.data[1])) {
+            hm_put_u8(out, text.data[1]);
+            used = 2;
+        } else {
+            hm_put_u8(out, text.data[0]);
         }
+        text = skip_bytes(text, used);
     }
 }
 
-/* Prints a paragraph with line wrapping, and empties `words`. `indent` is for all lines but the
- * first. */
-static void print_paragraph(struct hm_buf *words, size_t width, size_t indent)
+/* Prints the pending paragraph with line wrapping. */
+static void flush_paragraph(struct renderer *renderer)
 {
+    HM_LOCAL(hm_buf, plain);
+    put_plain(&plain, hm_buf_view(&renderer->words));
+    hm_buf_clear(&renderer->words);
     size_t column = 0;
-    for (size_t i = 0; i < words->size;) {
-        size_t size = 0;
-        while (i + size < words->size && !isspace(words->data[i + size])) {
-            size++;
-        }
-        if (column && column + 1 + size > width) {
-            printf("\n%*s", (int)indent, "");
-            column = indent;
-        } else if (column) {
+    for (struct hm_bytes rest = hm_buf_view(&plain); rest.size;) {
+        const uint8_t *space = memchr(rest.data, ' ', rest.size);
+        struct hm_bytes word = {rest.data, space ? (size_t)(space - rest.data) : rest.size};
+        if (column == 0) {
+            printf("%*s", (int)renderer->first_indent, "");
+            column = renderer->first_indent;
+        } else if (column + 1 + word.size > renderer->width) {
+            printf("\n%*s", (int)renderer->next_indent, "");
+            column = renderer->next_indent;
+        } else {
             putchar(' ');
             column++;
         }
-        fwrite(words->data + i, 1, size, stdout);
-        column += size;
-        for (i += size; i < words->size && isspace(words->data[i]);) {
-            i++;
-        }
+        fwrite(word.data, 1, word.size, stdout);
+        column += word.size;
+        rest = skip_bytes(rest, word.size);
+        rest = skip_bytes(rest, count_leading(rest, ' '));
     }
-    if (words->size) {
+    if (column) {
         putchar('\n');
     }
-    hm_buf_clear(words);
 }
 
-/* Appends the row "| 53 | DNS | clients |" as "53 | DNS | clients", and nothing for the line below
- * the headings. */
-static void put_row(struct hm_buf *out, struct hm_bytes line)
+static void continue_paragraph(struct renderer *renderer, struct hm_bytes text)
 {
-    while (line.size && (line.data[line.size - 1] == '|' || line.data[line.size - 1] == ' ')) {
-        line.size--;
+    for (size_t i = 0; i < text.size; i++) {
+        hm_put_u8(&renderer->words, text.data[i]);
     }
-    if (line.size > 2 && !begins_with(line, "|--")) {
-        put_plain(out, (struct hm_bytes){line.data + 2, line.size - 2});
+    hm_put_u8(&renderer->words, ' ');
+}
+
+static void begin_paragraph(struct renderer *renderer, struct hm_bytes text, size_t indent,
+                            size_t hanging_indent)
+{
+    flush_paragraph(renderer);
+    renderer->first_indent = indent;
+    renderer->next_indent = indent + hanging_indent;
+    continue_paragraph(renderer, text);
+}
+
+/* Prints "| 53 | DNS |" as "53 | DNS", and omits the rule below the column headings. */
+static void print_row(struct renderer *renderer, struct hm_bytes row, size_t indent)
+{
+    while (row.size && (row.data[row.size - 1] == '|' || row.data[row.size - 1] == ' ')) {
+        row.size--;
+    }
+    if (row.size > 2 && !begins_with(row, "|-")) {
+        begin_paragraph(renderer, skip_bytes(row, 2), indent, INDENT);
+        flush_paragraph(renderer);
     }
 }
 
-static bool is_item(struct hm_bytes line)
+static void print_heading(struct renderer *renderer, struct hm_bytes title)
 {
-    return begins_with(line, "- ") ||
-           (line.size > 2 && isdigit(line.data[0]) && line.data[1] == '.');
+    begin_paragraph(renderer, title, 0, 0);
+    fputs(renderer->bold ? "\033[1m" : "", stdout);
+    flush_paragraph(renderer);
+    fputs(renderer->bold ? "\033[0m" : "", stdout);
+}
+
+static void render_line(struct renderer *renderer, struct hm_bytes line)
+{
+    size_t indent = count_leading(line, ' ');
+    struct hm_bytes text = skip_bytes(line, indent);
+    size_t marker_size = measure_list_marker(text);
+    bool in_paragraph = renderer->words.size > 0;
+    bool is_indented_code = !in_paragraph && indent >= renderer->list_indent + INDENT;
+    if (!renderer->in_fence && !in_paragraph && text.size && indent < renderer->list_indent) {
+        renderer->list_indent = indent - indent % INDENT;
+    }
+    if (is_fence(line)) {
+        flush_paragraph(renderer);
+        renderer->in_fence = !renderer->in_fence;
+    } else if (text.size == 0) {
+        flush_paragraph(renderer);
+        putchar('\n');
+    } else if (renderer->in_fence || is_indented_code) {
+        printf("%*s%.*s\n", renderer->in_fence ? (int)INDENT : 0, "", HM_TEXT(line));
+    } else if (get_heading_level(line)) {
+        print_heading(renderer, skip_bytes(line, get_heading_level(line) + 1));
+    } else if (begins_with(text, "|")) {
+        print_row(renderer, text, indent);
+    } else if (marker_size && (!in_paragraph || renderer->list_indent)) {
+        begin_paragraph(renderer, text, indent, marker_size);
+        renderer->list_indent = indent + INDENT;
+    } else if (in_paragraph) {
+        continue_paragraph(renderer, text);
+    } else if (!begins_with(text, "<!--") && !begins_with(text, "![")) {
+        begin_paragraph(renderer, text, indent, 0);
+    }
 }
 
 void hm_markdown_print(struct hm_bytes text, size_t width, bool bold)
 {
-    HM_LOCAL(hm_buf, words);
+    struct renderer renderer = {.width = width, .bold = bold};
     struct hm_bytes line;
-    size_t indent = 0;
-    bool code = false;
     while (hm_text_line(&text, &line)) {
-        size_t level = code ? 0 : heading_level(line);
-        bool fence = begins_with(line, "```");
-        bool whole = code || fence || level || line.size == 0 || begins_with(line, "    ");
-        if (whole || begins_with(line, "|") || is_item(line)) {
-            print_paragraph(&words, width, indent);
-            indent = is_item(line) ? 2 : begins_with(line, "|") ? 4 : 0;
-        }
-        code ^= fence;
-        if (fence) {
-            continue;
-        }
-        if (level) {
-            HM_LOCAL(hm_buf, title);
-            put_plain(&title, (struct hm_bytes){line.data + level + 1, line.size - level - 1});
-            printf("%s%s%s\n", bold ? "\033[1m" : "", hm_buf_text(&title), bold ? "\033[0m" : "");
-        } else if (whole) {
-            printf("%s%.*s\n", code ? "    " : "", HM_TEXT(line));
-        } else if (begins_with(line, "|")) {
-            put_row(&words, line);
-        } else {
-            put_plain(&words, line);
-            hm_put_u8(&words, ' ');
-        }
+        render_line(&renderer, line);
     }
-    print_paragraph(&words, width, indent);
+    flush_paragraph(&renderer);
+    hm_buf_fini(&renderer.words);
 }

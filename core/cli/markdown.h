@@ -1,11 +1,18 @@
-/* Prints the Markdown of docs/ on a terminal. */
+/* Renders the Markdown pages of the manual on a terminal. */
 #pragma once
 
 #include "core/base/bytes.h"
 
-/* Prints a text with lines wrapped at `width` characters; code and tables are not wrapped. `bold`:
- * headings in bold, with escape sequences. */
+/* A section of a page. Both views point into the text of the page. */
+struct hm_markdown_section {
+    size_t level;          /* 2 for "## Ports" */
+    struct hm_bytes title; /* the heading without the number signs */
+    struct hm_bytes text;  /* from the heading to the end of the last subsection */
+};
+
+/* Prints `text` to stdout, wrapped at `width` characters. Code blocks are not wrapped. With `bold`,
+ * headings are highlighted with terminal escape sequences. */
 void hm_markdown_print(struct hm_bytes text, size_t width, bool bold);
-/* The section with this heading, of any level, including its subsections. `heading` NULL: the whole
- * text. Empty: not found. */
-struct hm_bytes hm_markdown_section(struct hm_bytes text, const char *heading);
+/* Finds the next heading of any level in `*rest`, and advances `*rest` to the following line.
+ * Returns false, and leaves `*section` unchanged, if there are no more headings. */
+bool hm_markdown_next_section(struct hm_bytes *rest, struct hm_markdown_section *section);

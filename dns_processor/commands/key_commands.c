@@ -275,9 +275,9 @@ static int show_key(struct hm_cli *cli, const char *name, struct hm_arena *arena
         code = hm_cli_failed(cli, HM_NOT_FOUND,
                              "no key %s; `hivemind dns key list` shows those that there are", name);
     } else if (code == EXIT_OK && !(*item)->readable) {
-        code = hm_cli_failed(cli, HM_NOT_READY,
-                             "no DNS server lives that could read key %s: see `hivemind help dns`",
-                             name);
+        code = hm_cli_failed(
+            cli, HM_NOT_READY,
+            "no DNS server lives that could read key %s: see `hivemind help tsig-keys`", name);
     }
     return code;
 }

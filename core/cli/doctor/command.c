@@ -150,7 +150,7 @@ static int run_doctor(struct hm_given *given)
     size_t passed = 0;
     int code = EXIT_USAGE;
     if (hm_given_option(given, KEY_MANUAL)) {
-        return hm_topic_print(hm_topic_find("troubleshooting"));
+        return hm_topic_print(hm_topic_find("doctor-checks"));
     }
     if (resolver && !hm_addr_parse(resolver, HM_DNS_PORT, &doctor.resolver)) {
         hm_complain("--resolver: write the address of a DNS server, such as 9.9.9.9 or "
