@@ -14,6 +14,7 @@ sim     | [SEED..] [--planted] | replay simulated clusters from seeds; --scenari
 fuzz    | [NAME] [SECONDS]     | run one fuzzer of tests/fuzz, or all, for SECONDS (60) each
 bench   | [NAME] [--json FILE] | measure beside the peers; without NAME: list what there is
 tidy    |                      | check the house rules
+docs    |                      | build the manual as a searchable website in build/site
 install | [PREFIX]             | install below PREFIX (/usr/local); $DESTDIR is put before it
 deb     | [--sign KEY]         | make packages for this release of Debian, and an apt repository of them, in build/deb
 tarball |                      | make a static program for any Linux, with its files, in build
@@ -33,6 +34,7 @@ testing='bind9-dnsutils chromium libcmocka-dev g++ man-db openssl pebble uacme z
 dns_peers='caddy dnstap-ldns fstrm-bin haproxy unbound dnsmasq-base nsd knot bind9 pdns-server pdns-backend-sqlite3 bind9-utils knot-dnssecutils knot-dnsutils ldnsutils'
 machines='mmdebstrap nftables'
 monitoring='prometheus python3-consul'
+website='mkdocs mkdocs-material'
 packaging='debhelper gnupg nginx-dev'
 
 prefix=/usr/local
@@ -257,7 +259,7 @@ do_demo() {
 
 do_test() {
     local packages="$compiler $libraries $nginx_headers $running $checking $quick_testing"
-    local integration="$fuzzing $testing $dns_peers $machines $monitoring $packaging"
+    local integration="$fuzzing $testing $dns_peers $machines $monitoring $website $packaging"
     local programs=$PWD/build/programs npm=
     case "$*" in
     '') ;;
@@ -336,6 +338,15 @@ do_bench() {
 do_tidy() {
     need $checking
     exec tests/tidy.sh
+}
+
+do_docs() {
+    need $compiler $libraries $nginx_headers $website
+    configure_plain
+    compile build docs/help
+    mkdocs build --strict
+    echo "built build/site; to read it at http://127.0.0.1:8000/, run:"
+    echo "  python3 -m http.server --bind 127.0.0.1 --directory build/site"
 }
 
 # build_for PREFIX: builds the product for installation below PREFIX, which is written into units and *.pc.

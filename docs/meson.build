@@ -1,4 +1,4 @@
-# What is installed for people: manual pages, made of what the programs say, and examples.
+# Installs the documentation: man pages generated from the programs, the manual, shell completion and examples.
 documents = []
 if get_option('b_sanitize') == 'none' and not get_option('fuzz')
   foreach section : ['1', '5']
@@ -19,9 +19,13 @@ if get_option('prefix') == '/usr' and import('fs').exists('/etc/debian_version')
 endif
 install_data('completion/_hivemind', install_dir: get_option('datadir') / zsh_place)
 # The pages that `hivemind help` prints. A program that is not installed reads them from the build directory.
-documents += custom_target('help', output: 'help', depfile: 'help.d',
-  command: [find_program('assemble_manual.py'), '@OUTPUT@', '@DEPFILE@'],
+# A build for fuzzing does not run the program, so its reference pages stay incomplete.
+manual = custom_target('help', output: 'help', depfile: 'help.d',
+  command: [find_program('assemble_manual.py'), '@OUTPUT@', '@DEPFILE@', get_option('fuzz') ? [] : hivemind],
+  depends: [modules_so, dns_so, http_so, store_so, nginx_module ? ngx_hivemind : []],
+  env: {'HIVEMIND_MODULES': meson.project_build_root() / 'modules', 'ASAN_OPTIONS': 'detect_leaks=0'},
   install: true, install_dir: get_option('datadir') / 'hivemind')
+documents += manual
 # The pages refer to the examples by this path.
 install_subdir('examples', install_dir: get_option('datadir') / 'hivemind/help', install_tag: 'devel')
 install_data('monitoring/alerts.yml', 'monitoring/grafana.json',

@@ -52,7 +52,8 @@ static void list_site(json_t *list, struct hm_bytes site, const char *issuer, hm
 
 void hm_https_tell_states(const struct hm_https *https, uint64_t token)
 {
-    static const char add[] = "hivemind https add FILE.pem  # `hivemind help nginx` says more",
+    static const char add[] =
+        "hivemind https add FILE.pem  # `hivemind help own-certificates` says more",
                       again[] = "hivemind https on  # with the same options, asks again at once",
                       install[] = "apt install uacme  # on each machine with nginx";
     const struct hm_module_record *record;

@@ -41,7 +41,7 @@ else
     to=silence
 fi
 words=$(sed -n 's/\\"/\x27/g; s/.*"detail": *"\([^"]*\).*/\1/p
-s/.*peer cert.*/the authority is not trusted: `hivemind help nginx`/p' said | tail -n 1)
+s/.*peer cert.*/the authority is not trusted: `hivemind help https`/p' said | tail -n 1)
 if grep -q 'acme:error:dns"' said; then
     record='an A or AAAA record that leads to nginx'
     [ "$PROOF" = http-01 ] || record='NS records that lead to the DNS servers here'

@@ -103,6 +103,7 @@ const struct hm_topic hm_topics[] = {
     {"modules", "develop/plugins.md", NULL, "write a role, a middleware or a command"},
     {"custom-events", "develop/custom-events.md", NULL, "send and handle custom events"},
     {"logs", "develop/replicated-logs.md", NULL, "replicated logs for applications"},
+    {"libhivemind", "develop/libhivemind.md", NULL, "embed a replicated log in a C program"},
     {"unique-names", "develop/unique-names.md", NULL, "unique names for applications"},
     {"datasets", "develop/store.md", NULL, "the replicated store"},
     {"code-tour", "internals/code-tour.md", NULL, "a guide to the source code"},

@@ -1,6 +1,6 @@
 /* Enrolment: a machine without the cluster key gets it from a member, with a join token
- * (core/wire/token_text.h). The exchange is described in docs/WIRE.md. Writes no files; the caller
- * makes the configuration. */
+ * (core/wire/token_text.h). The exchange is described in docs/internals/wire-format.md. Writes no
+ * files; the caller makes the configuration. */
 #pragma once
 
 #include "core/wire/token_text.h"

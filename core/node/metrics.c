@@ -1,5 +1,5 @@
-/* The node's metrics, one row each; docs/METRICS.md is checked against the rows. Those of modules
- * follow. All are about this node, so their number does not grow with the cluster. */
+/* The node's metrics, one row each; docs/reference/metrics.md is checked against the rows. Those of
+ * modules follow. All are about this node, so their number does not grow with the cluster. */
 #include "core/node/metrics.h"
 
 #include "core/base/release.h"

@@ -1,6 +1,6 @@
 /* Who may be a member of a secure cluster, and with which roles: the records of scope permits
- * (docs/KEYS.md). A cluster that is open has none. Letters are messages signed_letter, and all
- * other values messages `permit`:
+ * (docs/security/node-keys.md). A cluster that is open has none. Letters are messages
+ * signed_letter, and all other values messages `permit`:
  *
  *   secure             the cluster is secure; `roles` are allowed to all members
  *   key/KEY            the permit of a key

@@ -1,5 +1,5 @@
 /* The state of this data center in a federation, and the commands that the state blocks. Role dc
- * writes the state; roles dc and vip enforce it (docs/FEDERATION.md). */
+ * writes the state; roles dc and vip enforce it (docs/explanation/federation.md). */
 #pragma once
 
 #include "core/base/bytes.h"

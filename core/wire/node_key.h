@@ -1,5 +1,5 @@
 /* The key of a node (Ed25519, RFC 8032), the ids that it proves, and the letters that it signs.
- * No I/O. docs/KEYS.md says what they are for.
+ * No I/O. docs/security/node-keys.md says what they are for.
  *
  * A key is known by its key id: 4 bytes that are zero, and 12 bytes of the BLAKE2b hash of its
  * public half. The id of a node is its key id with a random number in the first 4 bytes. So whoever

@@ -14,8 +14,8 @@
 
 /* ---- the cluster key ---- */
 
-/* While a cluster changes its key, each node has two keys (docs/recipes/cluster-key.md): it seals
- * with the first one, and opens frames that are sealed with either. */
+/* While a cluster changes its key, each node has two keys (docs/security/rotate-cluster-key.md): it
+ * seals with the first one, and opens frames that are sealed with either. */
 struct hm_key {
     uint8_t bytes[HM_KEY_BYTES];
     uint8_t second[HM_KEY_BYTES]; /* zero: there is none */

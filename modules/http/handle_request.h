@@ -21,7 +21,7 @@
 
 struct hm_http_call;
 
-/* A message of docs/PROTOCOL.md to the node, or one to a role. */
+/* A message of docs/internals/protocol.md to the node, or one to a role. */
 struct hm_http_question {
     /* Called in the node's thread with the answer, which is copied. */
     void (*take)(void *user, const struct hm_reply *reply);

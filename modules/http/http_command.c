@@ -23,7 +23,7 @@ static int run_document(struct hm_cli *cli)
 static const struct hm_cli_command document = {
     .name = "document",
     .help = "every path of the HTTP API, with an example",
-    .doc = "Print every path of the HTTP API (Markdown), as docs/HTTP.md has them, and those of "
+    .doc = "Print every path of the HTTP API (Markdown), including those of "
            "the modules that are installed or lie in $HIVEMIND_MODULES. A node tells programs the "
            "same at /openapi.json.",
     .run = run_document,

@@ -1,5 +1,5 @@
 /* A route of the API, and how that of a request is found. Its parameters, the errors, /openapi.json
- * and the table in docs/HTTP.md are made from it. */
+ * and the API reference are made from it. */
 #pragma once
 
 #include "modules/http/handle_request.h"

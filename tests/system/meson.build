@@ -101,6 +101,8 @@ test('dns_large', find_program('test_dns_large.py'), suite: 'plain', timeout: 40
 # With the private nginx, which a build with sanitizers has not.
 test('dev', find_program('test_cli.py'), args: ['test_dev'], suite: 'plain', timeout: 120,
   env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
+test('website', find_program('test_website.py'), suite: 'plain', timeout: 180, depends: manual,
+  env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
 test('install', fewer_rights, args: [files('install.sh'), meson.project_build_root()], suite: 'plain')
 # Built outside, as a role of others is; not for a program with sanitizers.
 foreach name : ['abi', 'modules']

@@ -1,24 +1,25 @@
-"""Reads the table in docs/METRICS.md, and checks that it has all reported metrics."""
+"""Reads the generated metrics reference, and checks that it lists the metrics that a node reports."""
 
-import pathlib
 import re
 
-DOCUMENT = pathlib.Path(__file__).resolve().parents[2] / "docs" / "METRICS.md"
+from cluster import BUILD
+
+DOCUMENT = BUILD / "docs/help/reference/metrics.md"
 
 
 def documented():
-    """{name: (type, what)}"""
+    """Returns {name: (type, description)}."""
     rows = re.findall(r"^\| `(\w+)` \| (\w+) \| [^|]* \| ([^|]*) \|$", DOCUMENT.read_text(), re.M)
-    assert len(rows) > 20, "the table is there"
+    assert len(rows) > 20, f"{DOCUMENT} has too few metrics"
     return {name: (kind, what) for name, kind, what in rows}
 
 
 def check(text):
-    """What a scrape tells stands in the document, in the same words. Returns the names."""
+    """Asserts that the reference describes each metric of the scrape `text`. Returns the metric names."""
     helps = dict(re.findall(r"^# HELP (\w+) (.*)$", text, re.M))
     types = dict(re.findall(r"^# TYPE (\w+) (.*)$", text, re.M))
     table = documented()
     for name, kind in types.items():
-        assert table.get(name) == (kind, helps[name]), \
-            f"docs/METRICS.md needs: | `{name}` | {kind} | | {helps[name]} |"
+        assert name in table, f"add a row for {name} to docs/reference/metrics.md"
+        assert table[name] == (kind, helps[name]), (name, table[name], kind, helps[name])
     return set(types)

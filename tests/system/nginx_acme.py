@@ -295,7 +295,7 @@ def test_orders(nginx, cluster, ports):
         nginx.stop()
         said = https(*on, to=other)
         assert "certificates are ordered" in said and "(for others: `--zone`)" in said, said
-        until("it says so", lambda: "third-nginx: the authority is not trusted: `hivemind help nginx`" in https("list", to=other))
+        until("it says so", lambda: "third-nginx: the authority is not trusted: `hivemind help https`" in https("list", to=other))
         assert '"fix": "hivemind https on' in https("list", "--format", "json", to=other), "doctor names it"
         nginx.start()
         until("both have HTTPS", lambda: pages("shop.example") == [str(ports[0])] * 2)

@@ -539,11 +539,8 @@ def schema_of(described, example):
 
 
 def test_document():
-    """docs/HTTP.md has what the table says, and each example gives an answer as it is shown."""
+    """Each example of the API reference returns the response that the reference shows."""
     printed = hivemind("http", "document").stdout
-    document = (ROOT / "docs" / "HTTP.md").read_text()
-    assert document.endswith("do not edit. -->\n\n" + printed), \
-        "docs/HTTP.md is old: what follows its last comment is what `hivemind http document` prints"
     examples = re.findall(r"^    \$ curl (.*)\n    (.*)\n", printed, re.M)
     assert len(examples) == printed.count("\n### ") + 1
     # What there must be before: an order in which each works.

@@ -65,14 +65,14 @@ def value_of(name, defined):
 
 
 def test_limits():
-    """docs/LIMITS.md has the numbers of the source."""
+    """docs/reference/limits.md has the numbers of the source."""
     defined = {}
     for folder in ("core", "dns_processor", "modules", "ngx_hivemind"):
         for path in (ROOT / folder).rglob("*.[ch]"):
             text = re.sub(r"/\*.*?\*/|\\\n", "", path.read_text(), flags=re.S)
             defined.update(re.findall(r"^#define +(\w+_MAX|\w+_WINDOW) +(.+)", text, re.M))
     units = {"": 1, " KiB": 1 << 10, " MiB": 1 << 20}
-    rows = re.findall(r"^\| .* \| ([\d,]+)( [KM]iB|) \| .* \| `(\w+)` \|$", (ROOT / "docs/LIMITS.md").read_text(), re.M)
+    rows = re.findall(r"^\| .* \| ([\d,]+)( [KM]iB|) \| .* \| `(\w+)` \|$", (ROOT / "docs/reference/limits.md").read_text(), re.M)
     assert len(rows) > 40, rows
     wrong = [(name, number, value_of(name, defined)) for number, unit, name in rows
              if int(number.replace(",", "")) * units[unit] != value_of(name, defined)]
@@ -84,8 +84,8 @@ def test_zone_settings():
     with tempfile.TemporaryDirectory() as place:
         file, key = (pathlib.Path(place, name) for name in ("node.yaml", "key"))
         assert hivemind("keygen", "-o", key).returncode == 0
-        for page in "TRANSFERS.md", "DNSSEC.md":
-            blocks = re.findall(r"^( *)```yaml\n(.*?)^ *```", (ROOT / "docs" / page).read_text(), re.M | re.S)
+        for page in "zone-transfers.md", "secondary-zones.md", "dynamic-updates.md", "dnssec.md":
+            blocks = re.findall(r"^( *)```yaml\n(.*?)^ *```", (ROOT / "docs/how-to" / page).read_text(), re.M | re.S)
             assert blocks, page
             for _, block in blocks:
                 zones = textwrap.dedent(block).removeprefix("zones:\n")
@@ -94,29 +94,65 @@ def test_zone_settings():
                 assert done.returncode == 0, (page, zones, done.stderr)
 
 
+def read_help(*words):
+    done = hivemind("help", *words)
+    assert done.returncode == 0, (words, done.stderr)
+    return done.stdout
+
+
 def test_topics():
-    """Each has its document and its heading, and fits a terminal of 80 columns."""
-    topics = hivemind("help").stdout.split("one of these:")[1].split()
+    """Every topic prints its page or section, and the prose fits a terminal of 80 columns."""
+    topics = read_help().split("these topics:")[1].split()
     assert "upgrade" in topics and "ports" in topics, topics
     for topic in topics:
-        done = hivemind("help", topic)
-        assert done.returncode == 0 and len(done.stdout) > 200, (topic, done)
-        assert "Usage: hivemind" not in done.stdout.split("\n")[2], f"the command {topic} hides the topic"
-        prose = [line for line in done.stdout.splitlines() if not line.startswith("    ")]
+        text = read_help(topic)
+        assert len(text) > 200 and not text.startswith("Usage:"), (topic, text)
+        prose = [line for line in text.splitlines() if not line.startswith("    ")]
         assert max(map(len, prose)) <= 80, (topic, max(prose, key=len))
-    # Every page is found by the name of its file; what a command is called, too, is the command, which names the page.
-    for page in [*(ROOT / "docs").glob("*.md"), *(ROOT / "docs/recipes").glob("*.md")]:
-        if page.name not in ("README.md", "CONTRIBUTING.md", "SECURITY.md"):  # for those who read the source
-            done = hivemind("help", page.name)
-            assert page.read_text().split("\n")[0].strip("# ") in done.stdout, (page, done)
-            command = hivemind("help", page.stem.lower()).stdout
-            assert command == done.stdout or re.match(rf"`hivemind help \S+` prints the manual's page {page.name}\.\n\nUsage: "
-                                                      f"hivemind {page.stem.lower()} ", command), (page, command)
-    assert "Usage: hivemind log append" in hivemind("help", "log", "append").stdout
-    assert "9611 UDP" in hivemind("help", "ports").stdout
-    assert "disk-latency" in hivemind("help", "troubleshooting").stdout
-    assert "removal brake" not in hivemind("help", "ports").stdout
-    assert hivemind("help", "no-topic").returncode == 2
+        assert "```" not in text and ".md)" not in text, f"{topic} contains unrendered Markdown"
+    assert "9611" in read_help("ports") and "DHCP" not in read_help("ports")
+    assert "hivemind vip --help" in read_help("vip")
+    assert read_help("log", "append").startswith("Usage: hivemind log append")
+
+
+def test_every_page_is_a_topic():
+    for page in (ROOT / "docs").glob("*/*.md"):
+        title = page.read_text().split("\n")[0].strip("# ").replace("`", "")
+        assert title in " ".join(read_help(page.relative_to(ROOT / "docs")).split()), page
+
+
+def test_referenced_topics_and_pages_exist():
+    topics = read_help().split("these topics:")[1].split()
+    for folder in "conf.examples", "core", "debian", "dns_processor", "modules", "ngx_hivemind", "systemd":
+        for path in filter(pathlib.Path.is_file, (ROOT / folder).rglob("*")):
+            text = path.read_text(errors="replace")
+            for topic in re.findall(r"`hivemind help ([a-z-]+)`", text):
+                assert topic in topics, (path, topic)
+            for page in re.findall(r"\bdocs/[\w/-]+\.md", text):
+                assert (ROOT / page).exists(), (path, page)
+
+
+def test_heading_search():
+    assert read_help("sticky").startswith("Sticky sessions")
+    assert read_help("dynamic", "ip").startswith("Dynamic IP addresses")
+    matches = read_help("limitations")
+    assert re.search(r"^  networking +Limitations$", matches, re.M), matches
+    assert read_help("networking", "limitations").startswith("Limitations\n")
+    missing = hivemind("help", "no-topic")
+    assert missing.returncode == 2 and "no-topic" in missing.stderr, missing
+
+
+def test_renamed_topic():
+    done = hivemind("help", "intruders")
+    assert done.returncode == 2 and "threat-model" in done.stderr, done
+
+
+def test_generated_references():
+    commands = read_help("cli")
+    assert "Usage: hivemind dns key add" in commands and "--allow-from" in commands
+    assert "dns.zones[].dnssec" in read_help("configuration")
+    assert "GET /services/{name}" in read_help("http-api")
+    assert "hivemind_disk_sync_seconds | histogram" in read_help("metrics")
 
 
 class Shell:

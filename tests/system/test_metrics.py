@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The metrics of real nodes, as Prometheus reads them; docs/METRICS.md, the alerts and the dashboard.
+"""The metrics of real nodes, as Prometheus reads them; docs/reference/metrics.md, the alerts and the dashboard.
 Prometheus' promtool checks all three."""
 
 import json

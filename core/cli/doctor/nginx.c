@@ -297,18 +297,20 @@ void hm_check_certificates(struct hm_doctor *doctor)
         if (*hm_json_text_at(site, "fix")) {
             hm_doctor_find(doctor, "the certificate for %s: %s", hm_json_text_at(site, "site"),
                            hm_json_text_at(site, "state"));
-            hm_doctor_fix(doctor, strstr(hm_json_text_at(site, "fix"), "install uacme")
-                                      ? "apt-get install -y uacme  # on each machine with nginx"
-                                  : strstr(hm_json_text_at(site, "state"), "not readable")
-                                      ? "hivemind https remove SITE  # those that you added, if no "
-                                        "nginx returns; the others are then ordered anew"
-                                  : json_integer_value(json_object_get(site, "ends"))
-                                      ? "hivemind https add FILE.pem  # `hivemind help nginx` says "
-                                        "more"
-                                  : *hm_json_text_at(site, "site") == '*'
-                                      ? "hivemind https on --wildcard ZONE"
-                                      : "hivemind https on  # with the same options, asks again at "
-                                        "once");
+            hm_doctor_fix(
+                doctor,
+                strstr(hm_json_text_at(site, "fix"), "install uacme")
+                    ? "apt-get install -y uacme  # on each machine with nginx"
+                : strstr(hm_json_text_at(site, "state"), "not readable")
+                    ? "hivemind https remove SITE  # those that you added, if no "
+                      "nginx returns; the others are then ordered anew"
+                : json_integer_value(json_object_get(site, "ends"))
+                    ? "hivemind https add FILE.pem  # `hivemind help own-certificates` says "
+                      "more"
+                : *hm_json_text_at(site, "site") == '*'
+                    ? "hivemind https on --wildcard ZONE"
+                    : "hivemind https on  # with the same options, asks again at "
+                      "once");
         }
     }
     try_certificates(doctor, sites);

@@ -103,7 +103,7 @@ struct hm_request;
 /* A question to a node with a role. */
 struct hm_ask {
     /* The role to ask. "": the node itself is asked, as by a command. `body` is then a message of
-     * docs/PROTOCOL.md, and the body of the answer is the node's reply. */
+     * docs/internals/protocol.md, and the body of the answer is the node's reply. */
     const char *role;
     struct hm_id node; /* the node to ask; none: any with the role, if possible this one */
     uint32_t number;   /* number of the message, which the role defines */
@@ -203,9 +203,9 @@ struct hm_module {
      * call. */
     void (*answered)(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply);
     /* For role host: the config that was published last is committed, but virtual hosts of its
-     * services were refused. `refusals` is the message of that name in docs/PROTOCOL.md; empty:
-     * none is refused any more. A service that had such a virtual host before keeps it only while
-     * this node stays a member. To have it after that, it must ask for it again. */
+     * services were refused. `refusals` is the message of that name in docs/internals/protocol.md;
+     * empty: none is refused any more. A service that had such a virtual host before keeps it only
+     * while this node stays a member. To have it after that, it must ask for it again. */
     void (*refused)(struct hm_module_ctx *ctx, struct hm_bytes refusals);
     /* Metrics for `hivemind metrics` and for monitoring, requested some times a minute. Calls
      * hm_module_metric for each value, also for those that are still 0. */
@@ -513,7 +513,7 @@ void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
 
 /* The asking node; none: the control socket, which the file system guards. */
 struct hm_id hm_request_from(const struct hm_request *request);
-/* The name of the message in docs/PROTOCOL.md, such as "announce". */
+/* The name of the message in docs/internals/protocol.md, such as "announce". */
 const char *hm_request_name(const struct hm_request *request);
 /* The host or service that the request is about; NULL: none. */
 const struct hm_name *hm_request_subject(const struct hm_request *request);
@@ -525,7 +525,7 @@ bool hm_request_writes(const struct hm_request *request, struct hm_id *writer);
 /* Does it come from root, the node's own user, or a module of this node? Since ABI number 11. */
 bool hm_request_is_owners(const struct hm_request *request);
 uint64_t hm_request_token(const struct hm_request *request);
-/* Appends the whole message, encoded as docs/PROTOCOL.md says. */
+/* Appends the whole message, encoded as docs/internals/protocol.md says. */
 void hm_request_message(const struct hm_request *request, struct hm_buf *out);
 
 /* ---- what role host does: one module of a node at most ---- */

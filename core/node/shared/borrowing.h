@@ -1,6 +1,6 @@
 /* Borrowing: a node of a secure cluster that starts while no control node answers takes members and
- * records from a consumer. Nothing proves them (docs/INTRUDERS.md), so each is borrowed only until
- * a control node has answered once, and is replaced then.
+ * records from a consumer. Nothing proves them (docs/security/threat-model.md), so each is borrowed
+ * only until a control node has answered once, and is replaced then.
  *
  *   members  borrowed by hm_follow_trust_takes_digest, until `was_let_in` or `is_kept_out`
  *   records  borrowed by hm_bootstrap_on_page, until `has_quorum` */

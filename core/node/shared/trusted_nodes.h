@@ -1,4 +1,4 @@
-/* The key of this node, and whom it believes in a secure cluster (docs/KEYS.md).
+/* The key of this node, and whom it believes in a secure cluster (docs/security/node-keys.md).
  *
  * The list of trusted nodes has all keys that may have role control, and some consumers. A control
  * node makes it of its log; any other node gets it from one that is in the list that it had, or

@@ -1,0 +1,116 @@
+# The manual as a website. `./build.sh docs` assembles the pages (docs/assemble_manual.py) and then runs MkDocs.
+site_name: Hivemind
+site_description: Self-hosted service discovery with DNS and nginx
+docs_dir: !ENV [HIVEMIND_MANUAL, build/docs/help]
+site_dir: build/site
+strict: true
+use_directory_urls: false
+
+theme:
+  name: material
+  font: false # The site loads nothing from other servers.
+  features: [navigation.tabs, navigation.top, search.highlight]
+  palette:
+    primary: blue grey
+
+extra_css: [site.css]
+
+markdown_extensions:
+  - pymdownx.highlight
+  - pymdownx.superfences # code blocks in list items
+  - toc: {permalink: true, toc_depth: 3}
+
+nav:
+  - Home: index.md
+  - Get started:
+      - Quick start: get-started/quick-start.md
+      - Concepts and glossary: get-started/concepts.md
+      - Install: get-started/install.md
+      - Three-node cluster: get-started/three-node-cluster.md
+      - Home server: get-started/home-server.md
+  - How-to guides:
+      - Services:
+          - Register services: how-to/register-services.md
+          - Health checks: how-to/health-checks.md
+          - Drain and maintenance: how-to/drain-and-maintenance.md
+          - Docker and Podman containers: how-to/containers.md
+          - Lite client: how-to/lite-client.md
+          - Autoscaling: how-to/autoscaling.md
+          - Migrate from Consul: how-to/migrate-from-consul.md
+      - Reverse proxy and HTTPS:
+          - Set up nginx: how-to/nginx-module.md
+          - Load balancing: how-to/load-balancing.md
+          - Sticky sessions: how-to/sticky-sessions.md
+          - IP allowlists: how-to/ip-allowlists.md
+          - Redirects: how-to/redirects.md
+          - TCP and UDP proxying: how-to/tcp-udp-proxying.md
+          - HTTPS: how-to/https.md
+          - Your own certificates: how-to/own-certificates.md
+          - Certbot: how-to/certbot.md
+          - DNS challenge: how-to/dns-challenge.md
+          - nginx without the module: how-to/nginx-without-module.md
+      - DNS:
+          - Forward a zone: how-to/forward-a-zone.md
+          - Static records: how-to/static-records.md
+          - Import a zone: how-to/import-a-zone.md
+          - SRV discovery: how-to/srv-discovery.md
+          - Zone transfers: how-to/zone-transfers.md
+          - Secondary zones: how-to/secondary-zones.md
+          - Dynamic updates: how-to/dynamic-updates.md
+          - TSIG keys: how-to/tsig-keys.md
+          - DNSSEC: how-to/dnssec.md
+          - DNSSEC key rollover: how-to/dnssec-key-rollover.md
+      - High availability:
+          - Virtual IP failover: how-to/virtual-ip-failover.md
+          - Multiple data centers: how-to/multi-datacenter.md
+          - Backup and restore: how-to/backup-and-restore.md
+          - Quorum loss: how-to/quorum-loss.md
+      - Deployment:
+          - Add and remove nodes: how-to/add-and-remove-nodes.md
+          - Networking and ports: how-to/networking.md
+          - systemd: how-to/systemd.md
+          - apt repository: how-to/apt-repository.md
+          - Ansible: how-to/ansible.md
+          - Run in a container: how-to/run-in-a-container.md
+          - nginx in a container: how-to/nginx-in-a-container.md
+          - Rolling upgrade: how-to/rolling-upgrade.md
+          - Uninstall: how-to/uninstall.md
+      - Monitoring and troubleshooting:
+          - Monitoring: how-to/monitoring.md
+          - Prometheus service discovery: how-to/prometheus.md
+          - Web UI and HTTP API: how-to/web-ui-and-http-api.md
+          - Troubleshooting: how-to/troubleshooting.md
+  - Reference:
+      - Command line: reference/cli.md
+      - Configuration: reference/configuration.md
+      - nginx directives: reference/nginx.md
+      - DNS: reference/dns.md
+      - HTTP API: reference/http-api.md
+      - Consul API: reference/consul-api.md
+      - Metrics: reference/metrics.md
+      - Doctor checks: reference/doctor.md
+      - Limits: reference/limits.md
+  - Explanation:
+      - Architecture: explanation/architecture.md
+      - Consistency and quorum: explanation/consistency.md
+      - Failure detection: explanation/failure-detection.md
+      - Failure scenarios: explanation/failure-scenarios.md
+      - Virtual IPs: explanation/virtual-ips.md
+      - Federation: explanation/federation.md
+      - Performance: explanation/performance.md
+  - Develop:
+      - Plugins: develop/plugins.md
+      - Custom events: develop/custom-events.md
+      - Replicated logs: develop/replicated-logs.md
+      - libhivemind: develop/libhivemind.md
+      - Unique names: develop/unique-names.md
+      - Store: develop/store.md
+  - Internals:
+      - Code tour: internals/code-tour.md
+      - Wire format: internals/wire-format.md
+      - Protocol messages: internals/protocol.md
+  - Security:
+      - Overview: security/index.md
+      - Node keys: security/node-keys.md
+      - Threat model: security/threat-model.md
+      - Rotate the cluster key: security/rotate-cluster-key.md
