@@ -105,10 +105,13 @@ bool hm_markdown_next_section(struct hm_bytes *rest, struct hm_markdown_section 
  * `*size` receives the size of the whole link. */
 static size_t measure_link(struct hm_bytes text, size_t *size)
 {
-    const uint8_t *bracket = begins_with(text, "[") ? memchr(text.data, ']', text.size) : NULL;
-    size_t offset = bracket ? (size_t)(bracket - text.data) : 0;
-    const uint8_t *end = bracket && begins_with(skip_bytes(text, offset), "](")
-                             ? memchr(bracket, ')', text.size - offset)
+    size_t offset = 0;
+    bool in_code = false;
+    while (begins_with(text, "[") && offset < text.size && (in_code || text.data[offset] != ']')) {
+        in_code ^= text.data[offset++] == '`';
+    }
+    const uint8_t *end = offset && begins_with(skip_bytes(text, offset), "](")
+                             ? memchr(text.data + offset, ')', text.size - offset)
                              : NULL;
     *size = end ? (size_t)(end - text.data) + 1 : 0;
     return end ? offset : 0;
