@@ -123,7 +123,8 @@ static void boot(size_t slot)
 }
 
 /* A control node is set back behind a start of its own or behind entries alone, and the leader
- * changes meanwhile or not. It is whole soon, under another id, and then any other may fall. */
+ * changes meanwhile or not. It soon recovers, in an open cluster under another id, and then any
+ * other node may fail. */
 bool scenario_node_set_back(uint64_t seed, bool loud, struct sim_totals *totals, char why[256])
 {
     static struct sim_image image;
@@ -159,8 +160,15 @@ bool scenario_node_set_back(uint64_t seed, bool loud, struct sim_totals *totals,
         await(slot, true, 3, BACK_MS);
         /* Of a leader that has gone and no start in between nothing tells, and nothing need. */
         bool shows = starts || hm_node_term(cluster.nodes[other].node) == term;
-        if (!world->failed && shows == hm_id_equal(&id, &node->id)) {
-            sim_fail(world, "%s has %s id", node->config.name.text, shows ? "kept its" : "another");
+        bool changes_id = shows && !cluster.secures; /* leaving would withdraw role control */
+        if (!world->failed && changes_id == hm_id_equal(&id, &node->id)) {
+            sim_fail(world, "%s has %s id", node->config.name.text,
+                     changes_id ? "kept its" : "another");
+        }
+        /* A node that keeps its id abstains until any vote that it has forgotten has expired. */
+        for (hm_ms end = world->now + BACK_MS;
+             !changes_id && world->now < end && hm_raft_abstains(node->node->control.raft);) {
+            cluster_run(&cluster, world->now + 100);
         }
         fall(other);
         cluster_run(&cluster, world->now + 2000);

@@ -4,7 +4,9 @@
  * data aside, and joins under another id, of which nobody remembers anything. Until the new id
  * votes, a second or so, the others are a quorum only together. Where one of them is away, the node
  * goes on under its id instead: its log is whole as soon as it has caught up, and it gives no vote
- * before those that it has forgotten are void.
+ * before those that it has forgotten are void. In a secure cluster the node always keeps its id,
+ * because leaving would withdraw its authorization for role control. The original of a clone is in
+ * this situation, too, if the clone has run under its id in the meantime.
  *
  * Two signs: the leader says so, or the log has a later start of this node than its disk. */
 #include "core/node/accidents/accidents.h"
@@ -14,6 +16,7 @@
 #include "core/node/shared/data_directory.h"
 #include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/peers.h"
+#include "core/node/shared/trusted_nodes.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -47,8 +50,7 @@ void hm_outdated_disk_note_set_back(struct hm_node *node, const char *sign)
         node->outdated_disk->told = node->becomes_another = true;
         node->outdated_disk->checked = false;
         node->outdated_disk->look_at = node->now + LEADERS_MS;
-        hm_act_log(node, HM_LOG_WARN, "data directory is an older copy",
-                   "sign=\"%s\" next=\"joins under another id\"", sign);
+        hm_act_log(node, HM_LOG_WARN, "data directory is an older copy", "sign=\"%s\"", sign);
     }
 }
 
@@ -173,13 +175,12 @@ void hm_outdated_disk_note_start(struct hm_node *node, const struct hm_id *id, u
 
 /* Keeps the id. All logs of the node were in the outdated directory, so each of them must catch up
  * before the node votes. */
-static void stay(struct hm_node *node)
+static void stay(struct hm_node *node, const char *reason)
 {
     node->becomes_another = false;
     hm_raft_note_forgotten(node->control.raft);
     hm_named_logs_note_forgotten(node);
-    hm_act_log(node, HM_LOG_WARN, "keeps its id",
-               "reason=\"the control plane cannot do without this node now\" next=\"catches up\"");
+    hm_act_log(node, HM_LOG_WARN, "keeps its id", "reason=\"%s\" next=\"catches up\"", reason);
 }
 
 static bool is_leaving(const struct hm_node *node)
@@ -190,7 +191,7 @@ static bool is_leaving(const struct hm_node *node)
 static void tick_set_back(struct hm_node *node)
 {
     if (is_leaving(node) && node->now >= node->outdated_disk->look_at) {
-        stay(node); /* no leader has answered, or committed this node's leave */
+        stay(node, "no leader has answered or committed the leave");
     }
 }
 
@@ -219,10 +220,12 @@ void hm_outdated_disk_answered(struct hm_node *node, struct hm_call *call,
         others += other && one->voting;
         heard += other && one->voting && one->known && one->heard;
     }
-    if (2 * heard > others && !hm_named_logs_only_here(node) && has_leaders(node)) {
+    if (hm_trust_is_secure(node)) {
+        stay(node, "leaving a secure cluster would withdraw role control");
+    } else if (2 * heard > others && !hm_named_logs_only_here(node) && has_leaders(node)) {
         hm_outgoing_leave(node, 0, HM_STALE);
     } else {
-        stay(node);
+        stay(node, "the control plane cannot do without this node now");
     }
 }
 
