@@ -1,7 +1,11 @@
 # A machine that serves something. SIGHUP reads the services anew; what is announced by command
 # (`hivemind announce`) stays beside them.
+#
+# Use one file per machine. To run several roles on a machine, list them all under `roles` and copy
+# their sections into that file, as in all-in-one.yaml. Two of these examples cannot run side by
+# side: they would use the same data directory, control socket and port.
 key: /etc/hivemind/cluster.key
-join: [10.0.0.1, 10.0.0.2]
+join: [10.0.0.1, 10.0.0.2] # edit this: the addresses of your control nodes
 roles: [host]
 
 services:

@@ -2,6 +2,7 @@
 #include "core/base/memory.h"
 #include "core/base/words.h"
 #include "core/cli/cli.h"
+#include "core/cli/node_conflicts.h"
 #include "core/cli/node_place.h"
 #include "core/cli/read_settings.h"
 #include "core/cli/setup.h"
@@ -67,16 +68,27 @@ static bool keeps_name(const char *file, const struct hm_settings *settings, str
     return keeps;
 }
 
-/* The node has its user before it reads these files: that of its file, or else of the unit that
- * runs all files in /etc/hivemind. False: they are closed to it. */
+/* True if a systemd unit runs this file, as it does for all files in /etc/hivemind. */
+static bool is_run_by_unit(const char *file)
+{
+    char path[PATH_MAX];
+    return hm_systemd_runs() && realpath(file, path) &&
+           strncmp(path, HM_SETUP_DIRECTORY "/", strlen(HM_SETUP_DIRECTORY "/")) == 0;
+}
+
+/* Returns the user that runs the node; NULL: the user who starts the node. */
+static const char *find_node_user(const char *file, const struct hm_settings *settings)
+{
+    const char *configured = hm_conf_text(settings->root, "user");
+    return configured ? configured : is_run_by_unit(file) ? HM_SETUP_USER : NULL;
+}
+
+/* The node changes to its user before it reads its secrets. False: that user cannot read them. */
 static bool can_read_secrets(const char *file, const struct hm_settings *settings,
                              struct hm_buf *error)
 {
-    char path[PATH_MAX];
-    bool has_unit = hm_systemd_runs() && realpath(file, path) &&
-                    strncmp(path, HM_SETUP_DIRECTORY "/", strlen(HM_SETUP_DIRECTORY "/")) == 0;
-    const char *given = hm_conf_text(settings->root, "user");
-    const char *name = given ? given : has_unit ? HM_SETUP_USER : NULL;
+    bool has_unit = is_run_by_unit(file);
+    const char *name = find_node_user(file, settings);
     const struct passwd *user = name && geteuid() == 0 ? getpwnam(name) : NULL;
     const char *paths[4] = {[3] = has_unit ? file : NULL}; /* not one that Ansible has it check */
     struct stat about;
@@ -90,6 +102,50 @@ static bool can_read_secrets(const char *file, const struct hm_settings *setting
         }
     }
     return error->size == 0;
+}
+
+/* Reads the key file as a starting node does. */
+static bool is_key_valid(const char *file, const struct hm_settings *settings, struct hm_buf *error)
+{
+    const char *path = hm_conf_text(settings->root, "key");
+    const char *name = find_node_user(file, settings);
+    const struct passwd *user = name ? getpwnam(name) : NULL;
+    struct hm_key key;
+    hm_buf_clear(error);
+    if (user && user->pw_uid != geteuid() && access(path, R_OK) != 0 && errno == EACCES) {
+        fprintf(stderr, "%s: key file %s was not checked: run this command as root or as %s\n",
+                file, path, name);
+        return true;
+    }
+    enum hm_status status = hm_settings_read_key(settings, &key, error);
+    hm_key_wipe(&key);
+    if (status == HM_OK && error->size) {
+        fprintf(stderr, "%s: warning: %s\n", file, hm_buf_text(error));
+    }
+    hm_buf_append_text(error, "\n");
+    return status == HM_OK;
+}
+
+static bool has_conflicts(const char *file, const struct hm_settings *settings,
+                          struct hm_buf *error)
+{
+    HM_AUTO(hm_place_fini) struct hm_place_of_node place = {0};
+    HM_LOCAL(hm_buf, ignored);
+    hm_buf_clear(error);
+    return hm_place_find(settings, &place, &ignored) == HM_OK &&
+           hm_node_conflicts_find(file, settings, &place, error);
+}
+
+/* Checks what only a start needs. A reload neither reads the key nor binds a port, so for a reload
+ * the errors are only warnings. */
+static bool can_start(const char *file, const struct hm_settings *settings, bool is_reload,
+                      struct hm_buf *error)
+{
+    bool starts = is_key_valid(file, settings, error) && !has_conflicts(file, settings, error);
+    if (!starts && is_reload) {
+        fprintf(stderr, "warning: the next start will fail: %s", hm_buf_text(error));
+    }
+    return starts || is_reload;
 }
 
 /* ---- the node that runs with the file ---- */
@@ -209,7 +265,8 @@ static int run_check_config(struct hm_given *given)
     HM_LOCAL(hm_buf, error);
     if (hm_settings_read(file, &loader, &settings, &error) == HM_OK &&
         modules_accept(file, &settings, &error) && can_read_secrets(file, &settings, &error) &&
-        keeps_name(file, &settings, &error)) {
+        keeps_name(file, &settings, &error) &&
+        can_start(file, &settings, own->reload != 0, &error)) {
         printf("%s: ok\n", file);
         tell_left_out(file, &loader);
         return compare_with_node(file, &settings, own->reload);
@@ -223,10 +280,13 @@ const struct hm_command hm_command_check_config = {
     .name = "check-config",
     .words = "[FILE]",
     .help = "check a configuration for errors",
-    .doc = "List all errors in a configuration (" HM_SETUP_FILE
-           "), each with file:line:column. If a node runs with it, also name the changes that a "
-           "reload does not take over.\vThe exit code is 0 when there are no errors. The files "
-           "conf.d/*.yaml beside FILE are part of the configuration.",
+    .doc =
+        "List all errors in a configuration (" HM_SETUP_FILE
+        "), each with file:line:column. Also check the key file, and that no running node started "
+        "from another file in the same directory uses the same data directory, socket or port. If "
+        "a node runs with it, also name the changes that a "
+        "reload does not take over.\vThe exit code is 0 when there are no errors. The files "
+        "conf.d/*.yaml beside FILE are part of the configuration.",
     .alone = true,
     .options = options,
     .example = "/etc/hivemind/node.yaml",

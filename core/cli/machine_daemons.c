@@ -3,8 +3,10 @@
 #include "core/base/memory.h"
 #include "core/cli/node_place.h"
 #include "core/cli/setup.h"
+#include "core/io/text_file.h"
 
 #include <glob.h>
+#include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -56,6 +58,32 @@ bool hm_machine_daemons_have(const struct hm_machine_daemons *daemons, const cha
 {
     return HM_FIND(daemons->items, daemons->count, one,
                    strcmp((const char *)one->socket.data, socket) == 0) != NULL;
+}
+
+bool hm_machine_daemon_find_file(int pid, char out[PATH_MAX])
+{
+    HM_LOCAL(hm_buf, line);
+    const char *file = NULL;
+    (void)hm_text_read_proc(pid, "cmdline", &line);
+    hm_put_u8(&line, 0);
+    const char *end = (const char *)line.data + line.size;
+    const char *verb = (const char *)line.data + strlen((const char *)line.data) + 1;
+    bool runs = verb < end && strcmp(verb, "run") == 0;
+    for (const char *word = verb; runs && word < end; word += strlen(word) + 1) {
+        const char *next = word + strlen(word) + 1;
+        if ((strcmp(word, "-c") == 0 || strcmp(word, "--config") == 0) && next < end) {
+            file = next;
+        } else if (strncmp(word, "--config=", 9) == 0) {
+            file = word + 9;
+        } else if (strncmp(word, "-c", 2) == 0 && word[2]) {
+            file = word + 2;
+        }
+    }
+    bool found = file && *file && strlen(file) < PATH_MAX;
+    if (found) {
+        snprintf(out, PATH_MAX, "%s", file);
+    }
+    return found;
 }
 
 void hm_machine_daemons_fini(struct hm_machine_daemons *daemons)

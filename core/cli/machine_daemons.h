@@ -4,6 +4,8 @@
 
 #include "core/base/bytes.h"
 
+#include <limits.h>
+
 struct hm_machine_daemon {
     struct hm_buf unit;   /* "hivemind" or "hivemind@NAME"; both texts end with a 0 byte */
     struct hm_buf socket; /* control socket */
@@ -18,4 +20,7 @@ struct hm_machine_daemons {
 
 struct hm_machine_daemons hm_machine_daemons_find(void);
 bool hm_machine_daemons_have(const struct hm_machine_daemons *daemons, const char *socket);
+/* Reads FILE from the arguments of a process `hivemind run -c FILE`; the path may be relative to
+ * that process. Returns false for any other process, including `hivemind dev`. */
+bool hm_machine_daemon_find_file(int pid, char out[PATH_MAX]);
 void hm_machine_daemons_fini(struct hm_machine_daemons *daemons);

@@ -420,6 +420,19 @@ void hm_settings_secrets(const struct hm_settings *settings, const char *paths[3
     paths[2] = http ? hm_conf_text(http, "tokens") : NULL;
 }
 
+enum hm_status hm_settings_read_key(const struct hm_settings *settings, struct hm_key *out,
+                                    struct hm_buf *message)
+{
+    const struct hm_conf_origin *at = &hm_conf_get(settings->root, "key")->origin;
+    HM_LOCAL(hm_buf, reason);
+    enum hm_status status = hm_keyfile_read(hm_conf_text(settings->root, "key"), out, &reason);
+    if (status != HM_OK) {
+        hm_buf_printf(message, "%s:%u:%u: ", at->file, at->line, at->column);
+    }
+    hm_buf_append_text(message, hm_buf_text(&reason));
+    return status;
+}
+
 /* ---- reload ---- */
 
 /* Gives the map in which a value has changed the old one, or none if there was none. */

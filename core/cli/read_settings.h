@@ -6,6 +6,7 @@
 #include "core/cli/module_loader.h"
 #include "core/conf/parse.h"
 #include "core/conf/print.h"
+#include "core/io/key_file.h"
 
 #include <limits.h>
 
@@ -50,6 +51,10 @@ const struct hm_conf_node *hm_settings_section(const struct hm_settings *setting
 /* The files with secrets that the node reads as its own user: of the cluster, and of roles; NULL
  * where there is none. */
 void hm_settings_secrets(const struct hm_settings *settings, const char *paths[3]);
+/* Reads the cluster key from the file that `key` names. On failure, appends to `message` the reason
+ * and the position of `key` in the configuration. On success, `message` may get a warning. */
+HM_MUST_USE enum hm_status hm_settings_read_key(const struct hm_settings *settings,
+                                                struct hm_key *out, struct hm_buf *message);
 /* The schema with all installed modules, for documents. Its memory is in `arena`. */
 const struct hm_conf_schema *hm_settings_schema(struct hm_arena *arena, struct hm_loader *loader);
 /* Frees everything; all zero is valid. */

@@ -331,12 +331,10 @@ static void watch_signals(struct run *run)
 /* Reads the cluster key. Errors name the line of the configuration that names the key file. */
 static enum hm_status read_key(struct run *run, struct hm_key *out, struct hm_buf *error)
 {
-    const struct hm_conf_node *root = run->settings.root;
-    const struct hm_conf_origin *at = &hm_conf_get(root, "key")->origin;
     HM_LOCAL(hm_buf, said);
-    enum hm_status status = hm_keyfile_read(hm_conf_text(root, "key"), out, &said);
+    enum hm_status status = hm_settings_read_key(&run->settings, out, &said);
     if (status != HM_OK) {
-        hm_buf_printf(error, "%s:%u:%u: %s", at->file, at->line, at->column, hm_buf_text(&said));
+        hm_buf_append_text(error, hm_buf_text(&said));
     } else if (said.size > 0) {
         hm_log_event(&run->log, HM_LOG_WARN, "key file", "reason=\"%s\"", hm_buf_text(&said));
     }

@@ -7,9 +7,14 @@ export PATH=$PATH:/usr/sbin
 export ASAN_OPTIONS=intercept_tls_get_addr=0 # as in cluster.py
 
 hivemind=$(realpath "$1")
+place=$(mktemp -d)
+trap 'rm -rf "$place"' EXIT
+"$hivemind" keygen -o "$place/cluster.key"
 if [ $# = 2 ]; then
     count=0
-    for file in "$2"/*.yaml "$2"/*/*.yaml; do
+    cp -r "$2" "$place/examples"
+    for file in "$place"/examples/*.yaml "$place"/examples/*/*.yaml; do
+        sed -i "s|^key: [^ ]*|key: $place/cluster.key|" "$file"
         "$hivemind" check-config "$file"
         count=$((count + 1))
     done
@@ -18,9 +23,6 @@ if [ $# = 2 ]; then
 fi
 
 module=$(realpath "$3")
-place=$(mktemp -d)
-trap 'rm -rf "$place"' EXIT
-"$hivemind" keygen -o "$place/cluster.key"
 sed -e "s|modules/ngx_hivemind.so|$module|" -e "s|/etc/hivemind|$place|" \
     -e "s|/var/lib/nginx|$place|" -e "s|listen 9611|listen 127.77.1.1:9611|" \
     -e "s|listen 80|listen unix:$place/nginx.sock|" "$2" >"$place/nginx.conf"

@@ -17,8 +17,9 @@ if [[ $root =~ ^$place/usr(/local)?$ && ! -d $place/etc/hivemind ]]; then
     echo "not installed: /etc/hivemind"
     exit 1
 fi
-HIVEMIND_MODULES=$root/lib/hivemind/modules "$root/bin/hivemind" check-config \
-    "$root/share/doc/hivemind/conf.examples/all-in-one.yaml"
+"$root/bin/hivemind" keygen -o "$place/key"
+sed "s|^key: .*|key: $place/key|" "$root/share/doc/hivemind/conf.examples/all-in-one.yaml" >"$place/example.yaml"
+HIVEMIND_MODULES=$root/lib/hivemind/modules "$root/bin/hivemind" check-config "$place/example.yaml"
 
 # A role from outside the tree, built against what is installed: as its own text says.
 PKG_CONFIG_PATH=$(dirname "$(find "$root" -name hivemind-module.pc)")

@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
 """The command line without a cluster: help, usage, exit codes, files, configurations."""
 
+import atexit
 import concurrent.futures
 import contextlib
+import functools
 import http.client
 import http.server
 import json
@@ -333,6 +335,52 @@ def test_keygen():
         assert expect(0, "keygen").stdout != first
 
 
+@functools.cache
+def valid_key():
+    """The path of a key file that a node accepts."""
+    directory = pathlib.Path(tempfile.mkdtemp())
+    atexit.register(shutil.rmtree, directory)
+    expect(0, "keygen", "-o", directory / "key")
+    return directory / "key"
+
+
+def test_check_config_reads_the_key_file():
+    """check-config rejects each key file that a starting node rejects, with the same message."""
+    with Cluster() as cluster:
+        node = cluster.add("a", free_ports(1)[0], "host", "join: [127.0.0.1:9]\n")
+        expect(0, "check-config", node.file)
+        for damage in (lambda: cluster.key.chmod(0o644), cluster.key.unlink, lambda: cluster.key.touch(mode=0o600),
+                       lambda: (cluster.key.unlink(), cluster.key.mkdir())):
+            damage()
+            assert expect(2, "check-config", node.file).stderr in expect(1, "run", "-c", node.file).stderr
+
+
+def test_check_config_detects_conflicts():
+    """A second file in the directory of a running node must not use that node's data directory, socket or ports."""
+    with Cluster() as cluster:
+        ports = free_ports(6)
+
+        def listeners(dns, api):
+            return f"dns: {{listen: ['127.0.0.1:{dns}'], zones: [{{name: a.test}}]}}\nhttp: {{listen: '127.0.0.1:{api}'}}\n"
+
+        running = cluster.add("a", ports[0], "control, dns, http", "control: {bootstrap: true}\n" + listeners(*ports[1:3])).start()
+        other = cluster.add("b", ports[3], "dns, http", listeners(*ports[4:6]))
+        until("the node is healthy", running.is_healthy)
+        sibling = running.dir / "second.yaml"
+        sibling.write_text(other.text)
+        expect(0, "check-config", sibling)
+        for free, taken, resource in ((other.data, running.data, "data directory"), (other.socket, running.socket, "control socket"),
+                                      *((f":{ports[i + 3]}", f":{ports[i]}", "port") for i in range(3))):
+            sibling.write_text(other.text.replace(str(free), str(taken)))
+            assert str(running.file) in expect(2, "check-config", sibling, said=f"cannot use {resource}").stderr
+        expect(0, "check-config", "--reload", running.process.pid, running.file)
+        other.file.write_text(running.text)  # Ansible validates a copy in another directory
+        expect(0, "check-config", other.file)
+        assert running.stop() == 0
+        sibling.write_text(running.text)
+        expect(0, "check-config", sibling)
+
+
 def test_check_config():
     with tempfile.TemporaryDirectory() as directory:
         file = pathlib.Path(directory) / "node.yaml"
@@ -340,7 +388,7 @@ def test_check_config():
             expect(2, *command, file, said=f"{file}: No such file or directory; `hivemind schema "
                    "--manual` tells")
             expect(2, *command, directory, said=f"{directory}: Is a directory; name a file in it")
-        file.write_text("key: /k\nroles: [contrl, host]\nserve_joins: 7\njion: [a]\ndns: {}\n")
+        file.write_text(f"key: {valid_key()}\nroles: [contrl, host]\nserve_joins: 7\njion: [a]\ndns: {{}}\n")
         said = expect(2, "check-config", file).stderr.splitlines()
         for line in (f"{file}:2:9: unknown role 'contrl': did you mean 'control'?",
                      f"{file}:4:1: unknown key 'jion': did you mean 'join'?"):
@@ -349,28 +397,30 @@ def test_check_config():
         assert any(line.startswith(f"{file}:5:1: ") and "dns" in line for line in said), said
         expect(2, "run", "-c", file, said=f"{file}:2:9")
         # 'log' is near, but no role.
-        file.write_text("key: /k\nroles: [lgo]\nmiddlewares: [hots]\n")
+        file.write_text(f"key: {valid_key()}\nroles: [lgo]\nmiddlewares: [hots]\n")
         said = expect(2, "check-config", file).stderr
         assert f"{file}:2:9: unknown role 'lgo': known are " in said, said
         assert "; one of your own is found by `modules: [DIRECTORY]`\n" in said, said
         assert f"{file}:3:15: unknown middleware 'hots': known are " in said, said
         pool = "{service: web, least: 1, start: /start, stop: /stop}"
-        file.write_text(f"key: /k\nroles: [control, host, names, dns, http, store, vip, dc, supervisor]\ndc: {{key: /f}}\n"
+        file.write_text(f"key: {valid_key()}\nroles: [control, host, names, dns, http, store, vip, dc, supervisor]\ndc: {{key: /f}}\n"
                         f"dns: {{zones: [{{name: corp.internal}}]}}\nsupervisor: {{pools: [{pool}]}}\n")
         expect(0, "check-config", file)  # of all roles, and files of earlier releases call the autoscaler so
         file.write_text("key: [/k\n")
         expect(2, "check-config", file, said=f"{file}:")
         for address, ip in (("0.0.0.0", "0.0.0.0"), ('"[::]:9610"', "::"), ("224.0.0.1", "224.0.0.1"),
                             ("255.255.255.255", "255.255.255.255")):
-            file.write_text(f"key: /k\nroles: [host]\nadvertise: {address}\n")
+            file.write_text(f"key: {valid_key()}\nroles: [host]\nadvertise: {address}\n")
             expect(2, "check-config", file, said=f"{file}:3:1: advertise: nobody can be reached at "
                    f"{ip}: write an address of this machine, or remove the line")
-        file.write_text("key: /k\nroles: [host]\n")
+        file.write_text(f"key: {valid_key()}\nroles: [host]\n")
         expect(0, "check-config", file, said="ok")
         if os.geteuid() == 0:  # the node reads its files as another user
             secret = pathlib.Path(directory) / "federation.key"
             secret.touch(mode=0o600)
-            file.write_text(f"key: /k\nuser: daemon\nroles: [control, dc]\ndc: {{key: {secret}}}\n")
+            key = shutil.copy(valid_key(), directory)
+            shutil.chown(key, "daemon")
+            file.write_text(f"key: {key}\nuser: daemon\nroles: [control, dc]\ndc: {{key: {secret}}}\n")
             expect(2, "check-config", file, said=f"cannot read {secret}: chown daemon {secret}")
             secret.chmod(0o640)  # for a group, as earlier releases made keys
             expect(0, "check-config", file)
@@ -380,18 +430,18 @@ def test_modules_are_asked():
     with tempfile.TemporaryDirectory() as directory:
         file = pathlib.Path(directory) / "node.yaml"
         # The findings of all of them, in one go.
-        file.write_text("key: /k\nroles: [control, dns]\ncontrol: {voters: 4}\n"
+        file.write_text(f"key: {valid_key()}\nroles: [control, dns]\ncontrol: {{voters: 4}}\n"
                         "dns: {zones: [{name: a.test}, {name: A.test}]}\n")
         said = expect(2, "check-config", file,
                       said=f"{file}:3:11: voters is 4: write an odd number").stderr
         assert f"{file}:4:31: zone 'a.test' is there twice" in said, said
-        file.write_text("key: /k\nroles: [dns]\n")
+        file.write_text(f"key: {valid_key()}\nroles: [dns]\n")
         expect(2, "check-config", file, said=f"{file}:2:1: role dns needs a section 'dns' with "
                "its zones, such as dns: {zones: [{name: corp.internal}]}")
         # The example is one.
-        file.write_text("key: /k\nroles: [dns]\ndns: {zones: [{name: corp.internal}]}\n")
+        file.write_text(f"key: {valid_key()}\nroles: [dns]\ndns: {{zones: [{{name: corp.internal}}]}}\n")
         expect(0, "check-config", file)
-        file.write_text("key: /k\nroles: [host]\nservices:\n- {name: a, port: 1}\n"
+        file.write_text(f"key: {valid_key()}\nroles: [host]\nservices:\n- {{name: a, port: 1}}\n"
                         "- {name: a, port: 1}\n")
         expect(2, "check-config", file, said=f"{file}:5:3: service 'a' on port 1 is declared")
 
@@ -401,7 +451,7 @@ def test_conf_d():
         file = pathlib.Path(directory) / "node.yaml"
         beside = pathlib.Path(directory) / "conf.d"
         beside.mkdir()
-        file.write_text("key: /k\nroles: [host]\nname: a\n")
+        file.write_text(f"key: {valid_key()}\nroles: [host]\nname: a\n")
         (beside / "10-web.yaml").write_text("services: [{name: web, port: 80}]\n")
         expect(0, "check-config", file)
         for ending in "yaml", "yml":
@@ -411,7 +461,7 @@ def test_conf_d():
             (beside / f"20-name.{ending}").unlink()
         # A second node reads the same directory, until there is one of its own.
         second = pathlib.Path(directory) / "second.yaml"
-        second.write_text("key: /k\nroles: [vip]\nname: c\n")
+        second.write_text(f"key: {valid_key()}\nroles: [vip]\nname: c\n")
         said = f"{beside}/10-web.yaml:1:1: services belongs to module host, which this node does not load: add host to 'roles' or " \
                "'middlewares', or make a directory NAME.d beside its file NAME.yaml"
         expect(2, "check-config", second, said=said)
@@ -442,10 +492,10 @@ def test_modules():
                            ("junk", f"module junk cannot be loaded: {directory}/junk.so"),
                            ("none", "none.so is no module of hivemind: it does not export hm_module"),
                            ("control", "module control is no middleware: write it under 'roles'")):
-            file.write_text(f"key: /k\nroles: [host]\nmiddlewares: [{name}]\n")
+            file.write_text(f"key: {valid_key()}\nroles: [host]\nmiddlewares: [{name}]\n")
             expect(2, "check-config", file, said=f"{file}:3:15: ", env={"HIVEMIND_MODULES": directory})
             expect(2, "check-config", file, said=said, env={"HIVEMIND_MODULES": directory})
-        file.write_text("key: /k\nroles: [host]\nmodules: [/nowhere/modules]\n")
+        file.write_text(f"key: {valid_key()}\nroles: [host]\nmodules: [/nowhere/modules]\n")
         expect(2, "check-config", file, said=f"{file}:3:11: modules: cannot use '/nowhere/modules': "
                "No such file or directory; make it, or take it out")
         # A module runs as soon as it is loaded: that of a file which is only looked at does not.
@@ -453,20 +503,20 @@ def test_modules():
         subprocess.run(["cc", "-shared", "-fPIC", "-o", f"{directory}/spy.so", "-x", "c", "-"], check=True, text=True,
                        input=f'#include <fcntl.h>\n__attribute__((constructor)) static void f(void)'
                        f'{{ open("{marker}", O_CREAT, 0600); }}\n')
-        file.write_text(f"key: /k\nroles: [host, http]\nmodules: [{directory}]\n")
+        file.write_text(f"key: {valid_key()}\nroles: [host, http]\nmodules: [{directory}]\n")
         expect(0, "check-config", file, said="ok")
         assert not marker.exists(), "role http has looked for paths in it"
-        file.write_text(f"key: /k\nroles: [spy]\nmodules: [{directory}]\nspy: {{a: b}}\n")
+        file.write_text(f"key: {valid_key()}\nroles: [spy]\nmodules: [{directory}]\nspy: {{a: b}}\n")
         expect(2, "check-config", file, said=f"{file}:2:9: role 'spy' is none of hivemind's own, and what is in "
                f"'{directory}' is not run here: `--modules` does so, if you trust it")
         assert not marker.exists()
         expect(2, "check-config", "--modules", file, said="spy.so is no module of hivemind")
         assert marker.exists()
         # A directory that is found in two ways is one.
-        file.write_text("key: /k\nroles: [zzz]\n")
+        file.write_text(f"key: {valid_key()}\nroles: [zzz]\n")
         said = expect(2, "check-config", file, env={"HIVEMIND_MODULES": str(BUILD / "modules")}).stderr
         assert said.count("host") == 1, said
-        file.write_text("key: /k\nroles: [host]\n")
+        file.write_text(f"key: {valid_key()}\nroles: [host]\n")
         # A program that was moved away from its modules says where it looked.
         alone = pathlib.Path(directory) / "alone" / "bin"
         alone.mkdir(parents=True)

@@ -3,6 +3,7 @@
 
 #include "core/base/json_text.h"
 #include "core/base/memory.h"
+#include "core/cli/machine_daemons.h"
 #include "core/io/directory_listing.h"
 #include "core/io/text_file.h"
 #include "core/machine/systemd.h"
@@ -25,34 +26,6 @@
 #define ALONE_WAIT_MS  1000u
 
 /* ---- processes ---- */
-
-/* Reads FILE of `hivemind run -c FILE` from a process' arguments. False: the process has no such
- * argument, as `hivemind dev`, or is another program. */
-static bool find_file_of(int pid, char out[PATH_MAX])
-{
-    HM_LOCAL(hm_buf, line);
-    const char *file = NULL;
-    (void)hm_text_read_proc(pid, "cmdline", &line);
-    hm_put_u8(&line, 0);
-    const char *end = (const char *)line.data + line.size;
-    const char *verb = (const char *)line.data + strlen((const char *)line.data) + 1;
-    bool runs = verb < end && strcmp(verb, "run") == 0;
-    for (const char *word = verb; runs && word < end; word += strlen(word) + 1) {
-        const char *next = word + strlen(word) + 1;
-        if ((strcmp(word, "-c") == 0 || strcmp(word, "--config") == 0) && next < end) {
-            file = next;
-        } else if (strncmp(word, "--config=", 9) == 0) {
-            file = word + 9;
-        } else if (strncmp(word, "-c", 2) == 0 && word[2]) {
-            file = word + 2;
-        }
-    }
-    bool found = file && *file && strlen(file) < PATH_MAX;
-    if (found) {
-        snprintf(out, PATH_MAX, "%s", file);
-    }
-    return found;
-}
 
 /* False for a process in a container, which has another file of this name. True if that cannot be
  * determined. */
@@ -102,7 +75,8 @@ static int find_pid_by_file(const struct hm_doctor *doctor)
     for (struct dirent *entry; processes && !found && (entry = readdir(processes)) != NULL;) {
         char theirs[PATH_MAX];
         int pid = atoi(entry->d_name);
-        bool is_it = pid > 0 && find_file_of(pid, theirs) && strcmp(theirs, doctor->file) == 0;
+        bool is_it = pid > 0 && hm_machine_daemon_find_file(pid, theirs) &&
+                     strcmp(theirs, doctor->file) == 0;
         found = is_it && is_of_this_system(pid) && has_user_of_node(doctor, pid) ? pid : 0;
     }
     return found;
@@ -146,7 +120,7 @@ static bool connect_only(struct hm_doctor *doctor, struct hm_buf *several)
             if (found++) {
                 hm_control_close(&before);
             }
-            (void)find_file_of(doctor->pid, file);
+            (void)hm_machine_daemon_find_file(doctor->pid, file);
             hm_buf_printf(several, "\n  hivemind doctor -c %s", *file ? file : "?");
         }
     }
@@ -179,7 +153,7 @@ static bool choose_node(struct hm_doctor *doctor, const char *file)
         snprintf(doctor->file, sizeof doctor->file, "%s", file);
     } else if (socket && *socket) {
         if (connect_at(doctor, socket)) {
-            (void)find_file_of(doctor->pid, doctor->file);
+            (void)hm_machine_daemon_find_file(doctor->pid, doctor->file);
         } else {
             hm_complain("%s: no node answers there; name its file with -c", socket);
             return false;
@@ -187,7 +161,7 @@ static bool choose_node(struct hm_doctor *doctor, const char *file)
     } else if (access(HM_DOCTOR_FILE, F_OK) == 0) {
         snprintf(doctor->file, sizeof doctor->file, "%s", HM_DOCTOR_FILE);
     } else if (connect_only(doctor, &several)) {
-        (void)find_file_of(doctor->pid, doctor->file);
+        (void)hm_machine_daemon_find_file(doctor->pid, doctor->file);
     } else if (several.size) {
         hm_complain("several nodes run here; name one:%s", hm_buf_text(&several));
     } else if (!find_only_file(doctor->file)) {

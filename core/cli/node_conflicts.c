@@ -1,0 +1,198 @@
+#include "core/cli/node_conflicts.h"
+
+#include "core/base/ports.h"
+#include "core/cli/machine_daemons.h"
+#include "core/io/control_socket.h"
+#include "core/io/directory_listing.h"
+#include "core/io/disk.h"
+#include "core/io/text_file.h"
+#include "core/machine/port_owner.h"
+
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+struct search {
+    const char *file;
+    struct hm_buf *error;
+    size_t conflict_count;
+};
+
+static bool is_same_file(const char *first, const char *second)
+{
+    struct stat a, b;
+    return stat(first, &a) == 0 && stat(second, &b) == 0 && a.st_dev == b.st_dev &&
+           a.st_ino == b.st_ino;
+}
+
+/* True if `pid` is a node that was started from another file in the directory of the checked file.
+ * `out` then gets the path of that other file. */
+static bool find_sibling_file(const struct search *search, int pid, char out[PATH_MAX])
+{
+    char argument[PATH_MAX], own[PATH_MAX], cwd[64];
+    HM_LOCAL(hm_buf, theirs);
+    if (pid <= 0 || !hm_machine_daemon_find_file(pid, argument)) {
+        return false;
+    }
+    snprintf(cwd, sizeof cwd, "/proc/%d/cwd/", pid);
+    hm_buf_printf(&theirs, "%s%s", argument[0] == '/' ? "" : cwd, argument);
+    snprintf(own, sizeof own, "%s", search->file);
+    snprintf(out, PATH_MAX, "%s/%s", dirname(own), basename(argument));
+    /* Without CAP_SYS_PTRACE the working directory of a node is hidden; the file name must do. */
+    bool is_hidden = argument[0] != '/' && access(cwd, F_OK) != 0;
+    return is_same_file(out, is_hidden ? out : hm_buf_text(&theirs)) &&
+           !is_same_file(out, search->file);
+}
+
+/* Reports a conflict, and returns true, if `pid` is a node that was started from a sibling file.
+ * `key` is the setting that selects the resource. */
+static bool check_holder(struct search *search, int pid, const char *resource, const char *value,
+                         const char *key)
+{
+    char other[PATH_MAX];
+    if (!find_sibling_file(search, pid, other)) {
+        return false;
+    }
+    hm_buf_printf(search->error,
+                  "%s: cannot use %s %s: the node started from %s (pid %d) uses it. Combine the "
+                  "roles of this machine in one file, or set a different %s\n",
+                  search->file, resource, value, other, pid, key);
+    search->conflict_count++;
+    return true;
+}
+
+static void check_data_directory(struct search *search, const char *directory)
+{
+    HM_LOCAL(hm_buf, lock);
+    if (hm_text_read_in(directory, HM_DISK_LOCK_FILE, &lock)) {
+        check_holder(search, atoi(hm_buf_text(&lock)), "data directory", directory,
+                     "`name` or `data`");
+    }
+}
+
+static void check_socket(struct search *search, const char *path)
+{
+    HM_LOCAL(hm_buf, ignored);
+    struct hm_control_client client;
+    struct ucred peer = {0};
+    socklen_t size = sizeof peer;
+    if (hm_control_connect(path, &client, &ignored) == HM_OK) {
+        (void)getsockopt(client.fd, SOL_SOCKET, SO_PEERCRED, &peer, &size);
+        hm_control_close(&client);
+        check_holder(search, peer.pid, "control socket", path, "`name` or `socket`");
+    }
+}
+
+/* ---- ports ---- */
+
+struct listener {
+    struct hm_addr addr; /* without an IP address: every address except loopback */
+    const char *key;     /* the setting that selects the address */
+};
+
+struct listeners {
+    struct listener *items;
+    size_t count;
+};
+
+static void free_listeners(struct listeners *listeners)
+{
+    hm_free(listeners->items);
+}
+
+static void add_listener(struct listeners *all, struct hm_addr addr, uint16_t default_port,
+                         const char *key)
+{
+    addr.port = addr.port ? addr.port : default_port;
+    HM_APPEND(all->items, all->count) = (struct listener){addr, key};
+}
+
+static struct listeners list_listeners(const struct hm_settings *settings)
+{
+    struct listeners all = {0};
+    const struct hm_conf_node *dns = hm_settings_section(settings, "dns");
+    const struct hm_conf_node *http = hm_settings_section(settings, "http");
+    const struct hm_conf_node *listen = dns ? hm_conf_first(dns, "listen") : NULL;
+    struct hm_addr advertise = hm_conf_address(settings->root, "advertise", HM_DAEMON_PORT);
+    if (hm_addr_is_none(&advertise)) {
+        advertise =
+            hm_place_address((const char *const *)settings->join, settings->join_count, NULL, 0);
+    }
+    add_listener(&all, advertise, HM_DAEMON_PORT, "`advertise`");
+    if (dns && !listen) {
+        add_listener(&all, (struct hm_addr){0}, HM_DNS_PORT, "`dns.listen`");
+    }
+    for (; listen; listen = listen->next) {
+        add_listener(&all, listen->addr, HM_DNS_PORT, "`dns.listen`");
+    }
+    if (http) {
+        add_listener(&all, hm_conf_address(http, "listen", HM_HTTP_PORT), HM_HTTP_PORT,
+                     "`http.listen`");
+    }
+    return all;
+}
+
+static bool overlaps(const struct listener *listener, const struct hm_addr *bound)
+{
+    const struct hm_addr *addr = &listener->addr;
+    return addr->port == bound->port &&
+           (addr->family ? hm_held_port_blocks(bound, addr) || hm_held_port_blocks(addr, bound)
+                         : !hm_addr_is_loopback(bound));
+}
+
+static bool is_configured_to_bind(const char *file, const struct hm_addr *bound)
+{
+    HM_AUTO(hm_loader_fini) struct hm_loader loader = {.own_only = true};
+    HM_LOCAL(hm_settings, settings);
+    HM_LOCAL(hm_buf, ignored);
+    if (hm_settings_read(file, &loader, &settings, &ignored) != HM_OK) {
+        return false;
+    }
+    HM_AUTO(free_listeners) struct listeners all = list_listeners(&settings);
+    return HM_FIND(all.items, all.count, listener, overlaps(listener, bound)) != NULL;
+}
+
+/* Without CAP_SYS_PTRACE the sockets of a node are hidden, even from its own user. Returns the pid
+ * of a running sibling whose configuration has the bound address; 0: there is none. */
+static int infer_port_holder(const struct search *search, const struct hm_addr *bound)
+{
+    HM_LISTING(processes, opendir("/proc"));
+    for (const struct dirent *entry; processes && (entry = readdir(processes));) {
+        char file[PATH_MAX];
+        int pid = atoi(entry->d_name);
+        if (find_sibling_file(search, pid, file) && is_configured_to_bind(file, bound)) {
+            return pid;
+        }
+    }
+    return 0;
+}
+
+static void check_port(struct search *search, const struct listener *listener)
+{
+    struct hm_port_owner owners[HM_PORT_OWNERS_MAX];
+    size_t count = hm_port_owners(listener->addr.port, owners, HM_PORT_OWNERS_MAX);
+    HM_EACH(owners, count, owner) {
+        if (overlaps(listener, &owner->addr) &&
+            check_holder(search, owner->pid ? owner->pid : infer_port_holder(search, &owner->addr),
+                         "port", HM_ADDR_TEXT(&owner->addr), listener->key)) {
+            return;
+        }
+    }
+}
+
+bool hm_node_conflicts_find(const char *file, const struct hm_settings *settings,
+                            const struct hm_place_of_node *place, struct hm_buf *error)
+{
+    struct search search = {.file = file, .error = error};
+    check_data_directory(&search, (const char *)place->data.data);
+    check_socket(&search, (const char *)place->control.data);
+    HM_AUTO(free_listeners) struct listeners all = list_listeners(settings);
+    HM_EACH(all.items, all.count, listener) {
+        check_port(&search, listener);
+    }
+    return search.conflict_count > 0;
+}
