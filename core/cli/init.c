@@ -1,7 +1,9 @@
 /* `hivemind init`: makes this machine the first one of a cluster. */
+#include "core/base/json_text.h"
 #include "core/base/memory.h"
 #include "core/cli/control_restore.h"
 #include "core/cli/join_token.h"
+#include "core/cli/problem_query.h"
 #include "core/cli/read_backup.h"
 #include "core/cli/setup.h"
 #include "core/cli/setup/choose_settings.h"
@@ -197,22 +199,6 @@ static int read_backup(struct hm_given *given)
 
 /* ---- the command ---- */
 
-/* Prints what `hivemind doctor` would find: after a restore no machine may have a VIP or a role. */
-static void tell_missing(struct hm_client *client)
-{
-    const struct hm_message query = HM_MSG(status_query);
-    struct hm_message reply;
-    if (hm_client_ask(client, &query, 0, HM_MSG_status_reply, &reply) != EXIT_OK) {
-        return;
-    }
-    HM_EACH(reply.status_reply.facts, reply.status_reply.facts_count, fact) {
-        if (hm_bytes_begin(fact->key, hm_bytes_of_text("failing "))) {
-            printf("  missing:         %.*s: %.*s\n", (int)fact->key.size - 8,
-                   (const char *)fact->key.data + 8, HM_TEXT(fact->value));
-        }
-    }
-}
-
 /* Prints how to add another machine. Creates the first token; if the cluster has tokens already,
  * names the command instead. */
 static void offer_token(const char *socket)
@@ -225,7 +211,6 @@ static void offer_token(const char *socket)
     if (hm_client_open(&client, &to) != EXIT_OK) {
         return;
     }
-    tell_missing(&client);
     bool told = hm_client_ask(&client, &query, 0, HM_MSG_tokens_reply, &reply) == EXIT_OK;
     if (told && reply.tokens_reply.tokens_count > 0) {
         printf(
@@ -242,6 +227,32 @@ static void offer_token(const char *socket)
         hm_wipe(&made, sizeof made);
     }
     hm_client_close(&client);
+}
+
+/* Prints the list of cluster problems: after a restore, a VIP, a role or a service may have no
+ * machine. */
+static void report_restore(const char *socket)
+{
+    struct hm_client client;
+    const struct hm_options to = {.socket = socket, .timeout_ms = ANSWER_MS};
+    if (hm_client_open(&client, &to) != EXIT_OK) {
+        return;
+    }
+    size_t i;
+    const json_t *problem;
+    json_auto_t *problems = hm_query_cluster_problems(&client.control, ANSWER_MS, false);
+    json_array_foreach(problems, i, problem) {
+        const char *command = hm_json_text_at(problem, "command");
+        const char *node = hm_json_text_at(problem, "node");
+        printf("  problem:         %s: %s\n", hm_json_text_at(problem, "title"),
+               hm_json_text_at(problem, "detail"));
+        if (*command) {
+            printf("                   on %s: %s\n", *node ? node : "any node", command);
+        }
+    }
+    puts("  check again:     `hivemind doctor`, after the other machines have reconnected");
+    hm_client_close(&client);
+    offer_token(socket);
 }
 
 /* Gives datasets that were lost their rows again, where the backup has them beside it. */
@@ -262,7 +273,7 @@ static int run_init(struct hm_given *given)
     init->setup.name = hm_given_option(given, KEY_NAME);
     init->setup.advertise = hm_given_option(given, KEY_ADDRESS);
     init->setup.dry_run = hm_given_option(given, KEY_DRY_RUN) != NULL;
-    init->setup.tell_more = offer_token;
+    init->setup.tell_more = hm_given_option(given, KEY_RESTORE) ? report_restore : offer_token;
     int code = hm_given_option(given, KEY_RESTORE) ? read_backup(given) : EXIT_OK;
     if (code == EXIT_OK) {
         hm_setup_take_turn();

@@ -16,7 +16,7 @@ cli_files = files(
   'doctor/backups.c', 'doctor/clock.c', 'doctor/process.c', 'doctor/services.c', 'doctor/network.c', 'emit.c', 'keys_of_nodes.c',
   'events.c', 'https.c', 'join.c', 'keygen.c', 'leave.c', 'module_loader.c', 'log.c', 'log_append.c', 'log_read.c', 'log_list.c', 'machine_daemons.c', 'main.c', 'metrics.c',
   'markdown.c', 'help_topics.c',
-  'names.c', 'node_conflicts.c', 'operations.c',
+  'names.c', 'node_conflicts.c', 'operations.c', 'problem_query.c',
   'common_options.c', 'services.c', 'node_place.c', 'print.c', 'protocol.c', 'role.c', 'run_script.c', 'module_commands.c', 'module_output.c',
   'run.c', 'run_checks.c', 'schema.c', 'read_settings.c', 'init.c',
   'setup/services_ready.c', 'setup/files_step.c', 'setup/leave_old_cluster.c', 'setup/nginx_step.c', 'setup/node_step.c', 'setup/node_keys_step.c', 'setup/choose_settings.c', 'setup/forward_zones_step.c', 'setup/restore_step.c',

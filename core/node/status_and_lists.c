@@ -17,6 +17,7 @@
 #include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/phase.h"
+#include "core/wire/lost_services_text.h"
 #include "core/wire/role_ask.h"
 
 #include <stdio.h>
@@ -459,7 +460,7 @@ static struct hm_bytes name_lost(struct listing *listing)
         hm_buf_printf(&names, "%s%s", names.size ? ", " : "", lost->text);
     }
     return names.size
-               ? hm_node_text(&listing->arena, "no host announces %s since the last one failed",
+               ? hm_node_text(&listing->arena, HM_LOST_SERVICES_PREFIX "%s" HM_LOST_SERVICES_SUFFIX,
                               hm_buf_text(&names))
                : (struct hm_bytes){0};
 }

@@ -40,6 +40,7 @@ class Mock(http.server.ThreadingHTTPServer):
                        "named_by": [{"node": "dns-1", "failed": False}, {"node": "dns-2", "failed": False}]}]
         self.verdict = ("OK", "healthy")
         self.vhosts = {}
+        self.problems = []
         self.checks = []  # what the failing ones found
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
@@ -89,7 +90,15 @@ class Mock(http.server.ThreadingHTTPServer):
         gone = next(m for m in self.members if m["name"] == name)
         self.members.remove(gone)
         self.services = [one for one in self.services if one["host"] != name]
+        if not name.endswith("-nginx"):
+            self.report("node_failed", "warning", name, f"node {name} is down", "Start or replace the node",
+                        f"hivemind token create --like {name}")
         self.happen("member_failed", name, f"{name} at {gone['addr']}, {'+'.join(gone['roles'])}", ago_s)
+
+    def report(self, kind, severity, subject, title, detail="", command=""):
+        """Adds an entry to GET /problems. tests/system/test_problems.py tests which entries a real node returns."""
+        self.problems.append({"kind": kind, "severity": severity, "subject": subject, "title": title, "detail": detail,
+                              "command": command, "node": ""})
 
     def holder(self, domain):
         """Whose the name is."""
@@ -108,6 +117,8 @@ class Mock(http.server.ThreadingHTTPServer):
             return self.checks
         if path == "/members":
             return {"epoch": 1, "index": len(self.events), "members": self.members}
+        if path == "/problems":
+            return self.problems
         if path == "/zones":
             return self.zones
         if path == "/store":

@@ -11,6 +11,7 @@ import gzip
 import json
 import pathlib
 import re
+import shlex
 import signal
 import subprocess
 import sys
@@ -68,7 +69,10 @@ def night(node):
     node.change("worker", "worker-2", False, "draining", "passing", 1200)
     node.change("web", "web-3", False, "failing its check", "failing", 420)
     node.checks.append({"host": "web-3", "port": 8080, "why": "GET /health: 503 Service Unavailable"})
+    node.report("service_down", "critical", "redis", "service redis is down", "its host redis-1 failed", "hivemind doctor")
     node.fail("redis-1", 250)
+    node.report("service_degraded", "warning", "web", "service web: 1 of 4 instances unhealthy", "web-3: failing its check",
+                "hivemind services web")
 
 
 def thousands(node, count=10_000):
@@ -79,6 +83,7 @@ def thousands(node, count=10_000):
         node.serve(service, f"{service}-{i}", f"{addr}:80")
     for i in (1, 2, 3):
         node.change(f"service-{i}", f"service-{i}-{i}", False, "failing its check", "failing", 60)
+        node.report("service_degraded", "warning", f"service-{i}", f"service service-{i}: 1 of 103 instances unhealthy")
 
 
 # ---- tests ----
@@ -112,13 +117,13 @@ def test_an_operator_at_night(node, browser):
     browser.until(READY)
     problems = browser.text("#problems")
     assert browser.text("#verdict") == "redis is down", browser.text("#verdict")
-    assert re.match(r"redis-1 is down since (yesterday )?\d\d:\d\d, and redis with it\nStart it, or let another machine join", problems), problems
+    assert problems.startswith("service redis is down\nits host redis-1 failed"), problems
     assert "hivemind token create" in problems, problems
-    assert "web: 1 of 4 instances has a fault" in problems and "failing its check" in problems, problems
-    assert "worker" not in problems, "a drained instance is no fault"
+    assert "web: 1 of 4 instances unhealthy" in problems and "failing its check" in problems, problems
+    assert browser.run("document.querySelector('#problems a').hash") == "#service=redis"
     assert "3 of 3 voters, 1 may fail" in browser.text("#facts")
 
-    browser.until("$('problems').innerText.includes('failing its check: GET /health: 503 Service Unavailable')")
+    browser.until("$('problems').innerText.includes('failing its check (GET /health: 503 Service Unavailable)')")
 
     # The keyboard alone: / and a name, in all lists; then why a DNS name is answered so.
     browser.press("/", "/")
@@ -162,7 +167,7 @@ def test_a_dead_machine(node, browser):
     browser.until(READY)
     assert browser.text("#verdict") == "Every service answers; a3 is down", browser.text("#verdict")
     problems = browser.text("#problems")
-    assert browser.run("$('problems').children.length") == 1 and "web: 2 of 3 left" in problems, problems
+    assert browser.run("$('problems').children.length") == 1 and "node a3 is down" in problems, problems
     assert browser.text("#members-count") == "3"
     assert re.match("web\\s*2 of 3\\s*shop.example.org", browser.text("#services-list")), browser.text("#services-list")
     assert browser.run("document.querySelector('.site a').href") == "http://shop.example.org/"
@@ -198,11 +203,12 @@ def test_an_empty_cluster(node, browser):
 
 @with_page()
 def test_hostile_names(node, browser):
-    """What others say is text, whatever it contains, and no shell runs it after it was copied."""
+    """Names from other nodes are displayed as text, and commands are displayed exactly as the node quoted them."""
     evil = ["<img src=x onerror=alert(1)>", "$(reboot)", "a'; reboot; '", "-rf", "</script><script>alert(1)</script>"]
     for i, name in enumerate(evil):
         node.join(name, f"10.0.0.{i + 1}", "host")
         node.serve(name, name, f"10.0.0.{i + 1}:80", reason=f"failing {name}", served=False, health="failing")
+        node.report("service_down", "critical", name, f"service {name} is down", name, f"hivemind services {shlex.quote(name)}")
         node.happen("user_event", name, f"{name}: {name}")
     browser.until(READY)
     browser.until(f"document.querySelectorAll('#problems code').length >= {len(evil)}")
@@ -211,10 +217,7 @@ def test_hostile_names(node, browser):
     commands = browser.run("[...document.querySelectorAll('#problems code')].map(one => one.textContent)")
     for name in evil:
         assert name in browser.text("#timeline"), name
-        command = next(one for one in commands if name.replace("'", "'\\''") in one)
-        words = subprocess.run(["sh", "-c", command.replace("hivemind", "printf '%s\\n'", 1)], capture_output=True,
-                               text=True, check=False).stdout.splitlines()
-        assert [word for word in words if word != "--"] == ["services", name], (command, words)
+        assert f"hivemind services {shlex.quote(name)}" in commands, commands
     # The policy stops markup that came in some other way.
     browser.run("document.body.append(Object.assign(document.createElement('script'), {text: 'window.ran = 1'}))")
     browser.until("true")
@@ -278,7 +281,7 @@ def test_token_and_no_stream(node, browser):
     browser.run(f"$('secret').value = '{node.token}'; $('token').requestSubmit()")
     browser.until("$('link').innerText == 'asked every 2 s'")
     node.fail("api-1")
-    browser.until("$('problems').innerText.startsWith('api-1 is down since')")
+    browser.until("$('problems').innerText.startsWith('node api-1 is down')")
 
 
 @with_page(company, token="secret-of-sixteen")
@@ -287,14 +290,14 @@ def test_token_and_stream(node, browser):
     browser.run(f"$('secret').value = '{node.token}'; $('token').requestSubmit()")
     browser.until("$('link').innerText == 'live'")
     node.fail("api-1")
-    browser.until("$('problems').innerText.startsWith('api-1 is down since')")
+    browser.until("$('problems').innerText.startsWith('node api-1 is down')")
 
 
 @with_page(thousands)
 def test_ten_thousand_members(node, browser):
     browser.until("$('members-count').innerText == '10,000'")
     browser.until("Number($('events-count').innerText.replace(',', '')) >= 5000")
-    assert "3 instances of 3 large services have a fault" in browser.text("#problems"), browser.text("#problems")
+    assert "service-1: 1 of 103 instances unhealthy" in browser.text("#problems"), browser.text("#problems")
     browser.call("Performance.enable", timeDomain="threadTicks")  # others may use the processor, too
 
     def used_ms():
@@ -338,7 +341,7 @@ def test_a_real_node():
         browser.until("$('link').innerText == 'live'")
         assert node.ask("announce", "web", "8080", "--vhost", "shop.corp.internal").returncode == 0
         browser.until("$('services-list').innerText.includes('web')")
-        browser.until("/sick is down[^]*waiting for its check to pass: .*refused/.test($('problems').innerText)")
+        browser.until("/sick is down[^]*waiting for its check to pass .*refused/.test($('problems').innerText)")
         browser.until("$('timeline').innerText.includes('web:8080')")
         assert node.ask("dns add", "corp.internal", "*.dev", "1m", "CNAME", "web").returncode == 0
         for name, why in {"web.corp.internal": "It is the service web", "x.dev.corp.internal": "The records of *.dev.corp.internal",

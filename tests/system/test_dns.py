@@ -494,7 +494,7 @@ def test_query_tells_why():
         done = query("db.corp.internal", "nonsense")
         assert done.returncode != 0 and "no type of record" in done.stderr, done
         servers.nodes[1].kill()
-        until("nobody answers for its zone any more", lambda: "zone lab.internal: answered by nobody, refused by d1" in
+        until("nobody answers for its zone any more", lambda: "no DNS server serves zone lab.internal" in
               servers.control.ask("doctor").stdout)
 
 

@@ -570,7 +570,8 @@ def test_document():
                 said = json.loads(done.stdout)
                 wrong = mismatch(schema_of(described, example), said)
                 assert not wrong, (example, wrong)
-                assert bool(said) != example.endswith(("/checks", "/vip")), said  # all of them pass, and there is no VIP
+                # All checks pass, and there is no VIP. Role vip has a problem only without CAP_NET_ADMIN.
+                assert example.endswith("/problems") or bool(said) != example.endswith(("/checks", "/vip")), said
             else:
                 assert done.stdout.strip() == answer, (example, done.stdout)
 

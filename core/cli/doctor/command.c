@@ -99,6 +99,9 @@ static void print_findings(const struct hm_doctor *doctor, size_t passed)
     if (doctor->found.count) {
         printf("%zu thing%s wrong", doctor->found.count,
                doctor->found.count == 1 ? " is" : "s are");
+    } else if (doctor->cluster_warning_count) {
+        printf("%zu checks passed; the cluster has %zu warning%s", passed,
+               doctor->cluster_warning_count, doctor->cluster_warning_count == 1 ? "" : "s");
     } else {
         printf("nothing is wrong, as far as %zu checks see", passed);
     }

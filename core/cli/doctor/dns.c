@@ -217,20 +217,17 @@ void hm_check_zones(struct hm_doctor *doctor)
     json_auto_t *zones = hm_doctor_ask_role(doctor, "dns", HM_ROLE_ASK_UNEVEN);
     const json_t *zone = json_array_get(zones, 0);
     char more[32] = "";
-    if (zone) {
+    const char *has = hm_json_text_at(zone, "has");
+    if (zone && strcmp(has, "nobody") != 0) { /* an unserved zone is a cluster problem */
         json_int_t count = json_integer_value(json_object_get(zone, "more"));
         if (count) {
             snprintf(more, sizeof more, " and %lld more", (long long)count);
         }
-        const char *has = hm_json_text_at(zone, "has");
         hm_doctor_note(doctor,
                        "zone %s%s: answered by %s, refused by %s. Where that is not meant, "
                        "write it under `dns: {zones: ..}` in the configuration there, too, and run "
-                       "`systemctl reload hivemind`%s",
-                       hm_json_text_at(zone, "zone"), more, has, hm_json_text_at(zone, "lacks"),
-                       strcmp(has, "nobody") == 0 ? "; `hivemind dns forget ZONE` ends one that "
-                                                    "was given up"
-                                                  : "");
+                       "`systemctl reload hivemind`",
+                       hm_json_text_at(zone, "zone"), more, has, hm_json_text_at(zone, "lacks"));
     }
     try_servers(doctor);
     /* A start takes what is committed, also when the file was changed before it. */

@@ -113,8 +113,9 @@ struct hm_doctor {
 
     const char *check; /* the name of the running check */
     struct hm_findings found;
-    struct hm_findings unseen; /* why checks were incomplete */
-    struct hm_findings notes;  /* what is no fault if somebody wants it so */
+    struct hm_findings unseen;    /* why checks were incomplete */
+    struct hm_findings notes;     /* what is no fault if somebody wants it so */
+    size_t cluster_warning_count; /* notes that are in the list of cluster problems */
 };
 
 /* Chooses the node, and collects the facts about it. False, after printing the reason: it is not

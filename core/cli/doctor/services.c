@@ -3,6 +3,7 @@
 #include "core/cli/doctor/doctor.h"
 
 #include "core/base/json_text.h"
+#include "core/cli/problem_query.h"
 #include "core/cli/read_containers/container_services.h"
 #include "core/cli/setup.h"
 #include "core/io/clock.h"
@@ -17,6 +18,7 @@
 
 #define HTTP_PORT        80
 #define FIRST_CHECK_MS   4000u
+#define REPLY_MARGIN_MS  1500u
 #define VIPS_MAX         16u /* limit of those to which a connection is tried */
 #define INSTANCES_MAX    64u
 #define GZIP_EMPTY_BYTES 20
@@ -62,23 +64,6 @@ static void tell_astray(struct hm_doctor *doctor, const struct hm_instance *inst
                        "address, and nothing answers there; see %s:%u",
                        HM_ADDR_TEXT(&instance->addr), instance->service.text, line->origin.file,
                        line->origin.line);
-    }
-}
-
-/* Reports what modules say of themselves. The node has quoted the words of their commands. */
-static void tell_failing(struct hm_doctor *doctor)
-{
-    const char begins[] = HM_FACT_FAILING;
-    HM_EACH(doctor->status.facts, doctor->status.facts_count, fact) {
-        const char *value = (const char *)fact->value.data;
-        const char *fix = memmem(value, fact->value.size, "; ", 2);
-        if (fix && hm_bytes_begin(fact->key, hm_bytes_of_text(begins))) {
-            size_t skipped = sizeof begins - 1;
-            hm_doctor_find(doctor, "%.*s: %.*s", (int)(fact->key.size - skipped),
-                           (const char *)fact->key.data + skipped, (int)(fix - value), value);
-            hm_doctor_fix_composed(doctor, "%.*s",
-                                   (int)(fact->value.size - (size_t)(fix + 2 - value)), fix + 2);
-        }
     }
 }
 
@@ -179,28 +164,14 @@ static void compare_with_backup(struct hm_doctor *doctor, const char *dataset)
     }
 }
 
-/* Names datasets of role store whose rows nobody can read: their replicas are all gone, or new. */
-static void look_for_datasets(struct hm_doctor *doctor)
+static void compare_datasets_with_backups(struct hm_doctor *doctor)
 {
-    size_t i, j;
-    const json_t *dataset, *replica;
+    size_t i;
+    const json_t *dataset;
     json_auto_t *datasets = hm_doctor_ask_role(doctor, HM_STORE_ROLE, HM_STORE_ASK_STATUS);
     json_array_foreach(datasets, i, dataset) {
-        const char *name = hm_json_text_at(dataset, "dataset");
-        bool is_there = false;
-        json_array_foreach(json_object_get(dataset, "replicas"), j, replica) {
-            is_there |= strcmp(hm_json_text_at(replica, "state"), "gone") != 0;
-        }
-        if (!is_there) {
-            hm_doctor_find(doctor, "dataset %s is lost: all machines that have it are gone", name);
-            hm_doctor_fix(doctor, "hivemind store status %s  # names them: start one", name);
-            hm_doctor_fix(doctor,
-                          "# if none comes back, on a control node with backups: hivemind "
-                          "store drop %s --yes && hivemind store create %s && gzip -dc "
-                          "/var/backups/hivemind/store/%s.gz | hivemind store import %s",
-                          name, name, name, name);
-        } else if (json_is_true(json_object_get(dataset, "unwritten"))) {
-            compare_with_backup(doctor, name);
+        if (json_is_true(json_object_get(dataset, "unwritten"))) {
+            compare_with_backup(doctor, hm_json_text_at(dataset, "dataset"));
         }
     }
 }
@@ -237,22 +208,16 @@ static void await_first_checks(struct hm_doctor *doctor, const char *host)
     }
 }
 
-void hm_check_services(struct hm_doctor *doctor)
+/* Checks the instances of this machine. Adds the name of each faulty service to `faulty`. */
+static void check_own_instances(struct hm_doctor *doctor, const char *host, json_t *faulty)
 {
-    const char *host = hm_doctor_fact(doctor, "name");
-    tell_failing(doctor);
-    look_for_engine(doctor);
-    try_vips(doctor);
-    try_sites(doctor);
-    try_instances(doctor);
-    look_for_datasets(doctor);
-    await_first_checks(doctor, host ? host : "");
     bool is_told = false;
     for (uint32_t i = 0; host && i < doctor->services.instances_count; i++) {
         const struct hm_instance *instance = &doctor->services.instances[i];
         const char *service = instance->service.text;
         HM_LOCAL(hm_buf, why);
         bool is_own = strcmp(instance->host.text, host) == 0;
+        size_t before = doctor->found.count;
         if (is_own && !hm_port_is_open(&instance->addr, &why)) {
             const struct hm_conf_node *item = find_item(doctor, instance);
             hm_doctor_find(doctor, "%s, where service %s is said to be", hm_buf_text(&why),
@@ -278,5 +243,71 @@ void hm_check_services(struct hm_doctor *doctor)
             is_told = true; /* a silent address takes seconds */
             tell_astray(doctor, instance);
         }
+        if (doctor->found.count > before) {
+            json_object_set_new(faulty, service, json_true());
+        }
+    }
+}
+
+/* True if another check has already reported this problem, with its cause and a specific fix. */
+static bool is_diagnosed(const struct hm_doctor *doctor, const json_t *problem,
+                         const json_t *faulty)
+{
+    static const char *const symptoms[] = {"no_quorum", "node_unhealthy", "node_warning"};
+    const char *kind = hm_json_text_at(problem, "kind");
+    if (strcmp(kind, "service_down") == 0 || strcmp(kind, "service_degraded") == 0) {
+        return json_object_get(faulty, hm_json_text_at(problem, "subject")) != NULL;
+    }
+    if (strcmp(kind, "older_release") == 0) {
+        return hm_doctor_has_found(doctor, "releases");
+    }
+    /* The check `joined` reports these symptoms unless an earlier check has found their cause. */
+    return doctor->found.count > 0 &&
+           HM_FIND(symptoms, HM_COUNT(symptoms), symptom, strcmp(*symptom, kind) == 0);
+}
+
+/* Reports the list of cluster problems: critical problems as findings, the others as notes. */
+static void report_cluster_problems(struct hm_doctor *doctor, const char *host,
+                                    const json_t *faulty)
+{
+    size_t i;
+    const json_t *problem;
+    bool has_quorum = doctor->has_control && doctor->control.status == HM_OK;
+    json_auto_t *problems = hm_query_cluster_problems(
+        &doctor->client, doctor->options->timeout_ms + REPLY_MARGIN_MS, !has_quorum);
+    json_array_foreach(problems, i, problem) {
+        const char *title = hm_json_text_at(problem, "title");
+        const char *detail = hm_json_text_at(problem, "detail");
+        const char *node = hm_json_text_at(problem, "node");
+        if (is_diagnosed(doctor, problem, faulty)) {
+            continue;
+        }
+        if (strcmp(hm_json_text_at(problem, "kind"), "query_failed") == 0) {
+            hm_doctor_unseen(doctor, "%s: %s", title, detail);
+        } else if (strcmp(hm_json_text_at(problem, "severity"), "critical") != 0) {
+            hm_doctor_note(doctor, "%s: %s", title, detail);
+            doctor->cluster_warning_count++;
+        } else {
+            hm_doctor_find(doctor, "%s: %s", title, detail);
+            hm_doctor_fix_composed(doctor, "%s", hm_json_text_at(problem, "command"));
+            doctor->found.items[doctor->found.count - 1].on =
+                hm_name_of(strcmp(node, host) == 0 ? "" : node);
+        }
+    }
+}
+
+void hm_check_services(struct hm_doctor *doctor)
+{
+    const char *host = hm_doctor_fact(doctor, "name");
+    json_auto_t *faulty = json_object();
+    look_for_engine(doctor);
+    try_vips(doctor);
+    try_sites(doctor);
+    try_instances(doctor);
+    compare_datasets_with_backups(doctor);
+    await_first_checks(doctor, host ? host : "");
+    check_own_instances(doctor, host, faulty);
+    if (host && doctor->answers) {
+        report_cluster_problems(doctor, host, faulty);
     }
 }

@@ -148,6 +148,7 @@ static void tell_uneven(struct hm_dns *dns, const struct hm_question *question)
     size_t count;
     struct hm_bytes *nodes = hm_dns_live_servers(records, &count);
     json_int_t more = 0;
+    bool has_outage = false;
     for (struct hm_bytes key; hm_dns_walk_next(&walk, &key);) {
         HM_LOCAL(hm_arena, arena);
         const char *zone = hm_dns_text(&arena, key);
@@ -158,7 +159,10 @@ static void tell_uneven(struct hm_dns *dns, const struct hm_question *question)
             add_name(&sides[has], *node);
         }
         more += sides[0].count > 0;
-        if (sides[0].count > 0 && more == 1) {
+        /* A zone that no server has is an outage, so it takes precedence. */
+        if (sides[0].count > 0 && (more == 1 || (sides[1].count == 0 && !has_outage))) {
+            has_outage = sides[1].count == 0;
+            json_array_clear(zones);
             end_names(&sides[0]);
             end_names(&sides[1]);
             json_array_append_new(zones,

@@ -1,0 +1,47 @@
+/* Nodes that failed recently and have not returned. The control plane deletes a failed node from
+ * the member list, so only the event log still records the node and its services. */
+#pragma once
+
+#include "core/show/event_hosts.h"
+
+#include <jansson.h>
+
+#define HM_FAILED_NODES_MAX 256u
+
+struct hm_failed_node {
+    struct hm_name name;
+    uint64_t index;         /* of the event that removed the node; 0: the node has not failed */
+    uint64_t time_ms;       /* of that event, in Unix milliseconds */
+    struct hm_label *roles; /* none for a lite client */
+    uint32_t role_count;
+    struct hm_name *services; /* as last committed; none if that event is no longer retained */
+    uint32_t service_count;
+};
+
+/* The nodes that the events mention. All zero is a valid empty history. */
+struct hm_node_history {
+    struct hm_event_hosts names;
+    struct hm_index by_name;
+    struct hm_failed_node *items;
+    size_t count;
+    json_t *service_updates; /* lower-case service name: index of the last change by a live host */
+    struct hm_arena arena;
+};
+
+/* Applies a page of events. Pages must arrive in log order. Events that cannot be decoded are
+ * skipped. The history copies what it needs. */
+void hm_node_history_apply(struct hm_node_history *history, const struct hm_events_reply *page);
+/* Stores in `out` the nodes that failed during the 24 hours before `now_ms` (Unix milliseconds),
+ * and returns their number. A node is omitted if it is a member again, still has instances, was
+ * dismissed with `hivemind forget`, or was replaced by a later member with the same roles and
+ * services. The pointers are valid until the history changes. */
+size_t hm_node_history_find_failed(struct hm_node_history *history,
+                                   const struct hm_members_reply *members,
+                                   const struct hm_instances_reply *instances, uint64_t now_ms,
+                                   const struct hm_failed_node *out[HM_FAILED_NODES_MAX]);
+/* True if a live host has registered, changed or withdrawn the service since `node` failed. If such
+ * a service has no instance, that failure is not the cause. */
+bool hm_node_history_is_service_updated(const struct hm_node_history *history,
+                                        const struct hm_failed_node *node,
+                                        const struct hm_name *service);
+void hm_node_history_fini(struct hm_node_history *history);

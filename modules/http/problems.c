@@ -1,0 +1,45 @@
+/* GET /problems: the list of cluster problems, which the web UI displays. */
+#include "modules/http/route_table.h"
+
+#include "core/io/clock.h"
+#include "core/show/cluster_problems.h"
+
+static void free_survey(void *survey)
+{
+    hm_cluster_survey_fini(survey);
+}
+
+static void get_problems(struct hm_http_call *call, const struct hm_message *reply)
+{
+    struct hm_message query;
+    if (reply) {
+        hm_cluster_survey_record_reply(call->own, reply);
+    } else {
+        call->own = hm_arena_alloc(&call->arena, 1, sizeof(struct hm_cluster_survey));
+        call->free_own = free_survey;
+    }
+    if (!hm_cluster_survey_next_query(call->own, &query)) {
+        hm_http_tell(call, 200, hm_cluster_problems_list(call->own, hm_wall_ms()));
+    } else if (query.kind == HM_MSG_role_ask) {
+        hm_http_ask_role(call, query.role_ask.role.text, query.role_ask.number, query.role_ask.body,
+                         0);
+    } else {
+        hm_http_ask(call, &query, 0);
+    }
+}
+
+const struct hm_http_route hm_http_get_problems = {
+    .method = "GET",
+    .path = "/problems",
+    .right = HM_HTTP_READ,
+    .help = "the problems of the cluster, most severe first, as `hivemind doctor` and the web UI "
+            "show them. `severity` is `critical`, `warning` or `info`; `node` is where to run "
+            "`command`, and empty for any node",
+    .handle = get_problems,
+    .example = "$URL/problems",
+    .answer = "[{\"kind\": \"service_down\", \"severity\": \"critical\", \"title\": \"service shop "
+              "is down\", "
+              "\"detail\": \"web-1: nothing listens on its port\", \"command\": \"hivemind "
+              "services shop\", "
+              "\"node\": \"web-1\", \"subject\": \"shop\"}]",
+};
