@@ -26,6 +26,7 @@ enum {
     KEY_HTTP_PORT,
     KEY_DRY_RUN,
     KEY_MOVE,
+    KEY_RENAME,
 };
 
 static const struct argp_option options[] = {
@@ -43,7 +44,11 @@ static const struct argp_option options[] = {
     {"dry-run", KEY_DRY_RUN, NULL, 0,
      "Ask the cluster, print the files, and change nothing on this machine"},
     {"move", KEY_MOVE, NULL, 0,
-     "Take this machine out of its present cluster, and keep the files of that cluster as *.old"},
+     "Take this machine out of its present cluster, and keep the files of that cluster as *.old. "
+     "With --name and a token of the same cluster, treat the machine as a clone: it joins as a new "
+     "node without services"},
+    {"rename", KEY_RENAME, "NEW", 0,
+     "Leave the cluster and join it again as NEW, keeping the announced services"},
     {0},
 };
 
@@ -84,6 +89,7 @@ static void take_option(struct hm_given *given, int key, char *text, struct argp
         good = hm_setup_parse_service(text, &own->services[own->setup.service_count++], &error);
         break;
     case KEY_NAME:
+    case KEY_RENAME:
         own->name = hm_option_name(state, text, "a node");
         break;
     case KEY_HTTP_PORT:
@@ -101,6 +107,14 @@ static void check_join_options(struct hm_given *given, struct argp_state *state)
     struct join *own = given->own;
     char *word = (char *)given->words[0];
     size_t size = word ? strlen(word) : 0;
+    if (hm_given_option(given, KEY_RENAME) && hm_given_option(given, KEY_NAME)) {
+        argp_error(state, "cannot combine --rename with --name: use --rename NEW to rename this "
+                          "machine, or --move --name NEW on a clone");
+    }
+    if (hm_given_option(given, KEY_RENAME) && !word) {
+        argp_error(state, "--rename requires a join token: run `hivemind token create` on "
+                          "another member");
+    }
     if (!word) {
         return;
     }
@@ -128,10 +142,10 @@ static bool read_token(struct join *own, struct hm_token *token, struct hm_bytes
 enum standing {
     NEW,  /* it has no cluster key */
     SAME, /* it has the key of the token's cluster */
-    /* The following need --move. */
-    RENAMED, /* as SAME, but --name has another name than the node */
-    REVOKED, /* the cluster has put this machine out */
-    ANOTHERS /* the key belongs to another cluster */
+    /* The following need --move; OTHER_NAME also accepts --rename. */
+    OTHER_NAME, /* as SAME, but the requested name differs from the node's name */
+    REVOKED,    /* the cluster has put this machine out */
+    ANOTHERS    /* the key belongs to another cluster */
 };
 
 static bool has_other_name(const struct join *own)
@@ -157,7 +171,7 @@ static enum standing look_here(const struct join *own, const struct hm_token *to
         !own->present.is_inside && hm_setup_read_cluster(HM_SETUP_NGINX_DATA "/node") != 0;
     if (standing == SAME && has_other_name(own) &&
         (may_move || may_be_copy || hm_setup_is_member(&text))) {
-        standing = RENAMED;
+        standing = OTHER_NAME;
     }
     return standing != ANOTHERS && hm_setup_is_revoked() ? REVOKED : standing;
 }
@@ -230,10 +244,11 @@ static void complain_of_another(const struct join *own, enum standing standing)
             "on a control node: "
             "`hivemind revoke --undo NAME`. If somebody has broken in, install the machine anew. "
             "Otherwise `hivemind join --move TOKEN` has it join with new keys");
-    } else if (standing == RENAMED) {
-        hm_complain("this machine is node %s of this cluster; to have it join as a new one: "
+    } else if (standing == OTHER_NAME) {
+        hm_complain("this machine is node %s of this cluster. To rename it and keep its services: "
+                    "`hivemind join --rename %s TOKEN`. If it is a clone: "
                     "`hivemind join --move --name %s TOKEN`",
-                    own->present.name.text, own->name.text);
+                    own->present.name.text, own->name.text, own->name.text);
     } else if (member) {
         hm_complain(
             "this machine is node %s of another cluster than the token's; to move it: "
@@ -452,15 +467,26 @@ static bool may_go_on_unanswered(struct join *own)
     return own->is_unanswered;
 }
 
+/* A clone cannot be told from its original while the original is offline, so only the options
+ * decide whether the identity on this disk belongs to this machine. */
+static enum hm_setup_move choose_move(const struct hm_given *given, enum standing standing)
+{
+    if (hm_given_option(given, KEY_RENAME)) {
+        return standing == OTHER_NAME ? HM_SETUP_MOVE_RENAME : HM_SETUP_MOVE_OUT;
+    }
+    return standing != ANOTHERS && has_other_name(given->own) ? HM_SETUP_MOVE_CLONE
+                                                              : HM_SETUP_MOVE_OUT;
+}
+
 /* Takes the machine out of its cluster, but only after the token's has accepted it. */
 static int move_machine(struct hm_given *given, const struct hm_token *token,
                         struct hm_bytes addresses, enum standing standing)
 {
     struct join *own = given->own;
     int code = hm_status_exit_code(ask_cluster(given, token, addresses, true));
-    code = code == EXIT_OK && standing == RENAMED ? check_other_control(&own->enrolled) : code;
+    code = code == EXIT_OK && standing == OTHER_NAME ? check_other_control(&own->enrolled) : code;
     code = code == EXIT_OK ? check_roles(&own->setup, true) : code;
-    code = code == EXIT_OK ? hm_setup_move_out(standing == RENAMED ? own->name.text : NULL) : code;
+    code = code == EXIT_OK ? hm_setup_move_out(choose_move(given, standing), own->name.text) : code;
     if (code == EXIT_OK && standing == REVOKED) {
         puts("  left to you:     if no other machine has role dns, store or nginx, copy "
              "dns-keys, store and\n"
@@ -476,9 +502,10 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
 {
     struct join *own = given->own;
     bool may_move = hm_given_option(given, KEY_MOVE);
+    bool may_rename = hm_given_option(given, KEY_RENAME);
     bool is_configured = access(HM_SETUP_FILE, F_OK) == 0;
     own->present = hm_setup_look_at_node();
-    enum standing standing = look_here(own, token, may_move);
+    enum standing standing = look_here(own, token, may_move || may_rename);
     if (standing != ANOTHERS && (standing != NEW || is_configured || has_nginx_alone())) {
         keep_choices(own);
     }
@@ -486,7 +513,7 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
         hm_complain("this machine has made the token, for another one: run the command there");
         return EXIT_FAILED;
     }
-    if (standing > SAME && may_move) {
+    if ((standing > SAME && may_move) || (standing == OTHER_NAME && may_rename)) {
         return move_machine(given, token, addresses, standing);
     }
     if (standing > SAME) {
@@ -549,9 +576,10 @@ static int run_join(struct hm_given *given)
     if (own->setup.advertise &&
         !hm_went_well(hm_setup_parse_address(own->setup.advertise, &addr, &error), &error)) {
         code = EXIT_USAGE;
-    } else if (own->setup.dry_run && hm_given_option(given, KEY_MOVE)) {
-        hm_complain(
-            "--dry-run shows nothing of --move: the files of the old cluster are still here");
+    } else if (own->setup.dry_run &&
+               (hm_given_option(given, KEY_MOVE) || hm_given_option(given, KEY_RENAME))) {
+        hm_complain("--dry-run shows nothing of --move or --rename: the files of the old cluster "
+                    "are still here");
         code = EXIT_USAGE;
     } else if (!given->words[0]) {
         hm_setup_take_turn();
@@ -599,9 +627,9 @@ const struct hm_command hm_command_join = {
         "again to finish its work; that does not use the token again. --dry-run does, and "
         "leaves " HM_SETUP_SECRET
         ", with which the real run gets the key for the same use. --move is for a machine that is "
-        "in another cluster, for example after an `init` by mistake, that gets another name, or "
-        "that was revoked; "
-        "its nginx stops for a moment.",
+        "in another cluster, for example after an `init` by mistake, or that was revoked. "
+        "--move --name NEW is for a clone of a member, and --rename NEW renames a member. In each "
+        "case nginx stops briefly.",
     .example = "hm1-...@10.0.0.1",
     .alone = true,
     .options = options,

@@ -133,11 +133,17 @@ bool hm_setup_read_node_key(const char *directory, struct hm_key *out);
 enum hm_status hm_setup_write_data_file(const char *name, const char *file, struct hm_bytes content,
                                         struct hm_buf *error);
 
-/* Removes this machine from its cluster: its nodes leave and stop, and their files are renamed to
- * *.old. Needs root. Returns the exit code, after printing the reason of a failure; it can be
- * repeated then. With `new_name`, under which the machine joins the same cluster again, its
- * announcements and drains go to the data directory of that name. */
-int hm_setup_move_out(const char *new_name);
+/* How a machine gives up its present identity. */
+enum hm_setup_move {
+    HM_SETUP_MOVE_OUT,    /* its nodes leave the cluster; its services are dropped */
+    HM_SETUP_MOVE_RENAME, /* its nodes leave; announcements and drains go to the new name */
+    HM_SETUP_MOVE_CLONE,  /* identity and services belong to the original: no node leaves */
+};
+
+/* Stops the nodes of this machine and renames their files to *.old. Needs root. `new_name` is the
+ * name under which the machine joins again; only HM_SETUP_MOVE_RENAME uses it. Returns the exit
+ * code, after printing the reason for a failure; the call can then be repeated. */
+int hm_setup_move_out(enum hm_setup_move move, const char *new_name);
 
 /* Waits until no other process sets this machine up, and keeps others waiting until this one ends.
  * Call it before looking at the machine. It does nothing for another user than root. */

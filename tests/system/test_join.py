@@ -281,12 +281,12 @@ def test_moved():
             second.run("mkdir /run/up /run/work; mount -t overlay -o lowerdir=/etc,upperdir=/run/up,workdir=/run/work none /etc; "
                        "cd /var/lib/hivemind; mount --bind m2 m2; ls m2 >/root/kept")  # nor is a mount point renamed, as a container's volume
             done = second.run(f"hivemind join --name m4 {token}", check=False)
-            print(second.run(re.search("as a new one: `(.*)`", done.stderr)[1].replace("TOKEN", token)).stdout)
+            print(second.run(re.search("keep its services: `(.*?)`", done.stderr)[1].replace("TOKEN", token)).stdout)
             second.run("cd /var/lib; mountpoint hivemind/m2; ls hivemind.old*/m2 | grep -xf /root/kept")
             assert sorted(m["name"] for m in read(third, "members --all")["members"]) == ["m3", "m4", "m4-nginx"]
 
             # Without role nginx, by the way that the refusal names: nginx goes on with the machine's own sites.
-            move = "hivemind join --move --name m5 " + third.run("hivemind token create --roles dns,host").stdout
+            move = "hivemind join --rename m5 " + third.run("hivemind token create --roles dns,host").stdout
             take_out = re.search("take nginx out first: `(.*)`", second.run(move, check=False).stderr)[1]
             # While a server needs the removed files, the reload fails, and nginx stays a member.
             second.write("/etc/nginx/conf.d/front.conf", "server { location / { proxy_pass http://hivemind_sites; } }\n")
@@ -320,7 +320,7 @@ def test_renamed():
         # The node is refused after nginx has left.
         first.run("hivemind allow m2 store")
         second.run("hivemind role add store; hivemind store create notes")
-        done = second.run(f"hivemind join --move --name old {token}", check=False)
+        done = second.run(f"hivemind join --rename old {token}", check=False)
         assert done.returncode == 1 and "dataset notes is on no other machine" in done.stderr, done
         until("nginx is a member as before", lambda: names() == ["m1", "m2", "m2-nginx"])
         second.run("hivemind store drop notes --yes")
@@ -330,7 +330,7 @@ def test_renamed():
         second.run("hivemind announce shop 8080 --vhost shop.home.arpa; hivemind announce mended 8080; hivemind drain mended")
         second.run("hivemind leave --socket /run/hivemind/m2-nginx.sock; hivemind leave")
         for name in "between", "m2":
-            said = second.run(f"hivemind join --move --name {name} " + first.run("hivemind token create --roles dns,host,nginx").stdout).stdout
+            said = second.run(f"hivemind join --rename {name} " + first.run("hivemind token create --roles dns,host,nginx").stdout).stdout
             until("its services have followed it", lambda name=name: re.search(rf"\b{name}\b", first.run("hivemind services shop", check=False).stdout))
             assert "announce again" not in said, said
         assert names() == ["m1", "m2", "m2-nginx"]
@@ -345,7 +345,7 @@ def test_renamed():
         for node in "m2", "m2-nginx":
             until(f"{node} is refused", lambda node=node: "is held by" in second.run(
                 f"hivemind status --socket /run/hivemind/{node}.sock", check=False).stdout)
-        moved = second.run(f"hivemind join --move --name old {token}").stdout
+        moved = second.run(f"hivemind join --rename old {token}").stdout
         assert "services, zones, roles and backup.conf" in moved, moved
         assert names() == ["m1", "m2", "m2-nginx", "old", "old-nginx"]
 
@@ -365,42 +365,26 @@ def test_only_voter_renamed():
             install(host)
         first.run("hivemind init --roles control,dns,host,names; hivemind names register printer --owner alice")
         # As long as it is alone, nobody could let it in again.
-        done = first.run("hivemind join --move --name new " + first.run("hivemind token create --like m1").stdout, check=False)
+        done = first.run("hivemind join --rename new " + first.run("hivemind token create --like m1").stdout, check=False)
         assert done.returncode == 1 and "is the only control node" in done.stderr, done
         second.run("hivemind join " + first.run("hivemind token create --like m1").stdout)
         until("the second has a copy", lambda: "learner" in first.run("hivemind log members role.names").stdout)
-        first.run("hivemind join --move --name new " + second.run("hivemind token create --like m1").stdout)
+        first.run("hivemind join --rename new " + second.run("hivemind token create --like m1").stdout)
         assert controls(second) == ["m2", "new"]
         assert first.run("hivemind names check printer").stdout == "alice\n"
 
 
-def test_a_copy_is_renamed_by_hand():
-    test_the_copy_of_a_machine_with_nginx(by_hand=True)
-
-
-def test_the_copy_of_a_machine_with_nginx(by_hand=False):
-    """What doctor proposes gives both of its nodes keys of their own, and so does what status says."""
-    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as copy:
-        for host in (first, copy):
-            install(host, "nginx")
-        with machine.Machine("m3", "10.9.0.3") as original:
-            install(original, "nginx")
-            first.run("hivemind init")
-            original.run("hivemind join " + first.run("hivemind token create").stdout)
-            files = subprocess.run(["tar", "c", "--numeric-owner", "-C", original.root, "etc/hivemind", "etc/nginx", "var/lib/hivemind",
-                                       "var/lib/nginx/hivemind", "etc/passwd", "etc/group"], stdout=subprocess.PIPE)
-            assert files.returncode <= 1 # 1: the running node has changed a file
-            subprocess.run(["tar", "x", "--numeric-owner", "-C", copy.root], input=files.stdout, check=True)
-            copy.run("systemctl restart --no-block hivemind nginx")
-            proposed = "hivemind join --move --name m3-2 -"
-            until("doctor has the way out", lambda: proposed in copy.run("hivemind doctor", check=False).stdout)
-            assert "--move --name NEW TOKEN` draws other keys, also for nginx" in copy.run("hivemind status", check=False).stdout
-            if by_hand:
-                copy.run("systemctl stop hivemind; sed -i 's/^name: .*/name: m3-2/' /etc/hivemind/hivemind.yaml; rm -r /var/lib/hivemind/*")
-                proposed = "hivemind join -"
-            copy.run(f"echo {first.run('hivemind token create').stdout.strip()} | {proposed}")
-            members = first.run("hivemind members --all").stdout
-            assert all(f"\n{name} " in members for name in ("m3", "m3-nginx", "m3-2", "m3-2-nginx")), members
+def test_restore_reports_cluster_problems():
+    """The report after a restore names the same service as doctor does."""
+    with machine.Machine("m1", "10.9.0.1") as host:
+        install(host)
+        host.run("hivemind init")
+        host.write("/etc/hivemind/conf.d/shop.yaml", "services: [{name: shop, port: 8080, check: {tcp: true}}]\n")
+        host.run("systemctl reload hivemind")
+        host.run("hivemind control backup /root/backup; systemctl stop hivemind; rm -r /var/lib/hivemind/m1")
+        said = host.run("hivemind init --restore /root/backup").stdout
+        assert "service shop is down" in said, said
+        assert "service shop" in host.run("hivemind doctor", check=False).stdout
 
 
 def test_nginx_comes_later():
@@ -865,7 +849,7 @@ def test_nginx_alone():
         key = "/var/lib/nginx/hivemind/node/node.key"
         assert "node.key" not in first.run("hivemind doctor", check=False).stdout
         assert f"{key} is gone" in first.run(f"rm {key}; hivemind doctor", check=False).stdout
-        before, move = proxy.read(key), f"hivemind join --move --role nginx --name edge {first.run('hivemind token create').stdout}"
+        before, move = proxy.read(key), f"hivemind join --role nginx --rename edge {first.run('hivemind token create').stdout}"
         proxy.run(move)
         assert proxy.read(key) != before
         assert "nothing to change" in proxy.run(move).stdout

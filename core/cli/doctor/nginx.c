@@ -127,7 +127,7 @@ bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool may_be_original)
         const char *name = doctor->place.name.text;
         hm_doctor_fix(doctor,
                       "# On the copy, which may be the other machine, with a token of `hivemind "
-                      "token create --like %s`. What was announced goes along:",
+                      "token create --like %s`. The copy starts without services:",
                       name);
         hm_doctor_fix(doctor,
                       may_be_original ? "# hivemind join --move --name %.50s-2 -"

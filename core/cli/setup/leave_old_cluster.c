@@ -161,6 +161,26 @@ int hm_setup_stop_unit(const char *name)
                : EXIT_FAILED;
 }
 
+/* A clone also runs copies of the original's containers, whose labels would register the original's
+ * services again. Returns the exit code. */
+static int disable_container_reader(void)
+{
+    static const char name[] = "hivemind-containers.service";
+    struct hm_unit unit = {0};
+    struct hm_buf error = {0};
+    if (hm_systemd_runs()) {
+        hm_unit_look(name, &unit);
+    }
+    if (!unit.enabled && unit.pid == 0) {
+        return EXIT_OK;
+    }
+    if (!hm_went_well(hm_unit_tell("disable", "--now", name, &error), &error)) {
+        return EXIT_FAILED;
+    }
+    printf("  disabled %s; enable it again to register the containers of this machine\n", name);
+    return EXIT_OK;
+}
+
 /* ---- renaming the files ---- */
 
 int hm_setup_put_aside(const char *directory)
@@ -196,13 +216,15 @@ static bool hand_over(const char *name, const char *file, const struct hm_buf *c
     return hm_went_well(hm_setup_write_data_file(name, file, hm_buf_view(content), &error), &error);
 }
 
-int hm_setup_move_out(const char *new_name)
+int hm_setup_move_out(enum hm_setup_move move, const char *new_name)
 {
     /* The directory with the key is last: while it exists, the next run knows that there is work
      * left. */
     static const char *const directories[] = {HM_SETUP_NGINX_DATA, DATA, HM_SETUP_DIRECTORY};
     int code = check_nginx();
-    code = code == EXIT_OK ? leave_all() : code;
+    if (code == EXIT_OK) {
+        code = move == HM_SETUP_MOVE_CLONE ? disable_container_reader() : leave_all();
+    }
     if (code == EXIT_OK && hm_systemd_runs()) {
         code = hm_setup_stop_unit(HM_SETUP_UNIT);
         /* An nginx that was taken out has only left its data here. Nothing would start it again. */
@@ -216,7 +238,7 @@ int hm_setup_move_out(const char *new_name)
     HM_LOCAL(hm_buf, drained);
     HM_LOCAL(hm_buf, announced);
     hm_buf_append_text(&old, DATA "/");
-    bool keeps = new_name && hm_setup_is_member(&old);
+    bool keeps = move == HM_SETUP_MOVE_RENAME && hm_setup_is_member(&old);
     if (keeps) {
         (void)hm_text_read_in(hm_buf_text(&old), DRAINED, &drained);
         (void)hm_text_read_in(hm_buf_text(&old), HM_RESTORE_ANNOUNCEMENTS, &announced);
@@ -224,7 +246,11 @@ int hm_setup_move_out(const char *new_name)
     for (size_t i = 0; i < HM_COUNT(directories) && code == EXIT_OK; i++) {
         code = hm_setup_put_aside(directories[i]);
     }
-    if (code == EXIT_OK) {
+    if (code == EXIT_OK && move == HM_SETUP_MOVE_CLONE) {
+        puts("  clone:           this machine starts without services, and the original stays a "
+             "member.\n"
+             "                   Delete the *.old directories: they contain the original's keys");
+    } else if (code == EXIT_OK) {
         /* The drains are first: what somebody works on must not return to service. */
         keeps = keeps && hand_over(new_name, DRAINED, &drained) &&
                 hand_over(new_name, HM_RESTORE_ANNOUNCEMENTS, &announced);
