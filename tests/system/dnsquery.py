@@ -4,6 +4,8 @@ import os
 import socket
 import struct
 
+from cluster import until
+
 A, NS, SOA, TXT, AAAA, SRV, OPT = 1, 2, 6, 16, 28, 33, 41
 NOERROR, FORMERR, SERVFAIL, NXDOMAIN, REFUSED = 0, 1, 2, 3, 5
 
@@ -78,6 +80,17 @@ def serial(server, zone):
     reply = ask(server, zone, SOA)
     found = [data for kind, _, data in reply[1] if kind == SOA] if reply else []
     return struct.unpack("!I", found[0][-20:-16])[0] if found else None
+
+
+def serial_after_start(server, zone):
+    """Waits until the serial of a zone with secondaries has been raised to Unix time, and returns it.
+
+    That happens about a second after the zone is created, and discards the IXFR history: a request
+    with an earlier serial gets the whole zone."""
+    def raised_serial():
+        found = serial(server, zone) or 0
+        return found if found > 1_000_000_000 else None
+    return until("the serial is Unix time", raised_serial)
 
 
 def ttl(server, name, kind=A):

@@ -10,7 +10,7 @@ import threading
 import time
 
 from cluster import Cluster, free_ports, hivemind, until
-from dnsquery import A, NOERROR, NS, NXDOMAIN, REFUSED, SERVFAIL, SRV, ask, serial, ttl
+from dnsquery import A, NOERROR, NS, NXDOMAIN, REFUSED, SERVFAIL, SRV, ask, serial, serial_after_start, ttl
 
 
 def section(server, service="5s", more=""):
@@ -163,8 +163,14 @@ def test_zone_that_shows_tags():
         assert "it shows only services and hosts with the tag public" in told, told
         assert "it has none of the tags that the zone shows" in told, told
 
+        def common_serial():
+            """The serial of both servers' transfers, if they agree. Only then is it in both IXFR histories."""
+            serials = {int(transferred(server, "example.org", "AXFR")[0].split()[4]) for server in servers.dns}
+            return len(serials) == 1 and min(serials) >= raised and min(serials)
+        raised = serial_after_start(servers.dns[0], "example.org")
+        before = until("both servers transfer the same serial", common_serial)
+
         # `announce` comes back when all answer so.
-        before = serial(servers.dns[0], "example.org")
         assert announce(host, "web", 80).returncode == 0
         assert codes("web.example.org", "h1.host.example.org", "web.corp.internal") == [NXDOMAIN, NXDOMAIN, NOERROR]
         until("secondaries do not get it", lambda: whole() == nameservers)

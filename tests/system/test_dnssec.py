@@ -13,7 +13,7 @@ import time
 
 import cluster as system
 from cluster import Cluster, free_ports, until
-from dnsquery import serial
+from dnsquery import serial, serial_after_start
 from rights import needs
 from test_dns_records import QUERIES, RECORDS, ZONE
 from test_forward import PATH, Forwarder
@@ -151,6 +151,7 @@ def test_secondaries_get_signatures():
     needs("ldns-verify-zone")
     with Cluster() as cluster:
         node, server, _ = start(cluster)
+        serial_after_start(server, ZONE)
         (cluster.dir / "records").write_text(RECORDS)
         done = node.ask("dns import", cluster.dir / "records", ZONE)
         assert done.returncode == 0, done.stderr

@@ -16,7 +16,7 @@ import sys
 import cluster as system
 import metrics_table
 from cluster import Cluster, free_ports, until
-from dnsquery import REFUSED, SOA, ask, serial
+from dnsquery import REFUSED, SOA, ask, serial, serial_after_start
 from rights import needs
 from test_forward import PATH
 
@@ -301,7 +301,7 @@ def test_who_may():
         host = f"1.0.0.127.in-addr.arpa. 60 in ptr n1.host.{ZONE}."
         until("the reverse zone has the host", lambda: host in take("0.0.127.in-addr.arpa", "AXFR"))
 
-        before = serial(("127.0.0.11", port), ZONE)
+        before = serial_after_start(("127.0.0.11", port), ZONE)
         assert node.ask("dns add", ZONE, "new", 60, "A", "10.0.0.1").returncode == 0
         record = f"new.{ZONE}. 60 in a 10.0.0.1"
         for way in "+tcp", "+notcp":
@@ -441,7 +441,7 @@ dns:
         said = until("it answers", soa)
         assert said[:2] == [f"ns1.{ZONE}.", "dns\\.admin.example.org."] and said[3:] == ["7200", "900", "1814400", "7"], said
         whole = until("the zone is there", lambda: transferred(dns))
-        before = serial(("127.0.0.1", dns), ZONE)
+        before = serial_after_start(("127.0.0.1", dns), ZONE)
         for number in range(5):
             assert node.ask("dns set", ZONE, "x", 60, "TXT", *(f"{number}-{i}" for i in range(20))).returncode == 0
         assert node.ask("dns set", ZONE, "x", 60, "TXT", "last").returncode == 0
