@@ -45,6 +45,9 @@ int hm_dns_command_ask(struct hm_cli *cli, uint32_t number, struct hm_dns_forget
 int hm_dns_command_names(struct hm_cli *cli, const char *zone,
                          void (*each)(void *context, const struct hm_dns_list_name *name),
                          void *context);
+/* Warns that `count` records do not resolve behind a forwarder, because they leave the zone
+ * (hm_dns_own_leaves_zone). Prints nothing if `count` is 0. */
+void hm_dns_command_warn_of_forwarders(struct hm_cli *cli, const char *zone, size_t count);
 /* Prints which added records are not answered at present, and why. Returns the exit code. */
 int hm_dns_command_hidden(struct hm_cli *cli, const char *zone);
 /* Reads the key of a signed zone from the files PATH.key and PATH.private, in the form of

@@ -395,6 +395,7 @@ static void tell_left_out(struct import *import)
         hm_cli_say(import->cli, "Records that lead to an address, as MX and CNAME cannot: %zu.",
                    content->addresses);
     }
+    hm_dns_command_warn_of_forwarders(import->cli, import->zone, content->leaving);
     if (content->shortened) {
         hm_cli_say(import->cli, "%zu records had a TTL of more than a week: it is a week now.",
                    content->shortened);

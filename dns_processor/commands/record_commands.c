@@ -53,6 +53,37 @@ static void warn_of_nothing(struct hm_cli *cli, uint16_t type, struct hm_bytes r
     }
 }
 
+void hm_dns_command_warn_of_forwarders(struct hm_cli *cli, const char *zone, size_t count)
+{
+    if (count > 0) {
+        hm_cli_say(cli,
+                   "Warning: %zu %s outside zone %s. Forwarders such as dnsmasq do not follow a "
+                   "CNAME, DNAME or delegation to other DNS servers, so such names do not resolve "
+                   "for their clients. Use a recursive resolver such as unbound, with a stub zone.",
+                   count, count == 1 ? "record points" : "records point", zone);
+    }
+}
+
+/* Warns about the targets of the records that `add` or `set` has committed. */
+static void warn_of_targets(struct hm_cli *cli, const char *zone, const char *name,
+                            const struct hm_dns_edit_ask *ask)
+{
+    struct hm_dns_name apex, owner;
+    if (hm_dns_name_parse(zone, &apex) != HM_OK ||
+        hm_dns_name_parse_in(name, &apex, &owner) != HM_OK) {
+        return;
+    }
+    size_t leaving = 0;
+    struct hm_reader in = hm_reader_of(ask->rdata);
+    while (hm_reader_left(&in)) {
+        struct hm_bytes rdata = ask->kind == HM_DNS_EDIT_SET ? hm_wire_get_sized(&in, UINT16_MAX)
+                                                             : hm_get_bytes(&in, ask->rdata.size);
+        warn_of_nothing(cli, ask->type, rdata);
+        leaving += hm_dns_own_leaves_zone(&apex, &owner, ask->type, rdata);
+    }
+    hm_dns_command_warn_of_forwarders(cli, zone, leaving);
+}
+
 /* Sends the request. The arguments from `place` on are TYPE and DATA. */
 static int ask_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_ask *ask)
 {
@@ -87,12 +118,8 @@ static int ask_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_ask *as
         hm_cli_json_number(cli, "index", answer.index);
         hm_cli_json_close(cli);
     }
-    struct hm_reader in = hm_reader_of(ask->rdata);
-    while (code == EXIT_OK && ask->kind == HM_DNS_EDIT_SET && hm_reader_left(&in)) {
-        warn_of_nothing(cli, ask->type, hm_wire_get_sized(&in, UINT16_MAX));
-    }
-    if (code == EXIT_OK && ask->kind == HM_DNS_EDIT_ADD) {
-        warn_of_nothing(cli, ask->type, ask->rdata);
+    if (code == EXIT_OK && ask->kind != HM_DNS_EDIT_REMOVE) {
+        warn_of_targets(cli, zone, name, ask);
     }
     return code;
 }

@@ -39,10 +39,11 @@ bool hm_dns_own_check(uint16_t type, uint8_t *rdata, size_t size);
 /* Reads the data of a record, which follows its size, into `arena`, and checks it as above. The
  * reader is bad if the data is invalid. */
 struct hm_bytes hm_dns_own_get(struct hm_reader *in, struct hm_arena *arena, uint16_t type);
-/* Appends the data of a record in a message, between `at` and `end`. Expands compressed names (RFC
- * 1035, section 4.1.4), and converts them to lower case. False: the data is invalid. */
-bool hm_dns_own_unpack(struct hm_bytes message, size_t at, size_t end, uint16_t type,
-                       struct hm_buf *out);
+
+/* Returns true if a resolver must query another zone to follow this record: a CNAME or DNAME whose
+ * target is outside `zone`, or a delegation. `rdata` must have passed hm_dns_own_check. */
+bool hm_dns_own_leaves_zone(const struct hm_dns_name *zone, const struct hm_dns_name *owner,
+                            uint16_t type, struct hm_bytes rdata);
 
 /* True if answers with records of this type also carry the addresses of the name in their data.
  * `offset`: position of the name in the data. */

@@ -115,6 +115,8 @@ void hm_dns_content_take(void *context, const struct hm_dns_file_record *record,
     content->has_dname = content->has_dname || record->type == HM_DNS_DNAME;
     content->is_alias = content->is_alias || (is_apex && record->type == HM_DNS_DNAME);
     content->addresses += is_address;
+    content->leaving +=
+        hm_dns_own_leaves_zone(&content->zone, &record->name, record->type, record->rdata);
     content->shortened += record->ttl > HM_DNS_OWN_TTL_MAX;
     content->records[content->record_count++] = (struct hm_dns_content_record){
         .at = record->at,

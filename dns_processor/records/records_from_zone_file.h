@@ -23,6 +23,7 @@ struct hm_dns_content {
     size_t signatures; /* number of DNSSEC records, which are left out */
     size_t outside;    /* number of records outside the zone, left out as BIND does */
     size_t addresses;  /* number of records that lead to an address, where a name belongs */
+    size_t leaving;    /* number of aliases and delegations that leave the zone */
     size_t shortened;  /* number of records whose TTL was reduced to a week */
     bool has_dname;
     bool is_alias;                  /* the zone's own name has a DNAME record */

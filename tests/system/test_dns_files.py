@@ -263,6 +263,28 @@ mail A 10.0.0.6
         assert "cannot stand there" in node.ask("dns add", ZONE, "@", 60, "DNAME", "other.example.").stderr
 
 
+def test_warning_for_records_that_leave_the_zone():
+    """dnsmasq cannot resolve them, so the commands name a resolver that can."""
+    with Cluster() as cluster:
+        (node,), _ = start(cluster)
+
+        def warns(command, *words):
+            done = node.ask(command, *words)
+            assert done.returncode == 0, done
+            return "dnsmasq" in done.stdout and "unbound" in done.stdout
+        assert warns("dns add", ZONE, "db", 60, "CNAME", "db7.provider.example.")
+        assert warns("dns add", ZONE, "old", 60, "DNAME", "provider.example.")
+        assert warns("dns set", ZONE, "lab", 60, "NS", "ns1.example.", "ns2.example.")
+        assert not warns("dns add", ZONE, "www", 60, "CNAME", "ns1")
+        assert not warns("dns add", ZONE, "@", 60, "MX", "10 mail.example.")
+        assert not warns("dns remove", ZONE, "db", "CNAME", "db7.provider.example.")
+        path = cluster.dir / "imported"
+        path.write_text("$TTL 1h\n@ NS ns.example.\nshop CNAME ns1\n")
+        assert not warns("dns import", path, ZONE, "--dry-run")
+        path.write_text("$TTL 1h\nshop CNAME shop.example.\n")
+        assert warns("dns import", path, ZONE)
+
+
 def test_file_is_a_source():
     """The content of a file on one node is answered by all; a reload replaces it as a whole; a broken file changes
     nothing; another node with other content does not either."""
