@@ -1,8 +1,8 @@
 # The DNS server: everything below its module glue is one static library.
 urcu_qsbr = dependency('liburcu-qsbr')
 threads = dependency('threads')
-ldns_headers = dependency('ldns').partial_dependency(compile_args: true, includes: true)
-dns_deps = [urcu_qsbr, threads, sodium]
+ldns = dependency('ldns')
+dns_deps = [urcu_qsbr, threads, sodium, ldns]
 
 dns_lib = static_library('hm_dns',
   shared_role_sources,
@@ -20,7 +20,6 @@ dns_lib = static_library('hm_dns',
   'dnssec/rollover_stages.c',
   'answers/image_changes.c',
   'answers/signed_images.c',
-  'dnssec/sha1.c',
   'dnssec/signatures.c',
   'dnssec/signed_answer.c',
   'dnssec/signed_zone.c',
@@ -38,6 +37,7 @@ dns_lib = static_library('hm_dns',
   'settings/zone_options.c',
   'records/occluded.c',
   'records/added_records.c',
+  'records/ldns_records.c',
   'server/answer_notify.c',
   'wire/compress.c',
   'wire/packet.c',
@@ -68,7 +68,7 @@ dns_lib = static_library('hm_dns',
   'records/records_from_zone_file.c',
   'records/parse_zone_file.c',
   'records/zone_generate.c',
-  dependencies: module_headers + dns_deps + [ldns_headers])
+  dependencies: module_headers + dns_deps)
 dns = declare_dependency(link_with: dns_lib, include_directories: root,
   dependencies: [base, conf] + dns_deps)
 dns_filters_sources = files(
@@ -87,7 +87,7 @@ dns_filters_lib = static_library('hm_dns_filters', dns_filters_sources, dependen
   include_directories: public_headers)
 dns_filters = declare_dependency(link_with: dns_filters_lib, dependencies: dns)
 
-# Reads answers for people (ns_parserr).
+# `hivemind dns roll` queries the system's resolver (res_query).
 resolv = meson.get_compiler('c').find_library('resolv')
 
 # The role itself; parts.c lists its parts, and tests may have their own list.
@@ -139,7 +139,7 @@ dns_role_sources = files(
   'role/zones/zone_servers.c',
 )
 dns_role_lib = static_library('hm_dns_role', dns_role_sources,
-  dependencies: module_headers + dns_deps + [jansson, resolv], include_directories: public_headers)
+  dependencies: module_headers + dns_deps + [jansson], include_directories: public_headers)
 dns_role = declare_dependency(link_with: dns_role_lib, dependencies: [dns_filters, jansson, resolv])
 
 # What the node provides is found in the program that loads it, as by the modules of modules/.

@@ -11,9 +11,8 @@
 #
 # A test that needs the machine to itself sets `is_parallel: false`.
 fewer_rights = find_program('fewer_rights.sh') # programs of C and shell run by it; main() of cluster.py uses it for others
-ldns = dependency('ldns', required: false) # reads what role dns answers
 cmocka = dependency('cmocka', required: false)
-if cmocka.found() and ldns.found()
+if cmocka.found()
   # What several tests share is compiled once.
   dns_fixture = declare_dependency(dependencies: [dns, ldns],
     link_with: static_library('dns_fixture', 'unit/dns_fixture.c', dependencies: [dns, ldns, cmocka]))
@@ -34,7 +33,7 @@ planted = generator(find_program('sim/plant.py'), output: '@BASENAME@.c', depfil
   arguments: [meson.current_source_dir() / 'sim/planted.txt', '@INPUT@', '@OUTPUT@', '@DEPFILE@'])
 quick_tests = [] # programs that the quick tier needs besides the product
 plain_tests = [] # programs and libraries that the suites `plain..` need beside the product
-if cmocka.found() and ldns.found()
+if cmocka.found()
   subdir('unit')
 endif
 if get_option('b_sanitize') == 'none'

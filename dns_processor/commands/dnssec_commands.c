@@ -3,6 +3,7 @@
 #include "dns_processor/commands/commands.h"
 
 #include "dns_processor/dnssec/rollover_stages.h"
+#include "dns_processor/records/ldns_records.h"
 #include "dns_processor/wire/packet.h"
 
 #include <arpa/nameser.h>
@@ -125,20 +126,22 @@ const struct hm_cli_command hm_dns_command_ds = {
 static bool parent_has(const char *zone, const uint8_t ds[HM_DNSSEC_DS_BYTES])
 {
     uint8_t reply[NS_MAXMSG];
-    ns_msg message;
-    ns_rr record;
+    struct hm_dns_decoder decoder;
+    struct hm_dns_record_head head;
+    HM_LOCAL(hm_buf, rdata);
     int size = res_query(zone, ns_c_in, HM_DNS_DS, reply, sizeof reply);
-    bool found = false;
-    if (size < 0 || ns_initparse(reply, size, &message) != 0) {
+    if (size < 0 || (size_t)size > sizeof reply ||
+        !hm_ldns_seek_answers((struct hm_bytes){reply, (size_t)size}, &decoder)) {
         return false;
     }
-    for (int i = 0; i < ns_msg_count(message, ns_s_an) && !found; i++) {
-        found = ns_parserr(&message, ns_s_an, i, &record) == 0 &&
-                (uint16_t)ns_rr_type(record) == HM_DNS_DS &&
-                ns_rr_rdlen(record) == HM_DNSSEC_DS_BYTES &&
-                memcmp(ns_rr_rdata(record), ds, HM_DNSSEC_DS_BYTES) == 0;
+    for (unsigned left = hm_dns_get16(reply + 6); left > 0 && hm_ldns_read(&decoder, &head, &rdata);
+         left--) {
+        if (head.type == HM_DNS_DS &&
+            hm_bytes_equal(hm_buf_view(&rdata), (struct hm_bytes){ds, HM_DNSSEC_DS_BYTES})) {
+            return true;
+        }
     }
-    return found;
+    return false;
 }
 
 /* "2026-12-22 03:00", in UTC. */

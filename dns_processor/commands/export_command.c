@@ -3,7 +3,6 @@
 #include "core/wire/field_codec.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/records/record_print.h"
-#include "dns_processor/records/record_text.h"
 #include "dns_processor/wire/record_types.h"
 
 #define TRIES_MAX 10 /* limit for starting again because the zone has changed */
@@ -85,7 +84,7 @@ static void print_record(struct hm_cli *cli, const struct record *record)
     const char *name = HM_DNS_NAME_TEXT(&record->name);
     hm_dns_print_name(&record->name, &owner);
     const char *type = HM_DNS_TYPE_TEXT(record->type);
-    hm_dns_text_write(record->type, record->rdata, &data);
+    hm_dns_print_data(record->type, record->rdata, &data);
     hm_cli_say(cli, "%.*s %u IN %s %.*s", HM_TEXT(owner), record->ttl, type, HM_TEXT(data));
 
     hm_dns_command_json(cli, NULL,

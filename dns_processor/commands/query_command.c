@@ -3,7 +3,6 @@
 #include "core/base/json_text.h"
 #include "dns_processor/commands/commands.h"
 
-#include "dns_processor/records/record_text.h"
 #include "dns_processor/wire/messages.h"
 
 #include <string.h>
@@ -23,10 +22,9 @@ static void tell_records(struct hm_cli *cli, const json_t *answer)
     hm_cli_json_array(cli, "records");
     for (size_t i = 0; i < json_array_size(records); i++) {
         const char *record = json_string_value(json_array_get(records, i));
-        HM_LOCAL(hm_buf, text);
-        hm_dns_text_finish(record ? record : "", &text);
-        hm_cli_say(cli, "%.*s", HM_TEXT(text));
-        hm_cli_json_text(cli, NULL, text.data, text.size);
+        const char *text = record ? record : "";
+        hm_cli_say(cli, "%s", text);
+        hm_cli_json_text(cli, NULL, text, strlen(text));
     }
     hm_cli_json_close(cli);
     if (json_array_size(records) == 0) {

@@ -4,6 +4,7 @@
 #include "core/wire/field_codec.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/records/added_records.h"
+#include "dns_processor/records/record_print.h"
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/record_types.h"
@@ -98,10 +99,8 @@ static int ask_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_ask *as
     int code;
     const char *name = hm_cli_word(cli, 1);
     enum hm_status status = read_record(cli, zone, place, ask, &rdata, &error);
-    if (status == HM_BAD_ARGUMENT) {
+    if (status != HM_OK) {
         code = hm_cli_misused(cli, "%.*s", HM_TEXT(error));
-    } else if (status != HM_OK) {
-        code = hm_cli_failed(cli, status, "%.*s", HM_TEXT(error));
     } else {
         ask->zone = hm_bytes_of_text(zone);
         ask->name = (struct hm_bytes){(const uint8_t *)name, strnlen(name, HM_WIRE_TEXT_BYTES_MAX)};
@@ -199,7 +198,7 @@ static void put_record(struct hm_cli *cli, const struct hm_dns_list_name *name,
     bool file;
     struct hm_bytes within = hm_dns_own_tail(name->name, &file);
     const char *type = HM_DNS_TYPE_TEXT(set->type);
-    hm_dns_text_write(set->type, rdata, &data);
+    hm_dns_print_data(set->type, rdata, &data);
     hm_cli_cell(cli, "%.*s", HM_TEXT(within));
     hm_cli_cell(cli, "%u", set->ttl);
     hm_cli_cell(cli, "%s", type);

@@ -1,13 +1,14 @@
 /* Reads the key of a signed zone from the two files in which BIND's tools keep it: NAME.key has the
  * DNSKEY record, and NAME.private the secret. */
+#include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/dnssec/key.h"
+#include "dns_processor/records/ldns_records.h"
 
 #include <errno.h>
 #include <sodium.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 
 #define FILE_BYTES_MAX 4096u
@@ -52,22 +53,42 @@ static size_t decode(const char *text, uint8_t *out, size_t most)
                : 0;
 }
 
+/* Parses the first record in the text of a .key file, and appends its data. Appends nothing unless
+ * it is a DNSKEY record. */
+static void parse_dnskey(char *text, struct hm_buf *out)
+{
+    if (*text == '\0') {
+        return;
+    }
+    FILE *file = fmemopen(text, strlen(text), "r");
+    HM_ASSERT(file != NULL);
+    ldns_rr *record = NULL;
+    ldns_status status = LDNS_STATUS_SYNTAX_EMPTY; /* a comment or an empty line */
+    while (status == LDNS_STATUS_SYNTAX_EMPTY && !feof(file)) {
+        status = ldns_rr_new_frm_fp(&record, file, NULL, NULL, NULL);
+    }
+    if (status == LDNS_STATUS_OK && ldns_rr_get_type(record) == LDNS_RR_TYPE_DNSKEY) {
+        hm_ldns_append_data(record, out);
+    }
+    ldns_rr_free(record);
+    fclose(file);
+}
+
 size_t hm_dns_command_signing_key(struct hm_cli *cli, const char *path,
                                   uint8_t out[HM_DNSSEC_SECRET_BYTES_MAX], int *code)
 {
     char text[FILE_BYTES_MAX];
-    uint8_t public_key[HM_DNSSEC_PUBLIC_BYTES_MAX];
+    HM_LOCAL(hm_buf, dnskey);
     size_t size = 0;
     if (!read_file(cli, path, ".key", text, code)) {
         return 0;
     }
-    const char *record = strstr(text, "DNSKEY");
-    char *at = record ? (char *)(uintptr_t)record + strlen("DNSKEY") : text;
-    unsigned long flags = strtoul(at, &at, 10);
-    (void)strtoul(at, &at, 10);
-    unsigned long algorithm = strtoul(at, &at, 10);
+    parse_dnskey(text, &dnskey);
+    bool has_key = dnskey.size > HM_DNSSEC_PUBLIC_AT;
+    uint16_t flags = has_key ? hm_dns_get16(dnskey.data) : 0;
+    uint8_t algorithm = has_key ? dnskey.data[3] : 0;
+    size_t public_size = has_key ? dnskey.size - HM_DNSSEC_PUBLIC_AT : 0;
     bool is_p256 = algorithm == HM_DNSSEC_ECDSAP256SHA256;
-    size_t public_size = record ? decode(at, public_key, sizeof public_key) : 0;
     if (!(flags & FLAG_SEP) || !(is_p256 || algorithm == HM_DNSSEC_ED25519) ||
         public_size != hm_dnssec_public_size((enum hm_dnssec_algorithm)algorithm)) {
         *code = hm_cli_failed(cli, HM_BAD_ARGUMENT,
@@ -77,6 +98,7 @@ size_t hm_dns_command_signing_key(struct hm_cli *cli, const char *path,
         return 0;
     }
     if (read_file(cli, path, ".private", text, code)) {
+        const uint8_t *public_key = dnskey.data + HM_DNSSEC_PUBLIC_AT;
         const char *secret = strstr(text, "PrivateKey:");
         size = secret ? decode(secret + strlen("PrivateKey:"), out, HM_DNSSEC_SEED_BYTES) : 0;
         struct hm_dnssec_key key = {0};

@@ -2,8 +2,9 @@
  * zones of other servers have them. hm_dns_image_hashed finds them. */
 #pragma once
 
-#include "dns_processor/dnssec/sha1.h"
 #include "dns_processor/records/zone_image.h"
+
+#define HM_SHA1_BYTES 20u
 
 /* The limit for iterations of the hash function, which bounds what a query costs. Resolvers treat a
  * zone with more as not signed (RFC 9276, section 3.2) when they see one of its NSEC3 records; any

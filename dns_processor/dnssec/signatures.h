@@ -28,6 +28,11 @@ enum hm_dnssec_period hm_dnssec_period(uint32_t time, uint32_t now);
 void hm_dnssec_sign(const struct hm_dnssec_key *key, const struct hm_dns_name *zone,
                     struct hm_bytes owner, const struct hm_dns_image_set *set, uint32_t time,
                     struct hm_buf *out);
+/* Appends the same bytes as hm_dnssec_sign, for signatures that are made while a query is answered.
+ * It does not use ldns, which allocates memory for each field of the record. */
+void hm_dnssec_sign_answer(const struct hm_dnssec_key *key, const struct hm_dns_name *zone,
+                           struct hm_bytes owner, const struct hm_dns_image_set *set, uint32_t time,
+                           struct hm_buf *out);
 
 /* The type that an RRSIG record covers, from its data. */
 static inline uint16_t hm_dnssec_covered(struct hm_bytes rrsig)

@@ -97,8 +97,8 @@ static void append_made(struct answering *answering, struct hm_bytes owner,
         return;
     }
     allowance->count++;
-    hm_dnssec_sign(&signer->keys[signer->active], hm_dns_image_apex(answering->zone), owner, set,
-                   signer->time, &signature);
+    hm_dnssec_sign_answer(&signer->keys[signer->active], hm_dns_image_apex(answering->zone), owner,
+                          set, signer->time, &signature);
     append_record(answering, owner, HM_DNS_RRSIG, set->ttl, hm_buf_view(&signature), count);
 }
 

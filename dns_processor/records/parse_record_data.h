@@ -1,13 +1,15 @@
-/* Parses the text form of record data for common types, without the library ldns. */
+/* Parses the text form of record data (RFC 1035, section 5). ldns converts one field at a time; its
+ * parser for whole records is not used, because it accepts invalid data and has its own rules for
+ * relative names. */
 #pragma once
 
 #include "dns_processor/wire/name.h"
 
 /* Parses a time such as "3600", "1h" or "1h30m". Returns seconds; -1: it is invalid. */
 int64_t hm_dns_parse_time(const char *word);
-/* Parses data such as "10 mail", and appends it in wire form. Names without a final dot are
- * relative to `origin`, but for those that people have `typed` whole (hm_dns_name_parse_in). False,
- * with nothing appended: the type is not supported here, or the data is invalid; ldns gives the
- * reason (record_text.h). */
+/* Parses data such as "10 mail", and appends it in wire form. Every name without a final dot is
+ * relative to `origin`, unless a user has `typed` it and it already ends in `origin`
+ * (hm_dns_name_parse_in). Returns false and appends nothing if the text is invalid, or if the type
+ * has only the generic form of RFC 3597. record_text.h provides error messages. */
 bool hm_dns_parse_data(uint16_t type, const struct hm_dns_name *origin, bool typed,
                        const char *text, struct hm_buf *out);

@@ -1,5 +1,5 @@
-/* The syntax of the file is parsed here, and only rare record data by ldns: the file parser of ldns
- * 1.8.3 ignores the name after $INCLUDE, and refuses a class before a TTL.
+/* The syntax of the file is parsed here, and only the fields of record data by ldns: the zone file
+ * parser of ldns 1.8.3 supports neither $INCLUDE nor $GENERATE, and refuses a class before a TTL.
  * Errors say where they are, and quote nothing of a line that is no record: they stand in the log,
  * and $INCLUDE may name a file with a secret, such as the cluster key. */
 #include "dns_processor/records/parse_zone_file.h"
@@ -18,7 +18,7 @@
 #define HM_DNS_ZONE_FILE_DEPTH_MAX 8u /* for nested includes */
 #define HM_DNS_ZONE_FILES_MAX      1000u
 /* Signatures count, too: a signed zone has about eight records for each name. One of a rare type,
- * such as HTTPS or LOC, counts as ten or more, because it takes so much longer to read. */
+ * such as HTTPS or APL, counts as ten or more, because it takes so much longer to read. */
 #define HM_DNS_ZONE_FILE_RECORDS_MAX 1000000u
 
 #define TOO_LARGE "the files of the zone have more than 64 MiB"
@@ -348,10 +348,14 @@ static bool read_data(struct reading *reading, struct file *file, const char *ty
     record->type = hm_dns_type_read(type);
     bool good = is_proof(record->type) ||
                 hm_dns_parse_data(record->type, &file->origin, false, text, rdata);
-    if (!good) {
-        /* ldns parses it, which takes ten times as long or more: 30 us, 0.1 us for each byte, and
-         * 0.4 us in the form of RFC 3597. */
-        reading->records += 10 + (uint32_t)(strlen(text) / (text[0] == '\\' ? 8 : 16));
+    bool is_generic = text[0] == '\\';
+    bool is_cheap = is_proof(record->type) || is_generic ||
+                    hm_dns_type_is_whole(hm_dns_type_find(record->type));
+    if (!good || !is_cheap) {
+        /* Compound fields, such as SVCB parameters, and errors take much longer than other data. */
+        reading->records += 10 + (uint32_t)(strlen(text) / (is_generic ? 8 : 16));
+    }
+    if (!good) { /* either only ldns knows the name of the type, or the error needs a message */
         good = hm_dns_text_read_strict(&file->origin, type, text, &record->type, rdata, &error) ==
                HM_OK;
     }

@@ -14,6 +14,9 @@
 #define POINTER_MASK   0xc0
 #define OPTION_MINIMUM 4 /* code, length */
 
+/* A useful pointer leads to at least one label, so a name needs no more pointers than labels. */
+#define NAME_POINTERS_MAX 127u
+
 /* Converts eight bytes to lower case at once. */
 static uint64_t lower_word(uint64_t word)
 {
@@ -89,10 +92,12 @@ size_t hm_dns_packet_skip_name(struct hm_bytes packet, size_t at)
     return 0;
 }
 
-size_t hm_dns_packet_name(struct hm_bytes packet, size_t at, struct hm_dns_name *out)
+size_t hm_dns_packet_counted_name(struct hm_bytes packet, size_t at, struct hm_dns_name *out,
+                                  size_t *bytes_read)
 {
     struct hm_dns_name name;
     size_t size = 0;
+    size_t pointers = 0;
     size_t behind = 0;  /* offset after the first pointer, where parsing continues */
     size_t before = at; /* pointers must refer to offsets below this */
     while (at < packet.size) {
@@ -100,7 +105,7 @@ size_t hm_dns_packet_name(struct hm_bytes packet, size_t at, struct hm_dns_name 
         if ((length & POINTER_MASK) == POINTER_MASK && packet.size - at >= 2) {
             behind = behind == 0 ? at + 2 : behind;
             at = (size_t)hm_dns_get16(packet.data + at) & HM_DNS_POINTER_MAX;
-            if (at >= before) {
+            if (at >= before || ++pointers > NAME_POINTERS_MAX) {
                 return 0;
             }
             before = at;
@@ -116,6 +121,7 @@ size_t hm_dns_packet_name(struct hm_bytes packet, size_t at, struct hm_dns_name 
         if (length == 0) {
             name.size = (uint8_t)size;
             *out = name;
+            *bytes_read += size + 2 * pointers;
             return behind == 0 ? at : behind;
         }
     }

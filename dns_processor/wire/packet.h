@@ -135,9 +135,19 @@ struct hm_bytes hm_dns_query_options(struct hm_bytes packet, const struct hm_dns
 /* Skips the name at offset `at`, without following compression pointers. Returns the offset after
  * the name; 0: the name is invalid. */
 size_t hm_dns_packet_skip_name(struct hm_bytes packet, size_t at);
-/* The same, and parses the name. A pointer must lead to bytes before everything that was parsed so
- * far, so loops are impossible. `out` is unchanged if the name is invalid. */
-size_t hm_dns_packet_name(struct hm_bytes packet, size_t at, struct hm_dns_name *out);
+/* Parses the name at offset `at` into lower case, and returns the offset after it. A pointer must
+ * refer to bytes before everything that was parsed so far, so loops are impossible, and a name may
+ * have at most 127 pointers. Adds the size of the labels and pointers that were visited to
+ * `*bytes_read`. Returns 0 if the name is invalid; `out` and `*bytes_read` are then unchanged. */
+size_t hm_dns_packet_counted_name(struct hm_bytes packet, size_t at, struct hm_dns_name *out,
+                                  size_t *bytes_read);
+/* Parses a name without counting, for callers that parse only a few names of an untrusted message.
+ * Use hm_ldns_read to decode all of its records. */
+static inline size_t hm_dns_packet_name(struct hm_bytes packet, size_t at, struct hm_dns_name *out)
+{
+    size_t bytes_read = 0;
+    return hm_dns_packet_counted_name(packet, at, out, &bytes_read);
+}
 /* A name in wire form as a field of role dns's own messages and records (messages.def), which
  * hm_wire_put_bytes wrote; size 0: there is none. */
 struct hm_dns_name hm_dns_get_name(struct hm_reader *in);

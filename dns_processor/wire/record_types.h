@@ -33,7 +33,7 @@ static inline size_t hm_dns_part_size(char part)
 /* NULL: the type is unknown, and its data may be anything. */
 const struct hm_dns_record_type *hm_dns_type_find(uint16_t number);
 
-/* True if the table describes the data whole, so that no other parser may read its text. */
+/* True if the table describes the data whole, so that it has no compound field. */
 static inline bool hm_dns_type_is_whole(const struct hm_dns_record_type *type)
 {
     return type && type->parts[0] && !strchr(type->parts, '*');

@@ -12,7 +12,8 @@ static_hivemind = custom_target('hivemind-static', output: 'hivemind-static',
     modules_lib.extract_all_objects(recursive: false)],
   command: [meson.get_compiler('c').cmd_array(), '-static', '-s', '-o', '@OUTPUT@',
     '@INPUT@', '-Wl,--start-group', static_libraries, '-Wl,--end-group', '-l:libuv_a.a', '-lsodium',
-    '-lyaml', '-ljansson', '-lmicrohttpd', '-lurcu-qsbr', '-lurcu-common', '-lpthread', '-lresolv', '-lsqlite3', '-lm'],
+    '-lyaml', '-ljansson', '-lmicrohttpd', '-lurcu-qsbr', '-lurcu-common', '-lpthread', '-lresolv', '-lsqlite3',
+    '-lldns', '-lssl', '-lcrypto', '-lm'],
   # Part of a build with tests, so that a failure to link is noticed. Only on Debian: other systems may lack
   # the static libraries.
   build_by_default: get_option('tests') and import('fs').exists('/etc/debian_version'))

@@ -42,7 +42,7 @@ static void print_record(const struct hm_dns_file_record *record, struct hm_buf 
     char type[HM_DNS_TYPE_TEXT_BYTES];
     hm_dns_print_name(&record->name, out);
     hm_buf_printf(out, " %u IN %s ", record->ttl, hm_dns_type_text(record->type, type));
-    hm_dns_text_write(record->type, record->rdata, out);
+    hm_dns_print_data(record->type, record->rdata, out);
     hm_put_u8(out, '\n');
 }
 
@@ -81,7 +81,7 @@ static void take_record(void *context, const struct hm_dns_file_record *record,
         hm_dns_content_take(&input->content, record, errors);
         return;
     }
-    hm_dns_text_write(record->type, record->rdata, &text);
+    hm_dns_print_data(record->type, record->rdata, &text);
     hm_put_u8(&text, 0);
     enum hm_status status =
         hm_dns_text_read_strict(&root, hm_dns_type_text(record->type, type),

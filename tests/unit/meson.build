@@ -18,6 +18,7 @@ unit_tests = [
   ['control', ['test_control.c'], [io]],
   ['dc_list', ['test_dc_list.c'], [modules]],
   ['dns_committed', ['test_dns_committed.c'], [dns_node]],
+  ['dns_decoding', ['test_dns_decoding.c'], [dns]],
   ['dns_filters', ['test_dns_filters.c'], [dns_filters]],
   ['dns_form', ['test_dns_form.c'], [dns]],
   ['dns_history', ['test_dns_history.c'], [dns]],

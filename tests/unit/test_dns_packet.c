@@ -377,7 +377,7 @@ TEST(test_counters)
                      1);
 }
 
-/* As ldns prints them; what is cut off is no data. */
+/* Valid data prints as its zone file text; truncated data prints in the generic form. */
 TEST(test_data_as_text)
 {
     static const char *const lines[] = {
@@ -391,7 +391,7 @@ TEST(test_data_as_text)
         ". 0 IN SOA ns1.z. hostmaster.z. 4000000000 60 10 604800 5",
         ". 0 IN HINFO \"x\" \"y\"",
         ". 0 IN NAPTR 100 10 \"U\" \"E2U+sip\" \"!^.*$!x!\" a.b.",
-        ". 0 IN TXT \"one\" \"a \\\"b\\\" \\007\" \"\"",
+        ". 0 IN TXT \"one\" \"a \\\"b\\\" \\007\\009\" \"\"",
     };
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++) {
         ldns_rr *record;
@@ -403,13 +403,14 @@ TEST(test_data_as_text)
         uint16_t type = (uint16_t)ldns_rr_get_type(record);
         struct hm_bytes data = {wire + 11, size - 11};
         hm_buf_printf(&text, ". 0 IN %.*s ", (int)strcspn(lines[i] + 7, " "), lines[i] + 7);
-        assert_true(hm_dns_print_data(type, data, &text));
+        hm_dns_print_data(type, data, &text);
         assert_int_equal(text.size, strlen(lines[i]));
         assert_memory_equal(text.data, lines[i], text.size);
         hm_buf_clear(&text);
         for (data.size--; data.size > 0 && type != LDNS_RR_TYPE_TXT; data.size--) {
-            assert_false(hm_dns_print_data(type, data, &text));
-            assert_int_equal(text.size, 0);
+            hm_dns_print_data(type, data, &text);
+            assert_memory_equal(text.data, "\\# ", 3);
+            hm_buf_clear(&text);
         }
         hm_buf_fini(&text);
         LDNS_FREE(wire);

@@ -2,6 +2,7 @@
 #include "core/wire/field_codec.h"
 #include "core/wire/role_ask.h"
 #include "dns_processor/records/added_records.h"
+#include "dns_processor/records/record_print.h"
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/role/parts.h"
 #include "dns_processor/server/socket.h"
@@ -564,6 +565,8 @@ TEST(test_a_refusal_is_no_conflict)
     stop(&running);
 }
 
+#define ZONE_HEX "04636f727008696e7465726e616c00"
+
 /* A name that ends in the zone's is complete without its last dot, too: as the name of a record,
  * and in its data. */
 TEST(test_complete_names)
@@ -589,7 +592,20 @@ TEST(test_complete_names)
         {"TXT", "mail.corp.internal", "\"mail.corp.internal\""},
         {"CAA", "0 issue \"ca.corp.internal\"", "0 issue \"ca.corp.internal\""},
         /* A quote would be open to the end of the zone file. */
-        {"NSEC", "\\\". A", "\\# 6 012200000140"},
+        {"NSEC", "\\\". A", "\\\". A"},
+        {"CAA", "0 issue \"\"", "0 issue \"\""},
+        {"APL", "1:10.0.0.0/8 !1:10.1.0.0/16", "1:10.0.0.0/8 !1:10.1.0.0/16"},
+        /* The same rules apply to the names in every type. */
+        {"IPSECKEY", "10 3 2 gw AQID", "10 3 2 gw.corp.internal. AQID"},
+        {"IPSECKEY", "10 3 2 gw.corp.internal AQ ID", "10 3 2 gw.corp.internal. AQID"},
+        {"IPSECKEY", "10 3 2 @ AQID", "10 3 2 corp.internal. AQID"},
+        {"IPSECKEY", "10 3 2 gw.example. AQID", "10 3 2 gw.example. AQID"},
+        {"IPSECKEY", "10 1 2 10.0.0.1 AQID", "10 1 2 10.0.0.1 AQID"},
+        {"IPSECKEY", "10 0 2 . AQID", "10 0 2 . AQID"},
+        {"LP", "10 l64.corp.internal", "10 l64.corp.internal."},
+        {"NSAP-PTR", "a", "\\# 17 0161" ZONE_HEX},
+        {"TALINK", "a a.corp.internal", "\\# 34 0161" ZONE_HEX "0161" ZONE_HEX},
+        {"HIP", "2 0a AQID a.corp.internal", "\\# 25 010200030a0102030161" ZONE_HEX},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct hm_buf data = {0};
@@ -599,7 +615,7 @@ TEST(test_complete_names)
         if (hm_dns_text_read("corp.internal", rows[i].type, rows[i].data, &data, &text) != HM_OK) {
             fail_msg("%.*s", (int)text.size, (const char *)text.data);
         }
-        hm_dns_text_write(type, hm_buf_view(&data), &text);
+        hm_dns_print_data(type, hm_buf_view(&data), &text);
         hm_put_u8(&text, 0);
         assert_string_equal((const char *)text.data, rows[i].read);
         hm_buf_fini(&text);

@@ -1,6 +1,6 @@
 /* Zone files: their syntax, errors with positions, and the records that a zone takes from them. */
 #include "dns_processor/records/added_records.h"
-#include "dns_processor/records/record_text.h"
+#include "dns_processor/records/record_print.h"
 #include "dns_processor/records/records_from_zone_file.h"
 #include "dns_processor/wire/record_types.h"
 #include "tests/unit/test.h"
@@ -43,7 +43,7 @@ static void show(void *context, const struct hm_dns_file_record *record,
     (void)errors;
     hm_buf_printf(out, "%u %s %u %s ", record->at.line, hm_dns_name_format(&record->name, name),
                   record->ttl, hm_dns_type_text(record->type, type));
-    hm_dns_text_write(record->type, record->rdata, out);
+    hm_dns_print_data(record->type, record->rdata, out);
     hm_buf_append_text(out, "\n");
 }
 

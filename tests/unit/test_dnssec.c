@@ -132,6 +132,46 @@ static void expect_good_zone(const struct hm_dns_image *signed_zone, time_t time
 
 /* ---- tests ---- */
 
+/* Servers of different releases must have identical records for one serial, or an IXFR from
+ * alternating servers fails. Release 0.7.0, which did not use ldns, produced this digest. */
+TEST(test_signed_zone_is_stable)
+{
+    struct hm_dnssec_signer signer = dnssec_zone_signer(1);
+    struct hm_dns_image *plain = dnssec_zone_read(zone_text);
+    struct hm_dns_image *image = hm_dnssec_sign_zone(&signer, plain, NULL, NULL);
+    ldns_rr_list *all = dnssec_zone_records(image);
+    ldns_buffer *wire = ldns_buffer_new(LDNS_MAX_PACKETLEN);
+    uint8_t digest[crypto_hash_sha256_BYTES];
+    char hex[2 * sizeof digest + 1];
+    assert_int_equal(ldns_rr_list2buffer_wire(wire, all), LDNS_STATUS_OK);
+    crypto_hash_sha256(digest, ldns_buffer_begin(wire), ldns_buffer_position(wire));
+    assert_string_equal(sodium_bin2hex(hex, sizeof hex, digest, sizeof digest),
+                        "c6cdc9c76d1749794ae7cd375d7ced800f84a2a7badd552d3fb2c75c910aca50");
+    ldns_buffer_free(wire);
+    ldns_rr_list_deep_free(all);
+    hm_dns_image_release(image);
+    hm_dns_image_release(plain);
+}
+
+TEST(test_answers_and_zones_have_the_same_signatures)
+{
+    static const char *const owners[] = {"corp.internal", "a.b.corp.internal", "*.corp.internal"};
+    struct hm_dnssec_key key = dnssec_zone_key(1);
+    struct hm_bytes rdata[] = {hm_bytes_of_text("\1a"), hm_bytes_of_text("\1b")};
+    struct hm_dns_image_set set = {.type = HM_DNS_TXT, .ttl = 60, .rdata = rdata, .count = 2};
+    struct hm_dns_name zone, owner;
+    assert_int_equal(hm_dns_name_parse(owners[0], &zone), HM_OK);
+    HM_EACH(owners, HM_COUNT(owners), text) {
+        HM_LOCAL(hm_buf, in_zone);
+        HM_LOCAL(hm_buf, in_answer);
+        assert_int_equal(hm_dns_name_parse(*text, &owner), HM_OK);
+        hm_dnssec_sign(&key, &zone, hm_dns_name_bytes(&owner), &set, DNSSEC_ZONE_TIME, &in_zone);
+        hm_dnssec_sign_answer(&key, &zone, hm_dns_name_bytes(&owner), &set, DNSSEC_ZONE_TIME,
+                              &in_answer);
+        assert_true(hm_bytes_equal(hm_buf_view(&in_zone), hm_buf_view(&in_answer)));
+    }
+}
+
 TEST(test_key_has_tag_and_ds)
 {
     struct hm_dnssec_signer signer = dnssec_zone_signer(1);

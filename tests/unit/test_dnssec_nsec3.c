@@ -1,7 +1,6 @@
 /* Denials by NSEC3 records: the zone and the answers of RFC 5155, appendices A and B. The
  * signatures are left out; tests/system/test_secondary.py has validators. */
 #include "dns_processor/dnssec/nsec3.h"
-#include "dns_processor/dnssec/sha1.h"
 #include "dns_processor/dnssec/signed_answer.h"
 #include "tests/unit/dns_fixture.h"
 #include "tests/unit/dnssec_zone.h"
@@ -195,18 +194,27 @@ TEST(test_two_chains)
     hm_buf_fini(&text);
 }
 
-/* Of every length around a block's end, against ldns. */
-TEST(test_sha1)
+/* The server pads the input of SHA-1 itself, so try every length of salt against ldns. */
+TEST(test_hash_of_every_length)
 {
-    uint8_t message[300];
-    for (size_t size = 0; size <= sizeof message; size++) {
-        uint8_t ours[HM_SHA1_BYTES];
-        uint8_t theirs[LDNS_SHA1_DIGEST_LENGTH];
-        if (size > 0) {
-            message[size - 1] = (uint8_t)(size * 7);
-        }
-        hm_sha1((struct hm_bytes){message, size}, ours);
-        ldns_sha1(message, (unsigned)size, theirs);
-        assert_memory_equal(ours, theirs, sizeof ours);
+    struct hm_dns_image *zone = dnssec_zone_read(
+        "example. 3600 IN SOA ns1.example. bugs.example. 1 3600 300 3600000 3600\n");
+    const struct hm_dns_name *apex = hm_dns_image_apex(zone);
+    uint8_t parameters[5 + UINT8_MAX] = {1, 0, 0, 1}; /* SHA-1, one additional iteration */
+    for (size_t salt_size = 0; salt_size <= UINT8_MAX; salt_size++) {
+        struct hm_nsec3_hashes cache = {0};
+        uint8_t input[HM_DNS_NAME_MAX + UINT8_MAX];
+        bool matches;
+        parameters[4] = (uint8_t)salt_size;
+        memset(parameters + 5, (int)salt_size, salt_size);
+        assert_null(hm_nsec3_find(zone, (struct hm_bytes){parameters, 5 + salt_size},
+                                  hm_dns_name_bytes(apex), &cache, &matches));
+        memcpy(input, apex->wire, apex->size);
+        memcpy(input + apex->size, parameters + 5, salt_size);
+        ldns_sha1(input, (unsigned)(apex->size + salt_size), input);
+        memcpy(input + HM_SHA1_BYTES, parameters + 5, salt_size);
+        ldns_sha1(input, (unsigned)(HM_SHA1_BYTES + salt_size), input);
+        assert_memory_equal(cache.latest[0].hash, input, HM_SHA1_BYTES);
     }
+    hm_dns_image_release(zone);
 }

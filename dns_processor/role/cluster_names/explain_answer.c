@@ -3,6 +3,7 @@
 
 #include "core/base/memory.h"
 #include "core/wire/role_ask.h"
+#include "dns_processor/records/ldns_records.h"
 #include "dns_processor/records/record_print.h"
 #include "dns_processor/role/cluster_names/cluster_view.h"
 #include "dns_processor/role/cluster_names/follow_catalog.h"
@@ -13,7 +14,6 @@
 #include "dns_processor/wire/record_types.h"
 #include <hivemind/http.h>
 
-#include <arpa/nameser.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <string.h>
@@ -50,29 +50,43 @@ static size_t answer_question(const struct hm_dns_map *map, const struct hm_dns_
     return size;
 }
 
-/* "web.corp.internal. 5 IN A 10.0.0.5" */
-static void print_record(const ns_rr *record, struct hm_buf *out)
+/* The answer section of a response. */
+struct answer {
+    struct answer_record {
+        struct hm_dns_record_head head;
+        struct hm_bytes rdata;
+    } * records;
+    size_t count;
+};
+
+/* Decodes the answer section into `arena`. Returns false if the response has no valid header. */
+static bool decode_answer(struct hm_bytes message, struct hm_arena *arena, struct answer *out)
 {
-    uint16_t type = (uint16_t)ns_rr_type(*record);
-    struct hm_bytes data = {ns_rr_rdata(*record), ns_rr_rdlen(*record)};
-    hm_buf_printf(out, "%s. %u IN %s ", ns_rr_name(*record), ns_rr_ttl(*record),
-                  HM_DNS_TYPE_TEXT(type));
-    if (!hm_dns_print_data(type, data, out)) {
-        hm_dns_print_unknown(data, out);
+    struct hm_dns_decoder decoder;
+    HM_LOCAL(hm_buf, rdata);
+    if (!hm_ldns_seek_answers(message, &decoder)) {
+        return false;
     }
+    size_t count = hm_dns_get16(message.data + 6);
+    *out = (struct answer){.records = hm_arena_alloc(arena, count, sizeof *out->records)};
+    while (out->count < count && hm_ldns_read(&decoder, &out->records[out->count].head, &rdata)) {
+        out->records[out->count++].rdata = hm_arena_keep(arena, hm_buf_view(&rdata));
+    }
+    return true;
 }
 
-static json_t *list_records(ns_msg *message)
+/* Returns an array of strings such as "web.corp.internal. 5 IN A 10.0.0.5". */
+static json_t *list_records(const struct answer *answer)
 {
     json_t *records = json_array();
     HM_LOCAL(hm_buf, text);
-    ns_rr record;
-    for (int i = 0; i < ns_msg_count(*message, ns_s_an); i++) {
-        if (ns_parserr(message, ns_s_an, i, &record) == 0) {
-            hm_buf_clear(&text);
-            print_record(&record, &text);
-            json_array_append_new(records, json_stringn((const char *)text.data, text.size));
-        }
+    HM_EACH(answer->records, answer->count, record) {
+        const struct hm_dns_record_head *head = &record->head;
+        hm_buf_clear(&text);
+        hm_dns_print_name(&head->name, &text);
+        hm_buf_printf(&text, " %u IN %s ", head->ttl, HM_DNS_TYPE_TEXT(head->type));
+        hm_dns_print_data(head->type, record->rdata, &text);
+        json_array_append_new(records, json_stringn((const char *)text.data, text.size));
     }
     return records;
 }
@@ -80,7 +94,7 @@ static json_t *list_records(ns_msg *message)
 /* ---- why these instances ---- */
 
 struct trace {
-    ns_msg message;
+    struct answer answer;
     uint16_t type;
     bool proxied;              /* the answer has the addresses of nginx members */
     bool is_other_type;        /* the name has records, but none of `type` */
@@ -95,14 +109,10 @@ static bool is_answered(struct trace *trace, const struct hm_module_instance *in
 {
     size_t ip_size = hm_addr_ip_bytes(instance->addr);
     const struct hm_name host = hm_dns_host_of(instance);
-    ns_rr record;
-    for (int i = 0; i < ns_msg_count(trace->message, ns_s_an); i++) {
-        if (ns_parserr(&trace->message, ns_s_an, i, &record) != 0) {
-            continue;
-        }
-        const uint8_t *data = ns_rr_rdata(record);
-        size_t size = ns_rr_rdlen(record);
-        bool is_srv = ns_rr_type(record) == ns_t_srv && size > 7U + host.size;
+    HM_EACH(trace->answer.records, trace->answer.count, record) {
+        const uint8_t *data = record->rdata.data;
+        size_t size = record->rdata.size;
+        bool is_srv = record->head.type == HM_DNS_SRV && size > 7U + host.size;
         if (is_srv ? hm_dns_get16(data + 4) == instance->addr->port && data[6] == host.size &&
                          strncasecmp((const char *)data + 7, host.text, host.size) == 0
                    : size == ip_size && memcmp(data, instance->addr->ip, size) == 0) {
@@ -137,8 +147,8 @@ static const char *explain_absence(const struct trace *trace,
     if (trace->proxied) {
         return "nginx answers for this name, and passes on to it";
     }
-    if (trace->type != ns_t_srv &&
-        trace->type != (instance->addr->family == 4 ? ns_t_a : ns_t_aaaa)) {
+    if (trace->type != HM_DNS_SRV &&
+        trace->type != (instance->addr->family == 4 ? HM_DNS_A : HM_DNS_AAAA)) {
         return "it has no address of this type";
     }
     if (trace->is_other_type) {
@@ -276,7 +286,8 @@ static void add_answer(const struct hm_module_ctx *ctx, const struct hm_dns_map 
     size_t size = answer_question(map, name, type, packet);
     struct trace trace = {
         .type = type, .tag = &source->tag, .shown = shown, .instances = json_array()};
-    if (ns_initparse(packet, (int)size, &trace.message) == 0) {
+    HM_LOCAL(hm_arena, arena);
+    if (decode_answer((struct hm_bytes){packet, size}, &arena, &trace.answer)) {
         HM_LOCAL(hm_dns_targets, proxies);
         hm_dns_cluster_proxies(ctx, &proxies);
         bool is_vhost = source->holder == holders[HM_DNS_HOLDER_VHOST];
@@ -289,7 +300,7 @@ static void add_answer(const struct hm_module_ctx *ctx, const struct hm_dns_map 
         json_object_set_new(out, "code",
                             json_string(hm_dns_counted_code(
                                 hm_dns_code_place((enum hm_dns_rcode)(packet[3] & 15)))));
-        json_object_set_new(out, "records", list_records(&trace.message));
+        json_object_set_new(out, "records", list_records(&trace.answer));
         if (source->service.size) {
             hm_module_instances(ctx, &source->service, trace_instance, &trace);
         }
