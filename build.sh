@@ -371,6 +371,23 @@ do_deb() {
     echo "  apt install$(printf ' ./%s' build/deb/hivemind_*.deb build/deb/libnginx-mod-http-*.deb)"
 }
 
+# Copies the licences of the libraries in the static program to the directory $1.
+copy_static_licenses() {
+    local package
+    mkdir -p "$1"
+    for package in libc6-dev $libraries; do
+        if [ -e "/usr/share/doc/$package/copyright" ]; then
+            cp "/usr/share/doc/$package/copyright" "$1/${package%-dev}"
+        else
+            echo "warning: the licence of ${package%-dev} was not found; add it before you distribute the tarball" >&2
+        fi
+    done
+    # Debian's copyright files refer to these texts instead of containing them.
+    if [ -d /usr/share/common-licenses ]; then
+        cp /usr/share/common-licenses/{Apache-2.0,LGPL-2.1} "$1"
+    fi
+}
+
 do_tarball() {
     local version name stage
     build_for /usr/local
@@ -384,6 +401,7 @@ do_tarball() {
     # These files work with one version of libc or nginx only.
     rm -rf "$stage/$name"/{include,lib64,lib/*-linux-*,lib/hivemind/modules,lib/nginx,lib/pkgconfig,lib/libhivemind*}
     install -s build/modules/static/hivemind-static "$stage/$name/bin/hivemind"
+    copy_static_licenses "$stage/$name/share/doc/hivemind/licenses"
     tar -C "$stage" --owner=0 --group=0 --numeric-owner -czf "build/$name.tar.gz" "$name"
     rm -rf "$stage"
     echo "build/$name.tar.gz; to install it, as root:"

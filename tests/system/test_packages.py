@@ -303,6 +303,9 @@ def test_tarball():
         code, records = ask((bare.address, 53), f"web.{ZONE}", A)
         assert code == NOERROR and [data for _, _, data in records] == [socket.inet_aton(bare.address)]
         assert ZONE in bare.run("hivemind dns zones").stdout, "a command of a role"
+        bare.run(f"hivemind dns add {ZONE} mail 60 MX '10 web'")
+        assert "NLnet" in bare.run("cat /usr/local/share/doc/hivemind/licenses/libldns").stdout
+        assert "OpenSSL" in bare.run("cat /usr/local/share/doc/hivemind/licenses/libssl").stdout
         # A host name by /etc/hosts, through the libc that is in the program.
         bare.write("/etc/hivemind/second.yaml", HOST.replace("10.9.0.1]", "bare]").replace("10.9.0.1", bare.address))
         bare.run("systemctl start hivemind@second")
