@@ -84,6 +84,12 @@ BANNED = [
     ("unbounded", [""], [], "gets sprintf vsprintf strcpy strcat stpcpy tmpnam mktemp strtok"),
 ]
 
+# The query path must not include ldns, and only tests may call these parts of it
+# (docs/ARCHITECTURE.md, "The DNS server and ldns").
+WITHOUT_LDNS = "dns_processor/server"
+LDNS_INCLUDE = re.compile(r'^\s*#\s*include\s+[<"]ldns/', re.M)
+LDNS_UNSAFE = re.compile(r"\bldns_(wire2pkt|buffer2pkt_wire|pkt_tsig_\w+|resolver_\w+|axfr_\w+)\b")
+
 # Names that say nothing in a backtrace or a profile: find_zone, not find.
 VAGUE = ("add answer ask begin check create done drop fill find fini finish get hear init keep load look put run save set"
          " start stop take tell").split()
@@ -244,6 +250,24 @@ def banned(group):
     return rule
 
 
+def includes_ldns(tree, path, seen):
+    """Returns True if a file includes ldns, directly or through other headers."""
+    if path in seen or path not in tree.includes:
+        return False
+    seen.add(path)
+    return bool(LDNS_INCLUDE.search(tree.text[path])) or \
+        any(includes_ldns(tree, include, seen) for include in tree.includes[path])
+
+
+def ldns(tree):
+    for path in tree.c:
+        if is_under(path, WITHOUT_LDNS) and includes_ldns(tree, path, set()):
+            yield f"{path}: the query path must not include ldns, not even through another header"
+        if not is_under(path, "tests"):
+            for match in LDNS_UNSAFE.finditer(tree.code[path]):
+                yield f"{path}:{line_of(tree.code[path], match.start())}: {match[0]}() is unsafe for untrusted messages"
+
+
 def sleeps(tree):
     """Tests wait for a condition: C never sleeps, scripts only in steps of less than a second. A
     bench may let time pass, to count what happens in it."""
@@ -380,6 +404,7 @@ RULES = [
     ("calls", "rooms call down and not in circles", calls),
     *[(f"banned-{group[0]}", "not called here: " + " ".join(group[3].split()[:4]) + " ..",
        banned(group)) for group in BANNED],
+    ("ldns", "no ldns in the query path, and no unsafe ldns calls", ldns),
     ("sleeps", "tests do not sleep", sleeps),
     ("unregistered", "each test is run", unregistered),
     ("unfinished", "no notes of unfinished work", matches(UNFINISHED, "unfinished")),

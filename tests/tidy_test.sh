@@ -10,10 +10,12 @@ seen=" "
 
 clean() {
     rm -rf "${tree:?}"/*
-    mkdir -p "$tree"/core/{base,wire,engine,conf,node/shared,node/member} "$tree"/tests/unit
+    mkdir -p "$tree"/core/{base,wire,engine,conf,node/shared,node/member} "$tree"/tests/unit \
+        "$tree"/dns_processor/{records,server}
     cp "$here/../.clang-format" "$tree/"
     printf 'int low(void);\n' >"$tree/core/base/low.h"
     printf '#include "core/base/low.h"\n' >"$tree/core/base/other.h"
+    printf '#include <ldns/ldns.h>\n' >"$tree/dns_processor/records/ldns_records.h"
     printf 'int high(void);\n' >"$tree/core/wire/high.h"
     printf '#include "core/base/low.h"\n' >"$tree/core/wire/high.c"
     printf 'int out(void);\n' >"$tree/core/engine/outbox.h"
@@ -86,6 +88,11 @@ planted banned-chance core/state/chance.c "$(call 'rand()')"
 planted banned-threads core/node/thread.c "$(call 'pthread_create(a, b, c, d)')"
 planted banned-heap core/engine/heap.c "$(call 'malloc(1)')"
 planted banned-unbounded modules/text.c "$(call 'sprintf(a, b)')"
+planted ldns dns_processor/server/direct.c '#include <ldns/ldns.h>\n'
+planted ldns dns_processor/server/indirect.c '#include "dns_processor/records/ldns_records.h"\n'
+planted ldns dns_processor/records/packet.c "$(call 'ldns_wire2pkt(a, b, c)')"
+planted ldns dns_processor/records/tsig.c "$(call 'ldns_pkt_tsig_verify(a)')"
+planted ldns core/wire/resolver.c "$(call 'ldns_resolver_new()')"
 planted sleeps tests/unit/sleep.c "$(call 'usleep(1)')"
 planted sleeps tests/system.sh 'sleep 2\n'
 planted sleeps tests/system.py 'time.sleep(1)\n'
