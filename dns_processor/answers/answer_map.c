@@ -40,6 +40,7 @@ struct hm_dns_map {
     const void *writer;
     /* Largest number of labels of any name so far; longer names cannot exist. */
     unsigned labels_max;
+    struct rcu_head rcu;
 };
 
 /* Counts the users of liburcu's registration in this thread. It uses the static TLS model, and so a
@@ -630,13 +631,13 @@ struct hm_dns_map *hm_dns_map_new(void)
     return map;
 }
 
-void hm_dns_map_free(struct hm_dns_map *map)
+static void free_retired_map(struct rcu_head *head)
 {
+    struct hm_dns_map *map = caa_container_of(head, struct hm_dns_map, rcu);
     struct hm_dns_node *node;
     for (size_t at = 0; (node = hm_dns_name_table_next(&map->names, &at)) != NULL;) {
-        urcu_qsbr_call_rcu(&node->rcu, node_free);
+        node_free(&node->rcu);
     }
-    urcu_qsbr_barrier();
     hm_dns_name_table_fini(&map->names);
     for (size_t i = 0; i < map->zone_count; i++) {
         hm_free(map->zones[i]->soa[0]);
@@ -648,6 +649,17 @@ void hm_dns_map_free(struct hm_dns_map *map)
     hm_free(map->zones);
     hm_index_fini(&map->zones_by_name);
     hm_free(map);
+}
+
+void hm_dns_map_retire(struct hm_dns_map *map)
+{
+    urcu_qsbr_call_rcu(&map->rcu, free_retired_map);
+}
+
+void hm_dns_map_free(struct hm_dns_map *map)
+{
+    hm_dns_map_retire(map);
+    urcu_qsbr_barrier();
 }
 
 size_t hm_dns_zone_name_count(const struct hm_dns_zone *zone, uint64_t *age_s)

@@ -172,8 +172,11 @@ void hm_dns_extra_append(struct hm_buf *extra, uint16_t type, uint32_t ttl, stru
 
 /* Creates an empty map. */
 struct hm_dns_map *hm_dns_map_new(void);
-/* Frees the map with its zones and nodes. There must be no readers any more. Waits until replaced
- * nodes are freed. */
+/* Frees the map with its zones and nodes in the background, after an RCU grace period. New readers
+ * must not be able to find the map. */
+void hm_dns_map_retire(struct hm_dns_map *map);
+/* Retires the map, and waits 10 ms or more until all retired maps and replaced nodes are freed. The
+ * last map must be freed this way, so that no RCU callback runs after the module is unloaded. */
 void hm_dns_map_free(struct hm_dns_map *map);
 
 /* Adds a zone, which answers SERVFAIL until it has an SOA record. One that is `delegated` to other

@@ -290,7 +290,7 @@ static void do_signing_order(void *argument)
         hm_dnssec_served_add(order->served, order->map, order->zone, &order->signer);
     } else {
         hm_dnssec_served_drop(order->served, order->map);
-        hm_dns_map_free(order->map);
+        hm_dns_map_retire(order->map);
     }
     hm_wipe(order, sizeof *order);
     hm_free(order);

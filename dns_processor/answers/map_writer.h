@@ -43,7 +43,7 @@ struct hm_dnssec_signer;
 void hm_dns_writer_sign(struct hm_dns_writer *writer, struct hm_dns_map *map,
                         struct hm_dns_zone *zone, const struct hm_dnssec_signer *signer);
 
-/* Frees a map without readers. */
+/* Retires a map (hm_dns_map_retire) after all previous orders. */
 void hm_dns_writer_free_map(struct hm_dns_writer *writer, struct hm_dns_map *map);
 
 /* Calls `run` in the writer's thread, which is online: after all previous orders, and before all

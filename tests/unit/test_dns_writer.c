@@ -172,3 +172,22 @@ TEST(test_many_names)
     world.writer = NULL;
     stop(&world);
 }
+
+/* A reload of many zones frees hundreds of maps. If each waited for an RCU grace period, no change
+ * would reach the answers for many seconds. */
+TEST(test_freeing_a_map_does_not_wait_for_readers)
+{
+    struct world world;
+    start(&world);
+    struct hm_dns_map *unused = hm_dns_map_new();
+    hm_dns_map_hand_over(unused);
+    pthread_mutex_lock(&world.gate);
+    hm_dns_writer_run(world.writer, stand, &world);
+    hm_dns_writer_free_map(world.writer, unused);
+    urcu_qsbr_thread_online(); /* no grace period can end from here on */
+    pthread_mutex_unlock(&world.gate);
+    bool is_done = hm_dns_writer_wait(world.writer, hm_dns_writer_last(world.writer), 10000);
+    urcu_qsbr_thread_offline();
+    stop(&world);
+    assert_true(is_done);
+}
