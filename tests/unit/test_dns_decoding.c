@@ -2,6 +2,7 @@
  * update, and as the response to a transfer request. */
 #include "core/base/memory.h"
 #include "dns_processor/axfr/axfr_client.h"
+#include "dns_processor/records/record_print.h"
 #include "dns_processor/records/update_message.h"
 #include "tests/unit/test.h"
 
@@ -217,4 +218,20 @@ TEST(test_malformed_data_is_refused)
         assert_int_equal(add_record(&message, APEX, row->type, row->rdata), 0x41);
         expect_validity(&message, false);
     }
+}
+
+/* ldns aborts if the text of SVCB parameters exceeds its buffer. The key "no-default-alpn" has the
+ * longest text: 16 characters for 2 bytes in a list of mandatory keys. */
+TEST(test_printing_large_service_parameters)
+{
+    enum { KEYS = 32000, NO_DEFAULT_ALPN = 2 };
+    HM_LOCAL(hm_buf, rdata);
+    HM_LOCAL(hm_buf, text);
+    hm_buf_set(&rdata, BYTES("\0\1\0\0\0")); /* priority, target, and the key "mandatory" */
+    hm_dns_put16(hm_buf_extend(&rdata, 2), 2 * KEYS);
+    for (size_t i = 0; i < KEYS; i++) {
+        hm_dns_put16(hm_buf_extend(&rdata, 2), NO_DEFAULT_ALPN);
+    }
+    hm_dns_print_data(HM_DNS_SVCB, hm_buf_view(&rdata), &text);
+    assert_true(hm_bytes_begin(hm_buf_view(&text), BYTES("\\# 64007 ")));
 }
