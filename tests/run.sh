@@ -179,12 +179,11 @@ beside() {
     { trap - INT && renice -n 5 "$BASHPID" >/dev/null && "$@"; } & # Ctrl-C ends it, too
 }
 
-# What the tests of the build that is shipped need: packages come from the build, machines from Debian, and the last
-# release from the history. The tests say what is wrong with the latter two.
+# What the tests of the build that is shipped need: packages come from the build, and machines from Debian.
+# The tests report what is wrong with the machines.
 shipped_build() {
     step "build gcc with all tests" ./build.sh build tests
     python3 tests/system/machine.py prepare >"$logs/machine.log" 2>&1
-    tests/system/last_release.sh build >"$logs/last-release.log" 2>&1
 }
 
 # rest PID: begins when that process has ended.

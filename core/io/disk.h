@@ -33,6 +33,10 @@ int hm_disk_open(int from, const char *path, bool follow);
  * have no others: many containers take CAP_DAC_OVERRIDE from it. Returns -1 with errno. */
 int hm_disk_open_in(int directory, const char *name, int flags);
 
+/* HM_WRONG_FEATURE, with a sentence in `error`: a release 0.x wrote the directory, which must not
+ * be modified. hm_disk_give and hm_disk_lock check this before they change anything. */
+HM_MUST_USE enum hm_status hm_disk_check_format(const char *directory, struct hm_buf *error);
+
 /* Creates the directory likewise, and changes the owner of it and of those files in it that have
  * its owner, which only root can: the owner may have moved files of others there. Errors as above;
  * the owner of some files may have changed then. */

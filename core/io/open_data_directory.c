@@ -2,7 +2,8 @@
 #include "core/base/memory.h"
 #include "core/io/directory_listing.h"
 #include "core/io/disk.h"
-#include "core/node/node.h"
+#include "core/io/text_file.h"
+#include "core/node/shared/data_format.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -120,9 +121,36 @@ static bool change_owner(int at, const char *name, uid_t from, uid_t uid, gid_t 
             fchownat(fd, "", uid, gid, AT_EMPTY_PATH) == 0);
 }
 
-enum hm_status hm_disk_give(const char *directory, uid_t uid, gid_t gid, struct hm_buf *error)
+enum hm_status hm_disk_check_format(const char *directory, struct hm_buf *error)
+{
+    HM_LOCAL(hm_buf, format);
+    HM_LOCAL(hm_buf, identity);
+    /* In releases 0.x only control nodes had a format file. A node that starts writes the identity
+     * second, so the identity is read first. */
+    bool has_identity = hm_text_read_in(directory, HM_NODE_IDENTITY_FILE, &identity);
+    bool is_obsolete = hm_text_read_in(directory, HM_NODE_FORMAT_FILE, &format)
+                           ? hm_data_format_is_obsolete(hm_buf_view(&format))
+                           : errno == ENOENT && has_identity;
+    if (is_obsolete) {
+        hm_buf_printf(
+            error,
+            "cannot use the data directory %s: it was written by Hivemind 0.x, which this "
+            "release cannot read; move it away and see `hivemind help upgrade`",
+            directory);
+    }
+    return is_obsolete ? HM_WRONG_FEATURE : HM_OK;
+}
+
+/* Creates the directory, or checks that this release may modify the existing directory. */
+static enum hm_status prepare_directory(const char *directory, struct hm_buf *error)
 {
     enum hm_status status = hm_disk_make(directory, error);
+    return status == HM_OK ? hm_disk_check_format(directory, error) : status;
+}
+
+enum hm_status hm_disk_give(const char *directory, uid_t uid, gid_t gid, struct hm_buf *error)
+{
+    enum hm_status status = prepare_directory(directory, error);
     if (status != HM_OK) {
         return status;
     }
@@ -174,7 +202,7 @@ static int open_lock(int at)
 
 enum hm_status hm_disk_lock(const char *directory, int *lock, struct hm_buf *error)
 {
-    enum hm_status status = hm_disk_make(directory, error);
+    enum hm_status status = prepare_directory(directory, error);
     if (status != HM_OK) {
         return status;
     }

@@ -6,7 +6,8 @@
 #include <sodium.h>
 #include <string.h>
 
-#define FORMAT 1u
+#define FORMAT          2u
+#define FORMAT_OBSOLETE 1u /* of releases 0.x */
 
 /* What a block's message may have; the header with the names of all logs is far below. */
 #define BLOCK_BYTES_MAX (HM_BACKUP_DATA_BYTES_MAX + 64u)
@@ -198,6 +199,11 @@ static enum hm_status read_start(struct hm_backup_reader *reader)
     if (!hm_bytes_equal(first, (struct hm_bytes){(const uint8_t *)magic, sizeof magic})) {
         hm_buf_append_text(reader->error, "it is no backup: it does not begin like one");
         return HM_DAMAGED;
+    }
+    if (format == FORMAT_OBSOLETE) {
+        hm_buf_append_text(reader->error, "cannot read the backup: it was written by Hivemind 0.x; "
+                                          "see `hivemind help upgrade`");
+        return HM_WRONG_FEATURE;
     }
     if (format != FORMAT) {
         hm_buf_printf(reader->error,

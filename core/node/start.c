@@ -324,6 +324,7 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
     node->wall_offset = wall_ms - now;
     enum hm_status status = hm_data_format_check(node, files, file_count, error);
     if (status == HM_OK) {
+        hm_data_format_keep(node);
         status = hm_trust_recall(node, files, file_count, error);
     }
     if (status == HM_OK) {
@@ -362,7 +363,6 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
     if (node->cluster) {
         hm_generation_take(node, node->control.raft ? hm_raft_generation(node->control.raft) : 0);
     }
-    hm_data_format_keep(node);
     hm_data_keep_identity(node);
     if (!hm_id_equal(&node->trust->owner, &node->trust->key.id)) {
         hm_trust_keep(node); /* after the identity with the new id */

@@ -6,12 +6,11 @@
  *   differently. */
 #pragma once
 
-/* The highest level that this release supports: 4 is release 0.5, 5 is 0.6, and 6 is 0.7. Level 6
- * is open: rules may be added to it until 0.7.0 is released. */
-#define HM_FEATURE_LEVEL 6u
-/* That of the release before this one. A data directory below it is refused, and no cluster is
- * founded below it. */
-#define HM_FEATURE_OLDEST 5u
+/* The highest level that this release supports. Release 1.0 has level 7. */
+#define HM_FEATURE_LEVEL 7u
+/* The lowest level that this release accepts; lower levels belong to releases 0.x. A data directory
+ * below this level is refused, and no cluster is bootstrapped below it. */
+#define HM_FEATURE_OLDEST 7u
 
 /* ---- rules of the replicated state, once the level is committed ----
  * They stay also below HM_FEATURE_OLDEST. A log is applied again from its last snapshot, or from

@@ -253,7 +253,7 @@ static void configure(struct crowd *crowd, uint32_t slot, bool old)
                                            .serve_joins = true,
                                            .durable = true,
                                            .removal_brake_ms = 1,
-                                           .feature = old ? HM_FEATURE_OLDEST : HM_FEATURE_LEVEL,
+                                           .feature = old ? HM_FEATURE_LEVEL : HM_FEATURE_LEVEL + 1,
                                            .modules = node->modules,
                                            .module_count = 1};
     for (uint32_t i = 0; i < CONTROLS; i++) {

@@ -91,7 +91,6 @@ test('faults', find_program('test_faults.py'), suite: 'system', timeout: 300, de
 test('faults_long', find_program('test_faults.py'), args: ['test_rounds'], suite: 'full',
   timeout: 3600, is_parallel: false, priority: -1, depends: power,
   env: faults_env + ['HIVEMIND_FAULTS_SECONDS=1200'])
-# The last release is built from the history of this tree; exit 77, skipped, where that is not here.
 test('upgrade', find_program('test_upgrade.py'), suite: 'plain', timeout: 600,
   env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
 test('federation_https', find_program('test_federation_https.py'), suite: 'plain', timeout: 240,

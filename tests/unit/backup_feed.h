@@ -35,6 +35,6 @@ static inline void put_block(struct hm_buf *file, uint8_t sum[HM_BACKUP_SUM_BYTE
 /* The first bytes of a file; `sum` is what the first block goes on from. */
 static inline void put_start(struct hm_buf *file, uint8_t sum[HM_BACKUP_SUM_BYTES])
 {
-    hm_buf_append(file, "HIMBACKF\1\0\0\0\0\0\0\0", HM_BACKUP_START_BYTES);
+    hm_buf_append(file, "HIMBACKF\2\0\0\0\0\0\0\0", HM_BACKUP_START_BYTES);
     crypto_generichash(sum, HM_BACKUP_SUM_BYTES, file->data, HM_BACKUP_START_BYTES, NULL, 0);
 }

@@ -136,6 +136,7 @@ TEST(test_older_nodes_wait)
 {
     for (uint32_t level = HM_FEATURE_OLDEST - 1; level <= HM_FEATURE_OLDEST; level++) {
         struct cluster cluster = {0};
+        cluster.feature = HM_FEATURE_OLDEST + 1;
         start(&cluster, "c1", &control_module, false);
         cluster.feature = level;
         start(&cluster, "h1", &host_module, false);

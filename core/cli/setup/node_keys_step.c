@@ -45,6 +45,10 @@ static enum hm_status open_data(const char *name, struct data *data, struct hm_b
                           : "");
         return HM_IO;
     }
+    enum hm_status status = hm_disk_check_format(name, error);
+    if (status != HM_OK) {
+        return status;
+    }
     bool is_read = hm_text_read_in(data->path, HM_NODE_KEY_FILE, &text);
     if (!is_read && errno == ENOENT) {
         return HM_NOT_FOUND;

@@ -2,6 +2,7 @@
 
 #include "core/node/logs/named_logs.h"
 #include "core/node/shared/data_directory.h"
+#include "core/node/shared/data_format.h"
 #include "core/state/permits.h"
 
 #include <stdio.h>
@@ -331,6 +332,7 @@ static enum hm_status begin_restore(const struct restoring *restoring, uint64_t 
         {.kind = HM_DISK_REMOVE, .file = HM_NODE_IDENTITY_FILE},
         {.kind = HM_DISK_REPLACE, .file = HM_NODE_KEY_FILE, .bytes = key}};
     HM_LOCAL(hm_buf, bytes);
+    HM_LOCAL(hm_buf, format);
     hm_data_put_identity(&bytes, &(struct hm_node_identity){
                                      .id = restoring->config->self.id,
                                      .name = restoring->config->self.name,
@@ -339,7 +341,9 @@ static enum hm_status begin_restore(const struct restoring *restoring, uint64_t 
                                      .voted = true,
                                      .controls = (struct hm_address *)restoring->config->former,
                                      .controls_count = restoring->config->former_count});
-    enum hm_status status = write_file(restoring, HM_RESTORE_BEGUN, &bytes);
+    hm_data_format_put(HM_FEATURE_OLDEST, &format); /* the node raises it when it applies the log */
+    enum hm_status status = write_file(restoring, HM_NODE_FORMAT_FILE, &format);
+    status = status == HM_OK ? write_file(restoring, HM_RESTORE_BEGUN, &bytes) : status;
     return status == HM_OK ? restoring->write(restoring->context, ops, key.size ? 2 : 1) : status;
 }
 

@@ -10,6 +10,7 @@
 /* A line of text, not an encoded message, so that every later release and people can read it. */
 #define FORMAT_TEXT      "format %u, written by hivemind %31s"
 #define FORMAT_BYTES_MAX 128u
+#define RELEASE_BYTES    32u
 
 struct hm_data_format {
     uint32_t number; /* the format that file `format` names; 0: there is no file */
@@ -17,19 +18,36 @@ struct hm_data_format {
 
 const struct hm_part hm_part_data_format = {.size = sizeof(struct hm_data_format)};
 
-static enum hm_status check_text(struct hm_node *node, struct hm_bytes content,
-                                 struct hm_buf *error)
+static bool parse_format(struct hm_bytes content, unsigned *format, char release[RELEASE_BYTES])
 {
     char text[FORMAT_BYTES_MAX];
-    char release[32];
-    unsigned format;
     size_t size = content.size < sizeof text ? content.size : sizeof text - 1;
     memcpy(text, content.data, size);
     text[size] = 0;
-    if (sscanf(text, FORMAT_TEXT, &format, release) != 2) {
+    return sscanf(text, FORMAT_TEXT, format, release) == 2;
+}
+
+bool hm_data_format_is_obsolete(struct hm_bytes content)
+{
+    char release[RELEASE_BYTES];
+    unsigned format;
+    return parse_format(content, &format, release) && format < HM_FEATURE_OLDEST;
+}
+
+void hm_data_format_put(uint32_t level, struct hm_buf *out)
+{
+    hm_buf_printf(out, "format %u, written by hivemind " HM_VERSION "\n", level);
+}
+
+static enum hm_status check_text(struct hm_node *node, struct hm_bytes content,
+                                 struct hm_buf *error)
+{
+    char release[RELEASE_BYTES];
+    unsigned format;
+    if (!parse_format(content, &format, release)) {
         hm_buf_printf(error, "file " HM_NODE_FORMAT_FILE " of the data directory is damaged: it "
-                             "does not say which release wrote the directory; remove that file "
-                             "only if it was this release or an older one");
+                             "does not name the release that wrote the directory. Copy the file "
+                             "from another node that runs the same release");
         return HM_DAMAGED;
     }
     if (format > node->config.feature) {
@@ -40,14 +58,7 @@ static enum hm_status check_text(struct hm_node *node, struct hm_bytes content,
                       release, format, node->config.feature, release);
         return HM_WRONG_FEATURE;
     }
-    if (format < HM_FEATURE_OLDEST) {
-        hm_buf_printf(error,
-                      "the data directory was written by hivemind %s, which is too old for this "
-                      "release, " HM_VERSION
-                      ": run hivemind 0.6 on it first, until the whole cluster has that release",
-                      release);
-        return HM_WRONG_FEATURE;
-    }
+
     node->data_format->number = format;
     return HM_OK;
 }
@@ -63,14 +74,13 @@ enum hm_status hm_data_format_check(struct hm_node *node, const struct hm_disk_f
 void hm_data_format_keep(struct hm_node *node)
 {
     uint32_t level = node->control.state ? hm_state_feature(node->control.state) : 0;
-    /* A log that is applied again, or a restored one, may be at a level that this release refuses
-     * as a format. */
+
     uint32_t format = hm_max(level, HM_FEATURE_OLDEST);
-    if (level == 0 || format == node->data_format->number) {
+    if (format <= node->data_format->number) {
         return;
     }
     HM_LOCAL(hm_buf, text);
-    hm_buf_printf(&text, "format %u, written by hivemind " HM_VERSION "\n", format);
+    hm_data_format_put(format, &text);
     hm_data_keep_file(node, HM_NODE_FORMAT_FILE, hm_buf_view(&text));
     node->data_format->number = format;
 }
