@@ -495,31 +495,13 @@ static int write_label(const struct arguments *own)
     return fwrite(bytes.data, 1, bytes.size, stdout) == bytes.size ? EXIT_OK : EXIT_FAILED;
 }
 
-/* Names a member of an older release. The node may be one itself, and would take the tag of
- * --inside like any other. False: it knows none. */
-static bool tell_of_older(struct hm_given *given)
-{
-    struct hm_message reply;
-    const struct hm_member_view *older =
-        ask_quietly(given, &HM_MSG(members_query), HM_MSG_members_reply, &reply)
-            ? HM_FIND(reply.members_reply.members, reply.members_reply.members_count, one,
-                      one->member.feature < HM_FEATURE_INSIDE_SITES)
-            : NULL;
-    if (older) {
-        hm_complain(HM_ONLY_TOO_EARLY ", such as %s", older->member.name.text);
-    }
-    return older;
-}
-
 static int run_announce(struct hm_given *given)
 {
     const struct arguments *own = given->own;
     if (hm_given_option(given, KEY_LABEL)) {
         return write_label(own);
     }
-    if (hm_given_option(given, KEY_INSIDE) && tell_of_older(given)) {
-        return hm_status_exit_code(HM_WRONG_FEATURE);
-    }
+
     /* The node knows what the zones allow only if it follows the cluster's state. */
     if (own->announce.vhosts_count && tell_of_names(given, &own->announce, HM_ROLE_ASK_CLAIMS)) {
         return hm_status_exit_code(HM_NAME_TAKEN);

@@ -132,8 +132,7 @@ bool hm_module_vhost_is_outside(const struct hm_module_ctx *ctx, struct hm_bytes
 {
     const struct hm_records *records = hm_module_records(ctx);
     const struct hm_name scope = hm_name_of(HM_SCOPE_VHOSTS);
-    uint32_t level = hm_module_feature(ctx);
-    struct hm_allowed allowed = hm_state_allowed(records, level ? level : HM_FEATURE_LEVEL);
+    struct hm_allowed allowed = hm_state_allowed(records);
     char reason[HM_REASON_BYTES];
     if (allowed.first == allowed.end || hm_module_find_record(records, &scope, vhost) ||
         hm_state_allows(&allowed, vhost)) {

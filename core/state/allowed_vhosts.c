@@ -15,10 +15,10 @@ int hm_state_shown(struct hm_bytes text)
     return text.size < KEY_SHOWN_MAX ? (int)text.size : KEY_SHOWN_MAX;
 }
 
-struct hm_allowed hm_state_allowed(const struct hm_records *records, uint32_t feature)
+struct hm_allowed hm_state_allowed(const struct hm_records *records)
 {
     struct hm_range range = hm_records_range(records, HM_SCOPE_VHOSTS_ALLOW);
-    return (struct hm_allowed){records, range.first, range.end, feature};
+    return (struct hm_allowed){records, range.first, range.end};
 }
 
 /* Is it the key of a record by which a zone allows itself, "ZONE ZONE"? */
@@ -42,7 +42,7 @@ static bool is_written(const struct hm_allowed *allowed, struct hm_bytes zone)
 }
 
 /* Does it mean more than a site? `*` would be every name on a secondary server of the zone.
- * Names in host.ZONE are those of hosts. Release 0.6 counts a zone's own name, too. */
+ * Names in host.ZONE are those of hosts. */
 static bool means_more(const struct hm_allowed *allowed, struct hm_bytes key)
 {
     bool more =
@@ -50,10 +50,8 @@ static bool means_more(const struct hm_allowed *allowed, struct hm_bytes key)
     for (size_t i = allowed->first; i < allowed->end && !more; i++) {
         const struct hm_record *record = allowed->records->items[i];
         size_t before = key.size - record->value.size;
-        more = hm_text_is_within(key, record->value) &&
-               (before == 0 ? is_own(record) && allowed->feature < HM_FEATURE_ZONE_VHOSTS
-                            : before > sizeof ".host" && memcmp(key.data + before - sizeof ".host",
-                                                                ".host.", sizeof ".host") == 0);
+        more = hm_text_is_within(key, record->value) && before > sizeof ".host" &&
+               memcmp(key.data + before - sizeof ".host", ".host.", sizeof ".host") == 0;
     }
     return more;
 }
@@ -66,17 +64,16 @@ static bool is_named(const struct hm_allowed *allowed, struct hm_bytes key)
 }
 
 /* DNS and nginx compare names without case, so only the spelling in lower case can be claimed. */
-static bool is_vhost(const struct hm_allowed *allowed, struct hm_bytes key)
+static bool is_vhost(struct hm_bytes key)
 {
-    return (allowed->feature < HM_FEATURE_VHOST_NAMES ? key.size > 0 : hm_name_is_vhost(key)) &&
-           !HM_FIND(key.data, key.size, letter,
-                    *letter <= ' ' || (*letter >= 'A' && *letter <= 'Z'));
+    return hm_name_is_vhost(key) && !HM_FIND(key.data, key.size, letter,
+                                             *letter <= ' ' || (*letter >= 'A' && *letter <= 'Z'));
 }
 
 bool hm_state_allows(const struct hm_allowed *allowed, struct hm_bytes key)
 {
     bool found = allowed->first == allowed->end;
-    if (!is_vhost(allowed, key) || (means_more(allowed, key) && !is_named(allowed, key))) {
+    if (!is_vhost(key) || (means_more(allowed, key) && !is_named(allowed, key))) {
         return false;
     }
     for (size_t i = allowed->first; i < allowed->end && !found; i++) {
@@ -88,17 +85,12 @@ bool hm_state_allows(const struct hm_allowed *allowed, struct hm_bytes key)
 void hm_state_tell_outside(const struct hm_allowed *allowed, struct hm_bytes key, char *reason)
 {
     size_t size = HM_REASON_BYTES;
-    if (!is_vhost(allowed, key) || means_more(allowed, key)) {
-        static const char *const why[] = {
-            "is no domain name in lower case",
-            "means more than a site: it is granted where vhosts_allow names just that, too",
-            "is a zone's own name: it is granted when all members have release 0.7"};
-        bool is_zone = false;
-        for (size_t i = allowed->first; i < allowed->end; i++) {
-            is_zone = is_zone || hm_bytes_equal(allowed->records->items[i]->value, key);
-        }
-        snprintf(reason, size, "%.*s %s", hm_state_shown(key), (const char *)key.data,
-                 why[is_vhost(allowed, key) + (is_vhost(allowed, key) && is_zone)]);
+    if (!is_vhost(key) || means_more(allowed, key)) {
+        const char *why =
+            is_vhost(key)
+                ? "means more than a site: it is granted where vhosts_allow names just that, too"
+                : "is no domain name in lower case";
+        snprintf(reason, size, "%.*s %s", hm_state_shown(key), (const char *)key.data, why);
         return;
     }
     size_t used = (size_t)snprintf(reason, size, "%.*s is outside vhosts_allow (",

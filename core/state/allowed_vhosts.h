@@ -10,10 +10,9 @@ struct hm_allowed {
     const struct hm_records *records;
     size_t first; /* of the records that say so */
     size_t end;
-    uint32_t feature; /* the level whose rules count */
 };
 
-struct hm_allowed hm_state_allowed(const struct hm_records *records, uint32_t feature);
+struct hm_allowed hm_state_allowed(const struct hm_records *records);
 bool hm_state_allows(const struct hm_allowed *allowed, struct hm_bytes key);
 /* Writes why a virtual host is not allowed into an outcome's reason. */
 void hm_state_tell_outside(const struct hm_allowed *allowed, struct hm_bytes key, char *reason);

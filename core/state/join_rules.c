@@ -5,12 +5,6 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The feature level from which the last node that has something cannot leave, also when all do at
- * once. */
-#define FEATURE_LAST 5u
-/* The one from which a restored node takes the address of a member of the backup. */
-#define FEATURE_FREED_ADDRESSES 5u
-
 /* Emits an event about a new or changed member, and what follows from it. The outcome's index is
  * that of `body`. */
 static void emit_member(struct hm_state *state, const struct hm_message *body,
@@ -20,9 +14,7 @@ static void emit_member(struct hm_state *state, const struct hm_message *body,
     uint64_t index = out->index;
     hm_state_place_consumer(state, member, out);
     hm_state_note_permit(state, member, true, false, out);
-    if (state->feature >= HM_FEATURE_ARRIVALS || hm_member_has_role(member, "control")) {
-        hm_state_note_arrival(state, member, out);
-    }
+    hm_state_note_arrival(state, member, out);
     out->index = index;
 }
 
@@ -75,10 +67,8 @@ void hm_decide_recover(struct hm_state *state, const struct hm_request_recover *
     for (size_t i = members->count; i > 0; i--) {
         const struct hm_member *member = members->items[i - 1];
         struct hm_id id = member->id;
-        bool is_displaced = (state->feature >= FEATURE_FREED_ADDRESSES &&
-                             hm_addr_equal(&member->addr, &request->survivor.addr)) ||
-                            (state->feature >= HM_FEATURE_PERMITS &&
-                             hm_name_equal_nocase(&member->name, &request->survivor.name));
+        bool is_displaced = hm_addr_equal(&member->addr, &request->survivor.addr) ||
+                            hm_name_equal_nocase(&member->name, &request->survivor.name);
         if ((is_displaced || hm_member_has_role(member, "control")) &&
             !hm_id_equal(&id, &request->survivor.id)) {
             hm_state_remove_member(state, &id, HM_GOING_FAILED, out);
@@ -128,8 +118,7 @@ static void decide_return(struct hm_state *state, const struct hm_member *known,
         }
         return;
     }
-    bool ends_host = state->feature >= HM_FEATURE_ENDED_HOSTS &&
-                     hm_member_has_role(known, "host") && !hm_member_has_role(asker, "host");
+    bool ends_host = hm_member_has_role(known, "host") && !hm_member_has_role(asker, "host");
     struct hm_message changed = HM_MSG(member_changed, .member = *asker);
     changed.member_changed.member.joined = known->joined;
     if (!hm_name_equal_nocase(&known->name, &asker->name)) {
@@ -297,7 +286,7 @@ void hm_decide_leave(struct hm_state *state, const struct hm_request_leave *requ
                      struct hm_outcome *out)
 {
     const struct hm_member *member = hm_members_find(&state->view.members, &request->id);
-    if (member && state->feature >= FEATURE_LAST) {
+    if (member) {
         const struct hm_label *role = HM_FIND(member->roles, member->roles_count, one,
                                               is_last_with(state, member, one->name.text));
         if (hm_member_has_role(member, "control") &&

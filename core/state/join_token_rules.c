@@ -18,9 +18,6 @@
  * become one, but has not joined yet, counts for ten minutes. */
 #define CONTROLS_WANTED   3u
 #define CONTROL_COMING_MS (10u * 60u * 1000u)
-/* From this feature level on, a control node that has asked for another name does not count as a
- * further one that is on its way. */
-#define HM_FEATURE_RENAMED_CONTROLS 5u
 
 #define PUBLIC_KEY_BYTES 32u
 #define ID_DIGITS        8u
@@ -299,7 +296,7 @@ static const struct hm_member *find_own_nginx(const struct hm_state *state,
     struct hm_name name = hm_name_of(text);
     const struct hm_member *nginx = hm_members_find_name(&state->view.members, &name);
     struct hm_id asker = hm_key_id_in(&request->machine);
-    struct hm_id key = nginx ? hm_permits_key_of(&state->view, &nginx->id) : (struct hm_id){0};
+    struct hm_id key = nginx ? hm_key_id_in(&nginx->id) : (struct hm_id){0};
     return hm_id_equal(&key, &asker) ? nginx : NULL;
 }
 
@@ -408,11 +405,10 @@ bool hm_state_refuses_enroll(const struct hm_state *state, const struct hm_reque
     return is_refused(state, request, time_ms, true, &arena, &found, out);
 }
 
-static bool is_other_control(const struct hm_state *state, const struct hm_member *member,
+static bool is_other_control( const struct hm_member *member,
                              const struct hm_request_enroll *request)
 {
-    return hm_member_has_role(member, "control") &&
-           !(state->feature >= HM_FEATURE_ENDED_HOSTS && member->feeds & HM_MEMBER_GIVES_UP) &&
+    return hm_member_has_role(member, "control") && !(member->feeds & HM_MEMBER_GIVES_UP) &&
            !hm_name_equal_nocase(&member->name, &request->name);
 }
 
@@ -424,7 +420,7 @@ static size_t count_controls(const struct hm_state *state, const struct hm_reque
     const struct hm_view *view = &state->view;
     struct hm_range range = hm_records_range(&view->records, HM_SCOPE_TOKENS);
     size_t count = HM_SUM(view->members.items, view->members.count, member,
-                          is_other_control(state, *member, request));
+                          is_other_control( *member, request));
     for (size_t i = range.first; i < range.end && count < CONTROLS_WANTED; i++) {
         struct hm_request_enroll use;
         const struct hm_record *record = view->records.items[i];
@@ -433,9 +429,8 @@ static size_t count_controls(const struct hm_state *state, const struct hm_reque
             !hm_id_equal(&use.machine, &request->machine) &&
             !hm_name_equal_nocase(&use.name, &request->name)) {
             /* A control node that has asked for another name is counted already. */
-            count += state->feature < HM_FEATURE_RENAMED_CONTROLS ||
-                     !HM_FIND(view->members.items, view->members.count, member,
-                              is_other_control(state, *member, request) &&
+            count += !HM_FIND(view->members.items, view->members.count, member,
+                              is_other_control( *member, request) &&
                                   hm_addr_same_ip(&(*member)->addr, &use.addr));
         }
         hm_arena_clear(&arena);
@@ -485,7 +480,7 @@ static void list_controls(const struct hm_view *view, const struct hm_request_en
         answer->control_total++;
         if (answer->controls_count < CONTROLS_MAX) {
             answer->controls[answer->controls_count++].addr = member->addr;
-            struct hm_id key = hm_permits_key_of(view, &member->id);
+            struct hm_id key = hm_key_id_in(&member->id);
             hm_buf_append_text(keys, HM_ID_TEXT(&key));
         }
     }
@@ -500,9 +495,7 @@ static void list_zones(const struct hm_state *state, struct hm_arena *arena,
     answer->zones = hm_arena_alloc(arena, ZONES_MAX, sizeof *answer->zones);
     for (size_t i = range.first; i < range.end && answer->zones_count < ZONES_MAX; i++) {
         struct hm_bytes zone = view->records.items[i]->key;
-        bool is_given_up =
-            state->feature >= HM_FEATURE_SERVED_ZONES && hm_view_zone_is_given_up(view, zone);
-        if (!is_given_up && bytes + zone.size <= ZONES_BYTES) {
+        if (!hm_view_zone_is_given_up(view, zone) && bytes + zone.size <= ZONES_BYTES) {
             answer->zones[answer->zones_count++].name = zone;
             bytes += zone.size;
         }
@@ -574,8 +567,7 @@ void hm_decide_enroll(struct hm_state *state, const struct hm_request_enroll *re
 {
     HM_LOCAL(hm_arena, arena);
     struct found found = {0};
-    if (!is_refused(state, request, state->time_ms, state->feature >= HM_FEATURE_ARRIVALS, &arena,
-                    &found, out)) {
+    if (!is_refused(state, request, state->time_ms, true, &arena, &found, out)) {
         struct hm_request_enroll use = *request;
         /* The decision stands, because the machine may have started as a control node. */
         bool decided = found.used && found.use.control;

@@ -21,13 +21,6 @@ static bool is_old(const struct hm_host_state *committed, const struct hm_host_s
             !hm_bytes_equal(committed->config, said->config));
 }
 
-bool hm_lite_is_upgrade(const struct hm_lite *asker, const struct hm_id *id,
-                        const struct hm_addr *addr)
-{
-    return hm_lite_id_has_key(&asker->id) && !hm_lite_id_has_key(id) &&
-           hm_addr_same_ip(&asker->addr, addr);
-}
-
 void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bool expired,
                           struct hm_outcome *out)
 {
@@ -93,10 +86,7 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
     struct hm_host_state committed = {0};
     const struct hm_claim *claims = request->claims;
     uint32_t count = hm_state_limit_claims(state, &claims, request->claims_count, &arena);
-    bool has_holder = hm_view_lite(&state->view, &asker->name, &known);
-    bool upgrades = has_holder && state->feature >= HM_FEATURE_PERMITS &&
-                    hm_lite_is_upgrade(asker, &known.id, &known.addr);
-    bool have_known = has_holder && !upgrades;
+    bool have_known = hm_view_lite(&state->view, &asker->name, &known);
     if (!hm_members_find(&state->view.members, &asker->keeper) ||
         !hm_id_equal(&asker->keeper, &state->origin)) {
         hm_state_refuse(out, HM_DENIED, "a lite host is kept by the member that asks");
@@ -124,9 +114,7 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
         out->index = state->view.index;
     } else if (!hm_state_refuses_config(state, &request->state, committed.config, claims, count,
                                         out)) {
-        if (upgrades) {
-            hm_state_remove_lite(state, &known, false, out);
-        }
+
         hm_state_note_lite(state, asker, out);
         hm_state_keep_rules(state, &asker->id, out);
         struct hm_message kept = HM_MSG(lite_kept, .lite = *asker, .state = request->state);

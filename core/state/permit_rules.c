@@ -70,17 +70,6 @@ static void drop_record(struct hm_state *state, const struct hm_record *record,
     hm_bytes_free(key);
 }
 
-void hm_state_clear_permits(struct hm_state *state, struct hm_outcome *out)
-{
-    const struct hm_records *records = &state->view.records;
-    uint64_t index = out->index;
-    for (struct hm_range all;
-         all = hm_records_range(records, HM_SCOPE_PERMITS), all.first < all.end;) {
-        drop_record(state, records->items[all.first], out);
-    }
-    out->index = index;
-}
-
 void hm_permits_tell_all(struct hm_state *state, const struct hm_name *name, const char *what,
                          struct hm_outcome *out)
 {
@@ -368,7 +357,7 @@ bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *l
     struct hm_permit own;
     if (hm_permits_takes_any_lite(state) ||
         (hm_permits_read(find_lite(state, &lite->name), &arena, &own, NULL) &&
-         (hm_id_equal(&own.by, &lite->id) || hm_lite_is_upgrade(lite, &own.by, &own.addr)))) {
+         hm_id_equal(&own.by, &lite->id))) {
         return false;
     }
     hm_state_refuse(out, HM_DENIED,
@@ -509,11 +498,10 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
     if (hm_state_is_secure(state)) {
         return;
     }
-#define SHOWN(member)                                                                           \
-    ((member)->feature < HM_FEATURE_PERMITS || request->nodes_count == 0                        \
-         ? NULL                                                                                 \
-         : bsearch(&(member)->id, request->nodes, request->nodes_count, sizeof *request->nodes, \
-                   compare_ids))
+#define SHOWN(member)                                                                         \
+    (request->nodes_count == 0 ? NULL                                                         \
+                               : bsearch(&(member)->id, request->nodes, request->nodes_count, \
+                                         sizeof *request->nodes, compare_ids))
     if (HM_FIND(members->items, members->count, one,
                 hm_member_has_role(*one, "control") && !SHOWN(*one)) ||
         HM_FIND(request->nodes, request->nodes_count, one,
@@ -532,7 +520,6 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
             hm_state_remove_member(state, &members->items[i - 1]->id, HM_GOING_FAILED, out);
         }
     }
-    hm_state_clear_permits(state, out);
     hm_state_end_tokens(state, out); /* nobody knows who has made them */
     for (size_t i = 0; i < members->count; i++) {
         const struct hm_node_with_key *node = SHOWN(members->items[i]);

@@ -61,8 +61,7 @@ bool hm_permits_put_lacking(const struct hm_member *wanted, const struct hm_memb
 
 bool hm_state_is_secure(const struct hm_state *state)
 {
-    return state->feature >= HM_FEATURE_PERMITS &&
-           hm_records_of(&state->view.records, HM_SCOPE_PERMITS, hm_bytes_of_text("secure"));
+    return hm_records_of(&state->view.records, HM_SCOPE_PERMITS, hm_bytes_of_text("secure"));
 }
 
 struct hm_range hm_permits_range(const struct hm_view *view, const char *word)

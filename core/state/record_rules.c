@@ -11,8 +11,7 @@
  * writes. */
 #define SCOPES_WRITTEN_MAX (HM_SCOPES_MAX - 8u)
 /* Scopes never end, so those of other modules leave room for all of hivemind's own. */
-#define SCOPES_OF_OTHERS_MAX  (HM_SCOPES_MAX - 48u)
-#define HM_FEATURE_OWN_SCOPES 6u /* the feature level from which they do */
+#define SCOPES_OF_OTHERS_MAX (HM_SCOPES_MAX - 48u)
 /* DNS zones grow until all records together have so many bytes, half of what fits a snapshot. The
  * other half is for what the cluster cannot do without: hosts, VIPs, certificates. */
 #define ZONES_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 2)
@@ -125,8 +124,8 @@ static bool may_write(const struct hm_state *state, const struct hm_change *chan
         hm_name_is(&change->scope, HM_SCOPE_VHOSTS) ||
         hm_name_is(&change->scope, HM_SCOPE_CONSUMERS) ||
         hm_name_is(&change->scope, HM_SCOPE_LITES) || hm_name_is(&change->scope, HM_SCOPE_BRAKED) ||
-        (hm_name_is(&change->scope, HM_SCOPE_PERMITS) && state->feature >= HM_FEATURE_PERMITS) ||
-        (hm_name_is(&change->scope, HM_SCOPE_CLOSED) && state->feature >= HM_FEATURE_INSIDE_SITES &&
+        hm_name_is(&change->scope, HM_SCOPE_PERMITS) ||
+        (hm_name_is(&change->scope, HM_SCOPE_CLOSED) &&
          hm_records_find(&state->view.records, &change->scope, change->key)) ||
         change->scope.size == 0) {
         hm_state_refuse(out, HM_DENIED, "scope '%s' is not written directly", change->scope.text);
@@ -160,7 +159,7 @@ static bool has_room_for(const struct hm_state *state, const struct hm_request_w
     size_t count = records->count;
     count += HM_SUM(request->changes, request->changes_count, change,
                     change->present && !hm_records_find(records, &change->scope, change->key));
-    if (count > WRITTEN_RECORDS_MAX && state->feature >= HM_FEATURE_FREED_RECORDS) {
+    if (count > WRITTEN_RECORDS_MAX) {
         count -= HM_SUM(request->changes, request->changes_count, change,
                         !change->present && !is_changed_later(request, change) &&
                             hm_records_find(records, &change->scope, change->key));
@@ -261,7 +260,7 @@ void hm_decide_write(struct hm_state *state, const struct hm_request_write *requ
                      struct hm_outcome *out)
 {
     if (!conditions_hold(state, request, out) || !has_room_for(state, request, out) ||
-        (state->feature >= HM_FEATURE_ZONE_BYTES && !has_room_for_bytes(state, request, out)) ||
+        !has_room_for_bytes(state, request, out) ||
         (hm_state_is_secure(state) && !has_room_in_scopes(state, request, out))) {
         return;
     }
@@ -271,8 +270,7 @@ void hm_decide_write(struct hm_state *state, const struct hm_request_write *requ
             return;
         }
         scopes += opens_scope(state, request, i);
-        bool is_own =
-            hm_scope_writer(&request->changes[i].scope) || state->feature < HM_FEATURE_OWN_SCOPES;
+        bool is_own = hm_scope_writer(&request->changes[i].scope) != NULL;
         if (opens_scope(state, request, i) &&
             scopes > (is_own ? SCOPES_WRITTEN_MAX : SCOPES_OF_OTHERS_MAX)) {
             hm_state_refuse(out, HM_FULL, "there are %zu scopes already",

@@ -12,11 +12,10 @@
 #define HOSTS_MIN    3u
 #define LOST_PERCENT 50u /* the brake takes hold when a service loses more */
 #define FALLEN_MAX   4096u
-/* From this feature level on hosts that failed stay for a day, for backups that are made while they
+/* Hosts that failed stay for a day, for backups that are made while they
  * are away (hm_state_past_host). */
-#define HM_FEATURE_PAST_HOSTS 5u
-#define PAST_MS               (24u * 3600u * 1000u)
-#define PAST_BYTES_MAX        (4u << 20)
+#define PAST_MS        (24u * 3600u * 1000u)
+#define PAST_BYTES_MAX (4u << 20)
 /* Limit for the events of one request; with those of the last removed member they stay below
  * HM_STATE_EVENTS_MAX. */
 #define FAIL_EVENTS_MAX 2048u
@@ -73,7 +72,7 @@ static void forget_old(struct hm_state *state)
         hm_shares_count_anew(state);
     }
     state->fallen_past = old;
-    for (size_t bytes = 0; old > 0 && state->feature >= HM_FEATURE_PAST_HOSTS; old--) {
+    for (size_t bytes = 0; old > 0; old--) {
         const struct hm_fallen *last = &state->fallen[old - 1];
         bytes += last->host.size;
         if (last->time_ms + PAST_MS <= state->time_ms || bytes > PAST_BYTES_MAX) {
@@ -253,8 +252,7 @@ void hm_decide_fail(struct hm_state *state, const struct hm_request_fail *reques
     const struct hm_shares *shares = NULL;
     uint64_t until_ms = state->time_ms + request->brake_ms;
     forget_old(state);
-    bool notes = request->brake_ms || state->feature >= HM_FEATURE_PAST_HOSTS;
-    for (uint32_t i = 0; i < request->nodes_count && notes; i++) {
+    for (uint32_t i = 0; i < request->nodes_count; i++) {
         note_member(state, &request->nodes[i].id);
     }
     if (request->brake_ms && state->fallen_count - state->fallen_past >= HOSTS_MIN) {

@@ -214,12 +214,8 @@ static void apply_entry(void *context, const struct hm_log_entry *entry, struct 
     } else if (is_of_revoked(state, message.kind)) {
         hm_state_refuse(out, HM_REMOVED, "the node that asks was revoked");
     } else {
-        bool had_permits = state->feature >= HM_FEATURE_PERMITS;
         hm_state_decide(state, &message, out);
-        if (!had_permits && state->feature >= HM_FEATURE_PERMITS &&
-            message.kind != HM_MSG_request_secure) {
-            hm_state_clear_permits(state, out);
-        }
+
         hm_state_write_places(state, out);
     }
 }

@@ -140,17 +140,12 @@ bool hm_state_refuses_config(const struct hm_state *state, const struct hm_host_
 
 /* ---- lite_request_rules.c ---- */
 
-/* Is `asker` the device that had this id at this address, now with a release that signs? */
-bool hm_lite_is_upgrade(const struct hm_lite *asker, const struct hm_id *id,
-                        const struct hm_addr *addr);
 /* Removes a lite host that is in the log. */
 void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bool expired,
                           struct hm_outcome *out);
 
 /* ---- permit_rules.c ---- */
 
-/* Removes the records of scope permits, which modules could write before feature level 6. */
-void hm_state_clear_permits(struct hm_state *state, struct hm_outcome *out);
 /* Updates the permit of a member that has come, changed or gone. Roles that it has given up are not
  * allowed any more, nor is role control after a leave. The outcome's index stays. */
 void hm_state_note_permit(struct hm_state *state, const struct hm_member *member, bool is_in,

@@ -263,7 +263,7 @@ void hm_state_tell_refused(struct hm_state *state, const struct hm_id *host,
     const struct hm_claim *held = hm_claims_of(&state->claims, host, &held_count);
     /* Kept claims stand behind those that the host asks for. */
     uint32_t kept_count = held_count > count ? held_count - count : 0;
-    struct hm_allowed allowed = hm_state_allowed(&state->view.records, state->feature);
+    struct hm_allowed allowed = hm_state_allowed(&state->view.records);
     char reason[HM_REASON_BYTES];
     struct sites sites = count ? read_sites(state, host, &arena) : (struct sites){0};
     struct hm_message message = HM_MSG(refusals);
@@ -315,8 +315,7 @@ static void inherit_rule(struct hm_state *state, struct hm_bytes name, struct hm
 {
     HM_LOCAL(hm_buf, text);
     const struct hm_records *records = &state->view.records;
-    bool looks = state->feature >= HM_FEATURE_INSIDE_SITES && has_room_for_rule(state) &&
-                 !hm_records_of(records, HM_SCOPE_CLOSED, name);
+    bool looks = has_room_for_rule(state) && !hm_records_of(records, HM_SCOPE_CLOSED, name);
     for (size_t at = 1; looks && at < name.size; at++) {
         if (name.data[at] != '.') {
             continue;
@@ -364,8 +363,8 @@ static bool is_granted(const struct hm_state *state, const struct hm_claim *clai
 uint32_t hm_state_limit_claims(const struct hm_state *state, const struct hm_claim **claims,
                                uint32_t count, struct hm_arena *arena)
 {
-    if (count <= HM_STATE_CLAIMS_MAX || state->feature < HM_FEATURE_GIVEN_UP_VHOSTS) {
-        return hm_min(count, HM_STATE_CLAIMS_MAX);
+    if (count <= HM_STATE_CLAIMS_MAX) {
+        return count;
     }
     struct hm_claim *ordered = hm_arena_alloc(arena, count, sizeof *ordered);
     uint32_t used = 0;
@@ -426,8 +425,7 @@ static void reserve_claims(struct hm_state *state, const struct hm_claims_change
     uint32_t going = (uint32_t)HM_SUM(change->old, change->old_count, one, is_left(state, one));
     HM_LOCAL(hm_arena, arena);
     struct hm_host_config before, after;
-    bool is_own = going && state->feature >= HM_FEATURE_GIVEN_UP_VHOSTS &&
-                  hm_shares_read_config(change->before, &arena, &before) &&
+    bool is_own = going && hm_shares_read_config(change->before, &arena, &before) &&
                   hm_shares_read_config(change->after, &arena, &after);
     if (going) {
         hm_state_make_room_reserved(state, going, out);
@@ -445,7 +443,7 @@ static void reserve_claims(struct hm_state *state, const struct hm_claims_change
             continue;
         }
         const struct hm_claim *heir = find_claim(change->claims, change->count, old->key);
-        struct hm_allowed allowed = hm_state_allowed(&state->view.records, state->feature);
+        struct hm_allowed allowed = hm_state_allowed(&state->view.records);
         if (heir && hm_state_allows(&allowed, old->key)) {
             struct hm_bytes owner = hm_name_bytes(&heir->owner);
             hm_state_emit_record(state, HM_SCOPE_VHOSTS, old->key, &owner, out);
@@ -507,10 +505,10 @@ static void keep_granted(struct hm_state *state, const struct hm_claims_change *
     HM_LOCAL(hm_arena, arena);
     bool *refused = hm_arena_alloc(&arena, count, sizeof *refused);
     struct hm_claim *all = hm_arena_alloc(&arena, count + change->old_count, sizeof *all);
-    struct hm_allowed allowed = hm_state_allowed(&state->view.records, state->feature);
+    struct hm_allowed allowed = hm_state_allowed(&state->view.records);
     struct hm_host_config before = {0}, after = {0};
     uint32_t total = 0;
-    if (state->feature >= HM_FEATURE_INSIDE_SITES && count && change->old_count &&
+    if (count && change->old_count &&
         !(hm_shares_read_config(change->before, &arena, &before) &&
           hm_shares_read_config(change->after, &arena, &after))) {
         before = after = (struct hm_host_config){0};
@@ -588,7 +586,7 @@ bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struc
     uint32_t count;
     const struct hm_claim *held = hm_claims_of(&state->claims, host, &count);
     bool fit = true;
-    if (count && state->feature >= HM_FEATURE_INSIDE_SITES) {
+    if (count) {
         struct sites sites = read_sites(state, host, &arena);
         HM_EACH(held, count, claim) {
             fit &= !is_granted(state, claim) || keep_rule(state, &sites, claim, out);
@@ -603,10 +601,9 @@ bool hm_state_keep_rules(struct hm_state *state, const struct hm_id *host, struc
 
 /* Wildcards are granted first, from the top down, and get their rules at once: new names below
  * them begin with these. */
-static size_t round_of(const struct hm_state *state, struct hm_bytes name)
+static size_t round_of(struct hm_bytes name)
 {
-    bool is_early =
-        state->feature >= HM_FEATURE_INSIDE_SITES && hm_bytes_begin(name, hm_bytes_of_text("*."));
+    bool is_early = hm_bytes_begin(name, hm_bytes_of_text("*."));
     return is_early ? hm_min(HM_SUM(name.data, name.size, letter, *letter == '.'), GRANT_ROUNDS - 1)
                     : GRANT_ROUNDS;
 }
@@ -619,10 +616,9 @@ static void grant_claims(struct hm_state *state, const struct hm_host_claims *ho
         HM_EACH(hosts, count, one) {
             bool has_any = false;
             HM_EACH(one->claims, one->claims_count, claim) {
-                if (round_of(state, claim->key) == round && out->events < events_max) {
+                if (round_of(claim->key) == round && out->events < events_max) {
                     /* A grant moves the records. */
-                    struct hm_allowed allowed =
-                        hm_state_allowed(&state->view.records, state->feature);
+                    struct hm_allowed allowed = hm_state_allowed(&state->view.records);
                     grant(state, &allowed, &one->host, claim, out);
                     has_any = true;
                 }

@@ -33,7 +33,7 @@ static bool owner_of(const struct hm_state *state, struct hm_bytes key, struct h
 void hm_state_free_vhost(struct hm_state *state, struct hm_bytes key, struct hm_outcome *out)
 {
     struct hm_name next;
-    struct hm_allowed allowed = hm_state_allowed(&state->view.records, state->feature);
+    struct hm_allowed allowed = hm_state_allowed(&state->view.records);
     if (hm_state_allows(&allowed, key) && hm_claims_next_owner(&state->claims, key, &next)) {
         struct hm_bytes value = hm_name_bytes(&next);
         hm_state_emit_record(state, HM_SCOPE_VHOSTS, key, &value, out);
@@ -103,9 +103,7 @@ static void put_reservation(struct hm_state *state, struct hm_bytes key,
                             const struct hm_vacant_vhost *vacant, struct hm_outcome *out)
 {
     struct hm_message message = {.kind = HM_MSG_vacant_vhost, .vacant_vhost = *vacant};
-    if (state->feature < HM_FEATURE_VACANT_VHOSTS) {
-        message = HM_MSG(reserved, vacant->service, vacant->until_ms, vacant->granted);
-    }
+
     hm_state_put_record(state, HM_SCOPE_RESERVED, key, &message, out);
 }
 
@@ -151,7 +149,7 @@ static bool is_kept_back(const struct hm_state *state, const struct hm_claim *cl
 {
     struct hm_vacant_vhost reserved;
     struct hm_name owner;
-    struct hm_allowed allowed = hm_state_allowed(&state->view.records, state->feature);
+    struct hm_allowed allowed = hm_state_allowed(&state->view.records);
     if (!hm_state_allows(&allowed, claim->key)) {
         hm_state_tell_outside(&allowed, claim->key, out->reason);
         out->status = HM_DENIED;
@@ -212,7 +210,7 @@ void hm_decide_take(struct hm_state *state, const struct hm_request_take *reques
     for (uint32_t i = 0; i < request->claims_count && out->status == HM_OK; i++) {
         take_over(state, &request->claims[i], out);
     }
-    if (out->events && state->feature >= HM_FEATURE_INSIDE_SITES) {
+    if (out->events) {
         hm_state_grant_waiting(state, out); /* a wildcard that has waited gets its rule */
     }
 }

@@ -127,13 +127,7 @@ bool hm_view_read_reserved(struct hm_bytes value, struct hm_vacant_vhost *out)
         *out = message.vacant_vhost;
         return true;
     }
-    bool is_old = hm_message_decode_only(value, HM_MSG_reserved, &arena, &message) == HM_OK;
-    if (is_old) {
-        *out = (struct hm_vacant_vhost){.service = message.reserved.service,
-                                        .until_ms = message.reserved.until_ms,
-                                        .granted = message.reserved.granted};
-    }
-    return is_old;
+    return false;
 }
 
 bool hm_view_reserved(const struct hm_view *view, struct hm_bytes key, struct hm_vacant_vhost *out)

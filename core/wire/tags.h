@@ -31,8 +31,7 @@ bool hm_tags_redirect(const struct hm_label *tags, uint32_t count, struct hm_byt
  * (core/conf/networks.h). The rule stays with the names, until an instance has only=anybody. */
 #define HM_ONLY_TAG     "only="
 #define HM_ONLY_ANYBODY "anybody"
-#define HM_ONLY_TOO_EARLY \
-    "an nginx of an older release would show the site to everybody: upgrade all members first"
+
 enum hm_audience { HM_FOR_UNSAID, HM_FOR_ANYBODY, HM_FOR_LISTED };
 /* For whom the tags say that an instance is. `list` gets the networks of all of them. */
 enum hm_audience hm_tags_only(const struct hm_label *tags, uint32_t count, struct hm_buf *list);

@@ -95,9 +95,7 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
                (before->place || (holder && !(container && strcmp(holder, container) == 0)))) {
         explain_holder(before, "change it there and reload", why);
         *status = HM_EXISTS;
-    } else if (own->is_inside && hm_host_has_older_members(host)) {
-        hm_buf_append_text(why, HM_ONLY_TOO_EARLY "; this node hears of that within 40 s");
-        *status = HM_WRONG_FEATURE;
+
     } else if (HM_FIND(own->service.vhosts, own->service.vhosts_count, vhost,
                        hm_module_vhost_is_outside(host->ctx, vhost->name, why))) {
         *status = HM_NAME_TAKEN;

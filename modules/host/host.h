@@ -31,7 +31,6 @@ struct hm_host {
      * relies on `version` being 0 while this flag is set. */
     bool undecided;
     uint64_t version; /* of the host config that was published last; 0: none yet */
-    bool holds_back;  /* sites with the tag only= were published as draining, for older members */
 };
 
 /* A decoded request. */
@@ -43,8 +42,6 @@ struct hm_host_request {
 
 /* Tells the cluster the present services of this host; returns the version that has them. */
 uint64_t hm_host_publish(struct hm_host *host);
-/* True if the cluster is known to have, or to let in, an nginx that ignores the tag only=. */
-bool hm_host_has_older_members(const struct hm_host *host);
 /* Takes over the state of a service from before a reload or an announcement (NULL: it is new):
  * draining, the check if it is the same, and the health if the check is new. So a service that was
  * served without a check is not taken out when it gets one. */

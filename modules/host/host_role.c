@@ -1,7 +1,6 @@
 /* Role host: publishes the services of this machine, and their health. */
 #include "core/base/assert.h"
 #include "core/base/words.h"
-#include "core/wire/feature.h"
 #include "core/wire/tags.h"
 #include "modules/host/host.h"
 #include "modules/modules.h"
@@ -9,8 +8,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-#define UNDECIDED_MS 50u  /* from one look whether this is still the same member to the next */
-#define LEVEL_MS     250u /* the same for the feature level, while sites wait for it */
+#define UNDECIDED_MS 50u /* from one look whether this is still the same member to the next */
 
 #define FIRST_VERSION 1u /* of the host config, after each start of the node */
 
@@ -25,22 +23,8 @@ struct hm_addr hm_host_addr(const struct hm_host *host, const struct hm_service 
     return addr;
 }
 
-bool hm_host_has_older_members(const struct hm_host *host)
-{
-    uint32_t level = hm_module_feature(host->ctx);
-    return level && level < HM_FEATURE_INSIDE_SITES;
-}
-
-static bool has_inside_sites(const struct hm_host *host)
-{
-    return HM_FIND(host->settings.services.items, host->settings.services.count, one,
-                   (*one)->is_inside);
-}
-
 uint64_t hm_host_publish(struct hm_host *host)
 {
-    /* A tag only= in a file cannot be refused, so the service is published as draining instead. */
-    host->holds_back = has_inside_sites(host) && hm_host_has_older_members(host);
     if (host->undecided) {
         HM_ASSERT(host->version == 0);
         return FIRST_VERSION; /* will contain every change made until then */
@@ -56,8 +40,7 @@ uint64_t hm_host_publish(struct hm_host *host)
             list[i].checked = true;
             list[i].health = HM_HEALTH_CLOSED;
         }
-        list[i].draining = own->service.draining || hm_check_waits(own->check) ||
-                           (own->is_inside && host->holds_back);
+        list[i].draining = own->service.draining || hm_check_waits(own->check);
     }
     struct hm_message config =
         HM_MSG(host_config, .addresses = host->settings.addresses,
@@ -76,9 +59,7 @@ void hm_host_wake(struct hm_host *host)
     hm_ms undrained = hm_host_undrains_deadline(host);
     soonest = hm_min(undrained, soonest);
     soonest = host->undecided ? hm_min(hm_module_now(host->ctx) + UNDECIDED_MS, soonest) : soonest;
-    if (has_inside_sites(host) && hm_module_feature(host->ctx) < HM_FEATURE_INSIDE_SITES) {
-        soonest = hm_min(hm_module_now(host->ctx) + LEVEL_MS, soonest);
-    }
+
     for (size_t i = 0; i < host->settings.services.count; i++) {
         const struct hm_host_service *own = host->settings.services.items[i];
         soonest = hm_min(own->expires, soonest);
@@ -229,8 +210,7 @@ static void reload(struct hm_module_ctx *ctx, const struct hm_conf_node *,
 static void tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct hm_host *host = hm_module_state(ctx);
-    bool changed = host->undecided ||
-                   host->holds_back != (has_inside_sites(host) && hm_host_has_older_members(host));
+    bool changed = host->undecided;
     changed = hm_checks_tick(&host->checks, now) || changed;
     changed = hm_host_expire(host, now) || changed;
     if (hm_host_decide_passed(host) && changed) {
@@ -378,9 +358,7 @@ static void status(struct hm_module_ctx *ctx)
             hm_module_fact(ctx, lists[i].fact, "%s", hm_buf_text(&names));
         }
     }
-    if (host->holds_back) {
-        hm_module_fact(ctx, "draining for the tag " HM_ONLY_TAG, HM_ONLY_TOO_EARLY);
-    }
+
     hm_host_tell_containers(host);
     tell_refusals(host);
 }

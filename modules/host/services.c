@@ -51,9 +51,6 @@ struct hm_host_service *hm_host_service_new(const struct hm_service *service, co
         }
     }
     own->place = hm_copy_text(place);
-    HM_LOCAL(hm_buf, networks);
-    own->is_inside = copy->vhosts_count &&
-                     hm_tags_only(copy->tags, copy->tags_count, &networks) == HM_FOR_LISTED;
     bool is_named = copy->vhosts_count && copy->vhosts[0].name.data[0] != '*';
     const char *host = is_named ? (const char *)copy->vhosts[0].name.data : NULL; /* has a 0 */
     own->plan = plan ? hm_check_plan_copy(plan) : hm_check_plan_of_tags(service, host);

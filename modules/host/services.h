@@ -11,7 +11,6 @@ struct hm_host_service {
     struct hm_addr address;    /* of its own, with port 0; none: it has those of the host */
     char *place;               /* "a.yaml:12" for a service of the configuration; NULL: announced by
                                   command */
-    bool is_inside;            /* it has virtual hosts, and the tag only= */
     uint32_t ttl_s;            /* of an announcement for a time; 0: it does not expire */
     hm_ms expires;             /* HM_NEVER: it does not expire */
     struct hm_check_plan plan; /* owns its texts */

@@ -91,8 +91,8 @@ static uint32_t number_to_pass(struct hm_module_ctx *ctx, struct hm_store_job *j
                                uint32_t wait_ms)
 {
     const struct hm_store_peer *peer = &job->dataset->peers[job->peer];
-    bool tells_whose = job->is_of_host && hm_module_feature(ctx) >= HM_FEATURE_STORE_FOR_HOST;
-    uint32_t number = job->number | HM_STORE_ASK_PASSED | (tells_whose ? HM_STORE_ASK_FOR_HOST : 0);
+    uint32_t number =
+        job->number | HM_STORE_ASK_PASSED | (job->is_of_host ? HM_STORE_ASK_FOR_HOST : 0);
     hm_ms now = hm_module_now(ctx);
     hm_ms until = now + peer->clock_ahead + wait_ms - DRIFT_MS;
     bool ends = job->message.kind == HM_MSG_store_write;

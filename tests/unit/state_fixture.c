@@ -82,14 +82,9 @@ struct hm_outcome release_at(struct hm_state *state, uint64_t time_ms)
 
 struct hm_state *founded(void)
 {
-    return founded_at(HM_FEATURE_LEVEL);
-}
 
-struct hm_state *founded_at(uint32_t feature)
-{
     struct hm_state *state = new_state();
     struct hm_member founder = member_of(1, "c1");
-    founder.feature = feature;
     struct hm_outcome outcome =
         apply(state, 1, 0,
               &(struct hm_message){

@@ -20,8 +20,6 @@ struct hm_outcome apply(struct hm_state *state, uint8_t session, uint64_t seq,
 struct hm_member member_of(uint8_t number, const char *name);
 struct hm_outcome join(struct hm_state *state, uint8_t number, const char *name);
 struct hm_state *founded(void);
-/* With a founder that supports this feature level: it stays the committed one. */
-struct hm_state *founded_at(uint32_t feature);
 /* The leader finds that what was to be kept until `time_ms` is over; log time is that then. */
 struct hm_outcome release_at(struct hm_state *state, uint64_t time_ms);
 struct hm_outcome change_host(struct hm_state *state, uint8_t number, uint64_t seq,

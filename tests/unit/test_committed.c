@@ -1,5 +1,4 @@
-/* Rules of the replicated state that apply from feature level 3 on, and those that still apply
- * below it, where voters of previous releases decide, too. */
+/* Rules of the replicated state for committed records. */
 #include "core/state/state.h"
 #include "tests/unit/state_fixture.h"
 #include "tests/unit/test.h"

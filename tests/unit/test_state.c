@@ -472,7 +472,7 @@ TEST(test_scopes_are_bounded)
 }
 
 /* As a snapshot that has so many records, all in one scope, before those of hosts. */
-static void fill_records(struct hm_state *state, uint32_t count, uint32_t feature)
+static void fill_records(struct hm_state *state, uint32_t count)
 {
     struct hm_member founder = member_of(1, "c1");
     struct hm_record *records = hm_alloc(count, sizeof *records);
@@ -481,7 +481,7 @@ static void fill_records(struct hm_state *state, uint32_t count, uint32_t featur
                                  .state_snapshot = {.cluster = CLUSTER,
                                                     .epoch = 1,
                                                     .index = 5,
-                                                    .feature = feature,
+                                                    .feature = HM_FEATURE_LEVEL,
                                                     .members = &founder,
                                                     .members_count = 1,
                                                     .records = records,
@@ -505,7 +505,7 @@ TEST(test_records_are_bounded)
     struct hm_change change = {
         .scope = hm_name_of("a"), .key = hm_bytes_of_text("new"), .present = true};
     struct hm_message write = write_of(&change, NULL);
-    fill_records(state, HM_RECORDS_MAX / 2, HM_FEATURE_FREED_RECORDS - 1);
+    fill_records(state, HM_RECORDS_MAX / 2);
     struct hm_outcome outcome = apply(state, 1, 1, &write);
     assert_int_equal(outcome.status, HM_FULL);
     assert_string_equal(outcome.reason, "there are 524288 records already, and room for 524288");
@@ -518,18 +518,14 @@ TEST(test_records_are_bounded)
     struct hm_change returns[] = {change, change, {change.scope, hm_bytes_of_text("new"), true}};
     returns[0].present = false;
     struct hm_change replaced[] = {returns[0], returns[2]};
-    for (uint32_t feature = HM_FEATURE_FREED_RECORDS - 1; feature <= HM_FEATURE_FREED_RECORDS;
-         feature++) {
-        fill_records(state, HM_RECORDS_MAX / 2, feature);
-        write.request_write.changes = returns;
-        write.request_write.changes_count = 3;
-        assert_int_equal(apply(state, 1, 2 * feature, &write).status, HM_FULL);
-        write.request_write.changes = replaced;
-        write.request_write.changes_count = 2;
-        assert_int_equal(apply(state, 1, 2 * feature + 1, &write).status,
-                         feature < HM_FEATURE_FREED_RECORDS ? HM_FULL : HM_OK);
-    }
-    fill_records(state, HM_RECORDS_MAX / 4 * 3, HM_FEATURE_LEVEL);
+    fill_records(state, HM_RECORDS_MAX / 2);
+    write.request_write.changes = returns;
+    write.request_write.changes_count = 3;
+    assert_int_equal(apply(state, 1, 3, &write).status, HM_FULL);
+    write.request_write.changes = replaced;
+    write.request_write.changes_count = 2;
+    assert_int_equal(apply(state, 1, 4, &write).status, HM_OK);
+    fill_records(state, HM_RECORDS_MAX / 4 * 3);
     join(state, 2, "a");
     assert_string_equal(change_host(state, 2, 1, "v.test", "web").reason,
                         "v.test finds no room: there are 786433 records already");

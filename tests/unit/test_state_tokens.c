@@ -114,18 +114,15 @@ static void expect_zones(struct hm_state *state, uint64_t time_ms, const char *e
 /* It would write them into its file, and serve them again. */
 TEST(test_a_machine_is_not_told_of_zones_that_were_given_up)
 {
-    for (uint32_t feature = HM_FEATURE_SERVED_ZONES - 1; feature <= HM_FEATURE_SERVED_ZONES;
-         feature++) {
-        struct hm_state *state = founded_at(feature);
-        assert_int_equal(create(state, 2000, 1, 2, HOUR_MS).status, HM_OK);
-        put_record(state, 2001, HM_SCOPE_ZONES, "a");
-        put_record(state, 2002, HM_SCOPE_ZONES, "a.test");
-        put_record(state, 2003, HM_SCOPE_ZONES, "z");
-        expect_zones(state, 2004, "a a.test z "); /* there is no DNS server */
-        put_record(state, 2005, "zones_named", "a.test c1");
-        expect_zones(state, 2006, feature < HM_FEATURE_SERVED_ZONES ? "a a.test z " : "a.test ");
-        free_state(state);
-    }
+    struct hm_state *state = founded();
+    assert_int_equal(create(state, 2000, 1, 2, HOUR_MS).status, HM_OK);
+    put_record(state, 2001, HM_SCOPE_ZONES, "a");
+    put_record(state, 2002, HM_SCOPE_ZONES, "a.test");
+    put_record(state, 2003, HM_SCOPE_ZONES, "z");
+    expect_zones(state, 2004, "a a.test z "); /* there is no DNS server */
+    put_record(state, 2005, "zones_named", "a.test c1");
+    expect_zones(state, 2006, "a.test ");
+    free_state(state);
 }
 
 TEST(test_a_token_is_used_up)
@@ -166,26 +163,6 @@ TEST(test_a_use_ends_when_its_node_joins)
         assert_int_equal(copy.status, HM_DENIED);
         assert_non_null(strstr(copy.reason, "gives its machine nothing more"));
     }
-    free_state(state);
-}
-
-/* Voters of an earlier release decide by its rule; the leader refuses before that, while the node
- * is a member. */
-TEST(test_a_use_ends_at_the_leader_at_level_3)
-{
-    struct hm_state *state = founded_at(3);
-    create(state, 2000, 1, 5, HOUR_MS);
-    struct hm_message use = request_of(1, 11, "a");
-    use.request_enroll.control = false;
-    struct hm_outcome early = {.status = HM_OK};
-    assert_int_equal(apply_at(state, 2001, &use).status, HM_OK);
-    assert_false(hm_state_refuses_enroll(state, &use.request_enroll, 2002, &early));
-    size_t records = count_records(state);
-    join(state, 11, "a");
-    assert_true(hm_state_refuses_enroll(state, &use.request_enroll, 2003, &early));
-    assert_int_equal(early.status, HM_DENIED);
-    assert_int_equal(apply_at(state, 2004, &use).status, HM_OK);
-    assert_int_equal(count_records(state), records);
     free_state(state);
 }
 

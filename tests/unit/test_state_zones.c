@@ -22,22 +22,18 @@ static enum hm_status write_large(struct hm_state *state, const char *scope, uin
 
 TEST(test_zones_leave_room_in_a_snapshot)
 {
-    for (uint32_t feature = HM_FEATURE_ZONE_BYTES - 1; feature <= HM_FEATURE_ZONE_BYTES;
-         feature++) {
-        struct hm_state *state = founded_at(feature);
-        enum hm_status beyond = feature < HM_FEATURE_ZONE_BYTES ? HM_OK : HM_FULL;
-        for (uint32_t key = 0; key < 511; key++) {
-            assert_int_equal(write_large(state, "zone_records", key, true), HM_OK);
-        }
-        assert_int_equal(write_large(state, "zone_records", 511, true), beyond);
-        assert_int_equal(write_large(state, "zone_files", 0, true), beyond);
-        /* Others are written, and so are changes that add nothing. Deletions make room. */
-        assert_int_equal(write_large(state, "vips", 0, true), HM_OK);
-        assert_int_equal(write_large(state, "zone_records", 0, true), HM_OK);
-        assert_int_equal(write_large(state, "zone_records", 0, false), HM_OK);
-        assert_int_equal(write_large(state, "zone_records", 511, true), beyond);
-        assert_int_equal(write_large(state, "zone_records", 1, false), HM_OK);
-        assert_int_equal(write_large(state, "zone_records", 511, true), HM_OK);
-        free_state(state);
+    struct hm_state *state = founded();
+    for (uint32_t key = 0; key < 511; key++) {
+        assert_int_equal(write_large(state, "zone_records", key, true), HM_OK);
     }
+    assert_int_equal(write_large(state, "zone_records", 511, true), HM_FULL);
+    assert_int_equal(write_large(state, "zone_files", 0, true), HM_FULL);
+    /* Others are written, and so are changes that add nothing. Deletions make room. */
+    assert_int_equal(write_large(state, "vips", 0, true), HM_OK);
+    assert_int_equal(write_large(state, "zone_records", 0, true), HM_OK);
+    assert_int_equal(write_large(state, "zone_records", 0, false), HM_OK);
+    assert_int_equal(write_large(state, "zone_records", 511, true), HM_FULL);
+    assert_int_equal(write_large(state, "zone_records", 1, false), HM_OK);
+    assert_int_equal(write_large(state, "zone_records", 511, true), HM_OK);
+    free_state(state);
 }

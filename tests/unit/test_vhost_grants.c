@@ -143,13 +143,6 @@ TEST(test_a_service_is_renamed)
     assert_string_equal(change_host(state, 3, 1, "shop.test", "newest").reason, "");
     assert_string_equal(owner_of(state, "shop.test"), "newest");
     free_state(state);
-    /* Voters of release 0.5 know no such rule. */
-    state = founded_at(HM_FEATURE_VACANT_VHOSTS - 1);
-    join(state, 2, "a");
-    change_host(state, 2, 1, "shop.test", "old");
-    change_host(state, 2, 2, "", "");
-    assert_non_null(strstr(change_host(state, 2, 3, "shop.test", "new").reason, "which is away"));
-    free_state(state);
 }
 
 /* Changes a host to services `web` at ports from 80 on, each with the virtual hosts of one word,
@@ -218,14 +211,6 @@ TEST(test_a_service_goes_on_without_a_site)
     serve(state, 2, 1, "-");
     assert_string_equal(owner_of(state, "x"), "nobody");
     assert_non_null(strstr(change_host(state, 3, 5, "x", "other").reason, "which is away"));
-    free_state(state);
-    /* Voters of release 0.5 reserve it. */
-    state = founded_at(HM_FEATURE_GIVEN_UP_VHOSTS - 1);
-    join(state, 2, "a");
-    join(state, 3, "b");
-    serve(state, 2, 1, "x");
-    serve(state, 2, 2, "-");
-    assert_non_null(strstr(change_host(state, 3, 1, "x", "other").reason, "which is away"));
     free_state(state);
 }
 
@@ -323,27 +308,9 @@ TEST(test_some_names_are_more_than_a_site)
     free_state(state);
 }
 
-TEST(test_a_zones_own_name_waits_for_the_feature_level)
-{
-    struct hm_state *state = founded_at(HM_FEATURE_ZONE_VHOSTS - 1);
-    join(state, 2, "a");
-    allow(state, 1, "corp.internal corp.internal", "corp.internal");
-    assert_non_null(
-        strstr(change_host(state, 2, 1, "corp.internal", "x").reason, "is a zone's own name"));
-    assert_string_equal(owner_of(state, "corp.internal"), "nobody");
-    allow(state, 2, "corp.internal www.corp.internal", "www.corp.internal");
-    assert_string_equal(change_host(state, 2, 2, "corp.internal", "x").reason, "");
-    free_state(state);
-}
-
 TEST(test_only_domain_names_are_granted)
 {
-    /* Voters of release 0.5 grant others, too. */
-    struct hm_state *state = founded_at(HM_FEATURE_VHOST_NAMES - 1);
-    join(state, 2, "a");
-    assert_string_equal(change_host(state, 2, 1, "../../x", "web").reason, "");
-    free_state(state);
-    state = founded();
+    struct hm_state *state = founded();
     join(state, 2, "a");
     assert_string_equal(change_host(state, 2, 1, "../../x", "web").reason,
                         "../../x is no domain name in lower case");
@@ -684,15 +651,6 @@ TEST(test_no_rule_is_pushed_out)
     announce_wiki(state, 2, "only=10.0.0.1", 0, 1);
     fail_host(state, 2);
     assert_string_equal(rule_of(state, "s0.test"), "10.0.0.1");
-    free_state(state);
-}
-
-TEST(test_rules_are_kept_from_their_feature_level_on)
-{
-    struct hm_state *state = founded_at(HM_FEATURE_INSIDE_SITES - 1);
-    join(state, 2, "a");
-    announce_wiki(state, 2, "only=inside", 0, 1);
-    assert_string_equal(rule_of(state, "s0.test"), "open");
     free_state(state);
 }
 

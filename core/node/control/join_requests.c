@@ -616,10 +616,7 @@ static void judge_key(struct hm_node *node, const struct hm_id *from, const stru
 {
     HM_LOCAL(hm_buf, why);
     enum hm_status status;
-    if (join->member.feature < HM_FEATURE_PERMITS) {
-        refuse_join(node, join, HM_WRONG_FEATURE,
-                    "leads a secure cluster, where each node has a key: upgrade this one");
-    } else if (!hm_id_equal(from, &join->member.id) || hm_id_is_none(&node->signer)) {
+    if (!hm_id_equal(from, &join->member.id) || hm_id_is_none(&node->signer)) {
         if (join->hops) {
             ask_joiner(node, join);
         }

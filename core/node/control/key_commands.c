@@ -532,7 +532,7 @@ static size_t survey(struct hm_node *node, bool anew)
     HM_EACH(members->items, members->count, member) {
         const struct hm_id *id = &(*member)->id;
         struct shown *shown = find_shown(commands, id);
-        if (!shown && (*member)->feature >= HM_FEATURE_PERMITS && open < PROBES_MAX) {
+        if (!shown && open < PROBES_MAX) {
             hm_index_add(&commands->shown_by_id, hm_hash_id(0, id),
                          (uint32_t)commands->shown_count);
             shown = &HM_APPEND(commands->shown, commands->shown_count);
@@ -551,12 +551,11 @@ static size_t survey(struct hm_node *node, bool anew)
 }
 
 /* Why a member would be put out; NULL: it would stay. */
-static const char *fault_of(const struct hm_member *member, const struct shown *shown)
+static const char *fault_of(const struct shown *shown)
 {
-    return member->feature < HM_FEATURE_PERMITS   ? "runs the earlier release"
-           : !shown || hm_id_is_none(&shown->key) ? "does not answer"
-           : shown->differs                       ? "has shown two keys, as two machines would"
-                                                  : NULL;
+    return !shown || hm_id_is_none(&shown->key) ? "does not answer"
+           : shown->differs                     ? "has shown two keys, as two machines would"
+                                                : NULL;
 }
 
 static void secure(struct hm_node *node, const struct hm_request *request)
@@ -587,7 +586,7 @@ static void secure(struct hm_node *node, const struct hm_request *request)
     }
     HM_EACH(members->items, members->count, member) {
         const struct shown *shown = find_shown(node->key_commands, &(*member)->id);
-        const char *fault = fault_of(*member, shown);
+        const char *fault = fault_of(shown);
         bool is_control = hm_member_has_role(*member, "control");
         if (!fault) {
             nodes[count++] =
@@ -660,13 +659,7 @@ void hm_key_commands_on_command(struct hm_node *node, const struct hm_request *r
         hm_incoming_answer_status(node, request->token, HM_DENIED,
                                   "only root may do this, or the user of the daemon");
     } else if (!hm_node_is_leader(node) && is_ours && hm_peers_find_leader(node, &other)) {
-        if (hm_members_find(&node->view->members, &other.id) &&
-            hm_members_find(&node->view->members, &other.id)->feature < HM_FEATURE_PERMITS) {
-            hm_incoming_answer_status(node, request->token, HM_WRONG_FEATURE,
-                                      "the leader runs the earlier release: upgrade all control "
-                                      "nodes first");
-            return;
-        }
+
         hm_outgoing_forward_to_whom(node, request->token,
                                     &(struct hm_whom){.wait_ms = command->timeout_ms + PROBE_MS},
                                     request->message);
