@@ -95,28 +95,6 @@ struct autoscaler {
 
 /* ---- orders ---- */
 
-#define HOSTS_MAX 1024u /* of an order: a host is started while there are fewer than 1,000 */
-
-/* The text of release 0.5, "NUMBER OPEN STOP FAILURES OWNER HOST ..". Release 0.6 has left it
- * where no autoscaler looked after the pool, and backups have it. */
-static struct hm_pool_order read_old_order(struct hm_bytes value, struct hm_arena *arena)
-{
-    char owner[HM_ID_TEXT_BYTES] = "";
-    unsigned numbers[4] = {0};
-    int size = 0;
-    (void)!sscanf((const char *)hm_arena_keep(arena, value).data, "%u %u %u %u %32s%n", &numbers[0],
-                  &numbers[1], &numbers[2], &numbers[3], owner, &size);
-    struct hm_pool_order order = {numbers[0], numbers[1], numbers[2], numbers[3]};
-    (void)!hm_id_parse(owner, strlen(owner), &order.owner);
-    order.hosts = hm_arena_alloc(arena, HOSTS_MAX, sizeof *order.hosts);
-    struct hm_bytes hosts = {value.data + size, value.size - (size_t)size};
-    while (order.hosts_count < HOSTS_MAX &&
-           hm_text_name(&hosts, &order.hosts[order.hosts_count].name)) {
-        order.hosts_count++;
-    }
-    return order;
-}
-
 static void read_order(const struct hm_module_ctx *ctx, struct pool *pool)
 {
     const struct hm_module_record *record =
@@ -137,7 +115,7 @@ static void read_order(const struct hm_module_ctx *ctx, struct pool *pool)
     pool->order =
         hm_message_decode_only(record->value, HM_MSG_pool_order, &pool->arena, &message) == HM_OK
             ? message.pool_order
-            : read_old_order(record->value, &pool->arena);
+            : (struct hm_pool_order){0};
 }
 
 /* Writes an order as this node's, unless it was changed: also by an earlier call, whose record this
@@ -480,7 +458,6 @@ static const struct hm_conf_key keys[] = {
      .help = "services whose hosts are started and stopped; the same on all autoscalers"},
 };
 static const struct hm_conf_schema schema = {keys, 1, "Starts and stops hosts."};
-static const struct hm_conf_schema old_schema = {keys, 1, "The former name of autoscaler."};
 
 static void check_programs(const struct hm_conf_node *section, const struct hm_conf_node *,
                            struct hm_conf_errors *errors)
@@ -534,17 +511,22 @@ static void on_fini(struct hm_module_ctx *ctx)
     hm_free(all->pools);
 }
 
-/* Release 0.6 knows members only by this name, so the cluster goes on using it (hm_role_word). It
- * takes configuration files with it, too. */
-static const char *const performs[] = {"supervisor", NULL};
+static const char *const performs[] = {"autoscaler", NULL};
 
-#define MODULE(word, section)                                                              \
-    {                                                                                      \
-        .abi = HM_MODULE_ABI, .kind = HM_MODULE_ROLE, .name = word, .performs = performs,  \
-        .bootstraps = performs, .feeds = HM_FEEDS_STATE, .schema = &section,               \
-        .state_size = sizeof(struct autoscaler), .check = check_programs, .init = on_init, \
-        .change = on_change, .tick = on_tick, .status = on_status, .fini = on_fini,        \
-        .answered = on_answered                                                            \
-    }
-const struct hm_module hm_autoscaler_module = MODULE("autoscaler", schema);
-const struct hm_module hm_supervisor_module = MODULE("supervisor", old_schema);
+const struct hm_module hm_autoscaler_module = {
+    .abi = HM_MODULE_ABI,
+    .kind = HM_MODULE_ROLE,
+    .name = "autoscaler",
+    .performs = performs,
+    .bootstraps = performs,
+    .feeds = HM_FEEDS_STATE,
+    .schema = &schema,
+    .state_size = sizeof(struct autoscaler),
+    .check = check_programs,
+    .init = on_init,
+    .change = on_change,
+    .tick = on_tick,
+    .status = on_status,
+    .fini = on_fini,
+    .answered = on_answered,
+};

@@ -23,7 +23,6 @@ module_sources = {
     'host/services.c', 'host/kept_announcements.c', 'host/settings.c', 'host/check_tls.c'),
   'log': files('request_log.c'),
   'names': names_module_sources,
-  'supervisor': files('autoscaler.c'), # its former name, which configuration files may have
   'vip': files('vip/commands.c', 'vip/connections.c', 'vip/network_interface.c', 'vip/requests.c', 'vip/hold_and_announce.c', 'vip/take_over.c', 'vip/vip_records.c', 'vip/vip_role.c'),
 }
 # For modules.h; those that are built in folders of their own are named here.

@@ -28,12 +28,6 @@ bool hm_name_is_service(const struct hm_name *name);
 bool hm_name_is_domain(struct hm_bytes name);
 /* The same, or a wildcard: *.DOMAIN. */
 bool hm_name_is_vhost(struct hm_bytes name);
-/* The name of a role among members, and in tokens: release 0.6 sends and expects `autoscaler` as
- * supervisor. */
-static inline const char *hm_role_word(const char *role)
-{
-    return strcmp(role, "autoscaler") == 0 ? "supervisor" : role;
-}
 
 bool hm_addr_same_ip(const struct hm_addr *a, const struct hm_addr *b);
 /* Is `addr` in the network of `own`, whose prefix has so many bits? 0: it has none. */

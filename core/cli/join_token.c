@@ -36,9 +36,9 @@ static void add_roles(struct hm_token_wish *wish, struct argp_state *state, char
         if (wish->role_count == HM_TOKEN_ROLES_MAX) {
             argp_error(state, "a token has at most %u roles", ROLES_SENT);
         }
-        wish->roles[wish->role_count++].name = hm_option_name(state, hm_role_word(role), "a role");
+        wish->roles[wish->role_count++].name = hm_option_name(state, role, "a role");
         HM_LOCAL(hm_buf, hint);
-        if (!hm_role_is_known(hm_role_word(role), &hint)) { /* the new machine may have it */
+        if (!hm_role_is_known(role, &hint)) { /* the new machine may have it */
             hm_complain("no module here has role %s%s", role, hm_buf_text(&hint));
         }
     }

@@ -110,7 +110,7 @@ static void check_allow(struct hm_given *given, struct argp_state *state)
             argp_error(state, "at most %u roles", WORDS_MAX);
         }
         own->items[own->command.roles_count++].name =
-            hm_option_name(state, hm_role_word(given->words[i]), "a role");
+            hm_option_name(state, given->words[i], "a role");
     }
     if (own->command.roles_count == 0 && (all || given->words[0] || own->command.undo)) {
         argp_error(state, "name the roles, too: `hivemind allow` alone shows who waits for which");

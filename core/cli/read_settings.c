@@ -261,7 +261,7 @@ static void take_tree(struct hm_settings *settings, struct hm_conf *conf)
     }
     for (const struct hm_conf_node *role = hm_conf_first(settings->root, "roles");
          role && settings->role_count < HM_NODE_ROLES_MAX; role = role->next) {
-        struct hm_name name = hm_name_of(hm_role_word(role->text));
+        struct hm_name name = hm_name_of(role->text);
         /* `hivemind role add` may have written it into another file. */
         if (!HM_FIND(settings->roles, settings->role_count, one, hm_name_equal(one, &name))) {
             settings->roles[settings->role_count++] = name;

@@ -17,8 +17,7 @@ static void tell_places(void)
     hm_settings_peek(HM_SETUP_FILE, &none, &settings);
     for (const struct hm_conf_node *role = hm_conf_first(settings.root, "roles"); role;
          role = role->next) {
-        hm_buf_printf(&places, "%s %s:%u\n", hm_role_word(role->text), role->origin.file,
-                      role->origin.line);
+        hm_buf_printf(&places, "%s %s:%u\n", role->text, role->origin.file, role->origin.line);
     }
     setenv("HIVEMIND_ROLES", hm_buf_text(&places), 1);
     hm_place_find_control(HM_SETUP_FILE, &socket);

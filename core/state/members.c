@@ -294,7 +294,6 @@ void hm_members_fini(struct hm_members *members)
 
 bool hm_member_has_role(const struct hm_member *member, const char *role)
 {
-    role = hm_role_word(role);
     return HM_FIND(member->roles, member->roles_count, own, hm_name_is(&own->name, role)) != NULL;
 }
 

@@ -48,6 +48,5 @@ uint64_t hm_module_scope_version(const struct hm_records *records, const struct 
 
 bool hm_module_member_has(const struct hm_module_member *member, const char *role)
 {
-    return HM_FIND(member->roles, member->role_count, one, hm_name_is(one, hm_role_word(role))) !=
-           NULL;
+    return HM_FIND(member->roles, member->role_count, one, hm_name_is(one, role)) != NULL;
 }

@@ -54,13 +54,11 @@ size_t hm_scope_records_max(const struct hm_name *scope)
 bool hm_vip_record_read(struct hm_bytes value, struct hm_vip_record *out)
 {
     struct hm_message message;
-    bool is_read = hm_message_decode_only(value, HM_MSG_vip_record, NULL, &message) == HM_OK;
-    if (is_read) {
-        *out = message.vip_record;
-    } else { /* "SERVICE HOLDER" of release 0.5, which 0.6 leaves while nobody has the VIP */
-        is_read = hm_text_name(&value, &out->service) && hm_text_name(&value, &out->holder);
+    if (hm_message_decode_only(value, HM_MSG_vip_record, NULL, &message) != HM_OK) {
+        return false;
     }
-    return is_read && hm_name_is_service(&out->service) && hm_text_is_word(out->holder.text);
+    *out = message.vip_record;
+    return hm_name_is_service(&out->service) && hm_text_is_word(out->holder.text);
 }
 
 bool hm_gip_read(struct hm_bytes *text, struct hm_gip *out)

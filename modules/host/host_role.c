@@ -405,7 +405,7 @@ static void fini_host(struct hm_module_ctx *ctx)
 }
 
 static const char *const performs[] = {"host", NULL};
-static const char *const bootstraps[] = {"dns", "nginx", "supervisor", NULL};
+static const char *const bootstraps[] = {"dns", "nginx", "autoscaler", NULL};
 
 const struct hm_module hm_host_module = {
     .abi = HM_MODULE_ABI,

@@ -36,7 +36,6 @@ struct hm_http_api {
     _Atomic uint64_t keys_version;
     uint64_t keys_gone;
     struct MHD_Response *page; /* of the HTTP thread; NULL: nobody has asked for the page yet */
-    json_t *registered;        /* what Consul's clients registered at release 0.5; NULL: nothing */
 };
 
 void hm_http_api_init(struct hm_http_api *api);

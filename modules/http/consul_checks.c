@@ -172,35 +172,6 @@ static bool next_with_check(struct hm_http_consul_walk *walk, const char *id,
     return false;
 }
 
-/* A service that was registered at release 0.5, which stored registrations with a TTL here, is
- * registered anew when its check is heard of. Release 0.6 has left those that were silent. */
-static bool register_again(struct hm_http_call *call, const char *id, bool passes, const char *why)
-{
-    const char *key;
-    json_t *body;
-    json_object_foreach(call->api->registered, key, body) {
-        struct hm_http_registration *read = hm_arena_alloc(&call->arena, 1, sizeof *read);
-        struct hm_http_refusal refusal = {0};
-        char own[HM_HTTP_CHECK_ID_MAX + 1];
-        if (hm_http_registration_read(body, call->api, &call->arena, read, &refusal) &&
-            read->checks_count) {
-            const struct hm_check_tag *tag = &read->checks[0].tag;
-            snprintf(own, sizeof own, "%s%s", *tag->id ? "" : HM_HTTP_CHECK_PREFIX,
-                     *tag->id ? tag->id : read->id);
-            if (strcmp(own, id) == 0 && hm_http_covers_announce(call, &read->announce)) {
-                hm_http_consul_register(call, read);
-                hm_http_consul_tell_check(call, &read->instance, tag, passes, why);
-                json_object_del(call->api->registered, key);
-                struct hm_buf text = {0};
-                hm_json_append(call->api->registered, JSON_COMPACT, &text);
-                hm_http_keep(call, &text);
-                return true;
-            }
-        }
-    }
-    return false;
-}
-
 static void set_check(struct hm_http_call *call, const struct hm_message *reply, bool passes,
                       const char *why)
 {
@@ -225,8 +196,7 @@ static void set_check(struct hm_http_call *call, const struct hm_message *reply,
         if (hm_http_covers(call, subject)) {
             hm_http_consul_change(call, NULL);
         }
-    } else if (register_again(call, id, passes, why)) {
-        hm_http_consul_change(call, NULL);
+
     } else if (!call->request->replied) {
         hm_http_refuse(call, 404,
                        "no service registered here has the check %.255s with a TTL: register it",

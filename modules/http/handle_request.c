@@ -165,11 +165,6 @@ static struct hm_buf *moved(struct hm_buf *bytes)
     return copy;
 }
 
-void hm_http_keep(struct hm_http_call *call, struct hm_buf *body)
-{
-    post(call->api, call->api->node->keep, moved(body));
-}
-
 void hm_http_question_free(struct hm_http_question *question)
 {
     hm_buf_fini(&question->body);
@@ -703,7 +698,6 @@ void hm_http_api_fini(struct hm_http_api *api)
     if (api->page) {
         hm_http_release(api->page);
     }
-    json_decref(api->registered);
     pthread_mutex_destroy(&api->lock);
     hm_machine_names_fini(&api->names);
 }

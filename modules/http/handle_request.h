@@ -65,8 +65,6 @@ struct hm_http_wait {
 struct hm_http_node {
     void (*ask)(struct hm_module_ctx *ctx, void *question); /* a struct hm_http_question */
     void (*await)(struct hm_module_ctx *ctx, void *wait);   /* a struct hm_http_wait */
-    /* Stores a struct hm_buf over restarts, for the routes of Consul's agent. */
-    void (*keep)(struct hm_module_ctx *ctx, void *body);
     /* Logs a change; the struct hm_buf says who has changed what. */
     void (*log)(struct hm_module_ctx *ctx, void *line);
 };
@@ -134,9 +132,6 @@ void hm_http_await_own(struct hm_http_call *call, uint64_t index);
 /* Calls the handler again when `watched` is above `index`, or after `wait_ms`. */
 void hm_http_await(struct hm_http_call *call, const _Atomic uint64_t *watched, uint64_t index,
                    uint32_t wait_ms);
-
-/* Stores `body` over restarts (hm_http_node.keep). Takes the bytes of `body`. */
-void hm_http_keep(struct hm_http_call *call, struct hm_buf *body);
 
 /* ---- answering ---- */
 

@@ -18,7 +18,6 @@
 #define HM_HTTP_SCOPED_SERVICES_MAX 512u
 
 #define ROLE  "http"
-#define KEPT  "consul"
 #define INDEX "consul_index"
 /* A client that has closed its half of the connection may still read an answer for so long. It is
  * also how often the node looks for clients that have left. */
@@ -260,16 +259,6 @@ static void add_waiting(struct hm_module_ctx *ctx, void *argument)
     hm_free(wait);
 }
 
-static void keep_bytes(struct hm_module_ctx *ctx, void *argument)
-{
-    struct hm_buf *body = argument;
-    if (ctx) {
-        hm_module_keep(ctx, KEPT, hm_buf_view(body));
-    }
-    hm_buf_fini(body);
-    hm_free(body);
-}
-
 static void log_change(struct hm_module_ctx *ctx, void *argument)
 {
     struct hm_buf *line = argument;
@@ -280,7 +269,7 @@ static void log_change(struct hm_module_ctx *ctx, void *argument)
     hm_free(line);
 }
 
-static const struct hm_http_node node_functions = {ask_node, add_waiting, keep_bytes, log_change};
+static const struct hm_http_node node_functions = {ask_node, add_waiting, log_change};
 
 /* ---- events of the node ---- */
 
@@ -456,9 +445,7 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
     find_routes(ctx);
     hm_http_api_use_rights(&http->api, http->settings.rights);
     http->settings.rights = NULL;
-    struct hm_bytes kept = hm_module_kept(ctx, KEPT);
-    http->api.registered =
-        http->api.consul ? json_loadb((const char *)kept.data, kept.size, 0, NULL) : NULL;
+
     if (http->api.consul) {
         begin_indexes(ctx);
     }

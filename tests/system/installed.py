@@ -8,7 +8,7 @@ import machine
 
 LIBRARIES = ("libuv1", "libsodium23", "libyaml-0-2", "libjansson4", "liburcu8", "libmicrohttpd12", "libsqlite3-0",
              "libldns3")
-MODULES = (*(f"modules/{name}.so" for name in ("auth", "control", "dc", "host", "log", "names", "autoscaler", "supervisor", "vip")),
+MODULES = (*(f"modules/{name}.so" for name in ("auth", "control", "dc", "host", "log", "names", "autoscaler", "vip")),
            "dns_processor/dns.so", "modules/http/http.so", "modules/store/store.so")
 SOURCE = pathlib.Path(__file__).resolve().parents[2]
 

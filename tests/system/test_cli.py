@@ -403,9 +403,9 @@ def test_check_config():
         assert "; one of your own is found by `modules: [DIRECTORY]`\n" in said, said
         assert f"{file}:3:15: unknown middleware 'hots': known are " in said, said
         pool = "{service: web, least: 1, start: /start, stop: /stop}"
-        file.write_text(f"key: {valid_key()}\nroles: [control, host, names, dns, http, store, vip, dc, supervisor]\ndc: {{key: /f}}\n"
-                        f"dns: {{zones: [{{name: corp.internal}}]}}\nsupervisor: {{pools: [{pool}]}}\n")
-        expect(0, "check-config", file)  # of all roles, and files of earlier releases call the autoscaler so
+        file.write_text(f"key: {valid_key()}\nroles: [control, host, names, dns, http, store, vip, dc, autoscaler]\ndc: {{key: /f}}\n"
+                        f"dns: {{zones: [{{name: corp.internal}}]}}\nautoscaler: {{pools: [{pool}]}}\n")
+        expect(0, "check-config", file)  # of all roles
         file.write_text("key: [/k\n")
         expect(2, "check-config", file, said=f"{file}:")
         for address, ip in (("0.0.0.0", "0.0.0.0"), ('"[::]:9610"', "::"), ("224.0.0.1", "224.0.0.1"),

@@ -363,20 +363,6 @@ def test_checks():
         until("it ends", lambda: api.get("/v1/health/service/web") == [])
 
 
-def test_registered_at_an_earlier_release():
-    """Release 0.5 stored what was registered with a TTL; the next sign of life registers it anew."""
-    with Cluster() as cluster:
-        node, api = start(cluster, tokens=True)
-        assert node.stop() == 0
-        (node.data / "http-consul").write_text(json.dumps({"w1": {"Name": "web", "ID": "w1", "Port": 80, "Check": {"TTL": "30s"}}}))
-        node.start()
-        until("it is back", node.is_healthy)
-        put(api, "check/pass/service:w1")
-        assert [one["Service"]["ID"] for one in api.get("/v1/health/service/web?passing")] == ["w1"]
-        put(api, "service/deregister/w1")
-        put(api, "check/pass/service:w1", status=404)
-
-
 def test_bad_registrations():
     with Cluster() as cluster:
         _, api = start(cluster, tokens=True)

@@ -194,8 +194,8 @@ def test_the_order_of_a_pool_is_deleted():
         until("a host is ordered", log.exists)
         host = cluster.admit("web-1", "host", "services: [{name: web, port: 80}]\n")
         until("the order has ended", lambda: "ended" in done(control, "status"))
-        admit_puppet(cluster, "supervisor").do(WRITE, "orders", "web", "")
-        done(control, "revoke", "evil-supervisor")
+        admit_puppet(cluster, "autoscaler").do(WRITE, "orders", "web", "")
+        done(control, "revoke", "evil-autoscaler")
         host.ask("leave")
         until("the next host is ordered", lambda: len(set(log.read_text().split())) > 1)
 

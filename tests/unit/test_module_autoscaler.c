@@ -53,6 +53,20 @@ static void put_record(struct hm_module_ctx *ctx, struct hm_bytes value)
     hm_records_put(&ctx->view.records, &scope, hm_bytes_of_text("web"), value, ++world.index);
 }
 
+/* Stores an open order for `hosts`, a list of names that ends with NULL. */
+static void put_order(struct hm_module_ctx *ctx, struct hm_pool_order order,
+                      const char *const *hosts)
+{
+    HM_LOCAL(hm_buf, value);
+    struct hm_label names[2];
+    for (order.hosts = names; hosts[order.hosts_count]; order.hosts_count++) {
+        names[order.hosts_count].name = hm_name_of(hosts[order.hosts_count]);
+    }
+    order.open = true;
+    hm_message_encode(&value, &(struct hm_message){.kind = HM_MSG_pool_order, .pool_order = order});
+    put_record(ctx, hm_buf_view(&value));
+}
+
 uint64_t hm_module_write(struct hm_module_ctx *ctx, const struct hm_module_write *write,
                          hm_ms deadline)
 {
@@ -166,7 +180,7 @@ void hm_module_runner_free(struct hm_module_runner *runner)
 
 static void add_member(struct hm_module_ctx *ctx, uint8_t number)
 {
-    struct hm_label role[] = {{hm_name_of(hm_role_word("autoscaler"))}};
+    struct hm_label role[] = {{hm_name_of("autoscaler")}};
     struct hm_member member = {.id = {{number}},
                                .name = hm_name_of(number == OTHER ? "s2" : "s1"),
                                .roles = role,
@@ -423,32 +437,12 @@ TEST(test_only_a_host_is_stopped)
     struct hm_module_ctx ctx;
     set_up(&ctx, 3);
     world.hosts[0].is_drained = true;
-    put_record(&ctx, hm_bytes_of_text("1 1 1 0 62000000000000000000000000000000 --help w0 "));
+    put_order(&ctx, (struct hm_pool_order){.number = 1, .stop = true, .owner = {{0x62}}},
+              (const char *[]){"--help", "w0", NULL});
     run_for(&ctx, 10, "");
-    put_record(&ctx, hm_bytes_of_text("2 1 1 0 62000000000000000000000000000000 w0 "));
+    put_order(&ctx, (struct hm_pool_order){.number = 2, .stop = true, .owner = {{0x62}}},
+              (const char *[]){"w0", NULL});
     run_for(&ctx, 10, "stop 2 w0,");
-    fixture_fini(&ctx);
-}
-
-/* A record that release 0.5 wrote as a text keeps its number, by which people name machines. */
-TEST(test_upgrade)
-{
-    struct hm_module_ctx ctx;
-    const struct hm_name scope = hm_name_of("orders");
-    const struct hm_module_record *record;
-    struct hm_message message;
-    set_up(&ctx, 1);
-    put_record(&ctx, hm_bytes_of_text("6 0 0 0 63000000000000000000000000000000 w0 "));
-    run_for(&ctx, 10, "start 7,");
-    world.hosts[1].is_there = true;
-    run_for(&ctx, 3, "");
-    record = hm_module_find_record(&ctx.view.records, &scope, hm_bytes_of_text("web"));
-    assert_int_equal(hm_message_decode_only(record->value, HM_MSG_pool_order, &ctx.arena, &message),
-                     HM_OK);
-    assert_true(message.pool_order.number == 7 && !message.pool_order.open);
-    assert_string_equal(message.pool_order.hosts->name.text, "w0");
-    world.hosts[0].is_there = false;
-    run_for(&ctx, 3, "start 8,");
     fixture_fini(&ctx);
 }
 
@@ -471,7 +465,8 @@ TEST(test_other_autoscaler)
 {
     struct hm_module_ctx ctx;
     set_up(&ctx, 1);
-    put_record(&ctx, hm_bytes_of_text("7 1 0 0 63000000000000000000000000000000 w0 "));
+    put_order(&ctx, (struct hm_pool_order){.number = 7, .owner = {{0x63}}},
+              (const char *[]){"w0", NULL});
     run_for(&ctx, 20, "");
     hm_members_remove(&ctx.view.members, &(struct hm_id){{OTHER}});
     run_for(&ctx, 2, "start 7,");

@@ -365,7 +365,7 @@ TEST(autoscalers_drain_the_host)
     start(&ctx, NEEDED "services: [{name: web, port: 80}]\n");
     ctx.id = (struct hm_id){{1}};
     for (uint8_t i = 1; i < 3; i++) {
-        struct hm_label role[] = {{hm_name_of(i == 1 ? "host" : "supervisor")}};
+        struct hm_label role[] = {{hm_name_of(i == 1 ? "host" : "autoscaler")}};
         struct hm_member member = {
             .id = {{i}}, .name = hm_name_of(role->name.text), .roles = role, .roles_count = 1};
         hm_members_put(&ctx.view.members, &member);

@@ -46,7 +46,6 @@ static struct {
         hm_ms at;
     } writes[WRITES];
     uint64_t written;
-    bool has_texts;      /* other machines write records as release 0.5 did */
     bool has_no_quorum;  /* a node that starts knows old records alone */
     uint64_t index;      /* of the record, */
     struct hm_buf value; /* and its value */
@@ -296,12 +295,9 @@ static void commit(struct hm_bytes value)
 static void give_to(const char *holder)
 {
     HM_LOCAL(hm_buf, value);
-    if (world.has_texts) {
-        hm_buf_printf(&value, "web %s", holder);
-    } else {
-        hm_message_encode(&value, &HM_MSG(vip_record, .service = hm_name_of("web"),
-                                          .holder = hm_name_of(holder)));
-    }
+
+    hm_message_encode(
+        &value, &HM_MSG(vip_record, .service = hm_name_of("web"), .holder = hm_name_of(holder)));
     commit(hm_buf_view(&value));
 }
 
@@ -343,12 +339,11 @@ static void run_for(hm_ms time)
 }
 
 /* Starts all machines, and adds a VIP, which the first one has. */
-static void set_up_with(bool has_texts)
+static void set_up(void)
 {
     struct hm_label role = {hm_name_of("vip")};
     memset(&world, 0, sizeof world);
     world.now = 1000;
-    world.has_texts = has_texts;
     for (size_t i = 0; i < MACHINES; i++) {
         struct machine *machine = world.current = &world.machines[i];
         struct hm_message consumer =
@@ -371,11 +366,6 @@ static void set_up_with(bool has_texts)
     give_to("w0");
     run_for(3000);
     assert_true(has_vip(&world.machines[0]) && world.neighbour == 1 && world.commits == 1);
-}
-
-static void set_up(void)
-{
-    set_up_with(false);
 }
 
 static void tear_down(void)
@@ -666,21 +656,13 @@ TEST(test_an_answer_waits_for_the_record)
     }
 }
 
-/* A record that release 0.5 wrote as a text is read, and becomes a message with its next change. */
-TEST(test_upgrade)
+TEST(test_a_malformed_record_is_no_vip)
 {
-    struct hm_message message;
-    set_up_with(true);
-    world.machines[0].serves = false;
-    notice();
+    set_up();
     run_for(3000);
-    assert_true(holders() == 1 && world.commits == 2);
-    assert_int_equal(
-        hm_message_decode_only(hm_buf_view(&world.value), HM_MSG_vip_record, NULL, &message),
-        HM_OK);
-    assert_string_equal(message.vip_record.service.text, "web");
-    commit(hm_bytes_of_text("\xb6\x02\x07")); /* malformed: there is no such VIP */
+    assert_int_equal(holders(), 1);
+    commit(hm_bytes_of_text("\xb6\x02\x07"));
     run_for(3000);
-    assert_true(holders() == 0 && world.commits == 3);
+    assert_int_equal(holders(), 0);
     tear_down();
 }

@@ -346,6 +346,11 @@ TEST(test_a_host_passes_few_joins_on)
 
 static uint64_t next_seq = UINT64_C(1) << 40;
 
+/* Encoded messages vip_record of service web. */
+#define VIP_AT_V1     "\xb6\x02\x07\x03web\x02v1"
+#define VIP_AT_H1     "\xb6\x02\x07\x03web\x02h1"
+#define VIP_AT_NOBODY "\xb6\x02\x06\x03web\x01-"
+
 /* Does the leader take this write of a node? A value of NULL deletes the record. */
 static bool writes(struct cluster *cluster, size_t from, const char *scope, const char *key,
                    const char *value)
@@ -392,17 +397,15 @@ TEST(test_a_scope_is_for_its_role)
         assert_false(writes(&cluster, vip, of_dns[i], "k", "w"));
         assert_true(writes(&cluster, (leader_of(&cluster) + 1) % 3, of_dns[i], "k", "x"));
     }
-    assert_true(writes(&cluster, vip, "vips", "10.0.0.100", "web v1"));
-    assert_false(writes(&cluster, vip, "vips", "10.0.0.100", "web h1"));
-    assert_true(writes(&cluster, (leader_of(&cluster) + 1) % 3, "vips", "10.0.0.100", "web h1"));
-    assert_true(writes(&cluster, vip, "vips", "10.0.0.100", "web h1")); /* as it is */
-    assert_true(writes(&cluster, vip, "vips", "10.0.0.100", "web -"));
+    assert_true(writes(&cluster, vip, "vips", "10.0.0.100", VIP_AT_V1));
+    assert_false(writes(&cluster, vip, "vips", "10.0.0.100", VIP_AT_H1));
+    assert_true(writes(&cluster, (leader_of(&cluster) + 1) % 3, "vips", "10.0.0.100", VIP_AT_H1));
+    assert_true(writes(&cluster, vip, "vips", "10.0.0.100", VIP_AT_H1)); /* as it is */
+    assert_true(writes(&cluster, vip, "vips", "10.0.0.100", VIP_AT_NOBODY));
     assert_true(writes(&cluster, vip, "vips", "10.0.0.100", NULL));
     assert_true(writes(&cluster, DNS, "zone_options", " 10.0.0.100", "v")); /* a VIP for sites */
     assert_false(writes(&cluster, vip, "zone_options", "k", NULL));
     assert_true(writes(&cluster, vip, "zone_options", " 10.0.0.100", NULL));
-    assert_false(writes(&cluster, vip, "vips", "10.0.0.100", "\xb6\x02\x07\x03web\x02h1"));
-    assert_true(writes(&cluster, vip, "vips", "10.0.0.100", "\xb6\x02\x07\x03web\x02v1"));
     assert_true(writes(&cluster, DNS, "leases", "k", "v")); /* of a module; `auth` judges it */
     finish(&cluster);
 }

@@ -74,7 +74,7 @@ struct hm_dns_exchange {
      * it asks for the zone or its SOA record. */
     bool secondary;
     /* query: a filter may write another name here, in wire form and lower case. If the server has
-     * it, the client gets its records as those of the name that it asked for. Since release 0.5. */
+     * it, the client gets its records as those of the name that it asked for. */
     uint8_t instead[HM_DNS_WIRE_NAME_MAX];
 };
 

@@ -26,8 +26,8 @@ extern "C" {
 
 /* What a module is built for: the number of this interface, and how many hooks there are. */
 #define HM_MODULE_ABI        (HM_MODULE_ABI_NUMBER << 16 | (uint32_t)sizeof(struct hm_module))
-#define HM_MODULE_ABI_NUMBER 11u
-#define HM_MODULE_ABI_OLDEST 11u
+#define HM_MODULE_ABI_NUMBER 12u
+#define HM_MODULE_ABI_OLDEST 12u
 
 enum hm_module_kind { HM_MODULE_ROLE, HM_MODULE_MIDDLEWARE };
 

@@ -26,8 +26,8 @@ extern "C" {
 
 /* What a module is built for: the number of this interface, and how many hooks there are. */
 #define HM_MODULE_ABI        (HM_MODULE_ABI_NUMBER << 16 | (uint32_t)sizeof(struct hm_module))
-#define HM_MODULE_ABI_NUMBER 11u
-#define HM_MODULE_ABI_OLDEST 10u
+#define HM_MODULE_ABI_NUMBER 12u
+#define HM_MODULE_ABI_OLDEST 12u
 
 enum hm_module_kind { HM_MODULE_ROLE, HM_MODULE_MIDDLEWARE };
 
@@ -80,7 +80,7 @@ enum hm_change_kind {
     HM_CHANGE_RECORD,  /* a record of another scope: `scope`, `key` */
     HM_CHANGE_MEMBERS, /* nodes of a role were added, removed or moved: `name` */
     HM_CHANGE_ALL,     /* everything: after a bootstrap */
-    HM_CHANGE_ENDED,   /* the state is no longer valid: this node is fenced, and serves nothing */
+    HM_CHANGE_ENDED,   /* the state is no longer valid: this node is fenced, or lost its roles */
 };
 
 struct hm_change_note {
@@ -228,7 +228,9 @@ void hm_module_log(struct hm_module_ctx *ctx, enum hm_log_level level, const cha
                    const char *format, ...) __attribute__((format(printf, 4, 5)));
 /* Are lines of this level logged? For modules that need some work to make a line. */
 bool hm_module_logs(const struct hm_module_ctx *ctx, enum hm_log_level level);
-/* Adds a line to `hivemind status`. A number whose key has a dot is only shown with --all. */
+/* Adds a line to `hivemind status`. A number whose key has a dot is only shown with --all. With a
+ * key "failing THING" and a format "SENTENCE; COMMAND" `hivemind doctor` reports it, and proposes
+ * the command; each %s in the command is quoted as one word of a shell. */
 void hm_module_fact(struct hm_module_ctx *ctx, const char *key, const char *format, ...)
     __attribute__((format(printf, 3, 4)));
 /* Reports a value, or a whole histogram, from the hook `metrics`. Everything is copied. A metric
@@ -485,7 +487,7 @@ HM_MUST_USE enum hm_status hm_module_ask(struct hm_module_ctx *ctx, const struct
 /* Asks role dc of another cluster, at the address of a node that has it; like hm_module_ask, but
  * the question goes to this node alone, and question and answer have at most 60 KiB. The connection
  * is sealed with the federation key (`federate` of struct hm_module_io). HM_UNSEALED: the other
- * cluster has another key. Since ABI number 10. */
+ * cluster has another key. HM_REMOVED: its own cluster refuses this node. Since ABI number 10. */
 HM_MUST_USE enum hm_status hm_module_ask_cluster(struct hm_module_ctx *ctx,
                                                  const struct hm_addr *to, const struct hm_ask *ask,
                                                  uint64_t *number);
