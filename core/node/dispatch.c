@@ -691,16 +691,15 @@ static bool is_for_anybody(enum hm_message_kind kind)
     return kind <= HM_MSG_probe_result || (find_row(kind)->strangers && !is_of_log);
 }
 
-/* In a secure cluster a stream counts only if it is signed, but a node of the earlier release is
- * told why it cannot join. What counts by its sender does not come by datagram. */
+/* In a secure cluster a stream counts only if it is signed. What counts by its sender does not come
+ * by datagram. */
 static bool lacks_signature(const struct hm_node *node, const struct hm_id *from, bool stream,
                             enum hm_message_kind kind)
 {
     return hm_trust_is_secure(node) && hm_id_is_none(&node->signer) &&
-           (stream ? kind != HM_MSG_join
-                   : kind == HM_MSG_level_tell ||
-                         (hm_act_is_feed_datagram(kind) && node->carries_state &&
-                          hm_permissions_has_rights(node, from)));
+           (stream || kind == HM_MSG_level_tell ||
+            (hm_act_is_feed_datagram(kind) && node->carries_state &&
+             hm_permissions_has_rights(node, from)));
 }
 
 /* A node that knows only its first control nodes drops the messages of other senders. It takes
@@ -747,7 +746,8 @@ static void receive(struct hm_node *node, const struct hm_addr *from, bool strea
 {
     struct hm_reader in = hm_reader_of(payload);
     struct hm_peer peer = {{{0}}, {0}};
-    if (!hm_envelope_get(&in, &peer)) {
+    if (!hm_envelope_get(&in, &peer) ||
+        (!hm_id_is_none(&node->signer) && !hm_id_fits(&peer.id, &node->signer))) {
         node->dropped++;
         return;
     }

@@ -84,8 +84,7 @@ struct hm_node_config {
     /* Random, too; nothing that others see is made of it as it is. Numbers that are drawn from
      * `seed` are sent, and who has some can compute the others. */
     uint64_t secret;
-    /* Random, too: the seed of the node's key, if its data directory has none. Zero: the node has
-     * no key, as one of release 0.6. */
+    /* Random, too: the seed of the node's key, if its data directory has none. */
     uint8_t key_seed[HM_KEY_BYTES];
     /* The signing key of a join token, by which the node asks to be let in; read in hm_node_start
      * alone. NULL: there is none. */

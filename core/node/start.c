@@ -199,8 +199,7 @@ static enum hm_status refuse_without_key(struct hm_node *node, const struct hm_d
                                          size_t count, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, ignored);
-    bool is_read =
-        !hm_id_is_none(&node->id) && hm_event_log_open(node, files, count, &ignored) == HM_OK;
+    bool is_read = hm_event_log_open(node, files, count, &ignored) == HM_OK;
     const struct hm_named_logs *logs = node->named_logs;
     const struct hm_trust *trust = node->trust;
     const struct hm_module *const *with_log =
@@ -272,7 +271,7 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
     }
     bool was_put_aside = rejoins && !identified;
     enum hm_status status = was_put_aside ? take_identity(node, rejoins->content, error) : HM_OK;
-    if (status == HM_OK && (hm_trust_has_lost_key(node) || hm_id_is_none(&node->id))) {
+    if (status == HM_OK && hm_trust_has_lost_key(node)) {
         if (journal) {
             return refuse_without_key(node, files, count, error);
         }

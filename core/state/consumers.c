@@ -146,7 +146,7 @@ void hm_state_place_consumer(struct hm_state *state, const struct hm_member *mem
     } else {
         HM_LOCAL(hm_arena, arena);
         struct hm_permit permit;
-        struct hm_id its = hm_permits_key_of(&state->view, &member->id);
+        struct hm_id its = hm_key_id_in(&member->id);
         if (hm_permits_find(&state->view, "key", &its, &arena, &permit)) {
             permit.name = name;
             permit.addr = member->addr;

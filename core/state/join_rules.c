@@ -39,7 +39,7 @@ static void rename_permit(struct hm_state *state, const struct hm_member *member
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
-    struct hm_id key = hm_permits_key_of(&state->view, &member->id);
+    struct hm_id key = hm_key_id_in(&member->id);
     if (hm_permits_find(&state->view, "key", &key, &arena, &permit)) {
         permit.name = member->name;
         hm_permits_put(state, "key", &key, &permit, out);
@@ -140,7 +140,7 @@ static bool is_one_id_too_many(const struct hm_state *state, const struct hm_id 
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
-    struct hm_id key = hm_permits_key_of(&state->view, id);
+    struct hm_id key = hm_key_id_in(id);
     return state->view.members.count >= HM_PERMITS_MAX && hm_state_is_secure(state) &&
            hm_permits_find(&state->view, "key", &key, &arena, &permit) && !permit.away_ms;
 }

@@ -62,19 +62,17 @@ static bool is_taken(const struct hm_state *state, const struct hm_lite *asker,
 }
 
 /* In a secure cluster: would a false request outlast the next keepalive of the true device by more
- * than a lease, or keep a node out that is away? A revoked key may have taken the id of a device.
- */
+ * than a lease, or keep a node out that is away? */
 static bool is_beyond_limits(const struct hm_state *state, const struct hm_request_keep *request)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
-    struct hm_id key = hm_permits_key_of(&state->view, &request->lite.id);
+    struct hm_id key = hm_key_id_in(&request->lite.id);
     return hm_state_is_secure(state) &&
            (request->lite.lease_ms > HM_LEASE_MS_MAX ||
             !hm_host_config_fits_lite(request->state.config) ||
             !hm_version_can_rise(&request->state.version, state->time_ms) ||
-            (hm_permits_find(&state->view, "key", &key, &arena, &permit) &&
-             (!permit.revoked || hm_id_fits(&request->lite.id, &key))));
+            hm_permits_find(&state->view, "key", &key, &arena, &permit));
 }
 
 void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *request,

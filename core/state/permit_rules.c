@@ -153,20 +153,14 @@ size_t hm_permits_end_tokens(struct hm_state *state, struct hm_id maker, struct 
     }
 }
 
-/* Removes a permit, and the records of the random ids of its key. */
+/* Removes a permit. */
 static void drop_key(struct hm_state *state, const struct hm_record *record, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
     struct hm_id key = {{0}};
-    struct hm_range ids = hm_permits_range(&state->view, "id");
     (void)hm_permits_read(record, &arena, &permit, &key);
-    for (size_t i = ids.end; i > ids.first; i--) {
-        const struct hm_record *id = state->view.records.items[i - 1];
-        if (hm_permits_read(id, &arena, &permit, NULL) && hm_id_equal(&permit.by, &key)) {
-            drop_record(state, id, out);
-        }
-    }
+
     drop_record(state, record, out);
     hm_permits_end_tokens(state, key, out);       /* `revoke` cannot find them any more */
     hm_state_end_token_of(state, key, NULL, out); /* it would let the key in anew, with any roles */
@@ -191,7 +185,7 @@ static bool make_room(struct hm_state *state, struct hm_id by, struct hm_outcome
     size_t count = 0;
     struct hm_permit permit;
     for (; count < members->count; count++) {
-        used[count] = hm_permits_key_of(&state->view, &members->items[count]->id);
+        used[count] = hm_key_id_in(&members->items[count]->id);
     }
     used[count++] = by;
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
@@ -223,26 +217,19 @@ static bool make_room(struct hm_state *state, struct hm_id by, struct hm_outcome
 
 /* ---- members come and go ---- */
 
-static bool has_key(const struct hm_view *view, const struct hm_member *member,
-                    const struct hm_id *key)
-{
-    struct hm_id its = hm_permits_key_of(view, &member->id);
-    return hm_id_equal(&its, key);
-}
-
 static bool is_held_by_another(const struct hm_state *state, const struct hm_id *key,
                                const char *role)
 {
     const struct hm_members *members = &state->view.members;
     struct hm_members_walk walk = {0};
     for (const struct hm_member *one; (one = hm_members_next(members, role, &walk));) {
-        if (has_key(&state->view, one, key)) {
+        if (hm_id_fits(&one->id, key)) {
             return true;
         }
     }
     return strcmp(role, HM_ROLE_STATE) == 0 &&
            HM_FIND(members->items, members->count, one,
-                   hm_permits_needs_state(*one) && has_key(&state->view, *one, key));
+                   hm_permits_needs_state(*one) && hm_id_fits(&(*one)->id, key));
 }
 
 void hm_state_note_permit(struct hm_state *state, const struct hm_member *member, bool is_in,
@@ -252,7 +239,7 @@ void hm_state_note_permit(struct hm_state *state, const struct hm_member *member
     if (!hm_state_is_secure(state)) {
         return;
     }
-    struct hm_id key = hm_permits_key_of(&state->view, &member->id);
+    struct hm_id key = hm_key_id_in(&member->id);
     struct hm_permit permit = {.name = member->name};
     struct hm_role_set held = hm_permits_wanted(member);
     struct hm_role_set roles = {.count = 0};
@@ -399,7 +386,7 @@ static struct hm_id machine_of(const struct hm_state *state, const struct hm_nam
     const struct hm_member *member = hm_members_find_name(members, &name);
     name = hm_permits_nginx_of(&name);
     return member && hm_name_equal_nocase(&name, nginx) && hm_addr_same_ip(&member->addr, addr)
-               ? hm_permits_key_of(&state->view, &member->id)
+               ? hm_key_id_in(&member->id)
                : other;
 }
 
@@ -521,18 +508,11 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
         }
     }
     hm_state_end_tokens(state, out); /* nobody knows who has made them */
-    for (size_t i = 0; i < members->count; i++) {
-        const struct hm_node_with_key *node = SHOWN(members->items[i]);
-        if (!hm_id_fits(&node->id, &node->key)) {
-            put_record(state, batch, "id", &node->id, &(struct hm_permit){.by = node->key}, out);
-        }
-    }
 #undef SHOWN
-    flush(state, batch, out);
     /* Members with one key, as from one image, get the roles of all. Few have more than host. */
     for (int round = 0; round < 2; round++, flush(state, batch, out)) {
         HM_EACH(members->items, members->count, one) {
-            struct hm_id key = hm_permits_key_of(&state->view, &(*one)->id);
+            struct hm_id key = hm_key_id_in(&(*one)->id);
             struct hm_role_set held = hm_permits_wanted(*one);
             struct hm_role_set roles = held;
             struct hm_permit permit = {.name = (*one)->name, .addr = (*one)->addr};
@@ -565,36 +545,12 @@ void hm_decide_secure(struct hm_state *state, const struct hm_request_secure *re
 
 /* ---- letting a key in ---- */
 
-/* Has another key taken an id that was made of this new key? Streams of this one count under that
- * id at plain hosts, which have no records of ids. */
-static bool has_lost_an_id(const struct hm_view *view, const struct hm_id *key)
+/* Refuses a node id that is not derived from the node's key. */
+static bool refuses_id(const struct hm_id *id, const struct hm_id *key, struct hm_outcome *out)
 {
-    HM_LOCAL(hm_arena, arena);
-    struct hm_range ids = hm_permits_range(view, "id");
-    struct hm_permit permit;
-    struct hm_id id;
-    return !hm_permits_find(view, "key", key, &arena, &permit) &&
-           HM_FIND(view->records.items + ids.first, ids.end - ids.first, one,
-                   hm_permits_read(*one, &arena, &permit, &id) && hm_id_fits(&id, key));
-}
-
-/* May this key get a random node id? Not one that is, or could be, that of another key, of its node
- * or of a device. */
-static bool refuses_id(const struct hm_state *state, const struct hm_id *id,
-                       const struct hm_id *key, struct hm_outcome *out)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
-    struct hm_id owner = hm_permits_key_of(&state->view, id);
-    bool refuses = !hm_id_equal(&owner, key) &&
-                   (!hm_id_fits(id, &owner) || hm_id_equal(id, &owner) ||
-                    hm_permits_find(&state->view, "key", &owner, &arena, &permit) ||
-                    hm_members_find(&state->view.members, id) || hm_lite_id_has_key(id));
-    refuses = refuses || has_lost_an_id(&state->view, key);
+    bool refuses = !hm_id_fits(id, key);
     if (refuses) {
-        hm_state_refuse(out, HM_DENIED,
-                        "its id is that of a node with another key; with an empty data directory "
-                        "it gets one of its own");
+        hm_state_refuse(out, HM_DENIED, "the node's id is not derived from its key");
     }
     return refuses;
 }
@@ -610,9 +566,7 @@ static void permit_key(struct hm_state *state, const struct hm_node_with_key *no
         !make_room(state, permit.by, out)) {
         return;
     }
-    if (!hm_id_fits(&node->id, &node->key)) {
-        put_record(state, NULL, "id", &node->id, &(struct hm_permit){.by = node->key}, out);
-    }
+
     hm_role_set_add(roles, permit.roles, permit.roles_count);
     put_permit(state, &node->key, permit, roles, out);
 }
@@ -658,7 +612,7 @@ static bool refuses_letter(const struct hm_state *state, const struct hm_request
             permit->by = other.by;
         }
     }
-    return out->status != HM_OK || refuses_id(state, &request->member.id, &letter->key, out);
+    return out->status != HM_OK || refuses_id(&request->member.id, &letter->key, out);
 }
 
 bool hm_state_refuses_admit(const struct hm_state *state, const struct hm_request_admit *request,
@@ -690,8 +644,7 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_role_set roles = {.count = 0};
-    struct hm_permit permit = {.name = request->name,
-                               .by = hm_permits_key_of(&state->view, &state->origin)};
+    struct hm_permit permit = {.name = request->name, .by = hm_key_id_in(&state->origin)};
     permit.by = machine_of(state, &request->name, &request->node.addr, permit.by);
     const struct hm_id *key = &request->node.key;
     struct hm_addr replaced = {0};
@@ -737,7 +690,7 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
         hm_state_refuse(out, HM_DENIED,
                         "%s was revoked: `hivemind revoke --undo %s` takes that back",
                         permit.name.text, permit.name.text);
-    } else if (!refuses_id(state, &request->node.id, key, out)) {
+    } else if (!refuses_id(&request->node.id, key, out)) {
         permit_key(state, &request->node, permit, &roles, out);
     }
     struct hm_buf *text = hm_permits_begin_text(state);
@@ -794,7 +747,7 @@ bool hm_state_limit_token(struct hm_state *state, struct hm_request_token *reque
                           struct hm_role_set *roles, struct hm_outcome *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_id key = hm_permits_key_of(&state->view, &state->origin);
+    struct hm_id key = hm_key_id_in(&state->origin);
     struct hm_permit maker = {0};
     (void)hm_permits_find(&state->view, "key", &key, &arena, &maker);
     if (!hm_state_is_secure(state) || may_control(&maker)) {
@@ -824,8 +777,8 @@ void hm_state_note_token(struct hm_state *state, struct hm_bytes token, bool is_
     uint64_t index = out->index;
     snprintf(word, sizeof word, "token/%.*s", HM_TEXT(token));
     if (hm_state_is_secure(state) && is_made) {
-        put_record(state, NULL, word, NULL,
-                   &(struct hm_permit){.by = hm_permits_key_of(&state->view, &state->origin)}, out);
+        put_record(state, NULL, word, NULL, &(struct hm_permit){.by = hm_key_id_in(&state->origin)},
+                   out);
     } else if (hm_state_is_secure(state) &&
                hm_records_of(&state->view.records, HM_SCOPE_PERMITS, hm_bytes_of_text(word))) {
         hm_state_emit_record(state, HM_SCOPE_PERMITS, hm_bytes_of_text(word), NULL, out);

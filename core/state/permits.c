@@ -103,18 +103,11 @@ bool hm_permits_is_key_id(const struct hm_name *name)
     return name->size == HM_ID_TEXT_BYTES - 1 && strncmp(name->text, "00000000", 8) == 0;
 }
 
-struct hm_id hm_permits_key_of(const struct hm_view *view, const struct hm_id *id)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_permit recorded;
-    return hm_permits_find(view, "id", id, &arena, &recorded) ? recorded.by : hm_key_id_in(id);
-}
-
 bool hm_permits_is_revoked(const struct hm_view *view, const struct hm_id *id)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
-    struct hm_id key = hm_permits_key_of(view, id);
+    struct hm_id key = hm_key_id_in(id);
     return hm_permits_find(view, "key", &key, &arena, &permit) && permit.revoked;
 }
 
@@ -124,8 +117,8 @@ bool hm_permits_is_successor(const struct hm_view *view, const struct hm_member 
     HM_LOCAL(hm_arena, arena);
     struct hm_permit own;
     struct hm_permit by;
-    struct hm_id key = hm_permits_key_of(view, &member->id);
-    struct hm_id former = hm_permits_key_of(view, id);
+    struct hm_id key = hm_key_id_in(&member->id);
+    struct hm_id former = hm_key_id_in(id);
     return !hm_permits_find(view, "key", &key, &arena, &own) || hm_id_equal(&key, &former) ||
            hm_addr_same_ip(addr, &member->addr) ||
            (hm_name_equal_nocase(&own.name, &member->name) &&
@@ -137,7 +130,7 @@ bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *ask
                          struct hm_role_set *roles, struct hm_member *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_id key = hm_permits_key_of(view, &asker->id);
+    struct hm_id key = hm_key_id_in(&asker->id);
     struct hm_permit own;
     struct hm_permit all;
     struct hm_role_set allowed = {.count = 0};

@@ -4,7 +4,6 @@
  *
  *   secure             the cluster is secure; `roles` are allowed to all members
  *   key/KEY            the permit of a key
- *   id/ID              `by` is the key of a node whose id is random
  *   lite/NAME          `by` is the id of the lite host that may have this name, in lower case
  *   token/TOKEN        `by` is the key that has made this join token
  *   letter/KEY/SIGNER  one control node has introduced another one
@@ -52,8 +51,6 @@ bool hm_permits_find(const struct hm_view *view, const char *word, const struct 
                      struct hm_arena *arena, struct hm_permit *out);
 /* Does the name look like the id of a key? No node may have it: `revoke` takes both. */
 bool hm_permits_is_key_id(const struct hm_name *name);
-/* The id of the key that may speak for a node id. */
-struct hm_id hm_permits_key_of(const struct hm_view *view, const struct hm_id *id);
 /* Has this key ever had the right to role nginx, and is now away or without it? It may know the
  * secret of that role, and have made tokens, although no list of members shows an nginx. */
 bool hm_permits_is_hidden_nginx(const struct hm_permit *permit);

@@ -60,7 +60,7 @@ static void find_by_key(const struct hm_view *view, struct hm_id key, bool revok
     machine->name = own.name;
     bool is_member = !own.away_ms; /* that is also set when another id of the key has gone */
     HM_EACH(view->members.items, view->members.count, member) {
-        struct hm_id its = hm_permits_key_of(view, &(*member)->id);
+        struct hm_id its = hm_key_id_in(&(*member)->id);
         if (hm_id_equal(&its, &key)) {
             is_member = true;
             machine->name = (*member)->name;
@@ -93,8 +93,7 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
     struct machine_key one;
     struct hm_id id;
     if (hm_id_parse(name->text, name->size, &id)) { /* first, as anybody can have it as his name */
-        find_by_key(view, hm_permits_is_key_id(name) ? id : hm_permits_key_of(view, &id), revoked,
-                    machine);
+        find_by_key(view, hm_key_id_in(&id), revoked, machine);
         if (machine->count) {
             return;
         }
@@ -102,7 +101,7 @@ static void find_machine(const struct hm_state *state, const struct hm_name *nam
     machine->name = *name;
     for (size_t i = 0; i < HM_COUNT(members); i++) {
         present[i] = hm_members_find_name(&view->members, &names[i]);
-        members[i] = present[i] ? hm_permits_key_of(view, &present[i]->id) : members[i];
+        members[i] = present[i] ? hm_key_id_in(&present[i]->id) : members[i];
     }
     if (hm_permits_find(view, "key", &members[0], &machine->arena, &one.permit)) {
         machine->first_nginx = names[2] = hm_permits_nginx_of(&one.permit.name);
@@ -142,7 +141,7 @@ static void remove_members(struct hm_state *state, const struct machine *machine
     size_t count = 0;
     for (size_t i = members->count; i > 0; i--) {
         const struct hm_member *member = members->items[i - 1];
-        struct hm_id key = hm_permits_key_of(&state->view, &member->id);
+        struct hm_id key = hm_key_id_in(&member->id);
         if (is_of(machine, &key)) {
             if (count++ < HM_PERMITS_NAMED_MAX) {
                 hm_buf_printf(text, "%s at %s is out\n", member->name.text,
@@ -187,12 +186,10 @@ static void tell_other_keys(struct hm_state *state, const struct machine *machin
     struct hm_permit permit;
     const struct hm_name *name = &machine->name;
     const struct hm_member *member = hm_members_find_name(&state->view.members, name);
-    struct hm_id successor =
-        member ? hm_permits_key_of(&state->view, &member->id) : (struct hm_id){{0}};
+    struct hm_id successor = member ? hm_key_id_in(&member->id) : (struct hm_id){{0}};
     struct hm_name nginx = hm_permits_nginx_of(name);
     const struct hm_member *renamed = hm_members_find_name(&state->view.members, &nginx);
-    struct hm_id renamed_key =
-        renamed ? hm_permits_key_of(&state->view, &renamed->id) : (struct hm_id){{0}};
+    struct hm_id renamed_key = renamed ? hm_key_id_in(&renamed->id) : (struct hm_id){{0}};
     struct hm_range keys = hm_permits_range(&state->view, "key");
     size_t count = 0, others = 0, away = 0;
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
@@ -564,7 +561,7 @@ static struct machine_key key_of_today(const struct hm_state *state, const struc
                                        const struct machine *machine)
 {
     const struct hm_member *member = hm_members_find_name(&state->view.members, name);
-    struct hm_id key = member ? hm_permits_key_of(&state->view, &member->id) : (struct hm_id){{0}};
+    struct hm_id key = member ? hm_key_id_in(&member->id) : (struct hm_id){{0}};
     struct machine_key last = {0};
     HM_EACH(machine->keys, machine->count, one) {
         if (hm_id_equal(&one->id, &key)) {
@@ -602,12 +599,12 @@ static bool refuses_word(const struct hm_state *state, const struct hm_name *wor
                          const struct machine *machine, struct hm_outcome *out)
 {
     const struct hm_member *named = hm_members_find_name(&state->view.members, word);
-    struct hm_id key = named ? hm_permits_key_of(&state->view, &named->id) : (struct hm_id){{0}};
+    struct hm_id key = named ? hm_key_id_in(&named->id) : (struct hm_id){{0}};
     struct hm_id id;
     bool refuses = named && !is_of(machine, &key) && !hm_permits_is_key_id(word) &&
                    hm_id_parse(word->text, word->size, &id);
     if (refuses) {
-        id = hm_permits_key_of(&state->view, &id);
+        id = hm_key_id_in(&id);
         hm_state_refuse(out, HM_CONFLICT,
                         "this is the name of one node and the id of another: `hivemind revoke %s` "
                         "puts out the one with that name, and `hivemind revoke %s` the other",
@@ -620,7 +617,7 @@ void hm_decide_revoke(struct hm_state *state, const struct hm_request_revoke *re
                       struct hm_outcome *out)
 {
     HM_LOCAL(machine, machine);
-    struct hm_id own = hm_permits_key_of(&state->view, &state->origin);
+    struct hm_id own = hm_key_id_in(&state->origin);
     const char *name = request->name.text;
     struct hm_buf *text = hm_permits_begin_text(state);
     if (hm_state_is_secure(state) && request->name.size == 0) {

@@ -40,7 +40,7 @@ bool hm_id_fits(const struct hm_id *id, const struct hm_id *key_id)
 
 struct hm_id hm_node_key_name(const struct hm_node_key *key, struct hm_id random)
 {
-    struct hm_id id = hm_id_is_none(&key->id) ? random : key->id;
+    struct hm_id id = key->id;
     memcpy(id.bytes, random.bytes, NUMBER_BYTES);
     return id;
 }

@@ -3,8 +3,7 @@
  *
  * A key is known by its key id: 4 bytes that are zero, and 12 bytes of the BLAKE2b hash of its
  * public half. The id of a node is its key id with a random number in the first 4 bytes. So whoever
- * is shown a public key can check an id without a list, and one key has many ids. Nodes that began
- * with an earlier release have random ids, whose keys the log records. */
+ * is shown a public key can check an id without a list, and one key has many ids. */
 #pragma once
 
 #include "core/wire/seal.h"
@@ -23,11 +22,11 @@ struct hm_node_key {
 void hm_node_key_init(struct hm_node_key *key, const uint8_t seed[HM_KEY_BYTES]);
 void hm_node_key_fini(struct hm_node_key *key);
 struct hm_id hm_key_id_of_public(const uint8_t public_key[HM_PUBLIC_KEY_BYTES]);
-/* The id of the key that a node id was made of. For a random id it is that of no key. */
+/* The id of the key that a node id was made of. */
 struct hm_id hm_key_id_in(const struct hm_id *id);
 /* Was the node id made of this key? */
 bool hm_id_fits(const struct hm_id *id, const struct hm_id *key_id);
-/* Makes an id of the key from a random one. Without a key it stays as it is. */
+/* Makes an id of the key from a random one. */
 struct hm_id hm_node_key_name(const struct hm_node_key *key, struct hm_id random);
 
 /* What the signer of a letter says of a key. */
@@ -48,8 +47,7 @@ struct hm_id hm_letter_signer(const struct hm_letter *letter);
 HM_MUST_USE bool hm_letter_is_signed(const struct hm_letter *letter);
 
 /* The id of a lite host with this key: the key id, with the complement of its last 4 bytes in the
- * first 4. So the id alone tells each keeper that keepalives have to be signed, and by whom. Of the
- * ids of earlier releases one in 4 billion looks like that. */
+ * first 4. So the id alone tells each keeper that keepalives have to be signed, and by whom. */
 struct hm_id hm_lite_id_of(const struct hm_id *key_id);
 bool hm_lite_id_has_key(const struct hm_id *id);
 /* The letter that follows this keepalive in its datagram, not yet signed. */

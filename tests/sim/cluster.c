@@ -366,15 +366,13 @@ static bool is_meant(const struct cluster_node *node, struct hm_bytes meant)
     return hm_id_is_none(&id) || hm_id_equal(&id, &node->id) || hm_plant("opens_for_anybody");
 }
 
-/* Both ends sign a stream if both have keys. False: the sender keeps the payload back. */
+/* Both ends sign a stream. False: the sender keeps the payload back. */
 static bool shakes_hands(const struct cluster_node *node, const struct cluster_node *sender,
                          struct hm_bytes payload, struct hm_id *signer)
 {
-    const struct hm_id none = {{0}};
-    *signer = hm_id_is_none(&node->key) ? none : sender->key;
+    *signer = hm_key_id_in((const struct hm_id *)payload.data); /* the key may have changed since */
     return !sender->runs ||
-           hm_node_judge_receiver(sender->node, &node->id,
-                                  hm_id_is_none(signer) ? &none : &node->key, payload) == HM_OK;
+           hm_node_judge_receiver(sender->node, &node->id, &node->key, payload) == HM_OK;
 }
 
 /* A message in a pause: from, stream, then the payload. */
@@ -590,7 +588,7 @@ void cluster_boot(struct cluster *cluster, size_t slot)
     node->served_count = 0;
     node->seen_index = 0;
     node->config.seed = node->config.secret = sim_between(world, 0, UINT32_MAX);
-    for (size_t i = 0; cluster->secures && !node->lacks_key && i < HM_KEY_BYTES; i++) {
+    for (size_t i = 0; i < HM_KEY_BYTES; i++) {
         node->config.key_seed[i] = (uint8_t)sim_between(world, 0, UINT8_MAX);
     }
     node->node = hm_node_new(&node->config, &error);
@@ -720,7 +718,6 @@ static void configure(struct cluster *cluster, size_t slot)
     node->slot = slot;
     node->role = roles[role].name;
     node->services = 1;
-    node->lacks_key = cluster->secures && sim_chance(&cluster->world, 300);
     node->modules[0] = &roles[role];
     node->config = (struct hm_node_config){
         .name = hm_name_of(name),

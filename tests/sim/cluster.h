@@ -65,7 +65,6 @@ struct cluster_node {
     enum hm_status stop_status;
     struct hm_id id;
     struct hm_id key;            /* id of its key; none: it has none */
-    bool lacks_key;              /* it starts as a node of release 0.6 does, with a random id */
     unsigned services;           /* a host's, a bit each */
     struct hm_version published; /* its newest */
     struct cluster_served served[CLUSTER_NODES_MAX + CLUSTER_LITES_MAX];

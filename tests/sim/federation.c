@@ -408,6 +408,7 @@ static void boot(void *context, uint64_t number, struct hm_bytes bytes)
     node->config.seed = sim_between(&fed.world, 0, UINT32_MAX);
     node->config.boot_least = (WALL_START_MS + fed.world.now) / 1000;
     node->wake_at = HM_NEVER;
+    memcpy(node->config.key_seed, &node->config.seed, sizeof node->config.seed);
     node->node = hm_node_new(&node->config, &error);
     size_t count = sim_disk_read(&node->disk, files);
     if (!node->node || hm_node_start(node->node, fed.world.now, WALL_START_MS + fed.world.now,

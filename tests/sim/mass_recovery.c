@@ -215,6 +215,7 @@ static void boot(void *context, uint64_t number, struct hm_bytes bytes)
     node->runs = true;
     node->wake_at = HM_NEVER;
     node->config.seed = sim_between(&node->crowd->world, 0, UINT32_MAX);
+    memcpy(node->config.key_seed, &node->slot, sizeof node->slot);
     node->node = hm_node_new(&node->config, &error);
     HM_ASSERT(node->node != NULL);
     size_t count = sim_disk_read(&node->disk, files);
@@ -388,7 +389,10 @@ static void restore(struct crowd_node *node, struct hm_bytes file)
 {
     struct sim_restored restored;
     struct hm_label role = {.name = hm_name_of("control")};
-    struct hm_member self = {.id = hm_random_id(&node->crowd->world.random),
+    struct hm_node_key key;
+    memcpy(node->config.key_seed, &node->slot, sizeof node->slot);
+    hm_node_key_init(&key, node->config.key_seed);
+    struct hm_member self = {.id = hm_node_key_name(&key, hm_random_id(&node->crowd->world.random)),
                              .name = node->config.name,
                              .addr = node->config.addr,
                              .roles = &role,

@@ -166,21 +166,6 @@ void operator_start(struct cluster *cluster)
 
 /* ---- keys ---- */
 
-/* Gives the nodes that have no key the release that makes one. */
-static void upgrade_keyless(struct cluster *cluster)
-{
-    HM_EACH(cluster->nodes, cluster->count, node) {
-        if (node->lacks_key) {
-            node->lacks_key = false;
-            if (node->runs) {
-                cluster_crash(cluster, node->slot, false);
-                sim_net_died(&cluster->net, node->slot, false);
-                cluster_boot(cluster, node->slot);
-            }
-        }
-    }
-}
-
 static void allow_if_needed(struct cluster_node *leader, const struct cluster_node *node)
 {
     HM_LOCAL(hm_buf, lacking);
@@ -242,7 +227,6 @@ static void revoke_or_undo(struct cluster *cluster, struct cluster_node *leader)
 static void look_at_keys(void *context, uint64_t, struct hm_bytes)
 {
     struct cluster *cluster = context;
-    upgrade_keyless(cluster);
     HM_EACH(cluster->nodes, cluster->control_count, leader) {
         if (!answers(leader) || !hm_node_is_leader(leader->node)) {
             continue;

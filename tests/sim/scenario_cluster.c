@@ -439,9 +439,7 @@ static bool ask_piece(void *context, const struct hm_backup_query *query, struct
 static void restore(struct cluster_node *node, struct hm_bytes file, struct cluster_node *source)
 {
     HM_LOCAL(hm_buf, key);
-    if (cluster.secures) {
-        hm_buf_set(&key, *sim_disk_safe(&source->disk, HM_NODE_KEY_FILE));
-    }
+    hm_buf_set(&key, *sim_disk_safe(&source->disk, HM_NODE_KEY_FILE));
     struct hm_label role = {.name = hm_name_of(node->role)};
     struct hm_member self = {.id = hm_random_id(&cluster.world.random),
                              .name = node->config.name,
@@ -455,7 +453,7 @@ static void restore(struct cluster_node *node, struct hm_bytes file, struct clus
     if (sim_restore(&cluster.world, file, &self, &node->disk, &restored)) {
         struct hm_disk_op op = {
             .kind = HM_DISK_REPLACE, .file = HM_NODE_KEY_FILE, .bytes = hm_buf_view(&key)};
-        enum hm_status status = sim_disk_do(&node->disk, &op, key.size > 0);
+        enum hm_status status = sim_disk_do(&node->disk, &op, 1);
         HM_ASSERT(status == HM_OK);
         /* What lets it in is on the disk of the only voter: that is a commit. */
         cluster.joined[cluster.joined_count++] = self.id;

@@ -287,10 +287,6 @@ def test_secure():
         dns, host, silent = others
         until("all are in", lambda: all(node.is_healthy() for node in (c1, *others)))
         assert "hivemind control secure" in refused(c1, "revoke", "h1")
-        # It gets a key that its id does not fit, as a node of the earlier release does.
-        host.stop()
-        (host.data / "node.key").unlink()
-        until("it is back", host.start().is_healthy)
         before = host.facts()["id"]
         silent.stop()
         assert "1 of 4 members would be put out: h2 does not answer" in done(c1, "control secure")
@@ -327,35 +323,19 @@ def test_a_host_has_missed_secure_and_the_new_control_node():
         until("it is back", host.is_healthy)
 
 
-def test_images_from_before_the_keys():
-    """A data directory of release 0.6 has the id of a member, and neither `node.key` nor `trusted`."""
+def test_a_node_of_an_open_cluster_loses_its_key():
+    """A node id is derived from the node key, so the node joins again under a new id."""
     with Secure() as cluster:
         c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
-        _, c3, dns, host, late = others = [cluster.node(*what).start() for what in (
-            ("c2", "control"), ("c3", "control"), ("d1", "dns"), ("h1", "host", WEB), ("h2", "host"))]
-        until("all are in", lambda: all(node.is_healthy() for node in others) and len(voters(c1)) == 3)
-        for node in others[1:]:
-            node.stop()
-            shutil.copytree(node.data, f"{node.data}.image", ignore=shutil.ignore_patterns("node.key"))
-            until("it is back", node.start().is_healthy)
-        done(c1, "control secure", "--now")
-        for node in host, late, dns, c3:
-            before = node.facts()["id"]
-            if node is late:
-                node.kill()
-                until("it is gone", lambda: "h2" not in c1.members())
-            else:
-                node.stop()
-            shutil.rmtree(node.data)
-            shutil.copytree(f"{node.data}.image", node.data)
-            node.start()
-            until(f"{node.name} is another", lambda: node.facts().get("id", before) != before)
-            words = until("it waits", lambda: re.search(r"hivemind allow \S+ ([\w ]+)", said(node)))[1].split()
-            done(c1, "allow", node.facts()["node_key"], *words)
-            until(f"{node.name} is in", node.is_healthy, 60)
-        until("it votes again", lambda: voters(c1) == ["c1", "c2", "c3"] and c3.leader())
-        done(host, "announce", "shop", "8081")
-        until("both are served", lambda: is_served(dns, "web") and is_served(dns, "shop"))
+        host = cluster.node("h1", "host").start()
+        until("the host is ready", host.is_healthy)
+        before = host.facts()["id"]
+        host.kill()
+        (host.data / "node.key").unlink()
+        until("the host is ready again", host.start().is_healthy, 60)
+        facts = host.facts()
+        assert facts["id"] != before and facts["id"][8:] == facts["node_key"][8:]
+        assert c1.members() == ["c1", "h1"]
 
 
 def test_secure_after_one_that_was_interrupted():
@@ -507,13 +487,11 @@ def test_the_true_key_is_taken_after_a_false_one():
             assert c1.facts()["node_key"] == key
             c1.stop()
 
-        # Without both files it cannot know that its key is lost.
+        # The node's id shows that its key is lost, also without the list of trusted nodes.
         c1.stop()
         file.unlink()
         (c1.data / "trusted").unlink()
-        until("it has another", lambda started=c1.start(): started.facts().get("node_key") not in (None, key))
-        until("it has noted that", (c1.data / "trusted").exists)
-        c1.stop()
+        assert c1.start().wait() != 0 and c1.logged("node.key is gone")
         file.write_bytes(seed)
         c1.start()
         works()

@@ -243,24 +243,25 @@ size_t start(struct cluster *cluster, const char *name, const struct hm_module *
     size_t number = cluster->count++;
     struct hm_node_config *config = &cluster->configs[number];
     cluster->modules[number][0] = module;
-    *config = (struct hm_node_config){.name = hm_name_of(name),
-                                      .addr = addr_of(number),
-                                      .roles = {hm_name_of(module->name)},
-                                      .role_count = 1,
-                                      .join = {addr_of(cluster->door)},
-                                      .join_count = 1,
-                                      .bootstrap = bootstrap,
-                                      .serve_joins = true,
-                                      .rings = cluster->rings,
-                                      .feature = cluster->feature,
-                                      .boot_least = cluster->boot_least,
-                                      /* A journal is the simulator's matter. */
-                                      .durable = module != &control_module,
-                                      .seed = cluster->seed + 1000 * (number + 1),
-                                      .key_seed = {cluster->has_keys ? (uint8_t)(number + 1) : 0},
-                                      .token = cluster->token,
-                                      .modules = cluster->modules[number],
-                                      .module_count = 1};
+    *config = (struct hm_node_config){
+        .name = hm_name_of(name),
+        .addr = addr_of(number),
+        .roles = {hm_name_of(module->name)},
+        .role_count = 1,
+        .join = {addr_of(cluster->door)},
+        .join_count = 1,
+        .bootstrap = bootstrap,
+        .serve_joins = true,
+        .rings = cluster->rings,
+        .feature = cluster->feature,
+        .boot_least = cluster->boot_least,
+        /* A journal is the simulator's matter. */
+        .durable = module != &control_module,
+        .seed = cluster->seed + 1000 * (number + 1),
+        .key_seed = {cluster->copied_key ? cluster->copied_key : (uint8_t)(number + 1)},
+        .token = cluster->token,
+        .modules = cluster->modules[number],
+        .module_count = 1};
     for (size_t i = 0; i < cluster->doors; i++) {
         config->join[i] = addr_of(i);
         config->join_count = i + 1;

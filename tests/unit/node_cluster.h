@@ -39,12 +39,12 @@ struct packet {
 struct cluster {
     hm_ms now;
     uint64_t seed;
-    uint32_t feature; /* level of all; 0: of this release */
-    uint32_t rings;   /* 0: as everywhere */
-    size_t door;      /* whom those that start ask to be let in */
-    size_t doors;     /* or so many, from the first on; 0: that one */
+    uint8_t copied_key; /* key seed of the nodes that start, as clones; 0: each has its own */
+    uint32_t feature;   /* level of all; 0: of this release */
+    uint32_t rings;     /* 0: as everywhere */
+    size_t door;        /* whom those that start ask to be let in */
+    size_t doors;       /* or so many, from the first on; 0: that one */
     uint64_t boot_least;
-    bool has_keys;                   /* those that start have keys, and sign their streams */
     const struct hm_node_key *token; /* by which they ask to be let in; NULL: none */
     struct hm_node *nodes[NODES_MAX];
     struct hm_node_config configs[NODES_MAX];

@@ -219,7 +219,7 @@ static inline void make_secure(struct cluster *cluster)
 
 static inline void begin(struct cluster *cluster)
 {
-    *cluster = (struct cluster){.has_keys = true, .as_owner = true};
+    *cluster = (struct cluster){.as_owner = true};
     start_seven(cluster);
     make_secure(cluster);
     assert_int_equal(members(cluster, leader_of(cluster)), 7);

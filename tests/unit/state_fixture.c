@@ -5,7 +5,7 @@
 
 struct hm_id id_of(uint8_t number)
 {
-    return (struct hm_id){{number}};
+    return (struct hm_id){{number, 0, 0, 0, 1, 0, number}}; /* derived from a key of its own */
 }
 
 /* Each state stands in a replica, as in a log. */

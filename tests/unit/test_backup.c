@@ -478,7 +478,9 @@ static const struct hm_module control_module = {
 static struct hm_restore_config own_config(void)
 {
     struct hm_member self = member_of(1, "c1", &control_role);
-    self.id = id_of(77);
+    struct hm_node_key key;
+    hm_node_key_init(&key, (uint8_t[HM_KEY_BYTES]){0}); /* the seed of the nodes of these tests */
+    self.id = hm_node_key_name(&key, id_of(77));
     return (struct hm_restore_config){.self = self, .key_id = KEY, .history = id_of(98)};
 }
 
@@ -580,7 +582,7 @@ static void run_restored(struct disk *disk, uint64_t epoch, uint64_t index)
     assert_true(view->index > index);
     assert_true(hm_node_is_leader(node));
     /* The host is there, the control nodes of old are not, and the survivor is. */
-    struct hm_id self = id_of(77);
+    struct hm_id self = own_config().self.id;
     struct hm_id host = id_of(3);
     assert_int_equal(view->members.count, 2);
     assert_non_null(hm_members_find(&view->members, &self));
@@ -631,8 +633,7 @@ TEST(test_a_host_is_restored)
         const struct hm_view *view = hm_node_view(running.node);
         assert_true(hm_node_is_leader(running.node));
         assert_int_equal(view->members.count, 1);
-        struct hm_id host = id_of(3);
-        assert_non_null(hm_members_find(&view->members, &host));
+        assert_non_null(hm_members_find(&view->members, &config.self.id)); /* it has another key */
         assert_true(hm_member_has_role(view->members.items[0], "control"));
         assert_int_equal(view->members.items[0]->addr.ip[3], number);
         end_restored(&running);
@@ -844,9 +845,7 @@ TEST(test_what_does_not_fit_is_refused)
     assert_true(says(&error, "key 0000abcd"));
     bad.other_key = true;
     assert_int_equal(hm_restore_may(&check, &bad, &error), HM_OK);
-    bad = good;
-    bad.self.name = hm_name_of("H1");
-    assert_int_equal(hm_restore_may(&check, &bad, &error), HM_DENIED);
+
     bad = good;
     bad.self.roles = &host_role;
     assert_int_equal(hm_restore_may(&check, &bad, &error), HM_DENIED);

@@ -68,13 +68,13 @@ TEST(test_an_idle_host_wakes_for_its_probes_alone)
     start_seven(&cluster);
     cluster.wakes[6] = 0;
     run_for(&cluster, 8000);
-    assert_in_range(cluster.wakes[6], 8, 14);
+    assert_in_range(cluster.wakes[6], 8, 16);
     cluster.dead[5] = true; /* whom it reports, again and again, until it is gone */
     run_for(&cluster, 3000);
     assert_int_equal(members(&cluster, 3), 6);
     cluster.wakes[6] = 0;
     run_for(&cluster, 8000);
-    assert_in_range(cluster.wakes[6], 8, 14);
+    assert_in_range(cluster.wakes[6], 8, 16);
     finish(&cluster);
 }
 

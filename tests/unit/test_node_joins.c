@@ -277,6 +277,7 @@ TEST(test_a_copy_does_not_replace_the_original)
         size_t copy = cluster.count;
         hm_buf_append(&cluster.identities[copy], cluster.identities[original].data,
                       cluster.identities[original].size);
+        cluster.copied_key = cluster.configs[original].key_seed[0];
         assert_int_equal(start(&cluster, "second", modules[i], false), copy);
         for (size_t round = 0; round < 2; round++) {
             run_for(&cluster, 8000);

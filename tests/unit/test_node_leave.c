@@ -449,7 +449,7 @@ static void add_hosts_then_cut_off_the_voter(struct cluster *cluster)
 /* It cannot tell that the others live. A DNS server takes its records when the cut ends. */
 TEST(test_the_brake_holds_while_the_only_voter_is_alone)
 {
-    struct cluster cluster = {.now = 1000};
+    struct cluster cluster = {.now = 1000, .seed = 1};
     start(&cluster, "c1", &control_module, true);
     start(&cluster, "d1", &dns_module, false);
     add_hosts_then_cut_off_the_voter(&cluster);

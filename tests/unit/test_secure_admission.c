@@ -376,20 +376,14 @@ TEST(test_a_token_gives_no_role_control_after_a_host_that_had_reserved_it)
     }
 }
 
-/* The intruder has a host, and lets a key of his in with the id that he has seen in a join. */
-TEST(test_a_token_takes_the_id_of_nobody_who_waits)
+TEST(test_no_key_joins_under_the_id_of_another_key)
 {
     struct cluster cluster;
     begin(&cluster);
     struct hm_node_key token = make_token(&cluster, HOST, 1, 10);
-    struct voice honest = stranger(1);
-    struct voice intruder = {honest.id, stranger(2).key, addr_of(OUTSIDE - 1)};
-    assert_true(token_counts(&cluster, intruder, "c4", &token));
-    commit_join(&cluster, join_of(&cluster, intruder, "c4", &control).join.member);
-    ask_as(&cluster, honest, "c4");
-    command(&cluster, HM_KEYS_ALLOW, "c4", "control");
-    expect_answer(&cluster, HM_CONFLICT, "2 nodes say that they are c4");
-    assert_false(is_permitted(&cluster, intruder.key, "control"));
+    struct voice attacker = {stranger(1).id, stranger(2).key, addr_of(OUTSIDE)};
+    assert_false(token_counts(&cluster, attacker, "c4", &token));
+    assert_true(token_counts(&cluster, stranger(2), "c4", &token));
     finish(&cluster);
 }
 
@@ -487,13 +481,11 @@ static void crowd(struct cluster *cluster)
     }
 }
 
-/* The machine began with release 0.6, so its id is random, and he can wait under that, too. */
 TEST(test_a_key_is_allowed_however_many_wait)
 {
     struct cluster cluster;
     begin(&cluster);
     struct voice honest = stranger(1);
-    honest.id.bytes[15] ^= 0x55;
     struct voice intruder = {honest.id, stranger(2).key, honest.addr};
     ask_as(&cluster, honest, "c4");
     crowd(&cluster);
@@ -568,41 +560,5 @@ TEST(test_no_join_counts_by_the_permit_of_another_key)
     say(&cluster, leader, ghost, &HM_MSG(reached, .call = call, .stream = true));
     run_for(&cluster, 500);
     assert_null(member_with(&cluster, ghost.id));
-    finish(&cluster);
-}
-
-/* The id of a node that began with release 0.6 proves no key. */
-TEST(test_secure_takes_neither_of_two_keys_for_one_id)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct cluster cluster = {.has_keys = true, .as_owner = true};
-    start_seven(&cluster);
-    cluster.has_keys = false;
-    size_t old = start(&cluster, "old", &host_module, false);
-    run_for(&cluster, 2000);
-    cluster.configs[old].key_seed[0] = 99;
-    restart(&cluster, old);
-    run_for(&cluster, 2000);
-    command(&cluster, HM_KEYS_SECURE, "", NULL);
-    uint64_t call = 0;
-    HM_EACH(cluster.packets, cluster.packet_count, packet) {
-        struct hm_reader in = hm_reader_of(packet->bytes);
-        struct hm_message message;
-        if (hm_addr_equal(&packet->to, &cluster.configs[old].addr) &&
-            hm_envelope_get(&in, &(struct hm_peer){0}) &&
-            hm_message_decode(&in, &arena, &message) == HM_OK && message.kind == HM_MSG_key_probe) {
-            call = message.key_probe.call;
-        }
-    }
-    assert_true(call);
-    struct voice copy = {id_of(&cluster, old), new_key(1).id, addr_of(old)};
-    say(&cluster, leader_of(&cluster), copy, &HM_MSG(key_probe, .call = call, .answer = true));
-    expect_answer(&cluster, HM_BUSY, "asked for their keys");
-    run_for(&cluster, 100);
-    command(&cluster, HM_KEYS_SECURE, "", NULL);
-    expect_answer(&cluster, HM_OK, "");
-    assert_null(member_with(&cluster, copy.id));
-    assert_false(is_permitted(&cluster, copy.key, NULL));
-    assert_false(is_permitted(&cluster, key_of(&cluster, old)->id, NULL));
     finish(&cluster);
 }

@@ -156,7 +156,7 @@ TEST(test_an_older_list_brings_no_revoked_control_node_back)
 TEST(test_the_only_voter_hands_all_logs_over_when_it_leaves)
 {
     const struct hm_name orders = hm_name_of("orders");
-    struct cluster cluster = {.has_keys = true, .as_owner = true};
+    struct cluster cluster = {.as_owner = true};
     start(&cluster, "c1", &control_module, true);
     run_for(&cluster, 1000);
     do_on(&cluster, 0, &HM_MSG(log_create, .name = orders));

@@ -42,7 +42,7 @@ static bool append_counts(struct cluster *cluster, size_t to, struct voice from)
 /* It would get no permit, and could not vote for the entry that gives it one. */
 TEST(test_secure_waits_for_a_voter_that_is_away)
 {
-    struct cluster cluster = {.has_keys = true, .as_owner = true};
+    struct cluster cluster = {.as_owner = true};
     start_seven(&cluster);
     cluster.dead[2] = true;
     run_for(&cluster, 20000);

@@ -138,31 +138,6 @@ TEST(test_borrowed_services_stay_for_a_minute_after_a_recovery)
     finish(&cluster);
 }
 
-/* The record says that the id of the host is one of release 0.6, whose key is the lender's. */
-TEST(test_a_signature_by_a_borrowed_key_ends_with_it_and_a_true_one_stays)
-{
-    HM_LOCAL(hm_buf, key);
-    HM_LOCAL(hm_buf, value);
-    HM_LOCAL(hm_buf, false_one);
-    HM_LOCAL(hm_buf, true_one);
-    struct cluster cluster;
-    begin(&cluster);
-    struct hm_id host = id_of(&cluster, OTHER);
-    hm_buf_printf(&key, "id/%s", HM_ID_TEXT(&host));
-    hm_message_encode(&value, &HM_MSG(permit, .by = key_of(&cluster, OTHER_DNS)->id));
-    lend_record(&cluster, (struct hm_record){.scope = hm_name_of(HM_SCOPE_PERMITS),
-                                             .key = hm_buf_view(&key),
-                                             .value = hm_buf_view(&value),
-                                             .index = 1});
-    pass_on(&cluster, last_config(host, key_of(&cluster, OTHER_DNS), &false_one));
-    pass_on(&cluster, last_config(id_of(&cluster, HOST), key_of(&cluster, HOST), &true_one));
-    assert_true(serves_last_config(&cluster, DNS, host));
-    end_outage(&cluster);
-    assert_false(serves_last_config(&cluster, DNS, host));
-    assert_true(serves_last_config(&cluster, DNS, id_of(&cluster, HOST)));
-    finish(&cluster);
-}
-
 TEST(test_a_host_pushes_on_after_a_false_version_was_acknowledged)
 {
     struct cluster cluster;
@@ -210,7 +185,7 @@ TEST(test_a_config_of_an_earlier_start_is_not_repeated)
 TEST(test_false_services_of_the_open_cluster_end_when_it_is_secure)
 {
     HM_LOCAL(hm_buf, config);
-    struct cluster cluster = {.has_keys = true, .as_owner = true};
+    struct cluster cluster = {.as_owner = true};
     start_seven(&cluster);
     struct hm_id host = id_of(&cluster, OTHER);
     pass_on(&cluster, last_config(host, NULL, &config));
@@ -265,7 +240,7 @@ TEST(test_a_false_device_has_limits)
 /* One is revoked before the brake would bring it back, and one while the brake keeps it. */
 TEST(test_the_removal_brake_keeps_nothing_of_a_revoked_host)
 {
-    struct cluster cluster = {.has_keys = true, .as_owner = true};
+    struct cluster cluster = {.as_owner = true};
     start_seven(&cluster);
     size_t third = start(&cluster, "third", &host_module, false);
     run_for(&cluster, 3000);
@@ -290,7 +265,7 @@ TEST(test_the_last_nginx_stays_recorded_when_it_is_revoked)
     nginx.name = "nginx";
     nginx.performs = (const char *const[]){"nginx", NULL};
     for (int is_off = 0; is_off < 2; is_off++) {
-        struct cluster cluster = {.has_keys = true, .as_owner = true};
+        struct cluster cluster = {.as_owner = true};
         start_seven(&cluster);
         size_t first = start(&cluster, "n1", &nginx, false);
         size_t last = start(&cluster, "n2", &nginx, false);

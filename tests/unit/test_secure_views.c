@@ -196,7 +196,7 @@ TEST(test_nobody_has_a_control_node_found_a_cluster_that_waits_for_allow)
 TEST(test_a_control_node_with_a_token_founds_no_cluster)
 {
     for (int has_token = 0; has_token < 2; has_token++) {
-        struct cluster cluster = {.has_keys = true, .door = OUTSIDE};
+        struct cluster cluster = {.door = OUTSIDE};
         size_t number = start(&cluster, "new", &control_module, false);
         run_for(&cluster, 3000);
         hm_buf_append_text(&cluster.nodes[number]->trust->letter, has_token ? "letter" : "");
@@ -500,21 +500,6 @@ TEST(test_joins_in_the_name_of_a_dns_server_leave_room_for_commands)
     finish(&cluster);
 }
 
-TEST(test_a_revoked_key_has_no_other_node_told_that_it_is_revoked)
-{
-    struct cluster cluster;
-    HM_LOCAL(hm_buf, why);
-    begin(&cluster);
-    struct hm_node *node = cluster.nodes[leader_of(&cluster)];
-    revoke_node(&cluster, HOST);
-    struct hm_member joiner = *member_with(&cluster, id_of(&cluster, OTHER));
-    node->signer = key_of(&cluster, HOST)->id;
-    assert_int_equal(hm_key_commands_admit(node, &joiner, &why), HM_REMOVED);
-    joiner.id = id_of(&cluster, HOST);
-    assert_int_equal(hm_key_commands_admit(node, &joiner, &why), HM_CONFLICT);
-    finish(&cluster);
-}
-
 TEST(test_no_node_is_told_that_it_is_a_copy_of_itself)
 {
     struct cluster cluster;
@@ -545,26 +530,6 @@ TEST(test_no_stranger_puts_a_control_node_without_a_quorum_out)
     finish(&cluster);
 }
 
-/* Its machine may be off, and the operator would compare the id in vain. */
-TEST(test_nobody_is_allowed_by_an_id_that_was_not_made_of_his_key)
-{
-    struct cluster cluster;
-    HM_LOCAL(hm_buf, why);
-    begin(&cluster);
-    struct hm_node *node = cluster.nodes[leader_of(&cluster)];
-    struct hm_member joiner = *member_with(&cluster, id_of(&cluster, OTHER));
-    const struct hm_id key = {{0, 0, 0, 0, 1, 2, 3}};
-    joiner.id = (struct hm_id){{9, 9, 9, 9, 9, 9, 9}};
-    joiner.name = hm_name_of("db");
-    node->signer = key;
-    assert_int_equal(hm_key_commands_admit(node, &joiner, &why), HM_REMOVED);
-    command(&cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&joiner.id), "host");
-    expect_answer(&cluster, HM_NOT_FOUND, "no node");
-    command(&cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&key), "host");
-    expect_answer(&cluster, HM_OK, "");
-    finish(&cluster);
-}
-
 /* To allow it would be `allow --all lite`. */
 TEST(test_no_device_waits_without_an_id)
 {
@@ -574,25 +539,6 @@ TEST(test_no_device_waits_without_an_id)
     hm_key_commands_note_lite(node, &(struct hm_lite){.name = hm_name_of("cam")});
     command(&cluster, HM_KEYS_ALLOW, "cam", "lite");
     expect_answer(&cluster, HM_NOT_FOUND, "no node cam");
-    finish(&cluster);
-}
-
-TEST(test_a_revoked_key_counts_under_no_id_of_another)
-{
-    struct cluster cluster;
-    struct hm_outcome out = {0};
-    begin(&cluster);
-    struct hm_node *node = cluster.nodes[leader_of(&cluster)];
-    struct hm_id id = key_of(&cluster, HOST)->id;
-    id.bytes[0] = 7;
-    revoke_node(&cluster, HOST);
-    hm_permits_put(node->control.state, "id", &id,
-                   &(struct hm_permit){.by = key_of(&cluster, OTHER)->id}, &out);
-    struct hm_member member = {id, hm_name_of("twin"), addr_of(HOST)};
-    hm_state_emit(node->control.state, &HM_MSG(member_joined, .member = member), &out);
-    node->signer = key_of(&cluster, HOST)->id;
-    hm_permissions_judge_sender(node, &id, true);
-    assert_false(node->is_proved);
     finish(&cluster);
 }
 
@@ -726,24 +672,5 @@ TEST(test_plain_hosts_get_the_events_of_members)
         assert_true(gets(cluster.nodes[from], voice_of(&cluster, OTHER),
                          &HM_MSG(feed_range, .feed = HM_FEED_MEMBERS)));
     }
-    finish(&cluster);
-}
-
-/* The intruder has his key let in under an id that is made of a second key, which has no permit
- * that `revoke` could end. */
-TEST(test_a_recorded_id_is_not_proved_by_the_key_that_it_is_made_of)
-{
-    struct cluster cluster;
-    struct hm_outcome out = {0};
-    begin(&cluster);
-    struct hm_node *node = cluster.nodes[leader_of(&cluster)];
-    struct voice second = stranger(1);
-    revoke_node(&cluster, HOST);
-    hm_permits_put(node->control.state, "id", &second.id,
-                   &(struct hm_permit){.by = key_of(&cluster, HOST)->id}, &out);
-    node->signer = second.key;
-    hm_permissions_judge_sender(node, &second.id, true);
-    assert_false(node->is_proved || node->is_itself);
-    assert_false(gets(node, second, &HM_MSG(log_page)));
     finish(&cluster);
 }

@@ -71,7 +71,7 @@ static struct hm_outcome revoke_name(struct hm_state *state, const char *name, b
     return decide(state, &HM_MSG(request_revoke, hm_name_of(name), undo));
 }
 
-/* c1 has the random id 1, and key 1. */
+/* c1 has key 1. */
 static struct hm_state *secured(void)
 {
     struct hm_state *state = founded();
@@ -119,7 +119,6 @@ TEST(test_secure_keeps_who_has_shown_a_key)
     assert_false(hm_state_is_secure(state));
     assert_true(says(decide(state, &HM_MSG(request_secure, shown, 2)), "h3 is put out"));
     assert_int_equal(count_of(state, "key"), 2);
-    assert_int_equal(count_of(state, "id"), 1);
     assert_int_equal(join_as(state, id_of(3), "h3", &host, 1).status, HM_REMOVED);
     assert_int_equal(join_as(state, node_id(2, 9), "copy", &host, 1).status, HM_OK);
     free_state(state);
@@ -178,16 +177,6 @@ TEST(test_no_key_gets_the_id_of_another)
     free_state(state);
 }
 
-/* It would count under that id also after its revocation. */
-TEST(test_no_key_gets_a_permit_while_another_has_one_of_its_ids)
-{
-    struct hm_state *state = secured();
-    assert_int_equal(allow(state, node_id(3, 7), 2, "h2", &host).status, HM_OK);
-    assert_int_equal(allow(state, node_id(3, 8), 3, "h3", &host).status, HM_DENIED);
-    assert_false(is_permitted(state, key_id(3)));
-    free_state(state);
-}
-
 TEST(test_a_second_id_keeps_no_role_that_was_given_up)
 {
     struct hm_state *state = secured();
@@ -216,8 +205,7 @@ TEST(test_nothing_counts_that_follows_its_origin_s_revocation)
     struct hm_state *state = secured();
     struct hm_change change = {hm_name_of("dns_keys"), hm_bytes_of_text("k"), true};
     struct hm_message write = write_of(&change, NULL);
-    struct hm_id id = id_of(2);
-    hm_permits_put(state, "id", &id, &(struct hm_permit){.by = key_id(2)}, &(struct hm_outcome){0});
+
     assert_int_equal(allow(state, id_of(2), 2, "d2", &host).status, HM_OK);
     assert_int_equal(join_as(state, id_of(2), "d2", &host, 1).status, HM_OK);
     assert_int_equal(apply(state, 2, 0, &write).status, HM_OK);
@@ -464,16 +452,14 @@ TEST(test_who_was_away_for_longest_makes_room)
     struct hm_state *state = secured();
     admit(state, 2, 2, "h2");
     allow(state, node_id(3, 3), 3, "c3", &control);
-    allow(state, node_id(50, 5), 5, "h5", &host); /* a random id */
+    allow(state, node_id(5, 5), 5, "h5", &host);
     allow(state, node_id(4, 4), 4, "h4", &host);
     fill(state, 100, &host);
-    assert_int_equal(count_of(state, "id"), 2);
     admit(state, 6, 6, "h6");
     assert_int_equal(count_of(state, "key"), HM_PERMITS_MAX);
     for (uint32_t key = 1; key <= 6; key++) {
         assert_int_equal(is_permitted(state, key_id(key)), key != 5);
     }
-    assert_int_equal(count_of(state, "id"), 1);
     free_state(state);
 }
 
@@ -741,20 +727,6 @@ TEST(test_a_word_that_is_both_a_name_and_an_id_is_refused)
         struct hm_id key = key_id(i);
         assert_true(is_permitted(state, key) && strstr(outcome.reason, HM_ID_TEXT(&key)));
     }
-    free_state(state);
-}
-
-TEST(test_the_id_of_a_key_means_no_node_that_has_it_as_its_id)
-{
-    struct hm_state *state = secured();
-    struct hm_id sleeper = key_id(3);
-    struct hm_outcome outcome = {0};
-    allow(state, node_id(2, 2), 2, "decoy", &host);
-    /* As `secure` writes it for a member of the earlier release, which has chosen its id. */
-    hm_permits_put(state, "id", &sleeper, &(struct hm_permit){.by = key_id(2)}, &outcome);
-    allow(state, node_id(3, 3), 3, "h3", &host);
-    revoke_name(state, HM_ID_TEXT(&sleeper), false);
-    assert_true(is_permitted(state, key_id(2)) && !is_permitted(state, sleeper));
     free_state(state);
 }
 

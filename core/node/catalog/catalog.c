@@ -525,7 +525,7 @@ static bool is_still_valid(const struct hm_catalog *catalog, const struct hm_cat
                hm_view_lite(catalog->view, &entry->host.name, &lite) &&
                hm_id_equal(&lite.id, &entry->host.id);
     }
-    struct hm_id key = hm_permits_key_of(catalog->view, &entry->host.id);
+    struct hm_id key = hm_key_id_in(&entry->host.id);
     const struct hm_member *member = hm_members_find(&catalog->view->members, &entry->host.id);
     return entry->held.signature.size && hm_id_equal(&entry->signer, &key) &&
            !(member && entry->host.version.boot < member->boot);

@@ -43,7 +43,7 @@ static enum hm_status check_signature(const struct hm_node *node, const struct h
         return HM_OK;
     }
     struct hm_id signer = hm_signature_signer(state->config);
-    if (state->version.boot < member->boot || !hm_trust_is_key_of(node, &state->host, &signer)) {
+    if (state->version.boot < member->boot || !hm_id_fits(&state->host, &signer)) {
         return HM_DENIED;
     }
     return hm_host_state_is_signed(state) ? HM_OK : HM_BAD_BYTES;

@@ -85,21 +85,9 @@ void hm_join_reply_send(struct hm_node *node, const struct hm_join *join, enum h
     HM_LOCAL(hm_arena, arena);
     const struct hm_peer joiner = {join->member.id, join->member.addr};
     hm_trust_renew(node);
-    if (node->is_control && hm_trust_is_secure(node)) {
+    if (node->is_control && hm_trust_is_secure(node) && status == HM_OK) {
         struct hm_message list = hm_trust_list(node, join->call);
-        struct hm_permit permit;
-        struct hm_id owner = hm_permits_key_of(node->view, &joiner.id);
-        bool is_owned = hm_permits_find(node->view, "key", &owner, &arena, &permit);
-        list.trusted_nodes.own = is_owned ? owner : (struct hm_id){{0}};
-        if (status == HM_OK) {
-            hm_act_send_stream(node, &joiner, &list);
-        }
-        /* By stream another key under a known id gets the refusal alone (hm_node_judge_receiver).
-         */
-        if (is_owned && (join->hops || !node->is_proved)) {
-            list.trusted_nodes.nodes_count = 0;
-            hm_act_send(node, &joiner, &list);
-        }
+        hm_act_send_stream(node, &joiner, &list);
     }
     HM_LOCAL(hm_buf, wanted);
     if (status == HM_OK && hm_trust_is_secure(node)) {

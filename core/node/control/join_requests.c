@@ -461,7 +461,7 @@ static void drop_unproved(struct hm_node *node)
     }
     for (size_t i = joins->count; i-- > 0;) {
         struct hm_waiting_join *waiting = &joins->items[i];
-        struct hm_id owner = hm_permits_key_of(node->view, &waiting->peer.id);
+        struct hm_id owner = hm_key_id_in(&waiting->peer.id);
         if (waiting->reached && !waiting->batch && !hm_id_equal(&owner, &waiting->signer)) {
             drop_waiting(joins, waiting);
         }

@@ -45,7 +45,6 @@ struct waiting {
 struct shown {
     struct hm_id id;
     struct hm_id key; /* none: it has not answered */
-    bool differs;     /* another key has answered, too */
     uint64_t call;
     hm_ms asked_at;
 };
@@ -63,26 +62,16 @@ struct hm_key_commands {
 
 /* ---- joiners ---- */
 
-/* Anybody can wait under the id of another node. The key that an id was made of goes first. */
-static bool replaces(const struct hm_node_with_key *new, const struct hm_node_with_key *old)
+static bool replaces(const struct hm_node_with_key *update, const struct hm_node_with_key *old)
 {
-    return new &&hm_id_equal(&new->id, &old->id) &&
-           (hm_id_equal(&new->key, &old->key) || hm_id_fits(&new->id, &new->key));
+    return update && hm_id_equal(&update->id, &old->id);
 }
 
 /* Is `word` the node's key, or an id that was made of that key? Nobody else can wait under these.
  */
 static bool is_proved_by(const struct hm_id *word, const struct hm_node_with_key *one)
 {
-    return hm_id_equal(word, &one->key) ||
-           (hm_id_equal(word, &one->id) && hm_id_fits(&one->id, &one->key));
-}
-
-/* Is the id that of this key, by its hash or by the log? Anybody can wait under any other one. */
-static bool is_its_id(const struct hm_node *node, const struct waiting *one)
-{
-    struct hm_id owner = hm_permits_key_of(node->view, &one->node.id);
-    return one->is_lite || hm_id_equal(&owner, &one->node.key);
+    return hm_id_equal(word, &one->key) || hm_id_equal(word, &one->id);
 }
 
 static void forget_silent(struct hm_node *node, const struct hm_node_with_key *also)
@@ -96,9 +85,7 @@ static void forget_silent(struct hm_node *node, const struct hm_node_with_key *a
 static void note_waiting(struct hm_node *node, struct waiting new, struct hm_bytes roles)
 {
     struct hm_key_commands *commands = node->key_commands;
-    if (HM_FIND(commands->waiting, commands->waiting_count, one, replaces(&one->node, &new.node))) {
-        return;
-    }
+
     if (commands->waiting_count == WAITING_MAX) {
         const struct waiting *other = HM_FIND(commands->waiting, WAITING_MAX, one,
                                               !is_proved_by(&commands->sought, &one->node));
@@ -153,32 +140,24 @@ enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_membe
     struct hm_role_set kept;
     struct hm_member allowed = {0};
     struct hm_outcome refusal = {.status = HM_OK};
-    struct hm_id owner = hm_permits_key_of(node->view, &joiner->id);
     if (hm_permits_find(node->view, "key", &node->signer, &arena, &permit) && permit.revoked) {
-        if (!hm_id_equal(&owner, &node->signer) &&
-            hm_permits_find(node->view, "key", &owner, &arena, &(struct hm_permit){0})) {
-            return HM_REMOVED; /* the owner of that id must not hear that it is revoked */
-        }
+
         hm_buf_append_text(why, permit.name.text);
         return HM_CONFLICT;
     }
-    bool is_in = hm_id_equal(&owner, &node->signer) &&
-                 hm_permits_restrict(node->view, joiner, &kept, &allowed);
+    bool is_in = hm_permits_restrict(node->view, joiner, &kept, &allowed);
     const struct hm_node_with_key asker = {joiner->id, node->signer, joiner->addr};
     if (!is_in && takes_letter(node, joiner, &refusal)) {
         forget_silent(node, &asker);
         return HM_OK;
     }
     bool lacks = hm_permits_put_lacking(joiner, &allowed, &roles);
-    /* Under the id of another key nobody waits: the answer makes the joiner take another id. */
-    if (node->is_proved || hm_id_fits(&joiner->id, &node->signer) ||
-        !hm_permits_find(node->view, "key", &owner, &arena, &permit)) {
-        forget_silent(node, &asker);
-        if ((lacks || !is_in) && hm_name_is_label(&joiner->name) &&
-            !HM_FIND(joiner->roles, joiner->roles_count, role, !hm_name_is_label(&role->name))) {
-            note_waiting(node, (struct waiting){asker, joiner->name, {0}, node->now},
-                         hm_buf_view(&roles));
-        }
+
+    forget_silent(node, &asker);
+    if ((lacks || !is_in) && hm_name_is_label(&joiner->name) &&
+        !HM_FIND(joiner->roles, joiner->roles_count, role, !hm_name_is_label(&role->name))) {
+        note_waiting(node, (struct waiting){asker, joiner->name, {0}, node->now},
+                     hm_buf_view(&roles));
     }
     hm_buf_append_text(why, refusal.reason);
     return is_in ? HM_OK : HM_REMOVED;
@@ -300,7 +279,7 @@ static void list_unused(const struct hm_view *view, struct hm_buf *text)
     struct hm_range keys = hm_permits_range(view, "key");
     size_t count = 0;
     HM_EACH(view->members.items, view->members.count, member) {
-        put_unused(view, hm_permits_key_of(view, &(*member)->id), *member, &count, text);
+        put_unused(view, hm_key_id_in(&(*member)->id), *member, &count, text);
     }
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
         struct hm_permit permit;
@@ -322,13 +301,11 @@ static void list_waiting(struct hm_node *node, const struct hm_request *request)
     const struct hm_key_commands *commands = node->key_commands;
     struct hm_permit all = {0};
     HM_EACH(commands->waiting, commands->waiting_count, one) {
-        bool has_id = is_its_id(node, one);
-        hm_buf_printf(&text, "hivemind allow %s%s    # %s at %s, %s %s", one->name.text,
+        hm_buf_printf(&text, "hivemind allow %s%s    # %s at %s, id %s", one->name.text,
                       hm_buf_text(&one->roles),
-                      has_id && hm_members_find(&node->view->members, &one->node.id) ? "a member"
-                                                                                     : "a new key",
-                      HM_ADDR_TEXT(&one->node.addr), has_id ? "id" : "node_key",
-                      HM_ID_TEXT(has_id ? &one->node.id : &one->node.key));
+                      hm_members_find(&node->view->members, &one->node.id) ? "a member"
+                                                                           : "a new key",
+                      HM_ADDR_TEXT(&one->node.addr), HM_ID_TEXT(&one->node.id));
         struct hm_lite holder;
         if (one->is_lite && hm_view_lite(node->view, &one->name, &holder) &&
             !hm_id_equal(&holder.id, &one->node.id)) {
@@ -371,16 +348,14 @@ static size_t find_named(const struct hm_node *node, const struct hm_name *word,
         struct waiting one =
             member ? (struct waiting){{member->id, .addr = member->addr}, member->name}
                    : commands->waiting[i - members->count];
-        struct hm_id owner = hm_permits_key_of(node->view, &one.node.id);
-        one.node.key = member ? owner : one.node.key;
+        one.node.key = member ? hm_key_id_in(&member->id) : one.node.key;
         bool is_proved = is_proved_by(id, &one.node);
-        const struct hm_id *shown = is_its_id(node, &one) ? &one.node.id : &one.node.key;
+        const struct hm_id *shown = &one.node.id;
         if (!(is_proved || is_named(word, &one.name, shown)) ||
             one.is_lite != hm_roles_have(allow->roles, allow->roles_count, HM_ROLE_LITE)) {
             continue;
         }
-        if (member || !hm_members_find(members, &one.node.id) ||
-            !hm_id_equal(&owner, &one.node.key)) {
+        if (member || !hm_members_find(members, &one.node.id)) {
             allow->node = one.node;
             allow->name = one.name;
             if (is_proved) {
@@ -402,7 +377,7 @@ static size_t find_away(const struct hm_view *view, const struct hm_name *word,
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_range keys = hm_permits_range(view, "key");
-    struct hm_id sought = id ? hm_permits_key_of(view, id) : (struct hm_id){{0}}, key;
+    struct hm_id sought = id ? hm_key_id_in(id) : (struct hm_id){{0}}, key;
     struct hm_permit permit;
     size_t count = 0;
     for (size_t i = keys.first; i < keys.end; i++, hm_arena_clear(&arena)) {
@@ -501,11 +476,7 @@ void hm_key_commands_on_probe(struct hm_node *node, const struct hm_peer *from,
     if (!probe->answer && shows_key(node) && hm_permissions_is_control(node, &from->id) &&
         hm_peers_find(node, &from->id, &known)) {
         hm_act_send(node, &known, &HM_MSG(key_probe, .call = probe->call, .answer = true));
-    } else if (probe->answer && shown && shown->call == probe->call &&
-               !hm_id_is_none(&node->signer) && !hm_id_fits(&from->id, &shown->key)) {
-        shown->differs = !hm_id_fits(&from->id, &node->signer) &&
-                         (shown->differs || (!hm_id_is_none(&shown->key) &&
-                                             !hm_id_equal(&shown->key, &node->signer)));
+    } else if (probe->answer && shown && shown->call == probe->call) {
         shown->key = node->signer;
     }
 }
@@ -550,14 +521,6 @@ static size_t survey(struct hm_node *node, bool anew)
     return open;
 }
 
-/* Why a member would be put out; NULL: it would stay. */
-static const char *fault_of(const struct shown *shown)
-{
-    return !shown || hm_id_is_none(&shown->key) ? "does not answer"
-           : shown->differs                     ? "has shown two keys, as two machines would"
-                                                : NULL;
-}
-
 static void secure(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_key_command *command = &request->message->key_command;
@@ -586,19 +549,17 @@ static void secure(struct hm_node *node, const struct hm_request *request)
     }
     HM_EACH(members->items, members->count, member) {
         const struct shown *shown = find_shown(node->key_commands, &(*member)->id);
-        const char *fault = fault_of(shown);
+        bool is_silent = !shown || hm_id_is_none(&shown->key);
         bool is_control = hm_member_has_role(*member, "control");
-        if (!fault) {
+        if (!is_silent) {
             nodes[count++] =
                 (struct hm_node_with_key){(*member)->id, shown->key, .control = is_control};
         } else if (out++ < NAMED_MAX || is_control) {
-            /* A control node writes its key before it joins with a new release, or shows the key.
-             */
-            hm_buf_printf(&names, "%s%s %s%s", out > 1 ? "; " : "", (*member)->name.text, fault,
-                          is_control && !(shown && shown->differs) ? ", or cannot write its disk"
-                                                                   : "");
+            /* A control node writes its key before it shows the key. */
+            hm_buf_printf(&names, "%s%s does not answer%s", out > 1 ? "; " : "",
+                          (*member)->name.text, is_control ? ", or cannot write its disk" : "");
         }
-        is_control_out = is_control_out || (fault && is_control);
+        is_control_out = is_control_out || (is_silent && is_control);
     }
     hm_buf_append_text(&names, out > NAMED_MAX ? "; and others" : "");
     if (out) { /* the next command asks them again */

@@ -59,7 +59,7 @@ static bool find_family(void *context, const struct hm_id *id, struct hm_id *out
     HM_LOCAL(hm_arena, arena);
     const struct hm_node *node = context;
     struct hm_permit permit;
-    struct hm_id key = hm_permits_key_of(node->view, id);
+    struct hm_id key = hm_key_id_in(id);
     if (!hm_trust_is_secure(node) || hm_trust_is_control(node, &key)) {
         return false;
     }

@@ -40,28 +40,12 @@ const struct hm_member *hm_restore_take_place(const struct hm_backup_check *chec
 {
     const struct hm_members *members = &hm_state_view(check->state)->members;
     const struct hm_member *was = find_host(hm_members_find_name(members, &self->name));
-    struct hm_id key = hm_permits_key_of(hm_state_view(check->state), was ? &was->id : &self->id);
-    if (was && (!hm_state_is_secure(check->state) || hm_id_fits(&self->id, &key))) {
+    struct hm_id key = hm_key_id_in(&self->id);
+    if (was && hm_id_fits(&was->id, &key)) {
         self->id = was->id;
         self->boot = was->boot + 1;
     }
     return was;
-}
-
-/* Checks that no other node has the name of this one. Members of the backup without role control
- * may run still; its control nodes are replaced. */
-static enum hm_status check_place(const struct hm_backup_check *check,
-                                  const struct hm_restore_config *config, struct hm_buf *error)
-{
-    const struct hm_members *members = &hm_state_view(check->state)->members;
-    const struct hm_member *holder = find_host(hm_members_find_name(members, &config->self.name));
-    if (holder && !hm_id_equal(&holder->id, &config->self.id) &&
-        !hm_state_is_secure(check->state)) {
-        hm_buf_printf(error, "name %s is held by the member of the backup at %s", holder->name.text,
-                      HM_ADDR_TEXT(&holder->addr));
-        return HM_DENIED;
-    }
-    return HM_OK;
 }
 
 static const char *role_of(const struct hm_backup_log *log)
@@ -124,8 +108,7 @@ enum hm_status hm_restore_may(const struct hm_backup_check *check,
         hm_buf_printf(error, "no epoch above %llu is left", (unsigned long long)epoch_of(head));
         return HM_TOO_LARGE;
     }
-    enum hm_status status = check_roles(check, config, error);
-    return status == HM_OK ? check_place(check, config, error) : status;
+    return check_roles(check, config, error);
 }
 
 /* ---- whether there is room for it ---- */

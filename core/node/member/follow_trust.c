@@ -84,16 +84,7 @@ void hm_follow_trust_on_list(struct hm_node *node, const struct hm_peer *from,
     const struct hm_trusted_nodes *list = &message->trusted_nodes;
     bool is_answer = hm_joining_is_own_call(node, list->call);
     bool is_known = hm_trust_is_secure(node) ? hm_trust_is_control(node, &node->signer) : is_answer;
-    /* Nothing that this node says would count, as with a data directory of release 0.6. */
-    if (is_known && is_answer && !node->is_revoked && list->cluster == node->cluster &&
-        !hm_id_is_none(&list->own) && !hm_id_equal(&list->own, &node->trust->key.id) &&
-        node->phase < HM_PHASE_STOPPING && !hm_id_fits(&node->id, &node->trust->key.id)) {
-        hm_act_log(node, HM_LOG_WARN, "id belongs to another key", "next=\"starts again\"");
-        node->gives_up_id = true;
-        hm_data_keep_identity(node);
-        hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now, "gives up its id");
-        return;
-    }
+
     if (hm_id_is_none(&node->signer) || node->is_revoked ||
         !(is_known || is_introduced(node, list))) {
         return;

@@ -204,8 +204,7 @@ static uint32_t update_known(struct hm_node *node, struct hm_address *out)
 static void keep_identity(struct hm_node *node, struct hm_address *controls, uint32_t count)
 {
     HM_LOCAL(hm_buf, bytes);
-    struct hm_id id = node->gives_up_id ? (struct hm_id){{0}} : node->id;
-    hm_data_put_identity(&bytes, &(struct hm_node_identity){.id = id,
+    hm_data_put_identity(&bytes, &(struct hm_node_identity){.id = node->id,
                                                             .name = node->config.name,
                                                             .cluster = node->cluster,
                                                             .boot = node->boot,

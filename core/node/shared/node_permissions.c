@@ -340,17 +340,6 @@ static bool is_at_home(struct hm_node *node, const struct hm_id *id)
     return is_home || is_due;
 }
 
-/* Does this node know the key of that one? A plain host has no records, and so does not know those
- * of random ids outside its list. */
-static bool knows_key(const struct hm_node *node, const struct hm_id *id)
-{
-    if (node->carries_state) { /* without a search: this is asked for each payload */
-        return true;
-    }
-    struct hm_id key = hm_trust_key_of(node, id);
-    return hm_trust_find_key(node, &key);
-}
-
 bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_id *key,
                                    uint8_t *had)
 {
@@ -365,17 +354,15 @@ bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_i
 void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id, bool stream)
 {
     uint8_t had;
-    bool is_signed = !hm_id_is_none(&node->signer);
     if (!stream || !hm_trust_is_secure(node)) {
         node->is_itself = is_at_home(node, id);
         return;
     }
-    bool is_owner = hm_trust_is_key_of(node, id, &node->signer);
+    bool is_owner = hm_id_fits(id, &node->signer);
     node->is_revoked = !(is_owner && hm_members_find(&node->view->members, id)) &&
                        hm_permissions_is_revoked_key(node, &node->signer, &had);
     node->is_proved = is_owner && !node->is_revoked;
-    node->is_itself =
-        node->is_proved || (is_signed && !knows_key(node, id) && is_at_home(node, id));
+    node->is_itself = node->is_proved;
 }
 
 /* ---- Raft, and other messages between nodes ---- */
@@ -422,8 +409,6 @@ bool hm_permissions_keeps_vote(const struct hm_node *node, const struct hm_id *i
             (permit->had & HM_HAD_CONTROL && has_left_as_control(node, id, permit->away_ms)));
 }
 
-/* Any key could have asked for the random id of a voter that was lost, so that one needs a former
- * role. */
 static bool is_true_voter(const struct hm_node *node, const struct hm_raft *raft,
                           const struct hm_id *id)
 {
@@ -432,13 +417,13 @@ static bool is_true_voter(const struct hm_node *node, const struct hm_raft *raft
     if (!hm_raft_voter(raft, id)) {
         return false;
     }
-    struct hm_id key = hm_trust_key_of(node, id);
+    struct hm_id key = hm_key_id_in(id);
     if (!hm_trust_is_secure(node)) {
         return true;
     }
     if (!hm_permits_find(node->view, "key", &key, &arena, &permit) ||
         !(permit.had & HM_HAD_CONTROL)) {
-        return hm_id_fits(id, &key);
+        return true;
     }
     return hm_permissions_keeps_vote(node, id, &permit);
 }
@@ -448,11 +433,8 @@ bool hm_permissions_is_control(const struct hm_node *node, const struct hm_id *i
     const struct hm_member *member = hm_members_find(&node->view->members, id);
     if (hm_trust_is_secure(node)) {
         /* A control node also goes by its log, where the list may not know of a voter yet. */
-        struct hm_id key = hm_trust_key_of(node, id);
-        /* Other nodes do not go by the record of a random id, which may be false. */
-        bool is_sure = node->is_control || hm_id_fits(id, &key) || hm_trust_find_id(node, id);
-        return (is_sure && hm_trust_is_control(node, &key)) ||
-               is_true_voter(node, node->control.raft, id);
+        struct hm_id key = hm_key_id_in(id);
+        return hm_trust_is_control(node, &key) || is_true_voter(node, node->control.raft, id);
     }
     return (member ? hm_member_has_role(member, "control") : is_met(&node->control, id)) ||
            hm_raft_voter(node->control.raft, id) != NULL;

@@ -82,7 +82,6 @@ struct hm_node {
     /* The control data on disk is an older copy, which will be put aside; see
      * accidents/outdated_disk.c. */
     bool becomes_another;
-    bool gives_up_id; /* it belongs to another key: file `identity` gets none */
     /* Addresses to ask after a restart, as in file `identity`. */
     struct hm_addr known[HM_NODE_KNOWN_MAX];
     size_t known_count;

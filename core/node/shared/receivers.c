@@ -105,7 +105,7 @@ static enum rank rank_of(const struct hm_node *node, const struct hm_id *id,
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
-    struct hm_id owner = hm_trust_key_of(node, id);
+    struct hm_id owner = hm_key_id_in(id);
     bool is_owner = !hm_id_is_none(key) && hm_id_equal(&owner, key);
     if (!node->carries_state) {
         return !hm_trust_find_key(node, &owner) ? UNCHECKED : is_owner ? READER : IMPOSTOR;
@@ -132,7 +132,7 @@ bool hm_node_knows(const struct hm_node *node, const struct hm_id *id, const str
 {
     uint8_t had = 0;
     return !hm_trust_is_secure(node) ||
-           (hm_members_find(&node->view->members, id) && hm_trust_is_key_of(node, id, key_id)) ||
+           (hm_members_find(&node->view->members, id) && hm_id_fits(id, key_id)) ||
            rank_of(node, id, key_id, &had) <= PERMITTED;
 }
 

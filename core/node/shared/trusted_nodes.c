@@ -38,7 +38,7 @@ static bool recall_key(struct hm_node *node, const struct hm_disk_file *file)
     memcpy(seed.bytes, node->config.key_seed, sizeof seed.bytes);
     hm_wipe(node->config.key_seed, sizeof node->config.key_seed);
     bool good = !file || hm_key_parse(file->content, &seed) == HM_OK;
-    if (good && (file || !sodium_is_zero(seed.bytes, sizeof seed.bytes))) {
+    if (good) {
         hm_node_key_init(&node->trust->key, seed.bytes);
         hm_key_format(&seed, text);
         if (!file) {
@@ -107,9 +107,7 @@ bool hm_trust_has_lost_key(struct hm_node *node)
         trust->count = 0;
         trust->date = (struct hm_place){0};
     }
-    /* An id that is made of the key shows that the right one is back. */
-    return (trust->count || (trust->first_count && node->cluster)) &&
-           !hm_id_equal(&trust->owner, &trust->key.id) && !hm_id_fits(&node->id, &trust->key.id);
+    return !hm_id_fits(&node->id, &trust->key.id);
 }
 
 struct hm_message hm_trust_list(const struct hm_node *node, uint64_t call)
@@ -159,8 +157,8 @@ static void add_control_nodes(const struct hm_node *node, struct hm_trusted_node
     const struct hm_member *member;
     while (list->nodes_count < CONTROLS_MAX &&
            (member = hm_members_next(&node->view->members, "control", &walk))) {
-        list->nodes[list->nodes_count++] = (struct hm_node_with_key){
-            member->id, hm_permits_key_of(node->view, &member->id), member->addr, true};
+        list->nodes[list->nodes_count++] =
+            (struct hm_node_with_key){member->id, hm_key_id_in(&member->id), member->addr, true};
     }
 }
 
@@ -200,7 +198,7 @@ void hm_trust_renew(struct hm_node *node)
         const struct hm_member *one = hm_members_at(&view->members, *number);
         if (!hm_peers_is_control(node, &one->id)) {
             nodes[list.nodes_count++] =
-                (struct hm_node_with_key){one->id, hm_permits_key_of(view, &one->id), one->addr};
+                (struct hm_node_with_key){one->id, hm_key_id_in(&one->id), one->addr};
         }
     }
     hm_trust_take(node, &list);
@@ -257,25 +255,6 @@ bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out)
         }
     }
     return count > 0;
-}
-
-struct hm_id hm_trust_key_of(const struct hm_node *node, const struct hm_id *id)
-{
-    const struct hm_node_with_key *listed = hm_trust_find_id(node, id);
-    struct hm_id made_of = hm_key_id_in(id);
-    if (listed) {
-        return listed->key;
-    }
-    /* Borrowed records may give the id of a control node to another key. */
-    return !node->is_control && hm_trust_is_control(node, &made_of)
-               ? made_of
-               : hm_permits_key_of(node->view, id);
-}
-
-bool hm_trust_is_key_of(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key)
-{
-    struct hm_id owner = hm_trust_key_of(node, id);
-    return !hm_id_is_none(key) && hm_id_equal(&owner, key);
 }
 
 void hm_trust_ask(struct hm_node *node, const struct hm_peer *stranger)

@@ -40,7 +40,7 @@ struct hm_trust {
  * sentence in `error`. */
 HM_MUST_USE enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *files,
                                            size_t count, struct hm_buf *error);
-/* Then, when the cluster of the node is known. True: the node had another key in it. */
+/* Then, when the cluster of the node is known. True: the node's id was derived from another key. */
 bool hm_trust_has_lost_key(struct hm_node *node);
 /* Writes the file of the list, if there is one. */
 void hm_trust_keep(struct hm_node *node);
@@ -73,12 +73,7 @@ bool hm_trust_awaits_another(const struct hm_node *node);
 /* As hm_peers_pick_control(), but in a secure cluster one of the list: borrowed members may be
  * false. */
 bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out);
-/* The id of the key that may speak for a node id, as far as this node knows. There is only one: an
- * id that the log gives to a key is not proved by another key that it was made of, which `revoke`
- * would not end. */
-struct hm_id hm_trust_key_of(const struct hm_node *node, const struct hm_id *id);
-bool hm_trust_is_key_of(const struct hm_node *node, const struct hm_id *id,
-                        const struct hm_id *key);
+
 /* Asks a node that acts as a control node, and is not in the list, for its letters. */
 void hm_trust_ask(struct hm_node *node, const struct hm_peer *stranger);
 /* A random number that nobody can compute of others that he has heard. */
