@@ -609,7 +609,7 @@ static void start(uint64_t seed, bool loud, size_t count)
         dc->count = sim_chance(&fed.world, 300) && count < 10 ? NODES_MAX : 1;
         for (size_t k = 0; k < dc->count; k++) {
             struct node *node = &dc->nodes[k];
-            char name[8];
+            char name[24];
             snprintf(name, sizeof name, "c%zu", k);
             node->dc = dc;
             node->config = (struct hm_node_config){
