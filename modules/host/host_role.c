@@ -139,8 +139,6 @@ static enum hm_status start_host(struct hm_module_ctx *ctx, struct hm_buf *error
     warn_of_addresses(host);
     hm_host_recall_passed(host);
     hm_host_recall_temporary(host);
-    /* Internal-only sites wait until this node has learned whether all members enforce only=. */
-    host->undecided |= has_inside_sites(host) && !hm_module_joined(ctx) && !hm_module_feature(ctx);
     hm_checks_tick(&host->checks, hm_module_now(ctx));
     if (hm_host_decide_passed(host)) {
         hm_host_publish(host);
