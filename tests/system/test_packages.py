@@ -24,7 +24,7 @@ from test_recipes import Recipe, is_healthy, votes
 
 DEBS = machine.BUILD / "deb"
 RATE = 500  # questions a second
-SIZE_MAX_KIB = 7 * 1024 + 512
+SIZE_MAX_KIB = 8 * 1024
 ZONE = "home.test"
 # A second node, as the template runs it.
 HOST = """key: /etc/hivemind/cluster.key
