@@ -31,8 +31,6 @@ bool hm_tags_redirect(const struct hm_label *tags, uint32_t count, struct hm_byt
  * (core/conf/networks.h). The rule stays with the names, until an instance has allow=any. */
 #define HM_ALLOW_TAG "allow="
 #define HM_ALLOW_ANY "any"
-#define HM_ALLOW_TOO_EARLY \
-    "an nginx of an older release would show the site to everybody: upgrade all members first"
 /* Returns the static error message for a tag that was renamed in release 1.0 (only=), or NULL. */
 const char *hm_tag_renamed_error(struct hm_bytes tag);
 /* The same for the first such tag of a list. */

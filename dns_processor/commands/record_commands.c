@@ -4,6 +4,7 @@
 #include "core/wire/field_codec.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/records/added_records.h"
+#include "dns_processor/records/record_print.h"
 #include "dns_processor/records/record_text.h"
 #include "dns_processor/wire/messages.h"
 #include "dns_processor/wire/record_types.h"
@@ -53,6 +54,37 @@ static void warn_of_nothing(struct hm_cli *cli, uint16_t type, struct hm_bytes r
     }
 }
 
+void hm_dns_command_warn_of_forwarders(struct hm_cli *cli, const char *zone, size_t count)
+{
+    if (count > 0) {
+        hm_cli_say(cli,
+                   "Warning: %zu %s outside zone %s. Forwarders such as dnsmasq do not follow a "
+                   "CNAME, DNAME or delegation to other DNS servers, so such names do not resolve "
+                   "for their clients. Use a recursive resolver such as unbound, with a stub zone.",
+                   count, count == 1 ? "record points" : "records point", zone);
+    }
+}
+
+/* Warns about the targets of the records that `add` or `set` has committed. */
+static void warn_of_targets(struct hm_cli *cli, const char *zone, const char *name,
+                            const struct hm_dns_edit_ask *ask)
+{
+    struct hm_dns_name apex, owner;
+    if (hm_dns_name_parse(zone, &apex) != HM_OK ||
+        hm_dns_name_parse_in(name, &apex, &owner) != HM_OK) {
+        return;
+    }
+    size_t leaving = 0;
+    struct hm_reader in = hm_reader_of(ask->rdata);
+    while (hm_reader_left(&in)) {
+        struct hm_bytes rdata = ask->kind == HM_DNS_EDIT_SET ? hm_wire_get_sized(&in, UINT16_MAX)
+                                                             : hm_get_bytes(&in, ask->rdata.size);
+        warn_of_nothing(cli, ask->type, rdata);
+        leaving += hm_dns_own_leaves_zone(&apex, &owner, ask->type, rdata);
+    }
+    hm_dns_command_warn_of_forwarders(cli, zone, leaving);
+}
+
 /* Sends the request. The arguments from `place` on are TYPE and DATA. */
 static int ask_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_ask *ask)
 {
@@ -67,10 +99,8 @@ static int ask_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_ask *as
     int code;
     const char *name = hm_cli_word(cli, 1);
     enum hm_status status = read_record(cli, zone, place, ask, &rdata, &error);
-    if (status == HM_BAD_ARGUMENT) {
+    if (status != HM_OK) {
         code = hm_cli_misused(cli, "%.*s", HM_TEXT(error));
-    } else if (status != HM_OK) {
-        code = hm_cli_failed(cli, status, "%.*s", HM_TEXT(error));
     } else {
         ask->zone = hm_bytes_of_text(zone);
         ask->name = (struct hm_bytes){(const uint8_t *)name, strnlen(name, HM_WIRE_TEXT_BYTES_MAX)};
@@ -87,12 +117,8 @@ static int ask_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_ask *as
         hm_cli_json_number(cli, "index", answer.index);
         hm_cli_json_close(cli);
     }
-    struct hm_reader in = hm_reader_of(ask->rdata);
-    while (code == EXIT_OK && ask->kind == HM_DNS_EDIT_SET && hm_reader_left(&in)) {
-        warn_of_nothing(cli, ask->type, hm_wire_get_sized(&in, UINT16_MAX));
-    }
-    if (code == EXIT_OK && ask->kind == HM_DNS_EDIT_ADD) {
-        warn_of_nothing(cli, ask->type, ask->rdata);
+    if (code == EXIT_OK && ask->kind != HM_DNS_EDIT_REMOVE) {
+        warn_of_targets(cli, zone, name, ask);
     }
     return code;
 }
@@ -172,7 +198,7 @@ static void put_record(struct hm_cli *cli, const struct hm_dns_list_name *name,
     bool file;
     struct hm_bytes within = hm_dns_own_tail(name->name, &file);
     const char *type = HM_DNS_TYPE_TEXT(set->type);
-    hm_dns_text_write(set->type, rdata, &data);
+    hm_dns_print_data(set->type, rdata, &data);
     hm_cli_cell(cli, "%.*s", HM_TEXT(within));
     hm_cli_cell(cli, "%u", set->ttl);
     hm_cli_cell(cli, "%s", type);

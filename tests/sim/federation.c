@@ -408,6 +408,7 @@ static void boot(void *context, uint64_t number, struct hm_bytes bytes)
     node->config.seed = sim_between(&fed.world, 0, UINT32_MAX);
     node->config.boot_least = (WALL_START_MS + fed.world.now) / 1000;
     node->wake_at = HM_NEVER;
+    memcpy(node->config.key_seed, &node->config.seed, sizeof node->config.seed);
     node->node = hm_node_new(&node->config, &error);
     size_t count = sim_disk_read(&node->disk, files);
     if (!node->node || hm_node_start(node->node, fed.world.now, WALL_START_MS + fed.world.now,
@@ -608,7 +609,7 @@ static void start(uint64_t seed, bool loud, size_t count)
         dc->count = sim_chance(&fed.world, 300) && count < 10 ? NODES_MAX : 1;
         for (size_t k = 0; k < dc->count; k++) {
             struct node *node = &dc->nodes[k];
-            char name[8];
+            char name[24];
             snprintf(name, sizeof name, "c%zu", k);
             node->dc = dc;
             node->config = (struct hm_node_config){

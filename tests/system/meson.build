@@ -51,10 +51,11 @@ if nginx_module
     ['join', 'plain', ['test_four_machines', 'test_a_lost_control_node_is_replaced']],
     ['join', 'plain_full', ['test_founder_without_data', 'test_moved', 'test_renamed', 'test_only_voter_renamed', 'test_nginx_alone',
                             'test_nginx_comes_later', 'test_no_vip_for_an_nginx_that_waits', 'test_life_of_keys',
-                            'test_the_copy_of_a_machine_with_nginx', 'test_a_copy_is_renamed_by_hand', 'test_two_joins_at_once',
+                            'test_two_joins_at_once',
                             'test_new_keys_under_a_chosen_name', 'test_a_token_leads_to_its_own_control_plane',
                             'test_stopped_nodes', 'test_an_nginx_that_is_away_is_listed', 'test_a_repeated_join_adds_no_nginx',
-                            'test_the_vip_of_a_revoked_nginx']],
+                            'test_the_vip_of_a_revoked_nginx', 'test_restore_reports_cluster_problems']],
+    ['clones', 'plain_full', []],
     ['packages', 'plain', ['test_life_of_a_package', 'test_removal_never_breaks_nginx', 'test_tarball']], # those that `./build.sh deb` has made
     ['packages', 'plain_full', ['test_new_release']],
     ['recipes', 'plain_full', []],
@@ -90,7 +91,6 @@ test('faults', find_program('test_faults.py'), suite: 'system', timeout: 300, de
 test('faults_long', find_program('test_faults.py'), args: ['test_rounds'], suite: 'full',
   timeout: 3600, is_parallel: false, priority: -1, depends: power,
   env: faults_env + ['HIVEMIND_FAULTS_SECONDS=1200'])
-# The last release is built from the history of this tree; exit 77, skipped, where that is not here.
 test('upgrade', find_program('test_upgrade.py'), suite: 'plain', timeout: 600,
   env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
 test('federation_https', find_program('test_federation_https.py'), suite: 'plain', timeout: 240,
@@ -150,6 +150,7 @@ foreach name : [
     'metrics',
     'names',
     'partition',
+    'problems',
     'puppets',
     'recovery',
     'renamed',
