@@ -60,7 +60,9 @@ def test_help():
         for command in commands:
             told = expect(0, *words, *command.split(), "--help", said=f"Usage: {path} {command} ").stdout
         for same in ((*words, "help", *command.split()), ("help", *words, *command.split())):
-            assert expect(0, *same).stdout.endswith(told), same  # a page of the manual may be named before
+            printed = expect(0, *same).stdout
+            # A topic with the name of a command prints its page, which first refers to the command's usage.
+            assert printed == told or f"`hivemind {command} --help`" in printed.split("\n")[0], same
         expect(0, *words, *command.split(), "--version", said="hivemind ")
         expect(0, *words, "--version", said="hivemind ")
         assert not expect(0, *words, "-V").stderr
@@ -83,7 +85,7 @@ def test_groups_usage():
         expect(2, *words, slip, said=f"unknown command '{slip}': did you mean '{meant}'? "
                f"`{path} --help` lists all")
         expect(2, *words, "xyzzyxyzzy", said=f"'xyzzyxyzzy'; `{path} --help` lists all")
-        expect(2, *words, "help", "xyzzyxyzzy", said="unknown command 'xyzzyxyzzy'")
+        expect(2, *words, "help", "xyzzyxyzzy", said="'xyzzyxyzzy'")
         expect(2, *words, "--socket", "/x", commands[0],
                said=f"options come after it: `{path} COMMAND [OPTION...]`")
         said = expect(2, *words, "\x1b[31m").stderr
@@ -482,7 +484,7 @@ def test_modules():
 
 def test_documents():
     expect(0, "protocol", said="# Messages\n")
-    expect(0, "doctor", "--manual", said="When something does not work")
+    expect(0, "doctor", "--manual", said="Doctor checks")
     told = json.loads(hivemind("doctor", "-c", "/nowhere", "--format", "json").stdout)
     checks = set(told["passed"]) | {finding["check"] for finding in told["findings"]}
     described = re.findall(r"^\| `([a-z-]+)` \|", (ROOT / "docs/reference/doctor.md").read_text(), re.MULTILINE)
