@@ -423,7 +423,7 @@ const struct hm_http_route hm_http_get_datasets = {
         "\"state\": "
         "\"ready\", \"latest_write_ms\": 1767204000000, \"delay_ms\": 0, \"response_ms\": 0.2, "
         "\"errors\": 0.0, \"last_contact_ms\": 1767204000000, \"location\": \"52.5,13.4\"}]}]",
-    .varying = "latest_write_ms delay_ms response_ms errors heard_ms location",
+    .varying = "latest_write_ms delay_ms response_ms errors last_contact_ms location",
 };
 
 const struct hm_http_route hm_http_get_rows = {

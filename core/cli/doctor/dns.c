@@ -218,7 +218,7 @@ void hm_check_zones(struct hm_doctor *doctor)
     const json_t *zone = json_array_get(zones, 0);
     char more[32] = "";
     const char *has = hm_json_text_at(zone, "has");
-    if (zone && strcmp(has, "nobody") != 0) { /* an unserved zone is a cluster problem */
+    if (zone && strcmp(has, "none") != 0) { /* an unserved zone is a cluster problem */
         json_int_t count = json_integer_value(json_object_get(zone, "more"));
         if (count) {
             snprintf(more, sizeof more, " and %lld more", (long long)count);
