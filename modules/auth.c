@@ -10,14 +10,14 @@
 static const struct hm_conf_key keys[] = {
     {"writers", HM_CONF_LABEL, HM_CONF_LIST, .live = true,
      .fallback = "autoscaler, control, dns, store, vip",
-     .help = "roles whose members may change records of roles that are not hivemind's own; must be "
-             "the same on all control nodes"},
+     .help = "roles whose nodes can change the records of third-party roles; must be the same on "
+             "all control nodes"},
     {"commands", HM_CONF_LABEL, HM_CONF_LIST, .live = true, .absent = "none",
-     .help = "roles whose nodes may run commands that change what other nodes have, besides "
-             "control, dns and the role that does it; must be the same on all nodes"},
+     .help = "additional roles whose nodes can run commands that affect other nodes (control, dns "
+             "and the role that handles the command always can); must be the same on all nodes"},
 };
 static const struct hm_conf_schema schema = {keys, HM_COUNT(keys),
-                                             "Rights of the members of the cluster."};
+                                             "Permissions of cluster members."};
 
 struct auth {
     const struct hm_conf_node *section; /* NULL: defaults */
@@ -60,13 +60,15 @@ static void answer_who_may(struct hm_module_ctx *ctx, const struct hm_request *r
     HM_LOCAL(hm_buf, reason);
     size_t named = 0;
     size_t cursor = 0;
-    hm_buf_append_text(&reason, "only a node with a role of auth.writers changes records: ");
+    hm_buf_append_text(&reason,
+                       "only nodes with a role listed in auth.writers can change records: ");
     while (named < NAMED_MAX && (member = hm_module_next_member(ctx, &cursor))) {
         if (is_writer(hm_module_state(ctx), member)) {
-            hm_buf_printf(&reason, "%s%s", named++ ? ", " : "run it on ", member->name.text);
+            hm_buf_printf(&reason, "%s%s", named++ ? ", " : "run the command on ",
+                          member->name.text);
         }
     }
-    hm_buf_append_text(&reason, named ? "" : "no member has one");
+    hm_buf_append_text(&reason, named ? "" : "no member has such a role");
     hm_module_reply(ctx, hm_request_token(request),
                     &(struct hm_reply){.status = HM_DENIED, .reason = hm_buf_view(&reason)});
 }

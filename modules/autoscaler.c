@@ -428,7 +428,7 @@ static void on_status(struct hm_module_ctx *ctx)
         snprintf(key, sizeof key, "failing pool %s", pool->service.text);
         if (pool->order.failures) {
             hm_module_fact(ctx, key,
-                           "its last command failed, or took too long; journalctl -u "
+                           "the last start or stop command failed or timed out; journalctl -u "
                            "hivemind -g command  # on each autoscaler");
         } else if (why) {
             hm_module_fact(ctx, key, "this node cannot run %s: %s; ls -l %s", path, why, path);
@@ -443,19 +443,20 @@ static void on_status(struct hm_module_ctx *ctx)
         .name = word, .type = HM_CONF_INTEGER, .min = 1, .max = 1000, .help = text \
     }
 static const struct hm_conf_key pool_keys[] = {
-    {"service", HM_CONF_SERVICE, .required = true, .help = "what the hosts serve"},
-    NUMBER("min", "while fewer hosts serve it, one is started after the other"),
-    NUMBER("max", "up to so many hosts are started because of their load"),
-    NUMBER("load", "mean processor load in percent above which a host is started; below half of it "
-                   "the idlest is stopped"),
+    {"service", HM_CONF_SERVICE, .required = true,
+     .help = "service that the hosts of the pool run"},
+    NUMBER("min", "minimum number of hosts; below it, hosts are started one at a time"),
+    NUMBER("max", "maximum number of hosts when scaling up on load"),
+    NUMBER("load", "average CPU load, in percent, above which a host is started; below half of "
+                   "this value, the least loaded host is stopped"),
     {"start", HM_CONF_PATH, .required = true, .help = "command that starts a host"},
-    {"stop", HM_CONF_PATH, .required = true, .help = "command that stops one"},
+    {"stop", HM_CONF_PATH, .required = true, .help = "command that stops a host"},
 };
 static const struct hm_conf_schema pool_schema = {pool_keys, HM_COUNT(pool_keys),
-                                                  "Hosts of a service."};
+                                                  "A pool of hosts that run one service."};
 static const struct hm_conf_key keys[] = {
     {"pools", HM_CONF_MAP, HM_CONF_LIST, .child = &pool_schema, .required = true,
-     .help = "services whose hosts are started and stopped; the same on all autoscalers"},
+     .help = "pools of hosts to scale; must be the same on all autoscalers"},
 };
 static const struct hm_conf_schema schema = {keys, 1, "Starts and stops hosts."};
 
@@ -467,17 +468,19 @@ static void check_programs(const struct hm_conf_node *section, const struct hm_c
         const char *service = hm_conf_text(pool, "service");
         for (const struct hm_conf_node *other = first; other != pool; other = other->next) {
             if (strcasecmp(hm_conf_text(other, "service"), service) == 0) {
-                hm_conf_error(errors, &pool->origin, "%s has a pool already: remove one", service);
+                hm_conf_error(errors, &pool->origin,
+                              "service %s already has a pool: remove the duplicate", service);
             }
         }
         int64_t least = hm_conf_integer(pool, "min");
         int64_t most = hm_conf_integer(pool, "max");
         if (most && most < least) {
-            hm_conf_error(errors, &pool->origin, "`max` is below `min`: %d and %d", (int)most,
-                          (int)least);
+            hm_conf_error(errors, &pool->origin, "`max` (%d) must not be less than `min` (%d)",
+                          (int)most, (int)least);
         } else if (!least && !(most && hm_conf_integer(pool, "load"))) {
-            hm_conf_error(errors, &pool->origin,
-                          "this pool starts no host: write `min`, or `max` and `load`");
+            hm_conf_error(
+                errors, &pool->origin,
+                "this pool would never start a host: set `min`, or both `max` and `load`");
         }
     }
 }

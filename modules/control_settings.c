@@ -6,20 +6,20 @@
 
 static const struct hm_conf_key keys[] = {
     {"bootstrap", HM_CONF_FLAG, .fallback = "no",
-     .help = "this node may found a cluster, when its data directory is empty and a majority of "
-             "the control nodes under `join` is there (at once without `join`); can be set on all "
-             "control nodes, which agree on one cluster"},
+     .help = "allow this node to bootstrap a cluster when its data directory is empty and a "
+             "majority of the control nodes in `join` is reachable (immediately if `join` is not "
+             "set); can be set on all control nodes, which then agree on one cluster"},
     {"voters", HM_CONF_INTEGER, .fallback = "3", .min = 1, .max = 15,
-     .help = "number of control nodes that vote, an odd number; the others are learners, and "
-             "replace a voter that is removed"},
+     .help = "number of voting control nodes; must be odd. Additional control nodes are learners, "
+             "which replace voters that are removed"},
     {"removal_brake", HM_CONF_DURATION, .fallback = "30s", .min = 1000, .max = 3600000,
-     .help = "how long the instances of failed hosts stay in DNS, as suspect, when three or more "
-             "hosts fail within 10 s and take more than half of a service with them; the leader's "
-             "value counts"},
+     .help = "how long the instances of failed hosts stay in DNS, marked as suspect, when three or "
+             "more hosts that run more than half of a service fail within 10 s; the leader's "
+             "setting applies"},
 };
 
 static const struct hm_conf_schema schema = {keys, sizeof keys / sizeof *keys,
-                                             "The control plane, which decides by a quorum."};
+                                             "The control plane, which commits changes by quorum."};
 
 static void check_control(const struct hm_conf_node *section, const struct hm_conf_node *,
                           struct hm_conf_errors *errors)
@@ -27,8 +27,8 @@ static void check_control(const struct hm_conf_node *section, const struct hm_co
     const struct hm_conf_node *voters = section ? hm_conf_get(section, "voters") : NULL;
     if (voters && voters->integer % 2 == 0) {
         hm_conf_error(errors, &voters->origin,
-                      "voters is %d: write an odd number, an even one survives no more failures "
-                      "than the odd one below it",
+                      "voters is %d, but must be an odd number: an even number tolerates no more "
+                      "failures than the next lower odd number",
                       (int)voters->integer);
     }
 }
@@ -77,37 +77,37 @@ static void tell_lost_vips(struct hm_module_ctx *ctx)
         bool is_held = hm_role_has_member(ctx, "vip", &vip.holder);
         const struct hm_name *host = is_held ? &vip.holder : &hosts.last_healthy;
         if (hm_nginx_is_outside(ctx, &vip.service, host)) {
-            hm_module_fact(
-                ctx, key,
-                "the nginx of %s is no member, and no other host takes it; hivemind "
-                "doctor  # on %s; or give role vip to another host of nginx, or undrain one",
-                host->text, host->text);
+            hm_module_fact(ctx, key,
+                           "nginx on %s is not a cluster member, and no other host can take over "
+                           "the VIP; hivemind doctor  # on %s; or add the vip role to another "
+                           "nginx machine, or undrain such a machine",
+                           host->text, host->text);
         } else if (hosts.all == 0) {
             hm_module_fact(
                 ctx, key,
-                "no machine announces %s, whose healthy hosts have it; hivemind services "
-                "%s  # if it has another name now: hivemind vip remove %.*s, and add it "
-                "for that",
+                "no machine announces the VIP's service %s; hivemind services %s  # if the service "
+                "was renamed, run hivemind vip remove %.*s, and add the VIP for the new name",
                 vip.service.text, vip.service.text, HM_TEXT(record->key));
         } else if (is_held) {
             if (!hosts.has_holder && hosts.healthy == 0) {
-                hm_module_fact(
-                    ctx, key,
-                    "its host does not announce %s, and no healthy one has role vip; "
-                    "hivemind role add vip  # on a host of %s, or undrain one with that role",
-                    vip.service.text, vip.service.text);
+                hm_module_fact(ctx, key,
+                               "the VIP's holder does not announce service %s, and no healthy host "
+                               "of the service has the vip role; hivemind role add vip  # on a "
+                               "host of %s, or undrain a host that has the role",
+                               vip.service.text, vip.service.text);
             }
         } else if (hosts.healthy) {
             hm_module_fact(ctx, key,
-                           "nobody has it: no healthy host of %s has a card in its network; # if "
-                           "they are in another network now: hivemind vip remove %.*s",
+                           "no host holds the VIP: no healthy host of service %s has an interface "
+                           "in the VIP's network; # if the hosts have moved to another network, "
+                           "run: hivemind vip remove %.*s",
                            vip.service.text, HM_TEXT(record->key));
         } else {
             hm_module_fact(ctx, key,
-                           hosts.with_role ? "nobody has it: no host with role vip has a healthy "
-                                             "instance of %s; hivemind services %s"
-                                           : "nobody has it: no host of %s has role vip; hivemind "
-                                             "role add vip  # on a host of %s",
+                           hosts.with_role ? "no host holds the VIP: no host with the vip role has "
+                                             "a healthy instance of %s; hivemind services %s"
+                                           : "no host holds the VIP: no host of service %s has the "
+                                             "vip role; hivemind role add vip  # on a host of %s",
                            vip.service.text, vip.service.text);
         }
     }
@@ -142,14 +142,16 @@ static void tell_lost_roles(struct hm_module_ctx *ctx)
 {
     size_t first = 0;
     if (has_nobody(ctx, "dc") && hm_role_next_record(ctx, HM_GIP_SCOPE, &first)) {
-        hm_module_fact(ctx, "failing role dc",
-                       "no machine has it, so names of the federation lead where they led last; "
-                       "hivemind role add dc  # with the settings `dc` in its file");
+        hm_module_fact(
+            ctx, "failing role dc",
+            "no node has the dc role, so GIPs keep their last addresses and cannot fail over; "
+            "hivemind role add dc  # on a machine whose configuration has a `dc` section");
     }
     if (has_nobody(ctx, HM_STORE_ROLE) && has_dataset(ctx)) {
         hm_module_fact(ctx, "failing role store",
-                       "no machine that runs has it, so no dataset can be read; hivemind role add "
-                       "store  # on a machine that had it: its files are still there");
+                       "no running node has the store role, so datasets cannot be read; hivemind "
+                       "role add store  # on a machine that still has the dataset files. If all "
+                       "such machines are lost or revoked, see hivemind help datasets");
     }
     tell_lost_vips(ctx);
 }

@@ -14,9 +14,10 @@ static void check_names(const struct hm_conf_node *, const struct hm_conf_node *
         role = role->next;
     }
     if (roles && !role) {
-        hm_conf_error(errors, &roles->origin,
-                      "role names stands on the control plane, which carries its log: add control "
-                      "to the roles, or run names on the control nodes alone; any node can ask");
+        hm_conf_error(
+            errors, &roles->origin,
+            "the names role requires the control role on the same node: add control to `roles`, or "
+            "run names only on control nodes. Other nodes can use unique names without the role");
     }
 }
 

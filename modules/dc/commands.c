@@ -56,8 +56,8 @@ static int run_gip_add(struct hm_cli *cli)
     const char *addrs = hm_cli_option(cli, 'd');
     char text[2048];
     if (!service) {
-        return hm_cli_misused(cli, "--service is missing: while it is healthy here, the name leads "
-                                   "here");
+        return hm_cli_misused(cli, "--service is required: the name resolves to this data center "
+                                   "while that service is healthy here");
     }
     snprintf(text, sizeof text, "%.254s %.63s %s", hm_cli_word(cli, 0), service,
              addrs ? addrs : "");
@@ -99,40 +99,44 @@ static int run_list(struct hm_cli *cli)
 }
 
 static const struct hm_cli_option add_options[] = {
-    {"as", 'a', "NAME", "Name of this DC, if it is in no federation yet (dc-0)"}, {0}};
+    {"as", 'a', "NAME",
+     "Name of this data center, if it is not in a federation yet (default: dc-0)"},
+    {0}};
 static const struct hm_cli_option remove_options[] = {
-    {"lost", 'l', NULL, "Others are gone for good, or unreachable: do not ask them"}, {0}};
+    {"lost", 'l', NULL, "Do not contact data centers that are permanently lost or unreachable"},
+    {0}};
 static const struct hm_cli_option gip_options[] = {
-    {"service", 's', "NAME", "While it is healthy here, the name leads here"},
+    {"service", 's', "NAME",
+     "Resolve the name to this data center while this service is healthy here"},
     {"address", 'd', "ADDRESS,..",
-     "Where it leads then; default: the VIPs or the hosts of the service"},
+     "Addresses to return for this data center (default: the service's VIPs or hosts)"},
     {0}};
 static const struct hm_cli_command all[] = {
-    {"add", "NAME,ADDRESS,PORT", .help = "take another DC into the federation",
+    {"add", "NAME,ADDRESS,PORT", .help = "add a data center to the federation",
      .example = "dc-1,192.168.0.99,9610", .options = add_options, .run = run_add},
-    {"list", .help = "list the DCs, and how this one sees them", .run = run_list},
-    {"leave", .help = "take this DC out of its federation", .options = remove_options,
+    {"list", .help = "list the data centers and their state", .run = run_list},
+    {"leave", .help = "remove this data center from its federation", .options = remove_options,
      .run = run_remove},
-    {"remove", "NAME..", .help = "take other DCs out", .example = "dc-1 --lost",
-     .options = remove_options, .run = run_remove},
-    {"gip add", "NAME", .help = "have other DCs stand in for a name",
+    {"remove", "NAME..", .help = "remove other data centers from the federation",
+     .example = "dc-1 --lost", .options = remove_options, .run = run_remove},
+    {"gip add", "NAME", .help = "add a DNS name (GIP) that fails over between data centers",
      .example = "shop.example --service web", .options = gip_options, .run = run_gip_add},
-    {"gip remove", "NAME", .help = "end a GIP", .run = run_gip_remove},
-    {"gip list", .help = "list the GIPs of this DC", .run = run_gip_list},
-    {"drain", .help = "have the other DCs answer for this one", .run = run_drain},
-    {"undrain", .help = "answer for itself again", .run = run_undrain}};
+    {"gip remove", "NAME", .help = "remove a GIP", .run = run_gip_remove},
+    {"gip list", .help = "list the GIPs of this data center", .run = run_gip_list},
+    {"drain", .help = "fail over all GIPs to other data centers", .run = run_drain},
+    {"undrain", .help = "resolve GIPs to this data center again", .run = run_undrain}};
 static const struct hm_cli_command *const list[] = {&all[0], &all[1], &all[2], &all[3], &all[4],
                                                     &all[5], &all[6], &all[7], &all[8], NULL};
 
 const struct hm_commands hm_dc_commands = {
-    .abi = HM_COMMANDS_ABI, .help = "data centres that stand in for each other", .list = list};
+    .abi = HM_COMMANDS_ABI, .help = "manage failover between data centers", .list = list};
 
 static const struct hm_http_path paths[] = {
     {.method = "GET",
      .path = "/dc",
      .number = HM_DC_LIST,
      .right = HM_HTTP_READ,
-     .help = "The DCs of the federation, and how this one sees them",
+     .help = "List the data centers of the federation and their state",
      .example = "$URL/dc",
      .answer =
          "[{\"name\": \"ber\", \"state\": \"member\", \"round_trip_ms\": 0, \"unreachable_s\": 0, "

@@ -28,23 +28,24 @@ static void tell_end(struct hm_module_ctx *ctx, const struct hm_dc_record *own)
     bool is_member = own->state == HM_DC_MEMBER || own->state == HM_DC_REVIEW;
     HM_LOCAL(hm_buf, text);
     if (!*refusal && is_member && own->list.number < dc->plan.list) {
-        refusal = "another change came first";
+        refusal = "a concurrent change was applied first";
     }
     bool is_silent_member = hm_dc_place(&own->list, &dc->plan.silent) < own->list.sites_count;
     if (*refusal) {
-        hm_buf_printf(
-            &text, "%s; nothing was changed%s", refusal,
-            is_silent_member
-                ? ": DCs that are gone for good leave by `hivemind dc remove NAME --lost`, and if "
-                  "these are half of all, this one leaves them by `hivemind dc leave --lost`"
-                : "");
+        hm_buf_printf(&text, "%s; nothing was changed%s", refusal,
+                      is_silent_member
+                          ? ". To remove a permanently lost data center, run `hivemind dc remove "
+                            "NAME --lost`. If half or more of the data centers are lost, run "
+                            "`hivemind dc leave --lost` instead"
+                          : "");
     } else if (is_member) {
-        hm_buf_printf(&text, "list %llu:", (unsigned long long)own->list.number);
+        hm_buf_printf(
+            &text, "federation members (list version %llu):", (unsigned long long)own->list.number);
         for (uint32_t i = 0; i < own->list.sites_count; i++) {
             hm_buf_printf(&text, "%s %s", i ? "," : "", own->list.sites[i].name.text);
         }
     } else {
-        hm_buf_append_text(&text, "this DC has left the federation");
+        hm_buf_append_text(&text, "this data center has left the federation");
     }
     hm_module_reply(
         ctx, dc->plan.token,
@@ -84,7 +85,7 @@ void hm_dc_go_on(struct hm_module_ctx *ctx)
         if (silent) {
             dc->plan.silent = silent->name;
         }
-        snprintf(dc->plan.refusal, sizeof dc->plan.refusal, "%s does not answer",
+        snprintf(dc->plan.refusal, sizeof dc->plan.refusal, "%s does not respond",
                  silent ? dc->plan.silent.text : "the control plane of this cluster");
     }
     if (is_ours && *dc->plan.refusal) {
@@ -118,7 +119,8 @@ static uint64_t begin_plan(struct hm_module_ctx *ctx, uint64_t token, struct hm_
     struct hm_dc_record *own = &draft->message.dc_record;
     change->number = hm_max(hm_wall_ms(), own->change + 1);
     if (dc->plan.token) {
-        hm_buf_printf(why, "a change by this node is being decided: try again when it is over");
+        hm_buf_printf(
+            why, "a federation change by this node is in progress: try again when it has finished");
     } else if (hm_dc_plan(own, change, &draft->arena, why) == HM_OK) {
         own->deadline_ms = hm_wall_ms() + HM_DC_HOLD_MS;
         memset(&dc->plan, 0, sizeof dc->plan);
@@ -163,12 +165,13 @@ static uint64_t add_site(struct hm_module_ctx *ctx, uint64_t token, const char *
     self.name = keeps_name ? own->name : hm_name_of(*word[2] == '-' ? "dc-0" : word[2]);
     if (words != 4 || port == 0 || port > UINT16_MAX || !hm_name_is_label(&added.name) ||
         !hm_name_is_label(&self.name) || !hm_addr_parse(word[1], (uint16_t)port, &addrs[0].addr)) {
-        hm_buf_printf(why, "a DC is NAME,ADDRESS,PORT, such as dc-1,192.168.0.99,9610");
+        hm_buf_printf(
+            why, "specify the data center as NAME,ADDRESS,PORT, such as dc-1,192.168.0.99,9610");
         return 0;
     }
     if (asks_elsewhere(ctx, own, &added)) {
-        hm_buf_append_text(why, "it is asked at this address now: `hivemind dc list` shows whether "
-                                "it answers");
+        hm_buf_append_text(
+            why, "its address was updated: run `hivemind dc list` to check whether it responds");
         *status = HM_OK;
         return 0;
     }
@@ -231,9 +234,7 @@ static bool state_forbids(const struct hm_dc_draft *draft, uint32_t command, con
     /* An expired invitation has not made this DC a member. */
     bool lacks_membership = adds ? is_outside || state == HM_DC_INVITED : drains && is_outside;
     if (lacks_membership) {
-        hm_buf_printf(
-            why,
-            "only a member of a federation has GIPs, and others that stand in: `hivemind dc add`");
+        hm_buf_printf(why, "GIPs and draining require a federation: run `hivemind dc add` first");
     }
     return lacks_membership;
 }

@@ -122,7 +122,7 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
 static void on_metrics(struct hm_module_ctx *ctx)
 {
     static const struct hm_metric silent = {"hivemind_dc_unreachable",
-                                            "Data centres of the federation that do not answer",
+                                            "Number of unreachable data centers in the federation",
                                             HM_METRIC_GAUGE, 0};
     struct hm_dc *dc = hm_module_state(ctx);
     HM_LOCAL(hm_dc_draft, draft);
@@ -143,7 +143,9 @@ static void on_status(struct hm_module_ctx *ctx)
     for (size_t i = 0; i < dc->near_count && own->list.federation; i++) {
         if (hm_dc_place(&own->list, &dc->near[i]) == own->list.sites_count) {
             snprintf(key, sizeof key, "failing dc %s", dc->near[i].text);
-            hm_module_fact(ctx, key, "`dc.near` names it, and it is no member; hivemind dc list");
+            hm_module_fact(ctx, key,
+                           "this data center is listed in `dc.near`, but is not a member of the "
+                           "federation; hivemind dc list");
         }
     }
     for (uint32_t i = 0; i < own->list.sites_count; i++) {
@@ -152,24 +154,25 @@ static void on_status(struct hm_module_ctx *ctx)
         hm_ms silent = hm_dc_silent_ms(ctx, site);
         snprintf(key, sizeof key, "failing dc %s", name->text);
         if (silent && site->unsealed && hm_module_now(ctx) < site->unsealed + HM_DC_HOLD_MS) {
+            hm_module_fact(ctx, key,
+                           "no response for %llu s: a node in that data center lacks the dc role "
+                           "or has a different federation key; # compare the `dc.key_file` files "
+                           "in both data centers, and restart the node after a change",
+                           (unsigned long long)silent / 1000);
+        } else if (silent) {
             hm_module_fact(
                 ctx, key,
-                "it has not answered for %llu s: a node there has no role dc, or "
-                "another federation key; # compare the files that `dc.key_file` names here "
-                "and there; a node reads it at its start",
-                (unsigned long long)silent / 1000);
-        } else if (silent) {
-            hm_module_fact(ctx, key,
-                           "it has not answered for %llu s; hivemind status  # on its control "
-                           "nodes, whose port 9610 has to be open for this DC; if both have got "
-                           "other addresses: hivemind dc add %s,ADDRESS,9610",
-                           (unsigned long long)silent / 1000, name->text);
+                "no response for %llu s; hivemind status  # on the control nodes of that data "
+                "center. Their firewall port 9610 must be open to this data center. If the "
+                "addresses of both have changed, run: hivemind dc add %s,ADDRESS,9610",
+                (unsigned long long)silent / 1000, name->text);
         } else if (site->differs && hm_module_now(ctx) >= site->differs + HM_DC_HOLD_MS) {
             hm_module_fact(ctx, key,
-                           site->elsewhere ? "it is in no federation, or in another one; hivemind "
-                                             "dc remove %s --lost"
-                                           : "it does not take the list of this DC; hivemind "
-                                             "status  # in %s, which may have no quorum",
+                           site->elsewhere
+                               ? "that data center is in a different federation or in no "
+                                 "federation; hivemind dc remove %s --lost"
+                               : "that data center has not accepted the current member list; "
+                                 "hivemind status  # in %s, which may have no quorum",
                            name->text);
         }
         if (!hm_name_equal(name, &own->name)) {
@@ -180,14 +183,15 @@ static void on_status(struct hm_module_ctx *ctx)
 
 static const struct hm_conf_key keys[] = {
     {"key_file", HM_CONF_PATH, .required = true,
-     .help = "file with the federation key, which `hivemind keygen` makes; the same in all DCs"},
+     .help = "path of the federation key file, generated with `hivemind keygen`; must be the same "
+             "key in all data centers"},
     {"address", HM_CONF_ADDRESS, .absent = "the addresses of the nodes with this role",
-     .help = "where the other DCs reach this one"},
-    {"near", HM_CONF_LABEL, HM_CONF_LIST, .absent = "the order of the list",
-     .help = "DCs that stand in for this one, the first one first"},
+     .help = "address at which other data centers reach this data center"},
+    {"near", HM_CONF_LABEL, HM_CONF_LIST, .absent = "the order of the federation's member list",
+     .help = "data centers to fail over to, in order of preference"},
 };
 static const struct hm_conf_schema schema = {keys, sizeof keys / sizeof *keys,
-                                             "A federation of data centres."};
+                                             "A federation of data centers."};
 
 static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_node *section,
                               const struct hm_conf_node *, struct hm_buf *error)

@@ -152,30 +152,31 @@ static enum hm_status promise(struct hm_dc_record *own, const struct hm_dc_ask *
     /* A later plan of the same DC replaces the one before. */
     bool is_same = is_asker(own, ask) && ask->change >= own->change;
     if (!hm_name_is_label(&ask->from)) { /* a promise to nobody would never end */
-        hm_buf_append_text(why, "the asker has no name");
+        hm_buf_append_text(why, "the requesting data center has no valid name");
     } else if (hm_name_equal(&own->name, &ask->from) &&
                own->list.federation == ask->list.federation) {
         hm_buf_printf(why, "%s is this cluster itself", ask->to.text);
     } else if (!is_member && has(&own->list, &ask->from) &&
                own->list.federation != ask->list.federation) {
         hm_buf_printf(why,
-                      "%s still has %s on its list: take it off there by `hivemind dc remove %s "
-                      "--lost`, and add it there by `hivemind dc add`",
+                      "%s still lists %s as a member: in that data center, run `hivemind dc remove "
+                      "%s --lost`, then `hivemind dc add`",
                       ask->to.text, ask->from.text, ask->from.text);
     } else if (is_member && own->list.federation != ask->list.federation) {
         hm_buf_printf(why,
-                      "%s has left the federation: take it off the list by `hivemind dc remove %s "
-                      "--lost`",
+                      "%s has left the federation: remove it from the member list with `hivemind "
+                      "dc remove %s --lost`",
                       ask->to.text, ask->to.text);
     } else if (!is_member && own->list.federation) {
         hm_buf_printf(why,
-                      "%s is in a federation already: join that one by `hivemind dc add` there, or "
-                      "take it out by `hivemind dc leave`",
+                      "%s is already in a federation: in that data center, run `hivemind dc add` "
+                      "to add this data center, or run `hivemind dc leave` first",
                       ask->to.text);
     } else if (is_member && !hm_dc_same_list(&own->list, &ask->list)) {
-        hm_buf_printf(why, "%s has another list: try again", ask->to.text);
+        hm_buf_printf(why, "%s has a different member list: try again", ask->to.text);
     } else if (own->state != (is_member ? HM_DC_MEMBER : HM_DC_STANDALONE) && !is_same) {
-        hm_buf_printf(why, "%s takes part in a change by %s: try again when that is decided",
+        hm_buf_printf(why,
+                      "%s is busy with a federation change by %s: try again when it has finished",
                       ask->to.text, own->asker.size ? own->asker.text : own->name.text);
     } else {
         own->state = is_member ? HM_DC_REVIEW : HM_DC_INVITED;
@@ -216,37 +217,40 @@ static enum hm_status check_change(const struct hm_dc_record *own,
     bool is_alone = change->lost && left == 0;
     if (own->state != HM_DC_MEMBER && own->state != HM_DC_STANDALONE &&
         !(is_alone && own->state == HM_DC_LEAVING)) {
-        hm_buf_printf(why, "a change by %s is being decided: try again when it is over",
+        hm_buf_printf(why,
+                      "a federation change by %s is in progress: try again when it has finished",
                       own->asker.size ? own->asker.text : own->name.text);
         return HM_DENIED;
     }
     for (size_t i = 0; i < change->gone_count; i++) {
         if (!has(list, &change->gone[i])) {
-            hm_buf_printf(why, "%s is no DC of %s", change->gone[i].text,
-                          list->federation ? "this federation" : "a federation: there is none");
+            hm_buf_printf(why, "%s is not a member of %s", change->gone[i].text,
+                          list->federation ? "this federation"
+                                           : "a federation: no federation exists");
             return HM_DENIED;
         }
         if (goes(&(struct hm_dc_change){.gone = change->gone, .gone_count = i}, &change->gone[i])) {
-            hm_buf_printf(why, "%s is named twice", change->gone[i].text);
+            hm_buf_printf(why, "%s is specified twice", change->gone[i].text);
             return HM_DENIED;
         }
     }
     if (change->add && has(list, &change->add->name)) {
         hm_buf_printf(why,
-                      "%s is a DC of this federation already; if it has left: `hivemind dc remove "
-                      "%s --lost`",
+                      "%s is already a member of this federation; if it has left, run `hivemind dc "
+                      "remove %s --lost` first",
                       change->add->name.text, change->add->name.text);
         return HM_DENIED;
     }
     if (change->add && list->sites_count == HM_DC_SITES_MAX) {
-        hm_buf_printf(why, "a federation has at most %u DCs", HM_DC_SITES_MAX);
+        hm_buf_printf(why, "limit reached: a federation can have at most %u data centers",
+                      HM_DC_SITES_MAX);
         return HM_DENIED;
     }
     if (change->lost && !is_alone && (goes(change, &own->name) || (2 * left <= all && all != 2))) {
         hm_buf_printf(
             why,
-            "more than half of the %zu DCs must stay, and this one among them: if they are "
-            "lost, this one goes on alone after `hivemind dc leave --lost`",
+            "more than half of the %zu data centers must remain, including this data center. If "
+            "the others are lost, run `hivemind dc leave --lost` to continue alone",
             all);
         return HM_DENIED;
     }

@@ -20,10 +20,11 @@ void hm_gips_own_status(struct hm_module_ctx *ctx, const struct hm_gips *gips)
         }
     }
     if (gips->is_full) {
-        hm_module_fact(ctx, "failing gips",
-                       "the last ones are not offered to other DCs, which take %u KiB from each; "
-                       "hivemind dc gip list  # remove some, or give fewer addresses",
-                       (HM_GIP_OFFERS_MAX - HM_GIP_OFFER_MAX) >> 10);
+        hm_module_fact(
+            ctx, "failing gips",
+            "some GIPs are not shared with other data centers, because the GIP list exceeds the "
+            "limit of %u KiB; hivemind dc gip list  # remove some GIPs, or use fewer addresses",
+            (HM_GIP_OFFERS_MAX - HM_GIP_OFFER_MAX) >> 10);
     }
 }
 
@@ -54,8 +55,10 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
     struct hm_gip gip;
     struct hm_gip zone_service = {.count = 0};
     if (number == HM_DC_DRAIN) {
-        hm_buf_append_text(why, *text == '1' ? "the other DCs answer for this one"
-                                             : "this DC answers for itself");
+        hm_buf_append_text(
+            why, *text == '1'
+                     ? "this data center is drained: its GIPs fail over to other data centers"
+                     : "this data center is no longer drained");
         return hm_gip_put_record(ctx, HM_DC_SCOPE, HM_DC_DRAINED,
                                  hm_bytes_of_text(*text == '1' ? "1" : ""));
     }
@@ -74,7 +77,8 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
     snprintf(left, sizeof left, "%s %s gip", zone ? zone : "", word);
     if (number == HM_DC_GIP_REMOVE && (hm_gip_record(ctx, HM_GIP_SCOPE, name).size ||
                                        hm_gip_record(ctx, "zone_records", left).size)) {
-        hm_buf_printf(why, "%s has the answers of its zone again", name);
+        hm_buf_printf(why, "removed GIP %s: the name resolves to its regular zone records again",
+                      name);
         if (hm_gip_is_plain(hm_bytes_of_text(name), "*")) {
             return hm_gip_put_record(ctx, HM_GIP_SCOPE, name, hm_bytes_of_text(HM_GIP_ENDED));
         }
@@ -85,27 +89,29 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
                                hm_module_now(ctx) + HM_GIP_WRITE_MS);
     }
     if (number == HM_DC_GIP_REMOVE) {
-        hm_buf_printf(why, "%s is no GIP here", name);
+        hm_buf_printf(why, "%s is not a GIP of this data center", name);
     } else if (!is_service) {
-        hm_buf_printf(why, "'%s' is no name of a service", gip.service.text);
+        hm_buf_printf(why, "'%s' is not a valid service name", gip.service.text);
     } else if (wrong.size) {
         hm_buf_printf(why,
-                      "'%.*s' is wrong: give up to %u addresses that clients reach, as 203.0.113.7",
+                      "invalid address '%.*s': specify up to %u addresses that clients can reach, "
+                      "such as 203.0.113.7",
                       HM_TEXT(wrong), HM_GIP_ADDRS_MAX);
     } else if (hm_gip_zone(ctx, name, word) && !hm_name_is(&gip.service, word) &&
                hm_name_set(&zone_service.service, word, strlen(word)) &&
                hm_gip_own_addrs(ctx, "", &zone_service, false).is_healthy) {
-        hm_buf_printf(why, "%s is the name of service %s", name, word);
+        hm_buf_printf(why, "%s is already the DNS name of service %s", name, word);
     } else if (hm_gip_check_zone(ctx, name, why) && !hm_gip_record(ctx, HM_GIP_SCOPE, name).size &&
                hm_role_next_record(ctx, HM_GIP_SCOPE, &(size_t){HM_DC_GIPS_MAX - 1})) {
-        hm_buf_printf(why, "there are %u GIPs, which is the limit", HM_DC_GIPS_MAX);
+        hm_buf_printf(why, "limit reached: there are already %u GIPs", HM_DC_GIPS_MAX);
     } else if (!why->size) {
         hm_buf_printf(why, "%s is a GIP", name);
         if (!hm_gip_own_addrs(ctx, name, &gip, false).is_healthy) {
-            hm_buf_printf(why, "; there is no healthy instance of service %s here yet%s",
+            hm_buf_printf(why,
+                          "; warning: service %s has no healthy instance in this data center yet%s",
                           gip.service.text,
                           hm_module_vhost(ctx, hm_bytes_of_text(name), &(struct hm_name){0})
-                              ? ", or no nginx that serves this site"
+                              ? ", or no nginx instance serves this virtual host"
                               : "");
         }
         return hm_gip_put_record(ctx, HM_GIP_SCOPE, name, hm_bytes_of_text(value));

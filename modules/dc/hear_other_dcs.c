@@ -83,11 +83,12 @@ static void take_answer(struct hm_module_ctx *ctx, const struct hm_dc_job *job,
     char reason[512];
     bool is_seen_there = answer->status == HM_UNREACHABLE; /* it does not reach this DC */
     snprintf(reason, sizeof reason, "%s%s%.*s", is_seen_there ? job->to.text : "",
-             is_seen_there ? " says that " : "", HM_TEXT(answer->reason));
+             is_seen_there ? " reports that " : "", HM_TEXT(answer->reason));
     if (!list) {
         snprintf(reason, sizeof reason, "%s %s at %s", job->to.text,
-                 answer->status == HM_UNSEALED ? "has no role dc, or another federation key"
-                                               : "does not answer",
+                 answer->status == HM_UNSEALED
+                     ? "lacks the dc role or has a different federation key"
+                     : "does not respond",
                  HM_ADDR_TEXT(&job->addrs[job->at]));
     }
     if (job->what == HM_DC_REACH && list) {

@@ -300,9 +300,11 @@ bool hm_gip_check_zone(const struct hm_module_ctx *ctx, const char *name, struct
     const char *zone = hm_gip_zone(ctx, name, within);
     snprintf(key, sizeof key, "%s dnssec", zone ? zone : "");
     if (!zone || !hm_gip_is_plain(hm_bytes_of_text(name), "*")) {
-        hm_buf_printf(why, "%s is in no zone of this cluster, or no name of a host", name);
+        hm_buf_printf(why, "%s is not a valid host name in any zone of this cluster", name);
     } else if (hm_gip_record(ctx, "zone_options", key).size) {
-        hm_buf_printf(why, "%s is signed: resolvers would take the answers of other DCs for forged",
+        hm_buf_printf(why,
+                      "zone %s is signed with DNSSEC: resolvers would reject answers from other "
+                      "data centers as forged",
                       zone);
     }
     return why->size == 0;
@@ -429,15 +431,17 @@ void hm_gips_status(struct hm_module_ctx *ctx, const struct hm_gips *gips,
             reported++;
             snprintf(key, sizeof key, "failing zone %s", word + 1);
             hm_module_fact(ctx, key,
-                           "its name servers are not the same here and in %s, or all in one DC; # "
-                           "write `nameservers` of several DCs, the same in all",
+                           "the zone's name servers differ between this data center and %s, or are "
+                           "all in one data center; # in every data center, set `nameservers` to "
+                           "the same list, with servers from several data centers",
                            site->text);
         } else if (hm_addr_parse(word, 0, &addr) && !is_elsewhere(ctx, gips, &addr)) {
             reported++;
             snprintf(key, sizeof key, "failing gip %s", what);
             hm_module_fact(ctx, key,
-                           "%s offers %s, which a node here has, too, so it is not used; hivemind "
-                           "dc gip add %s --service NAME --address ADDRESS  # there",
+                           "data center %s offers the address %s, which is ignored because a local "
+                           "node has the same address; hivemind dc gip add %s --service NAME "
+                           "--address ADDRESS  # in that data center",
                            site->text, word, what);
         }
     }

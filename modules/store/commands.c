@@ -35,14 +35,15 @@ static int ask_store(struct hm_cli *cli, uint32_t number, const struct hm_messag
         if (hm_message_decode_only(hm_buf_view(&body), message->kind, &arena,
                                    &(struct hm_message){0}) != HM_OK) {
             return hm_cli_failed(cli, HM_TOO_LARGE,
-                                 "a key has at most %u bytes and no byte 0, another text %u",
+                                 "invalid request: a key is limited to %u bytes and must not "
+                                 "contain a NUL byte; other text is limited to %u bytes",
                                  HM_ROW_KEY_BYTES_MAX, HM_WIRE_TEXT_BYTES_MAX);
         }
     }
     int code = hm_cli_ask(cli, number, body.data, body.size, wait_ms, &answer);
     if (code == 0 && (!(*json = json_loadb((const char *)answer.body, answer.size, 0, NULL)) ||
                       (tells && !hm_cli_json_value(cli, NULL, answer.body, answer.size)))) {
-        code = hm_cli_failed(cli, HM_BAD_BYTES, "the answer is no JSON");
+        code = hm_cli_failed(cli, HM_BAD_BYTES, "the node's response is not valid JSON");
     }
     return code;
 }
@@ -81,7 +82,7 @@ static int manage(struct hm_cli *cli, enum hm_store_manage_what what, uint32_t c
     size_t i;
     const char *node = hm_cli_word(cli, 1);
     if (node && !hm_name_set(&message.store_manage.node, node, strlen(node))) {
-        return hm_cli_misused(cli, "no node has a name of more than %d bytes", HM_NAME_MAX);
+        return hm_cli_misused(cli, "invalid node name: the limit is %d bytes", HM_NAME_MAX);
     }
     int code = ask_store(cli, HM_STORE_ASK_MANAGE, &message, WAIT_MS, true, &json);
     if (code != 0) {
@@ -102,7 +103,8 @@ static int read_number(const struct hm_cli *cli, int key, const char *name, uint
     char *end;
     unsigned long number = text ? strtoul(text, &end, 10) : 0;
     if (text && (*end || number == 0 || number > most)) {
-        return hm_cli_misused(cli, "--%s is a number from 1 to %u, not '%s'", name, most, text);
+        return hm_cli_misused(cli, "--%s must be a number from 1 to %u, not '%s'", name, most,
+                              text);
     }
     *out = (uint32_t)number;
     return 0;
@@ -118,7 +120,7 @@ static int run_create(struct hm_cli *cli)
 static int run_drop(struct hm_cli *cli)
 {
     char plan[160];
-    snprintf(plan, sizeof plan, "This deletes dataset %.63s with all its rows, on all nodes.",
+    snprintf(plan, sizeof plan, "This will delete dataset %.63s and all its rows from all nodes.",
              hm_cli_word(cli, 0));
     return hm_cli_confirms(cli, plan) ? manage(cli, HM_STORE_DROP, 0) : 1;
 }
@@ -223,8 +225,9 @@ static json_t *read_file(struct hm_cli *cli, const char *path)
     size_t size = file ? fread(bytes, 1, HM_ROW_FILE_BYTES_MAX + 1, file) : 0;
     json_t *value = NULL;
     if (!file || ferror(file) || size > HM_ROW_FILE_BYTES_MAX) {
-        hm_cli_failed(cli, HM_IO, file ? "%s is larger than %u KiB" : "%s cannot be read", path,
-                      HM_ROW_FILE_BYTES_MAX >> 10);
+        hm_cli_failed(cli, HM_IO,
+                      file ? "cannot read %s: the file is larger than %u KiB" : "cannot read %s",
+                      path, HM_ROW_FILE_BYTES_MAX >> 10);
     } else {
         value = json_pack("{s:o}", "base64", hm_json_base64((struct hm_bytes){bytes, size}));
     }
@@ -243,13 +246,14 @@ static int read_field(struct hm_cli *cli, const char *word, json_t *row)
     size_t size = equals ? (size_t)(equals - word) - is_json : 0;
     json_t *value = NULL;
     if (size == 0) {
-        return hm_cli_misused(cli, "'%s' is no field: write NAME=TEXT, NAME:=JSON or NAME=@FILE",
+        return hm_cli_misused(cli, "invalid field '%s': use NAME=TEXT, NAME:=JSON or NAME=@FILE",
                               word);
     }
     if (is_json) {
         value = json_loads(equals + 1, JSON_DECODE_ANY, NULL);
         if (!value) {
-            return hm_cli_misused(cli, "'%s' is no JSON; for text write %.*s=", equals + 1,
+            return hm_cli_misused(cli,
+                                  "'%s' is not valid JSON; for a text value, use %.*s=", equals + 1,
                                   (int)size, word);
         }
     } else if (equals[1] == '@') {
@@ -262,7 +266,9 @@ static int read_field(struct hm_cli *cli, const char *word, json_t *row)
     }
     return json_object_set_new(row, hm_arena_text(&arena, word, size), value) == 0
                ? 0
-               : hm_cli_misused(cli, "a field is UTF-8: write NAME=@FILE for other bytes");
+               : hm_cli_misused(
+                     cli,
+                     "field names and text values must be UTF-8; for binary data, use NAME=@FILE");
 }
 
 /* Changes the row that the words name. `row` may be NULL. */
@@ -293,7 +299,7 @@ static int run_delete(struct hm_cli *cli)
     const char *field = hm_cli_word(cli, 2);
     json_auto_t *row = field ? json_pack("{s:n}", field) : NULL;
     if (field && !row) {
-        return hm_cli_misused(cli, "the name of a field is UTF-8");
+        return hm_cli_misused(cli, "the field name must be valid UTF-8");
     }
     return change_row(cli, field ? HM_STORE_PATCH : HM_STORE_DELETE, row, 0);
 }
@@ -513,8 +519,8 @@ static int run_import(struct hm_cli *cli)
                 const json_t *until = json_object_get(json_object_get(json, "row"), "until");
                 if (hm_until_ms(until) <
                     (int64_t)hm_wall_ms() + WAIT_MS) { /* or during the write */
-                    (void)hm_cli_failed(cli, HM_OK, "line %lu is left out: row %.*s has ended",
-                                        line, HM_TEXT(changes[count].key));
+                    (void)hm_cli_failed(cli, HM_OK, "skipped line %lu: row %.*s has expired", line,
+                                        HM_TEXT(changes[count].key));
                     continue;
                 }
                 first = count ? first : line;
@@ -522,8 +528,8 @@ static int run_import(struct hm_cli *cli)
                 rows++;
             } else {
                 code = hm_cli_failed(cli, HM_BAD_ARGUMENT,
-                                     "line %lu is no {\"put\": KEY, \"row\": {..}}%s%s; the lines "
-                                     "before it are imported",
+                                     "line %lu does not have the form {\"put\": KEY, \"row\": "
+                                     "{..}}%s%s; the preceding lines were imported",
                                      line, json ? "" : ": ", json ? "" : error.text);
             }
         }
@@ -531,7 +537,7 @@ static int run_import(struct hm_cli *cli)
             (code || size < 0 || count == IMPORTED_AT_ONCE || bytes > HM_ROW_FILE_BYTES_MAX)) {
             int written = write_changes(cli, changes, count, false);
             if (written) {
-                (void)hm_cli_failed(cli, HM_OK, "the lines before %lu are imported", first);
+                (void)hm_cli_failed(cli, HM_OK, "the lines before line %lu were imported", first);
                 code = written;
             }
             hm_arena_clear(&arena);
@@ -550,55 +556,53 @@ static int run_import(struct hm_cli *cli)
 /* ---- the table ---- */
 
 static const struct hm_cli_option create_options[] = {
-    {"replicas", 'r', "N", "How many nodes have the data (3)"}, {0}};
+    {"replicas", 'r', "N", "Number of nodes that store the dataset (default: 3)"}, {0}};
 static const struct hm_cli_option drop_options[] = {
     {"yes", 'y', NULL, "Do not ask for confirmation"}, {0}};
 static const struct hm_cli_option set_options[] = {
-    {"ttl", 't', "TIME", "The row ends after this time, such as 30m"}, {0}};
+    {"ttl", 't', "TIME", "Expire the row after this time, such as 30m"}, {0}};
 static const struct hm_cli_option list_options[] = {
-    {"last", 'n', "N", "Only the last N rows"},
-    {"by", 'b', "FIELD", "In the order of this field"},
+    {"last", 'n', "N", "List only the last N rows"},
+    {"by", 'b', "FIELD", "Sort the rows by this field"},
     {0}};
 
 static const struct hm_cli_command all[] = {
     {"create", "DATASET", .help = "create a dataset",
-     .doc =
-         "Create a dataset. Its replicas are on nodes with role store, as far from each other as "
-         "their tags location=LATITUDE,LONGITUDE tell.",
+     .doc = "Create a dataset. The replicas are placed on nodes with the store role, as far apart "
+            "as possible according to the node tag location=LATITUDE,LONGITUDE.",
      .example = "blog --replicas 3", .options = create_options, .run = run_create},
-    {"drop", "DATASET", .help = "delete a dataset with all its rows", .example = "blog",
+    {"drop", "DATASET", .help = "delete a dataset and all its rows", .example = "blog",
      .options = drop_options, .run = run_drop},
-    {"set", "DATASET KEY FIELD=VALUE..",
-     .help = "set fields of a row, which is made if it is not there",
-     .doc =
-         "Set fields of a row, which is made if it is not there. NAME=TEXT is text, NAME:=JSON a "
-         "number, list or other value, NAME=@FILE the content of a file.",
+    {"set", "DATASET KEY FIELD=VALUE..", .help = "set fields of a row, creating the row if needed",
+     .doc = "Set fields of a row, and create the row if it does not exist. NAME=TEXT sets a "
+            "string, NAME:=JSON sets a number, list or other JSON value, and NAME=@FILE sets the "
+            "content of a file.",
      .example = "blog user:ann name=Ann age:=33", .options = set_options, .run = run_set},
-    {"get", "DATASET KEY [FIELD]", .help = "show a row, or a field as it is",
+    {"get", "DATASET KEY [FIELD]", .help = "show a row, or the raw value of a field",
      .example = "blog user:ann name", .run = run_get},
-    {"delete", "DATASET KEY [FIELD]", .help = "delete a row, or a field",
+    {"delete", "DATASET KEY [FIELD]", .help = "delete a row or a field",
      .example = "blog user:ann name", .run = run_delete},
-    {"list", "DATASET [PREFIX]", .help = "list rows, by their keys",
+    {"list", "DATASET [PREFIX]", .help = "list rows in key order",
      .example = "blog user: --last 20", .options = list_options, .run = run_list},
-    {"follow", "DATASET [PREFIX]", .help = "print rows, then each change, until Ctrl-C",
+    {"follow", "DATASET [PREFIX]", .help = "print rows, then stream changes until Ctrl-C",
      .example = "blog inbox:bob:", .run = run_follow},
-    {"query", "DATASET SELECT", .help = "ask by SQL, from the view rows(key, row)",
+    {"query", "DATASET SELECT", .help = "run an SQL query on the view rows(key, row)",
      .example = "blog \"SELECT key, row->>'name' FROM rows WHERE row->>'country' = 'se'\"",
      .run = run_query},
     {"status", "[DATASET]", .help = "show the replicas of datasets", .run = run_status},
-    {"add", "DATASET NODE", .help = "give a node a replica", .example = "blog web2",
+    {"add", "DATASET NODE", .help = "add a replica on a node", .example = "blog web2",
      .run = run_add},
-    {"remove", "DATASET NODE", .help = "take a replica from a node", .example = "blog web2",
+    {"remove", "DATASET NODE", .help = "remove the replica from a node", .example = "blog web2",
      .run = run_remove},
-    {"export", "DATASET", .help = "print all rows, a JSON object a line", .example = "blog",
+    {"export", "DATASET", .help = "print all rows, one JSON object per line", .example = "blog",
      .run = run_export},
-    {"import", "DATASET", .help = "read such lines from standard input", .example = "blog",
+    {"import", "DATASET", .help = "import exported rows from standard input", .example = "blog",
      .run = run_import},
-    {"query-file", "FILE", .help = "ask a dataset's file, also without a node",
+    {"query-file", "FILE", .help = "query a dataset file without a running node",
      .doc =
-         "Print the answer to a SELECT from standard input, as JSON, from a file of role store in "
-         "the data directory, for instance after the loss of a cluster. Nodes run it for "
-         "`query`, so it has a second and 64 MiB of memory.",
+         "Read a SELECT statement from standard input, run it on a dataset file from the data "
+         "directory, and print the result as JSON. Use this command, for example, to read data "
+         "after the loss of a cluster. The limits of `query` apply: 1 second and 64 MiB of memory.",
      .example = "/var/lib/hivemind/store/blog-0123456789abcdef.db", .run = hm_store_serve_query}};
 static const struct hm_cli_command *const commands[] = {
     &all[0], &all[1], &all[2],  &all[3],  &all[4],  &all[5],  &all[6], &all[7],
@@ -608,8 +612,8 @@ extern const struct hm_commands hm_store_commands;
 
 const struct hm_commands hm_store_commands = {
     .abi = HM_COMMANDS_ABI,
-    .help = "datasets that every site can read and write",
-    .doc = "Datasets: rows that are kept on several nodes, each of which takes reads and writes, "
-           "also when it is cut off from the others.",
+    .help = "manage replicated datasets",
+    .doc = "Manage datasets. A dataset is a table that is replicated on several nodes. Each "
+           "replica accepts reads and writes, even during a network partition.",
     .list = commands,
 };

@@ -125,10 +125,10 @@ static void run_open(struct hm_store_job *job)
 static void see_open(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     if (ctx && job->why.size) {
-        hm_module_log(ctx, HM_LOG_ERROR, "dataset damaged", "dataset=%s aside=%s.damaged",
+        hm_module_log(ctx, HM_LOG_ERROR, "dataset corrupt", "dataset=%s moved_to=%s.damaged",
                       job->dataset->name.text, job->files->path);
     } else if (ctx && job->status != HM_OK && job->dataset->status != job->status) {
-        hm_module_log(ctx, HM_LOG_ERROR, "dataset not opened", "dataset=%s file=%s reason=\"%s\"",
+        hm_module_log(ctx, HM_LOG_ERROR, "cannot open dataset", "dataset=%s file=%s reason=\"%s\"",
                       job->dataset->name.text, job->files->path, hm_status_text(job->status));
     }
     if (ctx && job->status != HM_OK) {
@@ -431,11 +431,11 @@ struct hm_store_dataset *hm_store_look_up(const struct hm_store *store, const st
         }
     }
     job->status = HM_NOT_FOUND;
-    hm_buf_printf(&job->why, "there is no dataset %s: ", name->text);
+    hm_buf_printf(&job->why, "dataset %s does not exist: ", name->text);
     if (near) {
         hm_buf_printf(&job->why, "did you mean %s?", near);
     } else {
-        hm_buf_printf(&job->why, "`hivemind store create %s` makes it", name->text);
+        hm_buf_printf(&job->why, "create it with `hivemind store create %s`", name->text);
     }
     return NULL;
 }
@@ -456,11 +456,11 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
         /* A record with replicas and without an id is forged, and counts as a dropped dataset. */
         dataset->replicas_count = dataset->id ? dataset->replicas_count : 0;
         if (dataset->replicas_count) {
-            hm_buf_printf(why, "there is a dataset %s already", name);
+            hm_buf_printf(why, "dataset %s already exists", name);
             if (!is_any_there(ctx, dataset)) {
                 hm_buf_printf(why,
-                              ", and all machines that have it are away: start %s; if none comes "
-                              "back, `hivemind store drop %s` first",
+                              ", but all its replicas are offline. Start node %s, or, if the "
+                              "replicas are permanently lost, run `hivemind store drop %s` first",
                               dataset->replicas->name.text, name);
             }
             return HM_EXISTS;
@@ -471,7 +471,7 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
                add_replica(ctx, draft, &(struct hm_name){0}, 0)) {
         }
         if (!dataset->replicas_count) { /* this node has just got the role */
-            hm_buf_append_text(why, "no member has role store yet: try again in some seconds");
+            hm_buf_append_text(why, "no member has the store role yet: try again in a few seconds");
             return HM_NOT_READY;
         }
         return HM_OK;
@@ -482,18 +482,19 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
         if (place < dataset->replicas_count ||
             !add_replica(ctx, draft, &asked->node, (uint32_t)(hm_wall_ms() / 1000))) {
             hm_buf_printf(why, "%s %s", asked->node.text,
-                          place < dataset->replicas_count ? "has a replica already"
-                                                          : "is no member with role store");
+                          place < dataset->replicas_count ? "already has a replica"
+                                                          : "is not a member with the store role");
             return HM_BAD_ARGUMENT;
         }
         dataset->copies = (uint8_t)hm_max(dataset->copies, dataset->replicas_count);
         return HM_OK;
     default:
         if (place == dataset->replicas_count || dataset->replicas_count == 1) {
-            hm_buf_printf(why, "%s %s", asked->node.text,
-                          place == dataset->replicas_count
-                              ? "has no replica"
-                              : "has the only replica: `hivemind store drop` ends a dataset");
+            hm_buf_printf(
+                why, "%s %s", asked->node.text,
+                place == dataset->replicas_count
+                    ? "has no replica of this dataset"
+                    : "has the only replica: to delete the dataset, run `hivemind store drop`");
             return HM_BAD_ARGUMENT;
         }
         if (!asked->copies && hm_module_find_member(ctx, &draft->replicas[place].node)) {
@@ -565,8 +566,8 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
     begin_draft(&draft, dataset);
     if (!hm_name_is_label(&asked->dataset)) {
         job->status = HM_BAD_ARGUMENT;
-        hm_buf_append_text(&job->why, "the name of a dataset consists of letters, digits and "
-                                      "inner hyphens, at most 63");
+        hm_buf_append_text(&job->why, "invalid dataset name: use at most 63 letters, digits and "
+                                      "hyphens, with no hyphen at the start or end");
     } else if (asked->what == HM_STORE_CREATE || hm_store_look_up(store, &asked->dataset, job)) {
         job->status = change_draft(ctx, &draft, asked, &job->why);
     }

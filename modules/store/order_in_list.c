@@ -124,7 +124,7 @@ static enum hm_status set_place(struct hm_store_file *file, struct hm_store_chan
     struct hm_bytes list = {change->key.data, colon ? (size_t)(colon - change->key.data) + 1 : 0};
     if (change->behind.size &&
         !(hm_bytes_begin(change->behind, list) && hm_store_has_row(file, change->behind, now_ms))) {
-        hm_buf_printf(why, "there is no row %.*s in this list: ask for the list again",
+        hm_buf_printf(why, "row %.*s does not exist in this list: reload the list",
                       HM_TEXT(change->behind));
         return HM_NOT_FOUND;
     }
@@ -133,9 +133,10 @@ static enum hm_status set_place(struct hm_store_file *file, struct hm_store_chan
     if (!place) {
         hm_buf_printf(why,
                       status == HM_TIMEOUT
-                          ? "the list is too long for a place by %.*s: it has all keys that "
-                            "begin alike up to their last colon"
-                          : "no place is left between these rows: set field %.*s of all anew",
+                          ? "the list is too long to position a row by field %.*s: a list consists "
+                            "of all keys with the same prefix up to the last colon"
+                          : "no position is left between these rows: renumber field %.*s in all "
+                            "rows of the list",
                       HM_TEXT(change->by));
         return status == HM_TIMEOUT ? HM_TOO_LARGE : status == HM_OK ? HM_BAD_ARGUMENT : status;
     }

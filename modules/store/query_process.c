@@ -62,8 +62,7 @@ enum hm_status hm_store_run_query(const char *path, struct hm_bytes sql, struct 
         close(ends[1]);
     }
     if (error) {
-        hm_buf_printf(why, "SQL runs in a process of its own, which does not start: %s",
-                      strerror(error));
+        hm_buf_printf(why, "cannot start the SQL query process: %s", strerror(error));
         return HM_IO;
     }
     bool is_done = talk(ends[0], sql, &said);
@@ -78,9 +77,10 @@ enum hm_status hm_store_run_query(const char *path, struct hm_bytes sql, struct 
         return HM_OK;
     }
     if (!is_done || (WIFSIGNALED(how) && WTERMSIG(how) == SIGXCPU)) {
-        hm_buf_append_text(why, "it takes more than a second");
+        hm_buf_append_text(why, "the query exceeded the time limit of 1 second");
     } else if (WIFSIGNALED(how) || said.size < sizeof prefix) {
-        hm_buf_printf(why, "it takes more than %u MiB of memory", HM_STORE_QUERY_BYTES >> 20);
+        hm_buf_printf(why, "the query exceeded the memory limit of %u MiB",
+                      HM_STORE_QUERY_BYTES >> 20);
     } else { /* without the end of the line */
         hm_buf_append(why, said.data + sizeof prefix - 1, said.size - sizeof prefix);
     }
@@ -120,7 +120,7 @@ int hm_store_serve_query(struct hm_cli *cli)
     }
     enum hm_status status = hm_store_file_open(&file, hm_cli_word(cli, 0), false);
     if (status != HM_OK) {
-        return hm_cli_failed(cli, status, "%s cannot be read", hm_cli_word(cli, 0));
+        return hm_cli_failed(cli, status, "cannot read %s", hm_cli_word(cli, 0));
     }
     status = hm_reader_query(&file, hm_buf_view(&sql), &answer, &why);
     hm_store_file_close(&file);

@@ -115,15 +115,17 @@ enum hm_status hm_row_read_change(const struct hm_store_change *change, int64_t 
     json_t *value;
     if (!json_is_object(row) || json_object_size(row) > HM_ROW_FIELDS_MAX) {
         if (row) {
-            hm_buf_printf(why, "a row is a JSON object with at most %u fields", HM_ROW_FIELDS_MAX);
+            hm_buf_printf(why, "a row must be a JSON object with at most %u fields",
+                          HM_ROW_FIELDS_MAX);
         } else {
-            hm_buf_printf(why, "line %d, column %d of the JSON: %s", error.line, error.column,
+            hm_buf_printf(why, "invalid JSON at line %d, column %d: %s", error.line, error.column,
                           error.text);
         }
         return HM_BAD_ARGUMENT;
     }
     if (is_deeper(row, HM_ROW_LEVELS_MAX)) {
-        hm_buf_printf(why, "a row has at most %u levels of objects and arrays", HM_ROW_LEVELS_MAX);
+        hm_buf_printf(why, "a row can have at most %u levels of nested objects and arrays",
+                      HM_ROW_LEVELS_MAX);
         return HM_BAD_ARGUMENT;
     }
     if (change->for_ms) {
@@ -135,7 +137,7 @@ enum hm_status hm_row_read_change(const struct hm_store_change *change, int64_t 
     json_object_foreach(row, name, value) {
         struct hm_store_cell *cell = &out->cells[out->cells_count++];
         if (strlen(name) == 0 || strlen(name) > HM_ROW_NAME_BYTES_MAX) {
-            hm_buf_printf(why, "the name of a field has 1 to %u bytes", HM_ROW_NAME_BYTES_MAX);
+            hm_buf_printf(why, "a field name must be 1 to %u bytes long", HM_ROW_NAME_BYTES_MAX);
             return HM_BAD_ARGUMENT;
         }
         json_auto_t *text = json_string(name);

@@ -277,10 +277,12 @@ enum hm_status hm_reader_query(struct hm_store_file *file, struct hm_bytes sql, 
     }
     hm_buf_append_text(out, "]}");
     if (out->size > ANSWER_BYTES_MAX || result == SQLITE_INTERRUPT) {
-        hm_buf_append_text(why, result == SQLITE_INTERRUPT ? "it takes more than a second"
-                                                           : "its answer has more than 900 KiB");
+        hm_buf_append_text(why, result == SQLITE_INTERRUPT
+                                    ? "the query exceeded the time limit of 1 second"
+                                    : "the query result exceeds the limit of 900 KiB");
     } else if (result == SQLITE_NOMEM) {
-        hm_buf_printf(why, "it takes more than %u MiB of memory", HM_STORE_QUERY_BYTES >> 20);
+        hm_buf_printf(why, "the query exceeded the memory limit of %u MiB",
+                      HM_STORE_QUERY_BYTES >> 20);
     } else if (result != SQLITE_DONE && result != SQLITE_OK) {
         const char *reason = sqlite3_errmsg(file->db);
         hm_buf_printf(why, "%s%s", reason,

@@ -344,12 +344,12 @@ static enum hm_status check_key(const struct hm_store_change *change, struct hm_
 {
     struct hm_bytes key = change->key;
     if (key.size == 0 || key.size > HM_ROW_KEY_BYTES_MAX || !hm_utf8_is_plain(key)) {
-        hm_buf_printf(why, "a key is 1 to %u bytes of UTF-8 without control characters",
+        hm_buf_printf(why, "a key must be 1 to %u bytes of UTF-8 without control characters",
                       HM_ROW_KEY_BYTES_MAX);
         return HM_BAD_ARGUMENT;
     }
     if (change->row.size > HM_ROW_BYTES_MAX) {
-        hm_buf_printf(why, "the row has %zu bytes; %u are the most", change->row.size,
+        hm_buf_printf(why, "the row has %zu bytes, but the limit is %u bytes", change->row.size,
                       HM_ROW_BYTES_MAX);
         return HM_TOO_LARGE;
     }
@@ -378,9 +378,9 @@ enum hm_status hm_store_replica_write(struct hm_store_replica *replica, uint64_t
         }
         if (status == HM_OK && rows[i].cells[0].value.size &&
             hm_row_ends_ms(&rows[i]) <= (int64_t)now_ms) {
-            hm_buf_append_text(&reason,
-                               "field until is the time at which it ends, in seconds since "
-                               "1970, and that is past: give the field another name");
+            hm_buf_append_text(
+                &reason, "the field `until` is the row's expiry time in Unix seconds, and that "
+                         "time is in the past; for other data, use a different field name");
             status = HM_BAD_ARGUMENT;
         }
         if (reason.size) {
@@ -410,8 +410,8 @@ enum hm_status hm_store_replica_write(struct hm_store_replica *replica, uint64_t
         replica->pushed_count = pushed_count;
         struct hm_bytes key = write->changes[done - 1].key;
         hm_buf_printf(why,
-                      "row %.*s is too large: %u fields, with those deleted lately, and %u bytes "
-                      "are the most",
+                      "row %.*s is too large: the limits are %u fields (including recently deleted "
+                      "fields) and %u bytes",
                       (int)hm_min(key.size, NAMED_BYTES), (const char *)key.data, HM_ROW_FIELDS_MAX,
                       HM_ROW_BYTES_MAX);
     }

@@ -132,18 +132,20 @@ void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job)
         bool is_full = job->status == HM_NO_SPACE && !job->may_be_made;
         job->status = is_full ? HM_NO_SPACE : HM_NOT_READY;
         if (is_full) {
-            hm_buf_append_text(&job->why, "the disks of the replicas are full: deletions work");
+            hm_buf_append_text(
+                &job->why,
+                "cannot write: the disks of the replicas are full; you can still delete rows");
         } else if (is_asker && job->message.kind == HM_MSG_store_manage) {
-            hm_buf_printf(&job->why,
-                          "%s may have rows that no other replica has yet: try again in some "
-                          "seconds",
-                          job->message.store_manage.node.text);
+            hm_buf_printf(
+                &job->why,
+                "node %s may have rows that are not replicated yet: try again in a few seconds",
+                job->message.store_manage.node.text);
         } else if (is_asker) {
             hm_buf_printf(&job->why,
-                          "no replica of dataset %s answers%s: `hivemind store status %s` shows "
-                          "them",
+                          "no replica of dataset %s responds%s; check the replicas with `hivemind "
+                          "store status %s`",
                           job->dataset->name.text,
-                          job->may_be_made ? ", and the change may have been made" : "",
+                          job->may_be_made ? " (the change may or may not have been applied)" : "",
                           job->dataset->name.text);
         }
         hm_store_end(ctx, job);
@@ -237,7 +239,7 @@ static void run_write(struct hm_store_job *job)
     } else if (!hm_store_take_room(job->files, write->changes_count, job->body.size, deletes)) {
         job->status = HM_NO_SPACE;
         hm_buf_printf(&job->why, "the disk of this replica is full: %s",
-                      deletes ? "delete some rows at a time" : "deletions work");
+                      deletes ? "delete fewer rows per request" : "you can still delete rows");
     } else {
         job->status = hm_store_replica_write(&job->files->replica, hm_wall_ms(), write, &job->why);
     }
@@ -279,8 +281,9 @@ static void run_slowly(struct hm_store_job *job)
     struct hm_store_file file;
     if (hm_now_ms() > job->until && job->message.kind == HM_MSG_store_read) {
         job->status = HM_BUSY;
-        hm_buf_append_text(&job->why, "this node has more long questions than it can answer: try "
-                                      "again, or ask another one");
+        hm_buf_append_text(
+            &job->why,
+            "this node is busy with too many slow queries: try again, or use another node");
         return;
     }
     if (job->message.kind == HM_MSG_store_read && read->sql.size) {
@@ -299,8 +302,9 @@ static void run_slowly(struct hm_store_job *job)
     }
     if (job->status == HM_TIMEOUT) {
         job->status = HM_TOO_LARGE;
-        hm_buf_append_text(&job->why, "to look through these rows takes more than a second: choose "
-                                      "a longer prefix");
+        hm_buf_append_text(
+            &job->why,
+            "scanning these rows exceeded the time limit of 1 second: use a longer prefix");
     }
 }
 
@@ -343,14 +347,14 @@ static void end_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
         hm_buf_clear(&job->answer);
     }
     if (job->status == HM_NOT_FOUND) {
-        hm_buf_printf(&job->why, "there is no row %.*s in dataset %s%s", HM_TEXT(key),
+        hm_buf_printf(&job->why, "row %.*s does not exist in dataset %s%s", HM_TEXT(key),
                       job->dataset->name.text,
-                      read->single ? "" : " any more: go on from the one beside it");
+                      read->single ? "" : " anymore: continue from an adjacent row");
     } else if (job->status == HM_COMPACTED) {
-        hm_buf_printf(
-            &job->why,
-            "what has changed in dataset %s since then is not known any more: read all rows anew",
-            job->dataset->name.text);
+        hm_buf_printf(&job->why,
+                      "the changes to dataset %s since that version are no longer available: read "
+                      "all rows again",
+                      job->dataset->name.text);
     }
     hm_store_end(ctx, job);
 }
@@ -445,7 +449,8 @@ void hm_store_on_read(struct hm_module_ctx *ctx, const struct hm_question *quest
     if ((read->version.size && !hm_vector_read(read->version, &job->arena, &job->needs)) ||
         (read->since.size && !hm_vector_read(read->since, &job->arena, &job->since))) {
         job->status = HM_BAD_ARGUMENT;
-        hm_buf_append_text(&job->why, "the version is not from an answer of this dataset");
+        hm_buf_append_text(
+            &job->why, "invalid version: use a version that a response for this dataset returned");
         hm_store_end(ctx, job);
         return;
     }
@@ -499,7 +504,7 @@ void hm_store_look_after_waiting(struct hm_module_ctx *ctx, struct hm_store_data
             }
         } else {
             job->status = HM_TIMEOUT;
-            hm_buf_append_text(&job->why, "the replica does not have that version yet");
+            hm_buf_append_text(&job->why, "the replica has not received that version yet");
             hm_store_end(ctx, job);
         }
     }

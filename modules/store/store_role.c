@@ -164,7 +164,7 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
     const struct hm_store *store = hm_module_state(ctx);
     if (!store->datasets && !hm_module_has_state(ctx)) { /* with datasets no quorum is needed */
         refusal.status = HM_NOT_READY;
-        refusal.reason = hm_bytes_of_text("this node does not know the datasets yet");
+        refusal.reason = hm_bytes_of_text("this node has not loaded the list of datasets yet");
     } else if (number && number < sizeof takes / sizeof *takes) {
         takes[number](ctx, question);
         return;
@@ -204,13 +204,13 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
     const struct hm_module_io *io = hm_module_io(ctx);
     HM_LOCAL(hm_buf, path);
     if (!io || !io->directory) {
-        hm_buf_append_text(error, "role store needs a data directory (`data_dir`)");
+        hm_buf_append_text(error, "the store role requires a data directory: set `data_dir`");
         return HM_BAD_CONFIG;
     }
     store->directory = io->directory;
     hm_buf_printf(&path, "%s/store", store->directory);
     if (mkdir(hm_buf_text(&path), 0700) != 0 && errno != EEXIST) {
-        hm_buf_printf(error, "cannot make %s: %s", hm_buf_text(&path), strerror(errno));
+        hm_buf_printf(error, "cannot create %s: %s", hm_buf_text(&path), strerror(errno));
         return HM_NOT_STARTED;
     }
     if (hm_worker_start(&store->writer, ctx, "store", hm_store_finish) != HM_OK ||
@@ -270,41 +270,44 @@ static void tell_fault(struct hm_module_ctx *ctx, const struct hm_store_dataset 
     snprintf(key, sizeof key, "failing dataset %s", name);
     if (dataset->status == HM_DAMAGED) {
         hm_module_fact(ctx, key,
-                       "its file is damaged, and no other machine has the rows; gzip -dc "
-                       "/var/backups/hivemind/store/%s.gz >/root/rows && mv %s.damaged* /root "
-                       "&& hivemind store import %s </root/rows  # control nodes have backups",
+                       "the dataset file is corrupt, and there is no other replica; gzip -dc "
+                       "/var/backups/hivemind/store/%s.gz >/root/rows && mv %s.damaged* /root && "
+                       "hivemind store import %s </root/rows  # backups are on the control nodes",
                        name, dataset->files->path, name);
     } else if (dataset->is_refused) {
         hm_module_fact(ctx, key,
-                       "the other replicas refuse it, as this machine's clock is more than 5 "
-                       "minutes ahead; timedatectl set-ntp true");
+                       "the other replicas reject this replica, because this machine's clock is "
+                       "more than 5 minutes ahead; timedatectl set-ntp true");
     } else if (dataset->status == HM_OK && dataset->differs) {
-        hm_module_fact(
-            ctx, key,
-            "another replica has the same changes, and other rows; hivemind store status");
+        hm_module_fact(ctx, key,
+                       "the replicas have diverged: another replica applied the same changes but "
+                       "has different rows; hivemind store status");
     } else if (dataset->status == HM_NO_SPACE) {
         hm_module_fact(ctx, key, "the disk is full; df -h /var/lib/hivemind");
     } else if (dataset->status != HM_OK && dataset->status != HM_NOT_READY) { /* or it copies */
-        hm_module_fact(ctx, key, "its file cannot be used; journalctl -u hivemind -g dataset");
-    } else if (was_damaged && dataset->status == HM_NOT_READY) {
         hm_module_fact(ctx, key,
-                       "its file was damaged, and it waits for a copy of another replica; hivemind "
-                       "store status %s  # start those that are away. If all are lost or damaged: "
-                       "drop, create, and import the backup",
-                       name);
-    } else if (was_damaged) {
+                       "the dataset file cannot be used; journalctl -u hivemind -g dataset");
+    } else if (was_damaged && dataset->status == HM_NOT_READY) {
         hm_module_fact(
             ctx, key,
-            "its file was damaged, so it may lack writes that this machine alone had; "
-            "mv %s* /root  # if other replicas were away, look for them there by sqlite3",
-            hm_buf_text(&damaged));
+            "the dataset file was corrupt, and this node is waiting for a copy from another "
+            "replica; hivemind store status %s  # start the offline replicas. If all are lost or "
+            "corrupt, drop the dataset, create it again and import the backup",
+            name);
+    } else if (was_damaged) {
+        hm_module_fact(ctx, key,
+                       "the dataset file was corrupt, so writes that were not yet replicated may "
+                       "be lost; mv %s* /root  # if other replicas were offline, search these "
+                       "files for the writes with sqlite3",
+                       hm_buf_text(&damaged));
     }
 }
 
 /* What doctor proposes for a file that `read` prints rows of. Nothing is deleted behind a pipe: its
  * first program may fail, or not be there. */
 #define LEFT_FILE(read)                                                                            \
-    "it may lack rows that this machine alone had, whose import replaces newer ones with the "     \
+    "a leftover file may contain rows that were never replicated. Importing them overwrites "      \
+    "newer rows with the "                                                                         \
     "same "                                                                                        \
     "keys; f=%s && " read " >/root/rows && hivemind store export %.*s >/root/before-$(date +%%s) " \
     "&& hivemind store import %.*s </root/rows && rm \"$f\""
@@ -357,10 +360,9 @@ static void on_status(struct hm_module_ctx *ctx)
         if (hm_store_is_only_here(ctx, dataset)) {
             const char *name = dataset->name.text;
             hm_module_fact(ctx, HM_FACT_ONLY_HERE,
-                           "dataset %s is on no other machine that answers and has all of it: "
-                           "`hivemind store add %s NODE`, then "
-                           "`hivemind store remove %s %s` move it, `hivemind store drop %s` "
-                           "deletes it",
+                           "dataset %s has no complete, reachable replica on any other machine. To "
+                           "move the dataset, run `hivemind store add %s NODE`, then `hivemind "
+                           "store remove %s %s`. To delete it, run `hivemind store drop %s`",
                            name, name, name, hm_module_name(ctx)->text, name);
         }
     }
@@ -369,13 +371,13 @@ static void on_status(struct hm_module_ctx *ctx)
 static void on_metrics(struct hm_module_ctx *ctx)
 {
     static const struct hm_metric ready = {"hivemind_store_ready",
-                                           "Whether the replica of a dataset answers clients",
+                                           "Whether the dataset replica is ready to serve clients",
                                            HM_METRIC_GAUGE, 0};
     static const struct hm_metric delay = {
         "hivemind_store_delay_seconds",
-        "Time since the replica last had all that each other one has", HM_METRIC_GAUGE, 3};
+        "Time since the replica was last in sync with all other replicas", HM_METRIC_GAUGE, 3};
     static const struct hm_metric writes = {"hivemind_store_writes_total",
-                                            "Writes of clients that the replica has made",
+                                            "Client writes applied by the replica",
                                             HM_METRIC_COUNTER, 0};
     const struct hm_store *store = hm_module_state(ctx);
     for (const struct hm_store_dataset *dataset = store->datasets; dataset;

@@ -38,11 +38,12 @@ static const char *try_vip(const char *text, bool is_old)
     (void)getsockname(fd, (struct sockaddr *)&name, &size);
     close(fd);
     struct hm_addr own = hm_socket_addr(&name);
-    return !answers ? "this machine cannot connect to it: where the network takes no notice of "
-                      "ARP, as in clouds, `vip: {command: ..}` leads it to its host (`hivemind "
-                      "help floating-addresses`)"
+    return !answers ? "this machine cannot connect to the address. If the network ignores ARP, as "
+                      "cloud networks do, set `vip: {command: ..}` to route the address to its "
+                      "host (see `hivemind help vip`)"
            : hm_addr_same_ip(&own, &vip) && !is_old
-               ? "only this machine can have it: give role vip to another one with nginx"
+               ? "only this machine can hold the address, so there is no failover. Add the vip "
+                 "role to another machine that runs nginx"
                : NULL;
 }
 
@@ -95,11 +96,11 @@ static int lead_sites(struct hm_cli *cli, const char *zone, bool is_old)
     int size = snprintf(body, sizeof body, HM_VIP_LEADS "%s %.253s", address, zone);
     (void)await_listed(cli, true);
     const char *wrong = try_vip(address, is_old);
-    int code = wrong ? hm_cli_failed(cli, HM_UNREACHABLE, "%s is %s: %s", address,
-                                     is_old ? "there" : "removed", wrong)
+    int code = wrong ? hm_cli_failed(cli, HM_UNREACHABLE, "VIP %s %s: %s", address,
+                                     is_old ? "already exists" : "was not added", wrong)
                      : hm_cli_ask(cli, HM_VIP_LEAD, body, (size_t)size, WAIT_MS, &answer);
     if (code == 0) {
-        hm_cli_say(cli, "DNS leads visitors of %s there", *zone ? zone : "all sites");
+        hm_cli_say(cli, "DNS now resolves %s to this VIP", *zone ? zone : "all virtual hosts");
     } else if (!is_old) {
         (void)hm_cli_ask(cli, HM_VIP_REMOVE, address, strlen(address), WAIT_MS, &answer);
     }
@@ -112,7 +113,8 @@ static int run_add(struct hm_cli *cli)
     const char *zone = hm_cli_option(cli, 'z');
     bool sites = hm_cli_option(cli, SITES) != NULL;
     if (sites == (service != NULL) || (zone && !sites)) {
-        return hm_cli_misused(cli, "--service NAME or --sites says whose healthy hosts have it");
+        return hm_cli_misused(cli,
+                              "specify either --service NAME or --sites; --zone requires --sites");
     }
     bool is_old = false;
     int code = change(cli, HM_VIP_ADD, sites ? HM_SITES_SERVICE : service, "-", &is_old);
@@ -137,28 +139,30 @@ static int run_list(struct hm_cli *cli)
 }
 
 static const struct hm_cli_option add_options[] = {
-    {"service", 's', "NAME", "A healthy host of this service has the address"},
-    {"sites", SITES, NULL, "A healthy nginx has it, and DNS leads visitors of all sites there"},
-    {"zone", 'z', "ZONE", "With --sites: only of the sites in this zone"},
+    {"service", 's', "NAME", "Assign the address to a healthy host of this service"},
+    {"sites", SITES, NULL,
+     "Assign the address to a healthy nginx machine, and resolve all virtual hosts to it"},
+    {"zone", 'z', "ZONE",
+     "With --sites: resolve only the virtual hosts in this zone to the address"},
     {0}};
 static const struct hm_cli_command all[] = {
-    {"add", "ADDRESS[/BITS]", .help = "give a service an address that moves",
+    {"add", "ADDRESS[/BITS]", .help = "add a virtual IP address (VIP) for a service",
      .example = "10.0.0.100 --sites", .options = add_options, .run = run_add},
-    {"remove", "ADDRESS", .help = "end a VIP", .run = run_remove},
-    {"list", .help = "list the VIPs, and who has them", .run = run_list},
-    {"move", "ADDRESS HOST", .help = "have another host take a VIP", .example = "10.0.0.100 web-2",
+    {"remove", "ADDRESS", .help = "remove a VIP", .run = run_remove},
+    {"list", .help = "list the VIPs and their holders", .run = run_list},
+    {"move", "ADDRESS HOST", .help = "move a VIP to another host", .example = "10.0.0.100 web-2",
      .run = run_move}};
 static const struct hm_cli_command *const list[] = {&all[0], &all[1], &all[2], &all[3], NULL};
 
 const struct hm_commands hm_vip_commands = {
-    .abi = HM_COMMANDS_ABI, .help = "addresses that move to a healthy host", .list = list};
+    .abi = HM_COMMANDS_ABI, .help = "manage virtual IP addresses with failover", .list = list};
 
 static const struct hm_http_path paths[] = {
     {.method = "GET",
      .path = "/vip",
      .number = HM_VIP_LIST,
      .right = HM_HTTP_READ,
-     .help = "The VIPs, and who has them",
+     .help = "List the VIPs and their holders",
      .example = "$URL/vip",
      .answer = "[{\"address\": \"10.0.0.100\", \"service\": \"web\", \"host\": \"web-2\"}]"},
     {0},

@@ -67,7 +67,7 @@ static void begin_to_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms n
     vip->renew_at = now;
     vip->announce_end = now + ANNOUNCE_MS;
     vip->runs = 0;
-    hm_module_log(ctx, HM_LOG_INFO, "vip is here", "addr=%s service=%s interface=%s", vip->text,
+    hm_module_log(ctx, HM_LOG_INFO, "vip acquired", "addr=%s service=%s interface=%s", vip->text,
                   vip->service.text, vip->link.name);
     if (vips->command && vip->index == HM_VIP_KEPT) { /* it runs when the record names this node */
         vip->runner = vip->runner ? vip->runner : hm_module_runner_new(ctx, RUNS_MAX, 1);
@@ -178,7 +178,7 @@ void hm_vip_settle_doubt(struct hm_module_ctx *ctx, struct hm_vip *vip, enum hm_
         vip->renew_at = hm_module_now(ctx);
         vip->announce_end = vip->renew_at + ANNOUNCE_MS;
     } else if (!vip->is_paused) {
-        hm_module_log(ctx, HM_LOG_WARN, "vip given up", "addr=%s why=\"%s\"", vip->text,
+        hm_module_log(ctx, HM_LOG_WARN, "vip released", "addr=%s why=\"%s\"", vip->text,
                       hm_status_text(status));
         hm_vip_remove_address(&vip->addr);
         vip->is_paused = true;
@@ -208,7 +208,7 @@ void hm_vip_on_claims(void *user, int)
             vip->is_claimed = true;
         } else if (vip->token && !vip->index && !vip->write) {
             hm_vip_tell(ctx, &vip->token, HM_EXISTS, "",
-                        "%s is in use: the machine with the MAC address %s has it", vip->text,
+                        "%s is already in use by the machine with the MAC address %s", vip->text,
                         text);
         } else if (!vip->link.index) {
             vip->silent_at = vip->silent_at == HM_NEVER ? HM_NEVER : hm_module_now(ctx);

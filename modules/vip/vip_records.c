@@ -102,7 +102,8 @@ static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record
             vip->take_at = takes ? hm_module_now(ctx) : HM_NEVER;
             if (!takes && !removes) {
                 hm_vip_tell(ctx, &vip->token, HM_CONFLICT, "",
-                            "%s was changed meanwhile: %s has it", vip->text, now.holder.text);
+                            "%s was changed by a concurrent request and is now held by %s",
+                            vip->text, now.holder.text);
             }
         }
     }
@@ -125,7 +126,7 @@ void hm_vip_follow_records(struct hm_module_ctx *ctx)
                 hm_vip_remove_address(&vip->addr);
             }
             hm_module_runner_free(vip->runner);
-            hm_vip_tell(ctx, &vip->token, HM_OK, "{}", "%s is removed", vip->text);
+            hm_vip_tell(ctx, &vip->token, HM_OK, "{}", "removed VIP %s", vip->text);
             *vip = vips->items[--vips->count];
         }
     }

@@ -61,10 +61,11 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
     if (vips->lead_write == write) {
         hm_vip_tell(ctx, &vips->lead_token, result->status, "", "%s",
                     result->status == HM_DENIED
-                        ? "run this on a machine that has role vip and also dns or control: "
-                          "`sudo hivemind role add vip` on a DNS server makes one"
+                        ? "permission denied: run this command on a machine that has the vip role "
+                          "and either the dns or the control role. To add the vip role to a DNS "
+                          "server, run `sudo hivemind role add vip` there"
                     : result->status == HM_OK && vips->lead_ends
-                        ? "sites are no longer led to that address, which was no VIP"
+                        ? "the address was not a VIP; virtual hosts no longer resolve to it"
                         : hm_status_text(result->status));
     }
     for (struct hm_vip *vip = vips->items; vip < vips->items + vips->count; vip++) {
@@ -102,9 +103,11 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
 
 static const struct hm_conf_key keys[] = {
     {"command", HM_CONF_PATH, .absent = "none",
-     .help = "program that leads a VIP to this machine, where the network knows no ARP: in clouds. "
-             "It gets VIP_ADDRESS, VIP_SERVICE and VIP_INTERFACE in its environment"}};
-static const struct hm_conf_schema schema = {keys, 1, "Addresses that move to a healthy host."};
+     .help = "program that routes a VIP to this machine in networks that ignore ARP, such as cloud "
+             "networks. The program receives the environment variables VIP_ADDRESS, VIP_SERVICE "
+             "and VIP_INTERFACE"}};
+static const struct hm_conf_schema schema = {
+    keys, 1, "Virtual IP addresses that fail over to a healthy host."};
 
 static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_node *section,
                               const struct hm_conf_node *, struct hm_buf *)
@@ -166,20 +169,23 @@ static void on_status(struct hm_module_ctx *ctx)
         snprintf(key, sizeof key, "failing vip %s", vip->text);
         (void)hm_vip_find_link(&vip->addr, false, &link);
         if (vip->link.index && hm_vip_command_failed(vip)) {
-            hm_module_fact(ctx, key, "%s fails, and is repeated; journalctl -u hivemind -g command",
-                           vips->command);
-        } else if (vip->link.index && vip->claimed_at &&
-                   hm_module_now(ctx) < vip->claimed_at + CLAIM_MS) {
             hm_module_fact(
                 ctx, key,
-                "the machine with the MAC address %s says that it has it, too; # give that "
-                "machine another address, or take another VIP, and: hivemind vip remove %s",
-                vip->claimed_by, vip->text);
-        } else if (!vip->link.index && link.has_it) {
+                "the command %s failed and is being retried; journalctl -u hivemind -g command",
+                vips->command);
+        } else if (vip->link.index && vip->claimed_at &&
+                   hm_module_now(ctx) < vip->claimed_at + CLAIM_MS) {
             hm_module_fact(ctx, key,
-                           "this machine has it, too, though it is on %s; ip address show to %s  # "
-                           "delete it, also from the files of the network",
-                           vip->holder.text, vip->text);
+                           "address conflict with the machine that has the MAC address %s; # "
+                           "change the address of that machine, or choose a different VIP and run: "
+                           "hivemind vip remove %s",
+                           vip->claimed_by, vip->text);
+        } else if (!vip->link.index && link.has_it) {
+            hm_module_fact(
+                ctx, key,
+                "the VIP is held by %s, but is also configured on this machine; ip address show to "
+                "%s  # delete the address, also from the network configuration files",
+                vip->holder.text, vip->text);
         }
     }
     if (vips->command && access(vips->command, X_OK) != 0) { /* before a VIP comes here */
@@ -201,8 +207,8 @@ static void on_status(struct hm_module_ctx *ctx)
 
 static void on_metrics(struct hm_module_ctx *ctx)
 {
-    static const struct hm_metric held = {"hivemind_vip_held", "VIPs that this node has",
-                                          HM_METRIC_GAUGE, 0};
+    static const struct hm_metric held = {
+        "hivemind_vip_held", "Number of VIPs that this node holds", HM_METRIC_GAUGE, 0};
     const struct hm_vips *vips = hm_module_state(ctx);
     uint64_t count = HM_SUM(vips->items, vips->count, vip, vip->link.index && !vip->is_paused);
     hm_module_metric(ctx, &held, NULL, 0, count);
