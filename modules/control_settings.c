@@ -80,7 +80,7 @@ static void tell_lost_vips(struct hm_module_ctx *ctx)
             hm_module_fact(ctx, key,
                            "nginx on %s is not a cluster member, and no other host can take over "
                            "the VIP; hivemind doctor  # on %s; or add the vip role to another "
-                           "nginx machine, or undrain such a machine",
+                           "machine that runs nginx, or undrain such a machine",
                            host->text, host->text);
         } else if (hosts.all == 0) {
             hm_module_fact(

@@ -107,7 +107,7 @@ void hm_connectivity_on_paths(struct hm_node *node, const struct hm_request *req
     struct hm_connectivity *round = node->connectivity;
     if (round->call) {
         hm_incoming_answer_status(node, request->token, HM_BUSY,
-                                  "node %s tries its paths for somebody else at this moment",
+                                  "node %s is already running a connectivity test: try again",
                                   node->config.name.text);
         return;
     }

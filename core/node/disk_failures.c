@@ -58,8 +58,9 @@ static void copy_done(struct hm_node *node, enum hm_status status)
     node->disk_queue->copy_failed = status != HM_OK;
     hm_buf_fini(&node->disk_queue->copy_write.content);
     if (status != HM_OK) {
-        hm_act_log(node, HM_LOG_WARN, "copy of the state not written",
-                   "reason=\"%s\" consequence=\"a start without the cluster serves an older one\"",
+        hm_act_log(node, HM_LOG_WARN, "cannot write cached state",
+                   "reason=\"%s\" consequence=\"if the cluster is unreachable after a restart, "
+                   "older state is served\"",
                    hm_status_text(status));
     }
 }
@@ -86,13 +87,13 @@ static void journal_done(struct hm_node *node, enum hm_status status)
     if (hm_logs_disk_failed(logs)) {
         if (!failed_before) { /* tried again each second; the log may be on the same disk */
             hm_act_log(
-                node, HM_LOG_ERROR, "journal cannot write",
-                "reason=\"%s\" consequence=\"this node neither votes nor leads until it can\"",
+                node, HM_LOG_ERROR, "cannot write journal",
+                "reason=\"%s\" consequence=\"this node cannot vote or lead until writes succeed\"",
                 hm_status_text(status));
         }
         node->disk_queue->retry_at = node->now + RETRY_MS;
     } else if (failed_before) {
-        hm_act_log(node, HM_LOG_INFO, "journal writes again", "name=%s", node->config.name.text);
+        hm_act_log(node, HM_LOG_INFO, "journal writable again", "name=%s", node->config.name.text);
         node->disk_queue->retry_at = HM_NEVER;
     }
     if (status == HM_OK && !node->journal_begun) {
@@ -134,8 +135,8 @@ static void side_done(struct hm_node *node, enum hm_status status)
     node->disk_queue->side = 0;
     node->disk_queue->side_failed = hm_logs_side_done(node->control.logs, status);
     if (node->disk_queue->side_failed && !failed_before) {
-        hm_act_log(node, HM_LOG_ERROR, "cannot shorten the journal",
-                   "reason=\"%s\" consequence=\"the journal grows until it can\"",
+        hm_act_log(node, HM_LOG_ERROR, "cannot compact the journal",
+                   "reason=\"%s\" consequence=\"the journal grows until compaction succeeds\"",
                    hm_status_text(status));
     }
     node->disk_queue->side_retry_at =

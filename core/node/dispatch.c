@@ -330,29 +330,32 @@ static void pass_on(struct hm_node *node, const struct hm_request *request)
     bool travels = whom.role.size && find_row(request->message->kind)->peers &&
                    !hm_id_equal(&whom.node, &node->id);
     if (ends_here(node, request, &whom)) {
-        hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
-                                  "role %s of node %s takes no messages: its module has no .asked",
-                                  whom.role.text, node->config.name.text);
+        hm_incoming_answer_status(
+            node, request->token, HM_NOT_FOUND,
+            "role %s on node %s does not accept messages: its module has no .asked handler",
+            whom.role.text, node->config.name.text);
     } else if (travels && (knows_all ? is_known(node, &whom) : is_ours)) {
         whom.is_direct = knows_all;
         whom.asker = is_ours ? (struct hm_id){{0}} : request->from;
         hm_outgoing_forward_to_whom(node, request->token, &whom, request->message);
     } else if (travels && knows_all && !hm_id_is_none(&whom.node)) {
         hm_incoming_answer_status(node, request->token, refusal_of(request, HM_NOT_FOUND),
-                                  "the node that role %s asks is no member", whom.role.text);
+                                  "the target node of the request for role %s is not a member",
+                                  whom.role.text);
     } else if (travels && knows_all) {
         /* What was asked for may exist: nobody is there to tell. */
-        hm_incoming_answer_status(node, request->token, HM_UNREACHABLE,
-                                  hm_text_is(hm_name_bytes(&whom.role), HM_NGINX_ROLE)
-                                      ? "no member has role %s, which does this: install %s and "
-                                        "libnginx-mod-http-hivemind, then run `sudo hivemind init`"
-                                      : "no member has role %s, which does this: `sudo hivemind "
-                                        "role add %s` gives a machine's node the role",
-                                  whom.role.text, whom.role.text);
+        hm_incoming_answer_status(
+            node, request->token, HM_UNREACHABLE,
+            hm_text_is(hm_name_bytes(&whom.role), HM_NGINX_ROLE)
+                ? "no member has the %s role, which this command requires: install %s and "
+                  "libnginx-mod-http-hivemind, then run `sudo hivemind init`"
+                : "no member has the %s role, which this command requires: add the role to a "
+                  "machine with `sudo hivemind role add %s`",
+            whom.role.text, whom.role.text);
     } else {
         hm_incoming_answer_status(
             node, request->token, refusal_of(request, HM_NOT_FOUND),
-            "node %s has no role that does this; run it on a node with role %s",
+            "node %s has no role that handles this command: run it on a node with the %s role",
             node->config.name.text, whom.role.size ? whom.role.text : "host");
     }
 }
@@ -374,15 +377,16 @@ static void handle_request(struct hm_node *node, const struct hm_request *reques
     }
     if (node->becomes_another && hm_id_is_none(&request->from) &&
         !find_row(request->message->kind)->fenced) {
-        hm_incoming_answer_status(node, request->token, HM_NOT_READY,
-                                  "node %s joins anew: its data directory is an older copy",
-                                  node->config.name.text);
+        hm_incoming_answer_status(
+            node, request->token, HM_NOT_READY,
+            "node %s is rejoining the cluster, because its data directory was rolled back",
+            node->config.name.text);
         return;
     }
     if (is_for_owner(node, request)) {
-        hm_incoming_answer_status(
-            node, request->token, HM_DENIED,
-            "only root may do this, or the user of a daemon: it is worth the cluster key");
+        hm_incoming_answer_status(node, request->token, HM_DENIED,
+                                  "permission denied: only root or the daemon's user can run this "
+                                  "command, because it grants the same access as the cluster key");
         return;
     }
     if (find_row(request->message->kind)->command &&
@@ -403,8 +407,8 @@ static void handle_request(struct hm_node *node, const struct hm_request *reques
         pass_on(node, request);
     } else if (status != HM_OK && request->message->kind == HM_MSG_join) {
         hm_join_reply_send(node, &request->message->join, status,
-                           "a middleware of the node that was asked refuses joins: see "
-                           "`middlewares` in its file");
+                           "a middleware on the contacted node rejects joins: check `middlewares` "
+                           "in that node's configuration");
     } else if (status != HM_OK) {
         hm_incoming_answer_status(node, request->token, status, "%s: %s",
                                   hm_message_name(request->message->kind), hm_status_text(status));
@@ -488,14 +492,13 @@ void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
         /* A consumer may probe no control node, but it checks its events there (feed_checks.c). */
         if (judges && (message->kind == HM_MSG_ping || message->kind == HM_MSG_feed_pull) &&
             node->phase == HM_PHASE_MEMBER) {
-            hm_generation_refuse_peer(node, from, HM_REMOVED,
-                                      "not a member (any more); join again");
+            hm_generation_refuse_peer(node, from, HM_REMOVED, "not a member; join again");
         } else if (!judges && row->peers && hm_message_class(message->kind) == HM_CLASS_CONTROL) {
             struct hm_message copy = *message;
             hm_act_send(
                 node, from,
                 &HM_MSG(answer, .call = *hm_incoming_call_of(&copy), .status = HM_BUSY,
-                        .reason = hm_bytes_of_text("the node has just started: ask again")));
+                        .reason = hm_bytes_of_text("the node has just started: try again")));
         }
     } else if (!hm_permissions_sends(node, &from->id, message, row->from)) {
         node->dropped++;
@@ -799,9 +802,11 @@ static void receive(struct hm_node *node, const struct hm_addr *from, bool strea
              * recovery. */
             bool joins = message.kind == HM_MSG_join && message.join.cluster != node->cluster;
             hm_generation_refuse_peer(node, &peer, HM_WRONG_CLUSTER,
-                                      joins ? "this is another cluster than that of the node's "
-                                              "data directory; with an empty one it is let in"
-                                            : "this is another cluster, or it was recovered since");
+                                      joins
+                                          ? "the node's data directory belongs to another cluster; "
+                                            "to join this cluster, use an empty data directory"
+                                          : "this is another cluster, or the cluster has been "
+                                            "recovered since the last contact");
             break;
         }
     }

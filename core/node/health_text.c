@@ -26,15 +26,15 @@
 const char *hm_health_phase_text(const struct hm_node *node)
 {
     if (node->becomes_another) {
-        return "joins anew, its data directory is an older copy";
+        return "rejoining, because the data directory was rolled back";
     }
     switch (node->phase) {
     case HM_PHASE_JOINING:
         return hm_joining_why(node).size ? "joining"
                : node->config.addr.family == 6
-                   ? "joining; nobody under `join` has answered yet: a machine that has IPv4, too, "
-                     "is reached there alone, unless its `advertise` has the IPv6 address"
-                   : "joining; nobody under `join` has answered yet";
+                   ? "joining; no node listed under `join` has responded yet. A dual-stack node is "
+                     "reachable only over IPv4 unless its `advertise` setting is an IPv6 address"
+                   : "joining; no node listed under `join` has responded yet";
     case HM_PHASE_FOUNDING:
         return "bootstrapping a cluster";
     case HM_PHASE_MEMBER:
@@ -75,14 +75,14 @@ static bool is_outside(struct hm_node *node, char *text, size_t size)
         return true;
     }
     if (node->phase == HM_PHASE_JOINING && why.size) {
-        snprintf(text, size, "%s: joining; not let in yet: %.*s", node->config.name.text,
+        snprintf(text, size, "%s: joining; not admitted yet: %.*s", node->config.name.text,
                  HM_TEXT(why));
         return true;
     }
     if (node->phase != HM_PHASE_MEMBER || node->becomes_another) {
         bool has_left = node->phase == HM_PHASE_STOPPED && node->leaves; /* nginx still answers */
         snprintf(text, size, "%s: %s", node->config.name.text,
-                 has_left ? "out of the cluster; it joins again with its next start or reload"
+                 has_left ? "left the cluster; the node rejoins at its next start or reload"
                           : hm_health_phase_text(node));
         return true;
     }
@@ -93,39 +93,40 @@ static bool is_outside(struct hm_node *node, char *text, size_t size)
 static const char *without_disk(const struct hm_node *node)
 {
     if (!node->control.raft) {
-        return "a restart forgets what it was told last";
+        return "recent changes would be lost in a restart";
     }
     bool is_journal = !hm_data_files_are_kept(node) || hm_logs_disk_failed(node->control.logs);
-    return is_journal ? "it neither votes nor leads" : "its journal is not shortened and grows";
+    return is_journal ? "the node cannot vote or lead"
+                      : "the journal cannot be compacted and keeps growing";
 }
 
 /* Writes what another control plane claims behind `begin`. False: there is no claim. */
 static bool tell_of_claim(const struct hm_node *node, const char *begin, char *text, size_t size)
 {
     const struct hm_generation_claim *claim = hm_recovery_claim(node);
-    char what[192] =
-        "leads this cluster with other voters: it or this node runs on an older copy of its disk";
+    char what[192] = "leads this cluster with different voters: either that node or this node was "
+                     "restored from an older disk image";
     if (!claim) {
         return false;
     }
     if (claim->log.size) {
-        snprintf(
-            what, sizeof what,
-            "leads log %s with another history: it or this node runs on an older copy of its disk",
-            claim->log.text);
+        snprintf(what, sizeof what,
+                 "leads log %s with a different history: either that node or this node was "
+                 "restored from an older disk image",
+                 claim->log.text);
     } else if (claim->generation != node->generation) {
         snprintf(what, sizeof what,
-                 "says that the control plane was recovered without this node, in epoch %llu",
+                 "reports that the control plane was recovered without this node, in epoch %llu",
                  (unsigned long long)claim->generation >> 32);
     }
     snprintf(text, size,
-             "%s %s %s; if that one counts, `hivemind control rejoin` here gives way to it%s",
-             begin, HM_ADDR_TEXT(&claim->by), what,
+             "%s %s %s. To join that control plane, run `hivemind control rejoin` here%s", begin,
+             HM_ADDR_TEXT(&claim->by), what,
              hm_peers_is_only_voter(node)
-                 ? "; if this one does, `hivemind control recover` here goes beyond it"
-             : claim->log.size
-                 ? "; if this one does, stop that node, and see `hivemind help recovery`"
-                 : "");
+                 ? ". To keep this control plane instead, run `hivemind control recover` here"
+             : claim->log.size ? ". To keep this control plane instead, stop that node and see "
+                                 "`hivemind help recovery`"
+                               : "");
     return true;
 }
 
@@ -141,16 +142,18 @@ static enum hm_status tell_healthy(struct hm_node *node, size_t suspects, size_t
     }
     if (kept) {
         snprintf(text, size,
-                 "healthy, but %zu hosts failed at once: the removal brake keeps their instances%s",
+                 "healthy, but %zu hosts failed together: the removal brake keeps their instances "
+                 "in service%s",
                  kept, hm_failures_holds_brake(node) ? " until another node has joined" : "");
     } else if (hm_lost_voters_text(node, lost, sizeof lost)) {
         snprintf(text, size, "healthy, but %s", lost);
     } else if (hm_feed_checks_are_silent(node)) {
         snprintf(text, size,
-                 "healthy, but no control node answers this node, which may miss changes: they are "
-                 "down, a firewall drops TCP, or the cluster key was changed");
+                 "healthy, but no control node responds, so this node may miss changes. Possible "
+                 "causes: the control nodes are down, a firewall blocks TCP, or the cluster key "
+                 "was changed");
     } else if (suspects) {
-        snprintf(text, size, "healthy, %zu of the %zu nodes it watches suspect", suspects, count);
+        snprintf(text, size, "healthy, %zu of the %zu monitored nodes suspect", suspects, count);
     } else {
         snprintf(text, size, "healthy");
     }
@@ -168,15 +171,16 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
         suspects += state == HM_SWIM_STATE_SUSPECT || state == HM_SWIM_STATE_GONE;
     }
     if (node->disk_failure != HM_OK) {
-        snprintf(text, size, "degraded: this node cannot write: %s; until it can, %s",
+        snprintf(text, size,
+                 "degraded: this node cannot write to its disk: %s; until writes succeed, %s",
                  hm_status_text(node->disk_failure), without_disk(node));
         return node->disk_failure;
     }
     if (node->phase == HM_PHASE_FENCED) {
         snprintf(text, size, "fenced: %s",
                  node->generation && node->generation >> 32 == node->generation_seen >> 32
-                     ? "another restore or recovery has the same epoch as this node's; `hivemind "
-                       "control recover` on the one node whose log is to count, then `hivemind "
+                     ? "another restore or recovery has the same epoch as this node. Run `hivemind "
+                       "control recover` on the node whose log you want to keep, then `hivemind "
                        "control rejoin` on the others"
                      : hm_generation_fence_text());
         return HM_STALE;
@@ -187,8 +191,8 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
     if (node->own_config->is_outdated) {
         snprintf(
             text, size,
-            "stale: the data directory is an older copy, so no change of services counts: stop "
-            "the node until `hivemind members` elsewhere no longer has it");
+            "stale: the data directory was rolled back, so service changes are ignored. Stop this "
+            "node, and start it again when `hivemind members` on another node no longer lists it");
         return HM_STALE;
     }
     if (node->trouble[0]) {
@@ -200,10 +204,10 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
     bool waits = node->phase == HM_PHASE_MEMBER && hm_follow_trust_waits(node, &roles);
     if (node->stale && !waits) {
         snprintf(text, size,
-                 "stale: the control plane was recovered; what was known before stays served until "
-                 "the new is here%s",
-                 hm_trust_is_secure(node) ? ". If the backup is older than `control secure`, it "
-                                            "comes only after `hivemind join TOKEN`"
+                 "stale: the control plane was recovered; serving the previous state until the new "
+                 "state has loaded%s",
+                 hm_trust_is_secure(node) ? ". If the backup predates `control secure`, run "
+                                            "`hivemind join TOKEN` to load the new state"
                                           : "");
         return HM_NOT_READY;
     }
@@ -213,14 +217,15 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
     if (node->control.raft && !hm_raft_has_quorum(node->control.raft, node->now)) {
         if (!tell_of_claim(node, "degraded:", text, size)) {
             snprintf(text, size,
-                     "degraded: the control plane has no quorum; nothing joins and nothing is "
-                     "removed, what is known stays served");
+                     "degraded: the control plane has no quorum; nodes cannot join or be removed, "
+                     "and the last known state is still served");
         }
         return HM_NO_QUORUM;
     }
     if (waits) {
         snprintf(text, size,
-                 "%s gets role%s when this is run on a control node: hivemind allow %s%s",
+                 "%s is waiting for authorization of role%s. On a control node, run: hivemind "
+                 "allow %s%s",
                  node->config.name.text, hm_buf_text(&roles), node->config.name.text,
                  hm_buf_text(&roles));
         return HM_NOT_READY;
@@ -228,31 +233,35 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
     if (role) {
         size_t having = hm_members_count_role(&node->view->members, role);
         snprintf(text, size,
-                 having ? "not ready: role %s is required and none of the %zu members that have it "
-                          "answers this node"
-                        : "not ready: role %s is required and no member has it",
+                 having ? "not ready: role %s is required, but none of the %zu members with that "
+                          "role responds"
+                        : "not ready: role %s is required, but no member has it",
                  role, having);
         return HM_NOT_READY;
     }
     if (node->unserved_since && node->now - node->unserved_since >= UNSERVED_MS &&
         !hm_roles_all_serve(node)) {
-        snprintf(text, size, "degraded: the last changes are not served here; a fact tells why");
+        snprintf(text, size,
+                 "degraded: this node is not serving the latest changes; see the details in "
+                 "`hivemind status`");
         return HM_NOT_READY;
     }
     if (!hm_node_is_ready(node) || (node->catalog && !hm_bootstrap_knows_state(node))) {
         if (!tell_of_claim(node, "not ready:", text, size)) {
-            snprintf(text, size, "not ready: still fetching the hosts");
+            snprintf(text, size, "not ready: the service catalog is still loading");
         }
         return HM_NOT_READY;
     }
     if (!node->has_served && !hm_roles_all_serve(node)) {
-        snprintf(text, size, "not ready: what it serves is not whole yet; a fact tells more");
+        snprintf(
+            text, size,
+            "not ready: a role is still loading its data; see the details in `hivemind status`");
         return HM_NOT_READY;
     }
     if (count && suspects == count && !node->control.raft) {
         snprintf(text, size,
-                 "cut off: none of the %zu nodes that it watches answers; what is known stays "
-                 "served, and others are looked for under join:",
+                 "cut off: none of the %zu monitored nodes responds; serving the last known state "
+                 "and retrying the nodes listed under `join`",
                  count);
         return HM_NOT_READY;
     }

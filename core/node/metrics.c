@@ -170,11 +170,12 @@ static const char *label_of_voter(const struct hm_node *node, const struct hm_co
 static void tell_voters(struct hm_node *node)
 {
     static const struct hm_metric up = {
-        "hivemind_control_voter_up", "1 for each voter that answers the leader; told by the leader",
-        HM_METRIC_GAUGE, 0};
+        "hivemind_control_voter_up",
+        "Whether the voter responds to the leader; reported by the leader", HM_METRIC_GAUGE, 0};
     static const struct hm_metric lag = {
         "hivemind_control_voter_lag_entries",
-        "Entries of the leader that a voter lacks; told by the leader", HM_METRIC_GAUGE, 0};
+        "Number of log entries by which the voter lags; reported by the leader", HM_METRIC_GAUGE,
+        0};
     size_t count;
     const struct hm_voter *voters = hm_raft_voters(node->control.raft, &count);
     struct hm_control_node described[HM_RAFT_VOTERS_MAX];
@@ -192,18 +193,18 @@ static void tell_voters(struct hm_node *node)
 /* ---- the table ---- */
 
 static const struct row rows[] = {
-    {{"hivemind_build_info", "The release that runs", HM_METRIC_GAUGE, 0}, tell_build},
-    {{"hivemind_node_info", "The node, its roles and its cluster", HM_METRIC_GAUGE, 0}, tell_node},
-    {{"hivemind_disk_sync_seconds", "Time that syncs of the data directory took",
+    {{"hivemind_build_info", "Version of the running release", HM_METRIC_GAUGE, 0}, tell_build},
+    {{"hivemind_node_info", "Name, roles and cluster of the node", HM_METRIC_GAUGE, 0}, tell_node},
+    {{"hivemind_disk_sync_seconds", "Duration of disk syncs in the data directory",
       HM_METRIC_HISTOGRAM, 6},
      tell_syncs},
-    {{"hivemind_network_frames_total", "Sealed frames received and sent", HM_METRIC_COUNTER, 0},
+    {{"hivemind_network_frames_total", "Encrypted frames received and sent", HM_METRIC_COUNTER, 0},
      tell_frames},
     {{"hivemind_network_bytes_total", "Bytes received and sent", HM_METRIC_COUNTER, 0}, tell_bytes},
-    {{"hivemind_dropped_frames_total", "What came and was dropped, by reason", HM_METRIC_COUNTER,
-      0},
+    {{"hivemind_dropped_frames_total", "Received frames that were dropped, by reason",
+      HM_METRIC_COUNTER, 0},
      tell_dropped},
-    {{"hivemind_members", "Members of the cluster, as this node finds them", HM_METRIC_GAUGE, 0},
+    {{"hivemind_members", "Cluster members, as seen by this node", HM_METRIC_GAUGE, 0},
      tell_members},
     {{"hivemind_events_total", "Events seen since the node started", HM_METRIC_COUNTER, 0},
      tell_events},
@@ -229,21 +230,22 @@ static void tell_node_numbers(struct hm_node *node)
 {
     char text[512];
     const struct number numbers[] = {
-        {"hivemind_healthy", "1 when `hivemind status` finds the node healthy",
+        {"hivemind_healthy", "Whether `hivemind status` reports the node as healthy",
          hm_node_verdict(node, text, sizeof text) == HM_OK, 0},
-        {"hivemind_memory_bytes", "Memory that the process uses",
+        {"hivemind_memory_bytes", "Memory used by the process",
          hm_control_status_counter(node, HM_NODE_MEMORY), 0},
-        {"hivemind_event_loop_stall_max_seconds",
-         "Longest time for which the node has computed without reading messages",
+        {"hivemind_event_loop_stall_max_seconds", "Longest time that the event loop was blocked",
          hm_control_status_counter(node, HM_NODE_BUSY), 6},
-        {"hivemind_disk_failed", "1 while the data directory takes no writes",
+        {"hivemind_disk_failed", "Whether writes to the data directory are failing",
          node->disk_failure != HM_OK, 0},
         {"hivemind_event_index", "Index of the latest event that the node has seen",
          node->view->index, 0},
-        {"hivemind_epoch", "Epoch of the event log: rises when the control plane is recovered",
+        {"hivemind_epoch",
+         "Epoch of the event log; increases with each recovery of the control plane",
          node->view->epoch, 0},
         /* The last: only nodes with the cluster's records know it. */
-        {"hivemind_removal_brake_hosts", "Failed hosts whose instances the removal brake keeps",
+        {"hivemind_removal_brake_hosts",
+         "Failed hosts whose instances the removal brake keeps in service",
          hm_health_braked_hosts(node), 0},
     };
     tell_numbers(node, numbers, HM_COUNT(numbers) - !node->carries_state);
@@ -253,15 +255,15 @@ static void tell_control_numbers(struct hm_node *node)
 {
     const struct hm_raft *raft = node->control.raft;
     const struct number numbers[] = {
-        {"hivemind_control_quorum", "1 while the node hears a majority of the voters",
+        {"hivemind_control_quorum", "Whether the node can reach a majority of the voters",
          hm_raft_has_quorum(raft, node->now), 0},
-        {"hivemind_control_leader", "1 on the node that leads", hm_node_is_leader(node), 0},
+        {"hivemind_control_leader", "Whether the node is the leader", hm_node_is_leader(node), 0},
         {"hivemind_control_term",
-         "Term of Raft: rises with every election, after a restart to the Unix time",
+         "Raft term; increases with each election, and jumps to the Unix time after a restart",
          hm_raft_term(raft), 0},
-        {"hivemind_control_log_index", "Last entry of the event log here", hm_raft_last_index(raft),
-         0},
-        {"hivemind_control_commit_index", "Last entry that is known to be committed",
+        {"hivemind_control_log_index", "Index of the last event log entry on this node",
+         hm_raft_last_index(raft), 0},
+        {"hivemind_control_commit_index", "Index of the last entry known to be committed",
          hm_raft_commit(raft), 0},
         {"hivemind_control_journal_bytes", "Size of the journal of all logs",
          hm_logs_journal_bytes(node->control.logs), 0},
@@ -273,11 +275,13 @@ static void tell_control_numbers(struct hm_node *node)
 static void tell_services(struct hm_node *node)
 {
     static const struct hm_metric services = {
-        "hivemind_services", "Services: up with a healthy instance, else down", HM_METRIC_GAUGE, 0};
-    static const struct hm_metric instances = {"hivemind_instances", "Instances of services",
+        "hivemind_services",
+        "Number of services, by state: up (at least one healthy instance) or down", HM_METRIC_GAUGE,
+        0};
+    static const struct hm_metric instances = {"hivemind_instances", "Number of service instances",
                                                HM_METRIC_GAUGE, 0};
     static const struct hm_metric down = {"hivemind_service_down",
-                                          "1 for each service that is down, 100 of them at most",
+                                          "1 for each service that is down (at most 100 services)",
                                           HM_METRIC_GAUGE, 0};
     const struct hm_name *names[DOWN_MAX];
     struct hm_service_counts_tally tally = {.down = names, .down_max = DOWN_MAX};
@@ -295,7 +299,8 @@ static void tell_services(struct hm_node *node)
 void hm_metrics_on_query(struct hm_node *node, const struct hm_request *request)
 {
     static const struct hm_metric left_out = {
-        "hivemind_metrics_omitted", "Values that this answer had no room for", HM_METRIC_GAUGE, 0};
+        "hivemind_metrics_omitted", "Samples omitted because the response reached its size limit",
+        HM_METRIC_GAUGE, 0};
     struct hm_metrics metrics = {0};
     node->metering->reply = &metrics;
     for (size_t i = 0; i < HM_COUNT(rows); i++) {

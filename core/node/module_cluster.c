@@ -144,8 +144,8 @@ bool hm_module_vhost_is_outside(const struct hm_module_ctx *ctx, struct hm_bytes
     const char *list = memchr(vhost.data, '(', vhost.size) ? NULL : strchr(reason, '(');
     if (list && memchr(vhost.data, '.', vhost.size)) {
         hm_buf_printf(why,
-                      ": to allow it, write `vhosts_allow: [%.*s, %.*s]`%s under `dns:` in "
-                      "/etc/hivemind/hivemind.yaml of one DNS server, and run `systemctl reload "
+                      ": to allow it, set `vhosts_allow: [%.*s, %.*s]`%s under `dns:` in "
+                      "/etc/hivemind/hivemind.yaml on one DNS server, and run `systemctl reload "
                       "hivemind` there",
                       (int)strcspn(list + 1, ")"), list + 1, HM_TEXT(vhost),
                       strchr(list, '*') ? ", with wildcards in quotes," : "");

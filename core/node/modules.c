@@ -53,7 +53,9 @@ static enum hm_status open_machine(struct hm_module_ctx *ctx, struct hm_buf *err
     ctx->log = hm_named_logs_id_of_role(role);
     for (const struct hm_module_ctx *other = ctx->node->modules; other < ctx; other++) {
         if (other->log == ctx->log) {
-            hm_buf_printf(error, "roles %s and %s cannot be in one cluster: rename one of them",
+            hm_buf_printf(error,
+                          "roles %s and %s have the same log ID and cannot be used in one cluster: "
+                          "rename one of the roles",
                           other->module->performs[0], role);
             return HM_BAD_CONFIG;
         }
@@ -95,7 +97,7 @@ enum hm_status hm_modules_start(struct hm_node *node, struct hm_buf *error)
         count++;
     }
     if (count > HM_PUSH_ROLES_MAX) {
-        hm_buf_printf(error, "the modules name %zu roles under `bootstraps`, and %u are the most",
+        hm_buf_printf(error, "the modules list %zu roles under `bootstraps`, but the limit is %u",
                       count, HM_PUSH_ROLES_MAX);
         return HM_TOO_LARGE;
     }
@@ -234,8 +236,8 @@ void hm_modules_write_expired(struct hm_node *node, const struct hm_call *call)
     struct hm_submitted answer = {
         .call = call->id,
         .status = HM_NO_QUORUM,
-        .reason = hm_bytes_of_text("the control plane did not answer in time, or has no quorum; "
-                                   "the change may still be made")};
+        .reason = hm_bytes_of_text(
+            "the control plane timed out or has no quorum; the change may still be applied")};
     if (denied) {
         answer.status = HM_DENIED;
         answer.reason = hm_buf_view(&ctx->denial);

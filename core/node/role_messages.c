@@ -43,7 +43,7 @@ enum hm_status hm_role_messages_offer(struct hm_node *node, const struct hm_requ
     bool is_for_us = hm_id_is_none(&ask->node) || hm_id_equal(&ask->node, &node->id);
     if (ask->body.size > HM_ROLE_ASK_BYTES_MAX) {
         hm_incoming_answer_status(node, request->token, HM_TOO_LARGE,
-                                  "a message of role %s has %zu bytes; %u are the most",
+                                  "a message for role %s has %zu bytes, but the limit is %u",
                                   ask->role.text, ask->body.size, HM_ROLE_ASK_BYTES_MAX);
         return HM_OK;
     }
@@ -53,7 +53,8 @@ enum hm_status hm_role_messages_offer(struct hm_node *node, const struct hm_requ
     const struct hm_origin *origin = hm_incoming_origin(node, request->token);
     bool federated = origin && origin->local && origin->connection & HM_NODE_OTHER_CLUSTER;
     if (federated && hm_node_is_refused(node)) {
-        hm_incoming_answer_status(node, request->token, HM_NOT_READY, "this node is no member");
+        hm_incoming_answer_status(node, request->token, HM_NOT_READY,
+                                  "this node is not a cluster member");
         return HM_OK;
     }
     ctx->module->asked(ctx, &(struct hm_question){.from = request->from,
@@ -183,7 +184,7 @@ void hm_role_messages_expired(struct hm_node *node, const struct hm_call *call)
         status = hm_outgoing_why_nobody(node, &reason);
     } else {
         hm_buf_printf(
-            &reason, "%s %s did not answer within %g s", whom->role.size ? "role" : "node",
+            &reason, "%s %s did not respond within %g s", whom->role.size ? "role" : "node",
             whom->role.size ? whom->role.text : node->config.name.text, whom->wait_ms / 1e3);
     }
     tell_role(node, call->user, call->id,

@@ -110,12 +110,13 @@ void hm_node_stop(struct hm_node *node, hm_ms now)
             hm_named_logs_keep_commits(node);
         }
         if (hm_node_is_leader(node) && hm_raft_transfer(node->control.raft, now, NULL) != HM_OK) {
-            hm_act_log(node, HM_LOG_DEBUG, "leadership stays", "reason=\"nobody to hand it to\"");
+            hm_act_log(node, HM_LOG_DEBUG, "leadership not transferred",
+                       "reason=\"no eligible voter\"");
         }
         hm_named_logs_hand_over(node);
     }
     hm_phase_end(node, HM_PHASE_STOPPING, node->stop_status, now + (is_member ? STOP_MS : 0),
-                 "asked to");
+                 "stop requested");
     node->fed = true;
 }
 
@@ -139,13 +140,13 @@ static void identified(struct hm_node *node)
                                      hm_raft_snapshot_index(control->raft) > 0);
     if (has_log && node->generation_seen) {
         hm_act_log(node, HM_LOG_ERROR, "fenced", "reason=\"%s\"", hm_generation_fence_text());
-        hm_phase_enter(node, HM_PHASE_FENCED, "it was fenced before");
+        hm_phase_enter(node, HM_PHASE_FENCED, "fenced before the restart");
         return;
     }
     if (has_log && node->cluster) {
         hm_joining_become_member(node);
         if (has_moved(node)) {
-            hm_phase_enter(node, HM_PHASE_JOINING, "its address is another");
+            hm_phase_enter(node, HM_PHASE_JOINING, "address changed");
         }
         return;
     }
@@ -201,7 +202,7 @@ static bool may_go_on(struct hm_node *node)
     }
     if (!node->boot_is_kept) {
         hm_act_log(node, HM_LOG_WARN, "running without persistence",
-                   "reason=\"%s\" consequence=\"a restart forgets what it was told last\"",
+                   "reason=\"%s\" consequence=\"recent changes would be lost in a restart\"",
                    hm_status_text(node->disk_failure));
     }
     return true;

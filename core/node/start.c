@@ -50,7 +50,7 @@ static bool roles_have_modules(struct hm_node *node, struct hm_buf *error)
     for (size_t i = 0; i < config->role_count; i++) {
         if (!HM_FIND(config->modules, config->module_count, module,
                      performs(*module, &config->roles[i]))) {
-            hm_buf_printf(error, "no loaded module performs role %s", config->roles[i].text);
+            hm_buf_printf(error, "no loaded module provides role %s", config->roles[i].text);
             return false;
         }
         node->is_control = node->is_control || hm_name_is(&config->roles[i], "control");
@@ -159,15 +159,14 @@ static enum hm_status take_identity(struct hm_node *node, struct hm_bytes conten
         hm_recovery_recall_former(node);
     }
     if (!good) {
-        hm_buf_printf(error,
-                      "file identity of the data directory is damaged: restore it from a copy, or "
-                      "move the directory away, to start with an empty one as a new node");
+        hm_buf_printf(error, "the file identity in the data directory is corrupt: restore it from "
+                             "a backup, or move the directory away to start as a new node");
         return HM_DAMAGED;
     }
     if (!node->config.renamed && !hm_name_equal_nocase(&identity.name, &node->config.name)) {
         hm_buf_printf(error,
-                      "the data directory belongs to node %s and this is node %s; name another "
-                      "directory with data:, or set name: %s",
+                      "the data directory belongs to node %s, but this node is named %s: set "
+                      "`data_dir` to another directory, or set `name: %s`",
                       identity.name.text, node->config.name.text, identity.name.text);
         return HM_DENIED;
     }
@@ -179,7 +178,7 @@ static enum hm_status take_identity(struct hm_node *node, struct hm_bytes conten
     if (is_copy(node, &identity)) {
         struct hm_id fresh = draw_id(node);
         hm_act_log(node, HM_LOG_WARN, "data directory is a copy",
-                   "of=%s next=\"joins under another id\"", identity.name.text);
+                   "of=%s next=\"joining with a new ID\"", identity.name.text);
         become_another(node, &fresh);
     }
     return HM_OK;
@@ -207,9 +206,10 @@ static enum hm_status refuse_without_key(struct hm_node *node, const struct hm_d
     bool is_alone =
         trust->count && !HM_FIND(trust->nodes, trust->count, one,
                                  one->control && !hm_id_equal(&one->key, &trust->owner));
-    hm_buf_append_text(error, "file " HM_NODE_KEY_FILE " is gone, or has another key");
+    hm_buf_append_text(error,
+                       "the file " HM_NODE_KEY_FILE " is missing or contains a different key");
     if (is_alone) {
-        hm_buf_append_text(error, ", and no other control node could let this one in");
+        hm_buf_append_text(error, ", and no other control node could readmit this node");
     } else if (is_read && is_needed(node, node->control.raft)) {
         hm_buf_append_text(error, ", and the control plane has no quorum without this node");
     } else if (with_log) {
@@ -218,16 +218,18 @@ static enum hm_status refuse_without_key(struct hm_node *node, const struct hm_d
                HM_FIND(logs->named, logs->named_count, one, is_needed(node, (*one)->upkeep.raft))) {
         hm_buf_append_text(error, ", and a named log has no quorum without this node");
     } else {
-        hm_buf_append_text(error, ": the node joins with a new one, without its control data");
+        hm_buf_append_text(error,
+                           ": the node will rejoin with a new key and without its control data");
         return HM_STALE;
     }
-    hm_buf_printf(
-        error,
-        ": copy the file from the daily backup, /var/backups/hivemind, for the node's user; %s",
-        is_alone ? "without a copy move the directory away, and see `hivemind help restore`"
-                 : "without a copy, or if that does not help, move journal-* and snapshot-* out of "
-                   "the data directory: that loses what no other node has, and may need `hivemind "
-                   "help recovery`");
+    hm_buf_printf(error,
+                  ": restore the file from the daily backup in /var/backups/hivemind, owned by the "
+                  "node's user. %s",
+                  is_alone ? "If there is no backup of the file, move the data directory away and "
+                             "see `hivemind help restore`"
+                           : "If that is not possible or does not help, move journal-* and "
+                             "snapshot-* out of the data directory. Data that no other node has is "
+                             "then lost, and you may need `hivemind help recovery`");
     return HM_DAMAGED;
 }
 
@@ -275,8 +277,8 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
         if (journal) {
             return refuse_without_key(node, files, count, error);
         }
-        hm_act_log(node, HM_LOG_WARN, "key of the node is gone",
-                   "file=" HM_NODE_KEY_FILE " next=\"joins under another id\"");
+        hm_act_log(node, HM_LOG_WARN, "node key missing",
+                   "file=" HM_NODE_KEY_FILE " next=\"joining with a new ID\"");
         become_another(node, &fresh);
     }
     if (!journal) {
@@ -293,17 +295,18 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
         node->config.roles[node->config.role_count++] = hm_name_of("control");
         node->is_control = node->carries_state = node->gives_up_control = true;
         hm_act_log(node, HM_LOG_WARN, "still a control node",
-                   "reason=\"others may need its vote\" next=\"gives up the role as soon as "
-                   "another control node has its place\"");
+                   "reason=\"the quorum may need this node's vote\" next=\"dropping the role when "
+                   "another control node has replaced this node\"");
     }
     if (node->is_control && node->journal_begun && !journal && snapshot) {
-        hm_buf_printf(error, "the journal is gone, and with it what this node voted: it joins "
-                             "under another id, without the snapshots that are left");
+        hm_buf_printf(error, "the journal is missing, so this node's votes are lost: the node will "
+                             "rejoin with a new ID and without its remaining snapshots");
         return HM_STALE;
     }
     if (node->is_control && node->journal_begun && !journal) {
-        hm_act_log(node, HM_LOG_WARN, "journal is gone",
-                   "reason=\"it held what this node voted\" next=\"joins under another id\"");
+        hm_act_log(
+            node, HM_LOG_WARN, "journal missing",
+            "reason=\"the journal contained this node's votes\" next=\"joining with a new ID\"");
         become_another(node, &fresh);
     }
     if (promise) {
@@ -339,9 +342,10 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
     if (node->is_control) {
         status = hm_event_log_open(node, files, file_count, error);
         if (status == HM_DAMAGED || status == HM_DENIED) {
-            hm_buf_append_text(error, "; if other control nodes have a quorum, move journal-* and "
-                                      "snapshot-* out of the data directory: that loses what no "
-                                      "other node has. Else see `hivemind help restore`");
+            hm_buf_append_text(error,
+                               "; if the other control nodes have a quorum, move journal-* and "
+                               "snapshot-* out of the data directory (data that no other node has "
+                               "is then lost). Otherwise, see `hivemind help restore`");
         }
         /* Control nodes take events from the log, so their feeds start where the log begins. */
         hm_feed_start(&node->feeds[HM_FEED_MEMBERS], (struct hm_place){0, 0});

@@ -89,15 +89,16 @@ static void control_facts(struct hm_node *node)
         const struct hm_raft *log = (*named)->upkeep.raft;
         if (hm_raft_abstains(log) && !hm_raft_has_quorum(log, node->now)) {
             fact(node, key,
-                 "this machine's disk is an older copy, and no other node leads the log; # %s: "
-                 "`hivemind help recovery`",
+                 "this machine's disk was rolled back, and the log has no leader; # %s: `hivemind "
+                 "help recovery`",
                  hm_raft_is_sole_voter(log)
-                     ? "it has no other voter"
-                     : "start its other voters; if they run, restart this node");
+                     ? "the log has no other voter"
+                     : "start the other voters of the log; if they are running, restart this node");
         } else if (hm_generation_knows_log(node) && hm_named_logs_is_stuck(node, *named)) {
             fact(node, key,
-                 "it has no quorum, as its voters are away or no longer have its role; # start "
-                 "them with the role. If they are gone for good: `hivemind help recovery`");
+                 "the log has no quorum, because its voters are offline or no longer have the "
+                 "log's role; # start the voters with that role. If they are permanently lost, see "
+                 "`hivemind help recovery`");
         }
     }
     HM_LOCAL(hm_buf, fenced);
@@ -112,7 +113,7 @@ static void control_facts(struct hm_node *node)
         }
     }
     if (fenced.size) {
-        fact(node, "control.fenced", "%s: `hivemind control rejoin` there lets them in again",
+        fact(node, "control.fenced", "%s: run `hivemind control rejoin` on each of these nodes",
              hm_buf_text(&fenced));
     }
 }
@@ -123,9 +124,8 @@ static void counter_facts(struct hm_node *node, const struct hm_node_counter *co
     fact(node, counter->name, "%llu", (unsigned long long)*counter->value);
     if (*counter->value && strcmp(counter->name, HM_NODE_RESERVE_USED) == 0) {
         fact(node, "failing disk",
-             "others have filled it, and the log has taken %u of the %u MiB that are kept for it. "
-             "It "
-             "has them again when %u MiB are free; df -h /var/lib/hivemind",
+             "the disk is full, and the log has used %u of its %u MiB of reserved space. The "
+             "reserve is restored when %u MiB are free; df -h /var/lib/hivemind",
              (unsigned)((*counter->value + (1u << 20) - 1) >> 20), HM_DISK_RESERVE_BYTES >> 20,
              4 * HM_DISK_RESERVE_BYTES >> 20);
     }
@@ -143,7 +143,7 @@ static void forget_facts(struct hm_node *node)
 
 void hm_commands_on_status_query(struct hm_node *node, const struct hm_request *request)
 {
-    char text[512];
+    char text[1024];
     char addr[HM_ADDR_TEXT_BYTES];
     enum hm_status status = hm_node_verdict(node, text, sizeof text);
     fact(node, "name", "%s", node->config.name.text);
@@ -173,14 +173,15 @@ void hm_commands_on_status_query(struct hm_node *node, const struct hm_request *
         counter_facts(node, &node->config.counters[i]);
     }
     if (node->keeper.leases) {
-        fact(node, "lite.leases", "%zu of %zu lite hosts", node->keeper.leases, node->keeper.count);
+        fact(node, "lite.leases", "%zu of %zu lite clients", node->keeper.leases,
+             node->keeper.count);
     }
     if (node->control.raft) {
         control_facts(node);
     }
     HM_MODULES_TELL(node, status);
     if (node->facts->left_out) {
-        fact(node, HM_FACT_MORE, "%zu facts are left out here", node->facts->left_out + 1);
+        fact(node, HM_FACT_MORE, "%zu more details omitted", node->facts->left_out + 1);
     }
     hm_incoming_answer(node, request->token,
                        &HM_MSG(status_reply, .status = (uint16_t)status,
@@ -249,7 +250,7 @@ static bool knows_nobody(const struct hm_node *node, struct hm_arena *arena, uin
         return false;
     }
     *status = HM_NOT_READY;
-    *reason = hm_node_text(arena, "node %s is no member of a cluster yet; `hivemind status` tells",
+    *reason = hm_node_text(arena, "node %s is not a cluster member yet: see `hivemind status`",
                            node->config.name.text);
     return true;
 }
@@ -322,10 +323,10 @@ static void put_waiting(const struct hm_node *node, const struct hm_service *ser
         struct hm_name owner = owner_of(node, vhost);
         struct hm_vacant_vhost reserved;
         if (owner.size && !hm_name_equal(&owner, &service->name)) {
-            hm_buf_printf(out, "%swaits for %.*s, which is service %s's", out->size ? ", " : "",
-                          HM_TEXT(vhost), owner.text);
+            hm_buf_printf(out, "%svirtual host %.*s is not granted: it belongs to service %s",
+                          out->size ? ", " : "", HM_TEXT(vhost), owner.text);
             if (hm_view_reserved(node->view, vhost, &reserved)) {
-                hm_buf_append_text(out, " (away)");
+                hm_buf_append_text(out, " (offline)");
             }
         }
     }
@@ -338,13 +339,13 @@ static struct hm_bytes reason_of(struct listing *listing,
 {
     const struct hm_id *keeper = &instance->host->keeper;
     bool served_anyway = instance->served && !instance->healthy && listing->none_healthy;
-    const char *but = served_anyway ? ", but no other is healthy" : "";
+    const char *but = served_anyway ? ", but no other instance is healthy" : "";
     HM_LOCAL(hm_buf, text);
     hm_buf_printf(&text, "%s%s", instance->reason, but);
     if (!hm_id_is_none(keeper)) {
         const struct hm_member *member = hm_members_find(&listing->node->view->members, keeper);
-        hm_buf_printf(&text, "%skept by %s", text.size ? ", " : "",
-                      member ? member->name.text : "nobody at the moment");
+        hm_buf_printf(&text, "%slease held by %s", text.size ? ", " : "",
+                      member ? member->name.text : "no node at the moment");
     }
     put_waiting(listing->node, instance->service, &text);
     return hm_node_text(&listing->arena, "%s", hm_buf_text(&text));
@@ -359,9 +360,10 @@ static struct hm_bytes why_absent(struct listing *listing, const struct hm_name 
         struct hm_vacant_vhost reserved;
         if (hm_view_read_reserved(records->items[i]->value, &reserved) &&
             hm_name_equal_nocase(&reserved.service, service)) {
-            return hm_node_text(&listing->arena,
-                                "no host announces service %s; %.*s stays its own for a day",
-                                service->text, HM_TEXT(records->items[i]->key));
+            return hm_node_text(
+                &listing->arena,
+                "no host announces service %s; its virtual host %.*s stays reserved for a day",
+                service->text, HM_TEXT(records->items[i]->key));
         }
     }
     uint64_t unix_ms = listing->node->now + listing->node->wall_offset;
@@ -370,14 +372,15 @@ static struct hm_bytes why_absent(struct listing *listing, const struct hm_name 
          (lost = hm_catalog_next_lost_service(listing->node->catalog, unix_ms, &cursor));) {
         if (hm_name_equal_nocase(lost, service)) {
             return hm_node_text(&listing->arena,
-                                "no host announces service %s since its last one failed: `hivemind "
-                                "events --service %s` names it",
+                                "no host announces service %s since its last host failed: see "
+                                "`hivemind events --service %s`",
                                 service->text, service->text);
         }
     }
-    return hm_node_text(&listing->arena,
-                        "no host announces service %s; `hivemind services` lists what there is",
-                        service->text);
+    return hm_node_text(
+        &listing->arena,
+        "no host announces service %s; to list all services, run `hivemind services`",
+        service->text);
 }
 
 static void look_for_healthy(void *context, const struct hm_catalog_instance *instance)
@@ -498,10 +501,10 @@ static void list_services(struct listing *listing, struct hm_instances_reply *ou
     } else if (!hm_bootstrap_knows_state(node)) {
         out->instances_count = 0;
         out->status = HM_NO_QUORUM;
-        out->reason = hm_node_text(&listing->arena,
-                                   "the control plane had no quorum since node %s started: it "
-                                   "cannot tell which services there are",
-                                   node->config.name.text);
+        out->reason = hm_node_text(
+            &listing->arena,
+            "cannot list the services: the control plane has had no quorum since node %s started",
+            node->config.name.text);
     } else if (only->size && listing->count == 0) {
         out->status = HM_NOT_FOUND;
         out->reason = why_absent(listing, only);
@@ -581,9 +584,10 @@ static bool answer_events(struct hm_node *node, const struct hm_request *request
     }
     if (is_restored || (query->from && query->from < oldest)) {
         reply.events_reply.status = HM_COMPACTED;
-        reply.events_reply.reason =
-            hm_bytes_of_text(is_restored ? "the log was restored, and has fewer events"
-                                         : "older events are no longer held; these are the oldest");
+        reply.events_reply.reason = hm_bytes_of_text(
+            is_restored
+                ? "the log was restored from a backup and has fewer events"
+                : "older events are no longer retained; showing the oldest available events");
     }
     hm_incoming_answer(node, request->token, &reply);
     return true;
@@ -594,7 +598,7 @@ void hm_commands_on_events_query(struct hm_node *node, const struct hm_request *
     uint32_t wait_ms = request->message->events_query.wait_ms;
     if (!node->control.raft && !hm_id_is_none(&request->from)) {
         hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
-                                  "node %s is no control node: those have the events",
+                                  "node %s is not a control node: only control nodes store events",
                                   node->config.name.text); /* it may see more than the asker */
     } else if (!node->control.raft) {
         struct hm_message onward = *request->message;
@@ -614,12 +618,12 @@ static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
     const char *role = log ? hm_named_logs_role_of(log) : NULL;
     if (log) {
         const char *name = role ? role : log->text;
-        hm_incoming_answer_status(node, request->token, HM_DENIED,
-                                  role ? HM_LAST_OF_ROLE
-                                       : "log %s is on no other machine: `hivemind log add %s "
-                                         "NODE` gives it to another control node, `hivemind log "
-                                         "delete %s` ends it",
-                                  name, name, name);
+        hm_incoming_answer_status(
+            node, request->token, HM_DENIED,
+            role ? HM_LAST_OF_ROLE
+                 : "log %s is on no other machine: replicate it to another control node with "
+                   "`hivemind log add %s NODE`, or delete it with `hivemind log delete %s`",
+            name, name, name);
         return true;
     }
     HM_MODULES_TELL(node, status);
@@ -636,7 +640,7 @@ static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
 void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request)
 {
     if (node->phase != HM_PHASE_MEMBER) {
-        hm_incoming_answer_status(node, request->token, HM_NOT_READY, "node %s is no member: %s",
+        hm_incoming_answer_status(node, request->token, HM_NOT_READY, "node %s is not a member: %s",
                                   node->config.name.text, hm_health_phase_text(node));
         return;
     }
@@ -653,9 +657,10 @@ void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request
         return;
     }
     if (node->control.raft && hm_named_logs_has_all(node, node->control.raft)) {
-        hm_incoming_answer_status(node, request->token, HM_BUSY,
-                                  "no other control node has the cluster's log yet, or is heard: "
-                                  "try again when `hivemind control status` shows one");
+        hm_incoming_answer_status(
+            node, request->token, HM_BUSY,
+            "no other control node is reachable and has a full copy of the log yet: try again when "
+            "`hivemind control status` shows such a node");
         return;
     }
     struct hm_outcome refusal; /* the leader checks more, unless it has release 0.6 */
@@ -697,7 +702,7 @@ void hm_commands_leave_expired(struct hm_node *node, const struct hm_call *call)
 {
     hm_incoming_answer_status(
         node, call->user, HM_NO_QUORUM,
-        "the leave is not committed: the control plane has no quorum; node %s stays",
+        "cannot leave: the control plane has no quorum; node %s remains a member",
         node->config.name.text);
     stay_member(node, "the leave was not committed");
 }

@@ -30,13 +30,13 @@ void hm_check_failures_on_query(struct hm_node *node, const struct hm_request *r
     const struct hm_member *host = hm_members_find_name(&node->view->members, name);
     if (hm_name_equal_nocase(name, &node->config.name)) {
         if (hm_modules_offer_request(node, request) != HM_OK) {
-            hm_incoming_answer_status(node, request->token, HM_NOT_FOUND, "node %s checks nothing",
-                                      name->text);
+            hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
+                                      "node %s runs no health checks", name->text);
         }
     } else if (!node->control.raft && hm_id_is_none(&request->from)) {
         hm_outgoing_forward(node, request->token, request->message);
     } else if (!node->control.raft || !host) {
-        hm_incoming_answer_status(node, request->token, HM_NOT_FOUND, "node %s cannot be asked",
+        hm_incoming_answer_status(node, request->token, HM_NOT_FOUND, "cannot query node %s",
                                   name->text);
     } else {
         struct hm_message onward = *request->message;

@@ -22,7 +22,7 @@ void hm_decide_found(struct hm_state *state, const struct hm_request_found *requ
                      struct hm_outcome *out)
 {
     if (state->view.cluster) {
-        hm_state_refuse(out, HM_EXISTS, "the cluster exists already");
+        hm_state_refuse(out, HM_EXISTS, "the cluster already exists");
         return;
     }
     state->view.cluster = request->cluster;
@@ -100,8 +100,8 @@ static void decide_return(struct hm_state *state, const struct hm_member *known,
 {
     if (asker->boot < known->boot) {
         hm_state_refuse(out, HM_STALE,
-                        "node %s was started more often than this copy of its data directory says; "
-                        "another node starts with an empty one",
+                        "the data directory of node %s was rolled back: the cluster has recorded a "
+                        "later start; start the node with an empty data directory",
                         known->name.text);
         return;
     }
@@ -158,41 +158,46 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
     char text[HM_ADDR_TEXT_BYTES];
     if (request->cluster && request->cluster != state->view.cluster) {
         hm_state_refuse(out, HM_WRONG_CLUSTER,
-                        "node %s is of cluster %016llx, this is cluster %016llx", asker->name.text,
-                        (unsigned long long)request->cluster,
+                        "node %s belongs to cluster %016llx, but this is cluster %016llx",
+                        asker->name.text, (unsigned long long)request->cluster,
                         (unsigned long long)state->view.cluster);
     } else if (asker->feature < state->feature) {
-        hm_state_refuse(out, HM_WRONG_FEATURE,
-                        "feature level %u is needed, node %s has %u: upgrade it", state->feature,
-                        asker->name.text, asker->feature);
+        hm_state_refuse(
+            out, HM_WRONG_FEATURE,
+            "the cluster requires feature level %u, but node %s has level %u: upgrade it",
+            state->feature, asker->name.text, asker->feature);
     } else if (!hm_name_is_label(&asker->name) || hm_addr_is_none(&asker->addr) ||
                hm_id_is_none(&asker->id)) {
-        hm_state_refuse(out, HM_BAD_ARGUMENT,
-                        "a member needs an id, an address, and a DNS label as name");
+        hm_state_refuse(
+            out, HM_BAD_ARGUMENT,
+            "a member must have an ID, an address, and a name that is a valid DNS label");
     } else if (hm_state_is_secure(state) && hm_permits_is_key_id(&asker->name)) {
-        hm_state_refuse(out, HM_BAD_ARGUMENT, "its name is the id of a key: give it another");
+        hm_state_refuse(out, HM_BAD_ARGUMENT,
+                        "the node name looks like a key ID: choose another name");
     } else if (hm_state_is_secure(state) &&
                !hm_permits_restrict(&state->view, &request->member, &roles, &allowed)) {
-        hm_state_refuse(out, HM_REMOVED, "the key of node %s has no permit", asker->name.text);
+        hm_state_refuse(out, HM_REMOVED, "the key of node %s is not authorized", asker->name.text);
     } else if (holder && !hm_id_equal(&holder->id, &asker->id)) {
         hm_state_refuse(out, HM_NAME_TAKEN,
-                        "name %s is held by the member at %s; it is free once that one"
-                        " has left or failed",
+                        "name %s is in use by the member at %s; the name is released when that "
+                        "member leaves or fails",
                         asker->name.text, hm_addr_format(&holder->addr, text));
     } else if (hm_view_lite(&state->view, &asker->name, &lite)) {
         hm_state_refuse(out, HM_NAME_TAKEN,
-                        "name %s is held by the lite host at %s; it is free once that one is gone",
+                        "name %s is in use by the lite client at %s; the name is released when "
+                        "that client is removed",
                         asker->name.text, hm_addr_format(&lite.addr, text));
     } else if (neighbour && !hm_id_equal(&neighbour->id, &asker->id)) {
         hm_state_refuse(out, HM_EXISTS,
-                        "address %s is held by member %s; it is free once that one has"
-                        " left or failed",
+                        "address %s is in use by member %s; the address is released when that "
+                        "member leaves or fails",
                         hm_addr_format(&asker->addr, text), neighbour->name.text);
     } else if (hm_members_find(members, &asker->id)) {
         decide_return(state, hm_members_find(members, &asker->id), asker, out);
     } else if (is_one_id_too_many(state, &asker->id)) {
         hm_state_refuse(out, HM_FULL,
-                        "the cluster has %u members, and one of them has the key of node %s",
+                        "the cluster has reached the limit of %u members, and another member "
+                        "already uses the key of node %s",
                         HM_PERMITS_MAX, asker->name.text);
     } else {
         struct hm_message joined = HM_MSG(member_joined, .member = *asker);
@@ -213,7 +218,7 @@ void hm_decide_joins(struct hm_state *state, const struct hm_request_joins *requ
 {
     HM_EACH(request->joiners, request->joiners_count, joiner) {
         if (out->events >= HM_STATE_EVENTS_MAX) {
-            hm_state_refuse(out, HM_BUSY, "others that came at the same time take long; ask again");
+            hm_state_refuse(out, HM_BUSY, "too many nodes are joining at the same time; try again");
             return;
         }
         struct hm_outcome one = {.status = HM_OK};

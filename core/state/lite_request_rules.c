@@ -46,17 +46,17 @@ static bool is_taken(const struct hm_state *state, const struct hm_lite *asker,
     struct hm_host_state other;
     if (holder) {
         hm_state_refuse(out, HM_NAME_TAKEN,
-                        "name %s is held by the member at %s; it is free once that one has left or "
-                        "failed",
+                        "name %s is in use by the member at %s; the name is released when that "
+                        "member leaves or fails",
                         asker->name.text, HM_ADDR_TEXT(&holder->addr));
     } else if (have_known && !hm_id_equal(&known->id, &asker->id)) {
         hm_state_refuse(out, HM_NAME_TAKEN,
-                        "name %s is held by the lite host at %s; it is free once that one has "
-                        "withdrawn, or was silent for %u s",
+                        "name %s is in use by the lite client at %s; the name is released when "
+                        "that client withdraws or is unresponsive for %u s",
                         asker->name.text, HM_ADDR_TEXT(&known->addr), known->lease_ms / 1000);
     } else if (hm_members_find(&state->view.members, &asker->id) ||
                (!have_known && hm_view_host(&state->view, &asker->id, &arena, &other))) {
-        hm_state_refuse(out, HM_EXISTS, "another host has the id of %s", asker->name.text);
+        hm_state_refuse(out, HM_EXISTS, "another host has the same ID as %s", asker->name.text);
     }
     return out->status != HM_OK;
 }
@@ -87,22 +87,26 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
     bool have_known = hm_view_lite(&state->view, &asker->name, &known);
     if (!hm_members_find(&state->view.members, &asker->keeper) ||
         !hm_id_equal(&asker->keeper, &state->origin)) {
-        hm_state_refuse(out, HM_DENIED, "a lite host is kept by the member that asks");
+        hm_state_refuse(out, HM_DENIED,
+                        "only the member that holds the lease can register a lite client");
     } else if (!hm_name_is_label(&asker->name) || hm_id_is_none(&asker->id) ||
                !hm_id_equal(&asker->id, &request->state.host) || hm_addr_is_none(&asker->addr)) {
-        hm_state_refuse(out, HM_BAD_ARGUMENT,
-                        "a lite host needs an id, an address, and a DNS label as name");
+        hm_state_refuse(
+            out, HM_BAD_ARGUMENT,
+            "a lite client must have an ID, an address, and a name that is a valid DNS label");
     } else if (is_beyond_limits(state, request)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT,
-                        "its lease or its version is too high, its config is invalid, or its id is "
-                        "that of a node");
+                        "invalid lite client: its lease or version is too high, its configuration "
+                        "is invalid, or its ID belongs to a node");
     } else if (is_taken(state, asker, &known, have_known, out) ||
                hm_state_refuses_lite(state, asker, out)) {
         /* The reason is in `out` already. */
     } else if (have_known && hm_view_host(&state->view, &asker->id, &arena, &committed) &&
                is_old(&committed, &request->state)) {
-        hm_state_refuse(out, HM_STALE, "another config of %s is committed, as late or later",
-                        asker->name.text);
+        hm_state_refuse(
+            out, HM_STALE,
+            "a configuration of %s with the same or a newer version is already committed",
+            asker->name.text);
     } else if (have_known && same_lite(&known, asker) &&
                !hm_version_is_newer(&request->state.version, &committed.version)) {
         /* Nothing has changed: no event. */
@@ -156,7 +160,7 @@ void hm_decide_lapse(struct hm_state *state, const struct hm_request_lapse *requ
     } else if (!hm_members_find(&state->view.members, &state->origin) ||
                (request->expired && !hm_id_equal(&known.keeper, &state->origin) &&
                 still_keeps(state, &known.keeper))) {
-        hm_state_refuse(out, HM_DENIED, "%s is kept by another member", known.name.text);
+        hm_state_refuse(out, HM_DENIED, "another member holds the lease of %s", known.name.text);
     } else if (hm_view_host(&state->view, &id, &arena, &committed) &&
                hm_version_is_newer(&committed.version, &request->version)) {
         hm_state_refuse(out, HM_STALE, "%s has announced itself again", known.name.text);

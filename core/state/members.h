@@ -57,17 +57,17 @@ uint32_t hm_members_number(const struct hm_member *member);
 #define HM_MEMBER_GIVES_UP      4u /* role control, when another control node has its place */
 
 /* The words by which a joiner knows that another machine runs under its id. */
-#define HM_COPY_REFUSAL "does not let a copy in"
+#define HM_COPY_REFUSAL "does not admit a clone"
 /* Why the last control node may not leave; for its name, and for what is said if there are other
  * machines. */
-#define HM_LAST_CONTROL                                                                   \
-    "node %s is the whole control plane%s: with it the cluster would end; add a control " \
-    "node first, or stop the node"
-#define HM_LAST_MACHINE ", which is on no other machine"
+#define HM_LAST_CONTROL                                                                           \
+    "node %s is the whole control plane%s: removing it would destroy the cluster. Add a control " \
+    "node first, or stop the node instead"
+#define HM_LAST_MACHINE " (no other machine has the control role)"
 /* The same for the last one with a role that keeps something; with its name three times. */
-#define HM_LAST_OF_ROLE                                                                     \
-    "what role %s keeps is on no other machine: `hivemind role add %s` on another control " \
-    "node gives it a copy, `hivemind role remove %s` here ends it"
+#define HM_LAST_OF_ROLE                                                                          \
+    "the data of role %s is on no other machine: run `hivemind role add %s` on another control " \
+    "node to replicate it, or `hivemind role remove %s` here to discard it"
 
 bool hm_member_has_role(const struct hm_member *member, const char *role);
 /* The member that an event is about, as it was or is; NULL: it is about none. */

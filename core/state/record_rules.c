@@ -31,11 +31,10 @@ static bool refuses_growth(const struct hm_state *state, size_t added, size_t fr
         state->view.records.bytes + state->claims.bytes + added - freed > RECORDS_GROW_BYTES_MAX &&
         hm_state_is_secure(state);
     if (refuses) {
-        hm_state_refuse(
-            out, HM_FULL,
-            "the cluster's records would have more than %u MiB: `hivemind events` shows "
-            "who writes them",
-            RECORDS_GROW_BYTES_MAX >> 20);
+        hm_state_refuse(out, HM_FULL,
+                        "the cluster's records would exceed the limit of %u MiB: run `hivemind "
+                        "events` to see which nodes write them",
+                        RECORDS_GROW_BYTES_MAX >> 20);
     }
     return refuses;
 }
@@ -51,8 +50,8 @@ bool hm_state_refuses_config(const struct hm_state *state, const struct hm_host_
     if (added > freed && state->view.records.hosts_cost + added - freed > HOSTS_COST_BYTES_MAX &&
         hm_state_is_secure(state)) {
         hm_state_refuse(out, HM_FULL,
-                        "the services of all hosts would take more than %u MiB of memory: "
-                        "`hivemind events` shows who announces them",
+                        "the services of all hosts would exceed the memory limit of %u MiB: run "
+                        "`hivemind events` to see which hosts announce them",
                         HOSTS_COST_BYTES_MAX >> 20);
         return true;
     }
@@ -70,7 +69,7 @@ void hm_decide_host(struct hm_state *state, const struct hm_request_host *reques
     const char *key = HM_ID_TEXT(&request->state.host);
     if (count < request->claims_count) {
         snprintf(out->reason, sizeof out->reason,
-                 "a host has at most %u virtual hosts; those after the first %u are not granted",
+                 "a host can have at most %u virtual hosts; only the first %u are granted",
                  HM_STATE_CLAIMS_MAX, HM_STATE_CLAIMS_MAX);
     }
     if (!hm_members_find(&state->view.members, &request->state.host)) {
@@ -105,8 +104,9 @@ static bool conditions_hold(const struct hm_state *state, const struct hm_reques
             hm_records_find(&state->view.records, &condition->scope, condition->key);
         uint64_t index = record ? record->index : 0;
         if (index != condition->index) {
-            hm_state_refuse(out, HM_CONFLICT, "%s %.*s was changed at %llu", condition->scope.text,
-                            HM_TEXT(condition->key), (unsigned long long)index);
+            hm_state_refuse(out, HM_CONFLICT, "%s %.*s was changed concurrently (log index %llu)",
+                            condition->scope.text, HM_TEXT(condition->key),
+                            (unsigned long long)index);
             return false;
         }
     }
@@ -128,7 +128,8 @@ static bool may_write(const struct hm_state *state, const struct hm_change *chan
         (hm_name_is(&change->scope, HM_SCOPE_CLOSED) &&
          hm_records_find(&state->view.records, &change->scope, change->key)) ||
         change->scope.size == 0) {
-        hm_state_refuse(out, HM_DENIED, "scope '%s' is not written directly", change->scope.text);
+        hm_state_refuse(out, HM_DENIED, "scope '%s' cannot be written directly",
+                        change->scope.text);
         return false;
     }
     return true;
@@ -165,7 +166,8 @@ static bool has_room_for(const struct hm_state *state, const struct hm_request_w
                             hm_records_find(records, &change->scope, change->key));
     }
     if (count > records->count && count > WRITTEN_RECORDS_MAX) {
-        hm_state_refuse(out, HM_FULL, "there are %zu records already, and room for %u",
+        hm_state_refuse(out, HM_FULL,
+                        "limit reached: there are already %zu records, and the limit is %u",
                         records->count, WRITTEN_RECORDS_MAX);
         return false;
     }
@@ -189,8 +191,8 @@ static bool has_room_in_scopes(const struct hm_state *state, const struct hm_req
                                 one->present && hm_name_equal(&one->scope, &change->scope));
         if (range.end - range.first + written > most) {
             hm_state_refuse(out, HM_FULL,
-                            "the cluster has room for %zu records of %s: docs/reference/limits.md "
-                            "says what counts",
+                            "limit reached: the cluster can store at most %zu records of %s (see "
+                            "`hivemind help limits`)",
                             most, change->scope.text);
             return false;
         }
@@ -219,8 +221,8 @@ static bool has_room_for_bytes(const struct hm_state *state, const struct hm_req
     if (zones.added > zones.freed &&
         records->bytes + zones.added - zones.freed > ZONES_GROW_BYTES_MAX) {
         hm_state_refuse(out, HM_FULL,
-                        "the cluster's records would have more than %u MiB: first remove DNS "
-                        "records, or a zone by `hivemind dns forget`",
+                        "the cluster's records would exceed the limit of %u MiB: remove DNS "
+                        "records first, or remove a zone with `hivemind dns forget`",
                         ZONES_GROW_BYTES_MAX >> 20);
         return false;
     }
@@ -273,7 +275,7 @@ void hm_decide_write(struct hm_state *state, const struct hm_request_write *requ
         bool is_own = hm_scope_writer(&request->changes[i].scope) != NULL;
         if (opens_scope(state, request, i) &&
             scopes > (is_own ? SCOPES_WRITTEN_MAX : SCOPES_OF_OTHERS_MAX)) {
-            hm_state_refuse(out, HM_FULL, "there are %zu scopes already",
+            hm_state_refuse(out, HM_FULL, "limit reached: there are already %zu scopes",
                             state->view.records.scope_count);
             return;
         }
@@ -296,20 +298,21 @@ void hm_decide_emit(struct hm_state *state, const struct hm_request_emit *reques
                     struct hm_outcome *out)
 {
     if (!hm_members_find(&state->view.members, &state->origin)) {
-        hm_state_refuse(out, HM_REMOVED, "only a member emits events");
+        hm_state_refuse(out, HM_REMOVED, "only a cluster member can emit events");
     } else if (request->name.size == 0 || request->name.size > HM_USER_EVENT_NAME_BYTES_MAX) {
         hm_state_refuse(out, HM_BAD_ARGUMENT,
-                        "the name of an event has 1 to %u bytes, this one has %zu",
+                        "an event name must be 1 to %u bytes long, but this name has %zu",
                         HM_USER_EVENT_NAME_BYTES_MAX, request->name.size);
     } else if (!is_printable(request->name)) {
-        hm_state_refuse(out, HM_BAD_ARGUMENT, "the name of an event has no control characters");
+        hm_state_refuse(out, HM_BAD_ARGUMENT, "an event name must not contain control characters");
     } else if (hm_state_is_secure(state) && hm_text_is(request->name, HM_KEYS_EVENT)) {
-        hm_state_refuse(out, HM_DENIED, "only the log emits " HM_KEYS_EVENT ": take another name");
+        hm_state_refuse(out, HM_DENIED,
+                        "the event name " HM_KEYS_EVENT " is reserved: choose another name");
     } else if (request->data.size > HM_USER_EVENT_DATA_BYTES_MAX) {
-        hm_state_refuse(
-            out, HM_TOO_LARGE,
-            "the data of an event has at most %u bytes, these are %zu; emit where to find them",
-            HM_USER_EVENT_DATA_BYTES_MAX, request->data.size);
+        hm_state_refuse(out, HM_TOO_LARGE,
+                        "event data is limited to %u bytes, but this event has %zu; emit a "
+                        "reference to the data instead",
+                        HM_USER_EVENT_DATA_BYTES_MAX, request->data.size);
     } else {
         hm_state_emit(state, &HM_MSG(user_event, .name = request->name, .data = request->data),
                       out);

@@ -167,11 +167,11 @@ void hm_state_decide(struct hm_state *state, const struct hm_message *request,
                      struct hm_outcome *out)
 {
     if (!state->view.cluster && request->kind != HM_MSG_request_found) {
-        hm_state_refuse(out, HM_NOT_STARTED, "the cluster is not founded yet");
+        hm_state_refuse(out, HM_NOT_STARTED, "the cluster is not bootstrapped yet");
         return;
     }
     if (state->view.cluster && !is_plain(request)) {
-        hm_state_refuse(out, HM_BAD_ARGUMENT, "names and texts have no control characters");
+        hm_state_refuse(out, HM_BAD_ARGUMENT, "names and text must not contain control characters");
         return;
     }
 #define DECIDE(name)                                            \
@@ -212,7 +212,7 @@ static void apply_entry(void *context, const struct hm_log_entry *entry, struct 
         out->status = HM_BAD_BYTES;
         snprintf(out->reason, sizeof out->reason, "the request is malformed");
     } else if (is_of_revoked(state, message.kind)) {
-        hm_state_refuse(out, HM_REMOVED, "the node that asks was revoked");
+        hm_state_refuse(out, HM_REMOVED, "the requesting node was revoked");
     } else {
         hm_state_decide(state, &message, out);
 
@@ -232,7 +232,8 @@ static void repeat(void *context, const struct hm_log_entry *entry, struct hm_ou
         *out = (struct hm_outcome){.status = HM_OK};
         apply_entry(context, entry, out);
     } else if (entry->refused && out->status == HM_OK) {
-        hm_state_refuse(out, HM_CONFLICT, "this was refused before; try again to learn why");
+        hm_state_refuse(out, HM_CONFLICT,
+                        "this request was already rejected; try again to see the reason");
     }
 }
 

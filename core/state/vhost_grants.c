@@ -40,7 +40,7 @@ const struct hm_record *hm_state_find_vhost(const struct hm_state *state, struct
 
 #define REFUSALS_MAX 256u
 /* Room in a reason for the text behind the names of other virtual hosts. */
-#define REST_BYTES sizeof "; refused as well: 1000 more; what was granted before stays"
+#define REST_BYTES sizeof "; also refused: 1000 more; earlier virtual hosts are kept"
 
 /* Is the virtual host reserved, and the host's claim not the one that it waits for? */
 static bool is_kept_from(const struct hm_state *state, const struct hm_allowed *allowed,
@@ -64,8 +64,8 @@ static bool tell_reserved(const struct hm_state *state, const struct hm_allowed 
     uint64_t left_ms = reserved.until_ms > state->time_ms ? reserved.until_ms - state->time_ms : 0;
     uint64_t left_min = left_ms / 60000 + 1;
     snprintf(reason, HM_REASON_BYTES,
-             "%.*s belongs to service %s, which is away, for another %llu %s; `hivemind announce "
-             "--take-over` takes it over",
+             "%.*s belongs to service %s, which is offline, and stays reserved for %llu %s; to "
+             "claim it, use `hivemind announce --take-over`",
              hm_state_shown(claim->key), (const char *)claim->key.data, reserved.service.text,
              (unsigned long long)(left_min >= 120 ? left_min / 60 : left_min),
              left_min >= 120 ? "h" : "min");
@@ -147,8 +147,8 @@ static bool tell_closed(const struct hm_state *state, const struct sites *sites,
         return false;
     }
     snprintf(reason, HM_REASON_BYTES,
-             "%.*s stays closed by an earlier --internal: say that again, or --public (the "
-             "tag " HM_ALLOW_TAG HM_ALLOW_ANY ") to open it",
+             "%.*s is still restricted by an earlier --internal: specify --internal again, or "
+             "--public (the tag " HM_ALLOW_TAG HM_ALLOW_ANY ") to allow all clients",
              hm_state_shown(claim->key), (const char *)claim->key.data);
     return true;
 }
@@ -173,7 +173,8 @@ static bool tell_why(const struct hm_state *state, const struct hm_allowed *allo
         return true;
     }
     if (!record && state->view.records.count >= GRANTED_RECORDS_MAX) {
-        snprintf(reason, HM_REASON_BYTES, "%.*s finds no room: there are %zu records already",
+        snprintf(reason, HM_REASON_BYTES,
+                 "%.*s cannot be granted: the record limit is reached (%zu records)",
                  hm_state_shown(claim->key), (const char *)claim->key.data,
                  state->view.records.count);
         return true;
@@ -203,11 +204,11 @@ static void name_others(const struct hm_state *state, const struct hm_allowed *a
             continue;
         }
         used += (size_t)snprintf(reason + used, HM_REASON_BYTES - used, "%s%.*s",
-                                 named++ ? ", " : "; refused as well: ", HM_TEXT(key));
+                                 named++ ? ", " : "; also refused: ", HM_TEXT(key));
     }
     if (more) {
         snprintf(reason + used, HM_REASON_BYTES - used, "%s%u more",
-                 named ? ", " : "; refused as well: ", more);
+                 named ? ", " : "; also refused: ", more);
     }
 }
 
@@ -285,7 +286,7 @@ void hm_state_tell_refused(struct hm_state *state, const struct hm_id *host,
                   &arena);
         if (refusal.kept_count) {
             size_t used = strlen(reason);
-            snprintf(reason + used, sizeof reason - used, "; what was granted before stays");
+            snprintf(reason + used, sizeof reason - used, "; earlier virtual hosts are kept");
         }
         add_refusal(refusals, &refusal, reason, &arena);
         if (!out->reason[0]) {
@@ -649,8 +650,9 @@ void hm_state_change_claims(struct hm_state *state, struct hm_claims_change chan
     grant_claims(state, &own, 1, SIZE_MAX, out);
     if (!hm_state_keep_rules(state, change.host, out)) {
         snprintf(out->reason, sizeof out->reason,
-                 "a rule of --internal will end with its site, as the cluster has no room for more "
-                 "than %u; # end those of sites that are gone: docs/how-to/ip-allowlists.md",
+                 "an --internal rule will not outlast its virtual host, because the cluster can "
+                 "store only %u such rules; # remove the rules of unused virtual hosts: see IP "
+                 "allowlists in the manual",
                  CLOSED_MAX);
     }
     hm_state_tell_refused(state, change.host, change.claims, change.count, out);

@@ -156,7 +156,8 @@ static bool is_kept_back(const struct hm_state *state, const struct hm_claim *cl
     } else if (!hm_view_reserved(&state->view, claim->key, &reserved) &&
                owner_of(state, claim->key, &owner) && !hm_name_equal(&owner, &claim->owner)) {
         hm_state_refuse(out, HM_NAME_TAKEN,
-                        "%.*s belongs to service %s, which is there: withdraw it from that first",
+                        "%.*s belongs to service %s, which is still announced: withdraw the "
+                        "virtual host from that service first",
                         hm_state_shown(claim->key), (const char *)claim->key.data, owner.text);
     }
     return out->status != HM_OK;
@@ -203,7 +204,8 @@ void hm_decide_take(struct hm_state *state, const struct hm_request_take *reques
     const struct hm_member *member = hm_members_find(&state->view.members, &state->origin);
     if (!member ||
         !(hm_member_has_role(member, HM_ROLE_HOST) || hm_member_has_role(member, "control"))) {
-        hm_state_refuse(out, HM_DENIED, "only nodes with role host or control do that");
+        hm_state_refuse(out, HM_DENIED,
+                        "only nodes with the host or control role can take over a virtual host");
     } else {
         (void)hm_state_refuses_take(state, request, out);
     }

@@ -73,7 +73,7 @@ void hm_dc_go_on(struct hm_module_ctx *ctx)
         dc->compare_at = 0;
         dc->offer_at = hm_min(dc->offer_at, now + HM_DC_LOOK_MS); /* a new DC has the list then */
         dc->since = now;
-        hm_module_log(ctx, HM_LOG_INFO, "federation", "dc=%s state=%u list=%llu asker=%s",
+        hm_module_log(ctx, HM_LOG_INFO, "federation", "dc=%s state=%u list=%llu requester=%s",
                       own->name.text, own->state, (unsigned long long)own->list.number,
                       own->asker.text);
     }

@@ -100,7 +100,8 @@ static int lead_sites(struct hm_cli *cli, const char *zone, bool is_old)
                                      is_old ? "already exists" : "was not added", wrong)
                      : hm_cli_ask(cli, HM_VIP_LEAD, body, (size_t)size, WAIT_MS, &answer);
     if (code == 0) {
-        hm_cli_say(cli, "DNS now resolves %s to this VIP", *zone ? zone : "all virtual hosts");
+        hm_cli_say(cli, "the virtual hosts in %s now resolve to this VIP",
+                   *zone ? zone : "all zones");
     } else if (!is_old) {
         (void)hm_cli_ask(cli, HM_VIP_REMOVE, address, strlen(address), WAIT_MS, &answer);
     }

@@ -58,8 +58,8 @@ void hm_dropped_role_answered(struct hm_node *node, const struct hm_control_repl
     if (node->gives_up_control && node->phase == HM_PHASE_MEMBER && is_of_leader &&
         !HM_FIND(reply->nodes, reply->nodes_count, one, hm_id_equal(&one->id, &node->id)) &&
         !has_other_place(node)) {
-        hm_act_log(node, HM_LOG_INFO, "role control given up",
-                   "next=\"puts its control data aside, and starts again without the role\"");
+        hm_act_log(node, HM_LOG_INFO, "control role removed",
+                   "next=\"quarantining the control data and restarting without the role\"");
         node->stop_status = HM_STALE;
         node->upward->stops(node, node->now);
     }

@@ -88,8 +88,8 @@ static void describe_lost(const struct hm_voter *voter, const struct hm_member *
     struct tm parts;
     hm_addr_format(&voter->addr, addr);
     if (member) {
-        snprintf(text, size, "%s (%s) votes, and runs without role control", member->name.text,
-                 addr);
+        snprintf(text, size, "%s (%s) is a voter but runs without the control role",
+                 member->name.text, addr);
         return;
     }
     if (!lost->name.size) {
@@ -100,7 +100,7 @@ static void describe_lost(const struct hm_voter *voter, const struct hm_member *
     gmtime_r(&seconds, &parts);
     strftime(since, sizeof since, "%Y-%m-%d %H:%M", &parts);
     snprintf(text, size, "control node %s (%s) has been %s since %s UTC", lost->name.text, addr,
-             votes ? "no member" : "gone", since);
+             votes ? "out of the cluster" : "gone", since);
 }
 
 /* Does this node lead, and hear the voter? Messages of the log use streams: a firewall that drops
@@ -161,19 +161,19 @@ bool hm_lost_voters_text(const struct hm_node *node, char *text, size_t size)
     HM_LOCAL(hm_buf, all);
     hm_lost_voters_put_revoked(node, &all);
     if (first_votes) {
-        hm_buf_printf(
-            &all, "%s%s; it runs and votes, but is not let in: `hivemind status` there says why",
-            first, more);
+        hm_buf_printf(&all,
+                      "%s%s; the node is running and voting, but was not admitted as a member: run "
+                      "`hivemind status` on that node for the reason",
+                      first, more);
     } else if (lost) {
-        hm_buf_printf(&all, "%s%s: %s, or %slet another machine join, which takes its place", first,
-                      more, without_role ? "give it the role again" : "start it",
-                      without_role ? "" : "if it is gone for good, ");
+        hm_buf_printf(&all, "%s%s: %s, or %sjoin another machine to replace it", first, more,
+                      without_role ? "add the role again" : "start it",
+                      without_role ? "" : "if it is permanently lost, ");
     } else if (all.size) {
-        hm_buf_append_text(&all, "let another machine join, which takes its place");
+        hm_buf_append_text(&all, "join another machine to replace it");
     } else if (voting == 2 && !grows) {
-        hm_buf_append_text(
-            &all, "there are only 2 voters, and when one fails nothing is committed: let another "
-                  "machine join, which becomes the third");
+        hm_buf_append_text(&all, "there are only 2 voters, so the failure of either voter blocks "
+                                 "all changes: join another machine as the third voter");
     }
     return all.size && snprintf(text, size, "%s", hm_buf_text(&all));
 }

@@ -38,10 +38,11 @@ void hm_missed_events_find(const struct hm_node *node, struct hm_place told, str
 void hm_missed_events_tell(struct hm_node *node, const struct hm_missed *missed)
 {
     if (missed->lost) {
-        hm_act_log(node, HM_LOG_WARN, "events missed",
-                   "count=%llu reason=\"too long cut off: nobody holds them\" "
-                   "consequence=\"roles are not told of user events among them\"",
-                   (unsigned long long)missed->lost);
+        hm_act_log(
+            node, HM_LOG_WARN, "events missed",
+            "count=%llu reason=\"this node was disconnected for too long, and no node retains the "
+            "events\" consequence=\"user events among them are not delivered to roles\"",
+            (unsigned long long)missed->lost);
     }
     for (uint32_t i = 0; i < missed->events_count; i++) {
         /* The list comes from another node, which may be wrong. */

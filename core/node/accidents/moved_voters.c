@@ -145,9 +145,9 @@ bool hm_moved_voters_text(const struct hm_node *node, char *text, size_t size)
         }
     }
     snprintf(text, size,
-             "joining; that needs a majority of the control nodes, and it does not hear %s: start "
-             "them, and if their addresses are others now, too, name those or a member that all of "
-             "them reach under join:",
+             "joining; waiting for a majority of the control nodes. Unreachable: %s. Start those "
+             "nodes. If their addresses have also changed, list the new addresses under `join`, or "
+             "list a member that all control nodes can reach",
              hm_buf_text(&missed));
     return missed.size > 0;
 }

@@ -153,10 +153,11 @@ static void leave_for(struct hm_node *node, const struct hm_name *name, const st
                                                             .addr = node->config.addr});
     hm_data_keep_file(node, "identity", hm_buf_view(&bytes));
     hm_act_log(node, HM_LOG_WARN, "yielding to other cluster",
-               "leader=%s addr=%s reason=\"this one has control nodes alone\" next=\"puts its "
-               "control data aside and joins\"",
+               "leader=%s addr=%s reason=\"this cluster has only control nodes\" "
+               "next=\"quarantining the control data and joining the other cluster\"",
                name->text, hm_addr_format(addr, text));
-    hm_phase_end(node, HM_PHASE_STOPPING, HM_STALE, node->now + STOP_MS, "gives way");
+    hm_phase_end(node, HM_PHASE_STOPPING, HM_STALE, node->now + STOP_MS,
+                 "yielding to other cluster");
 }
 
 void hm_other_cluster_on_give_way(struct hm_node *node, const struct hm_peer *from,
@@ -230,16 +231,16 @@ bool hm_other_cluster_text(const struct hm_node *node, char *text, size_t size)
     if (!is_heard(node)) {
         return false;
     }
-    snprintf(
-        text, size,
-        hm_other_cluster_gives_way(node)
-            ? "healthy, but this cluster has control nodes alone, and gives way to another "
-              "one with the same key: that of %s at %s"
-            : "healthy, but %s at %s is said to lead another cluster with the same key. "
-              "Anybody with the cluster key can say so: look whether that machine is yours, "
-              "and `hivemind status --all` there shows another `cluster` than here. Only then, "
-              "to make them one, start its nodes with empty data directories",
-        rival->name.text, hm_addr_format(&rival->addr, addr));
+    snprintf(text, size,
+             hm_other_cluster_gives_way(node)
+                 ? "healthy, but this cluster has only control nodes and is merging into another "
+                   "cluster with the same key, led by %s at %s"
+                 : "healthy, but %s at %s reportedly leads another cluster with the same key "
+                   "(possible split brain). Anyone with the cluster key can forge this report: "
+                   "verify that the machine is yours and that `hivemind status --all` there shows "
+                   "a different `cluster`. If so, merge the clusters by restarting the other "
+                   "cluster's nodes with empty data directories",
+             rival->name.text, hm_addr_format(&rival->addr, addr));
     return true;
 }
 

@@ -169,7 +169,7 @@ void hm_outdated_disk_note_start(struct hm_node *node, const struct hm_id *id, u
 {
     if (node->control.raft && hm_id_equal(id, &node->id) && node->boot_before > 0 &&
         boot > node->boot_before && boot < node->boot) {
-        hm_outdated_disk_note_set_back(node, "the log knows of a later start");
+        hm_outdated_disk_note_set_back(node, "the log records a later start of this node");
     }
 }
 

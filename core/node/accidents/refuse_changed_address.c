@@ -50,7 +50,7 @@ void hm_changed_address_text(const struct hm_addr *original, char text[HM_COPY_T
 {
     char addr[HM_ADDR_TEXT_BYTES];
     snprintf(text, HM_COPY_TEXT_BYTES,
-             "the node with this identity runs at %s; if this machine was cloned from that one, "
-             "give it a `name` of its own and an empty data directory",
+             "a node with this identity is already running at %s; if this machine is a clone of "
+             "that machine, give the clone a different `name` and an empty data directory",
              hm_addr_format(original, addr));
 }

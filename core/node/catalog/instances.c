@@ -34,9 +34,9 @@ struct hm_catalog_instance hm_catalog_instance_of(const struct hm_catalog_host *
     instance.reason = service->draining ? "draining"
                       : is_closed       ? "nothing listens on its port"
                       : service->checked && service->health == HM_HEALTH_UNKNOWN
-                          ? "waiting for its check to pass"
-                      : !instance.healthy ? "failing its check"
-                      : host->braked      ? "failed, kept by the removal brake"
+                          ? "waiting for its health check to pass"
+                      : !instance.healthy ? "failing its health check"
+                      : host->braked      ? "host failed, retained by the removal brake"
                       : instance.suspect  ? "suspect"
                                           : "";
     return instance;

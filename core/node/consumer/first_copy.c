@@ -395,8 +395,8 @@ static void find_control(struct hm_node *node, const struct hm_records_page *pag
     node->borrowing.has_quorum = true;
     bootstrap->floor = page->state_place;
     if (node->borrowing.records || (page->status == HM_DENIED && bootstrap->retry_at == HM_NEVER)) {
-        hm_act_log(node, HM_LOG_INFO, "a control node answers again",
-                   "next=\"takes the records from there\"");
+        hm_act_log(node, HM_LOG_INFO, "control node reachable again",
+                   "next=\"loading the records from the control node\"");
         hm_bootstrap_start(node, false);
     }
 }

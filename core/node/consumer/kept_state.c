@@ -103,13 +103,13 @@ static const char *take_copy(struct hm_node *node, struct hm_bytes content)
     struct hm_bytes body = {content.data, content.size > 4 ? content.size - 4 : 0};
     struct hm_reader sum = hm_reader_of((struct hm_bytes){content.data + body.size, 4});
     if (body.size == 0 || hm_get_u32(&sum) != hm_crc32c(0, body)) {
-        why = "the file is damaged";
+        why = "the file is corrupt";
     } else if (hm_message_decode_only(body, HM_MSG_state_snapshot, &arena, &message) != HM_OK) {
-        why = "another release wrote it";
+        why = "the file was written by a different release";
     } else if (node->cluster == 0 || snapshot->cluster != node->cluster) {
-        why = "it is of another cluster";
+        why = "the file belongs to a different cluster";
     } else if (wall_ms(node) > snapshot->time_ms + AGE_MAX_MS) {
-        why = "it is older than three days";
+        why = "the file is older than three days";
     } else {
         hm_view_restore(&node->own_view, snapshot);
         node->state_as_of_ms = snapshot->time_ms;
@@ -134,8 +134,8 @@ void hm_kept_state_recall(struct hm_node *node, const struct hm_disk_file *files
         }
         const char *why = take_copy(node, files[i].content);
         if (why) {
-            hm_act_log(node, HM_LOG_WARN, "copy of the state not served",
-                       "reason=\"%s\" next=\"waits for the cluster\"", why);
+            hm_act_log(node, HM_LOG_WARN, "cached state ignored",
+                       "reason=\"%s\" next=\"waiting for the cluster\"", why);
         }
     }
 }
@@ -154,7 +154,7 @@ void hm_kept_state_tell(struct hm_node *node)
     if (node->state_as_of_ms == 0) {
         return;
     }
-    hm_act_log(node, HM_LOG_INFO, "serves a copy of the state", "as_of=%s records=%zu",
+    hm_act_log(node, HM_LOG_INFO, "serving cached state", "as_of=%s records=%zu",
                HM_TIME_TEXT(node->state_as_of_ms), node->view->records.count);
     tell_roles(node, HM_CHANGE_ALL);
 }
@@ -163,10 +163,10 @@ bool hm_kept_state_text(const struct hm_node *node, struct hm_bytes why, char *t
 {
     uint64_t as_of_ms = node->state_as_of_ms;
     if (as_of_ms) {
-        snprintf(
-            text, size,
-            "stale, as of %s: served from the disk until this node has reached its cluster%s%.*s",
-            HM_TIME_TEXT(as_of_ms), why.size ? ": " : "", HM_TEXT(why));
+        snprintf(text, size,
+                 "stale, as of %s: serving cached state from disk until this node reaches its "
+                 "cluster%s%.*s",
+                 HM_TIME_TEXT(as_of_ms), why.size ? ": " : "", HM_TEXT(why));
     }
     return as_of_ms != 0;
 }
@@ -199,9 +199,9 @@ void hm_kept_state_drop(struct hm_node *node)
         kept->write_at = node->now + REMOVE_AGAIN_MS;
         (void)hm_data_keep_copy(node, HM_NODE_STATE_FILE, &(struct hm_buf){0});
     } else if (!node->disk_queue->copy_failed) { /* or the start would load the copy again */
-        hm_act_log(node, HM_LOG_WARN, "records not allowed any more",
-                   "next=\"starts again without them\"");
-        hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now, "drops its records");
+        hm_act_log(node, HM_LOG_WARN, "access to records withdrawn",
+                   "next=\"restarting without the records\"");
+        hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now, "discarding records");
     }
 }
 

@@ -51,7 +51,7 @@ void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *r
         hm_act_send(node, &from,
                     &HM_MSG(keepalive_reply, .call = request->message->keepalive.call,
                             .status = HM_NOT_READY,
-                            .reason = hm_bytes_of_text("this node is no member itself")));
+                            .reason = hm_bytes_of_text("this node is not a cluster member")));
     } else {
         refresh_doubts(node);
         (void)hm_lite_keeper_input(&node->keeper, node->now, &from, request->message, node->letter);

@@ -75,16 +75,15 @@ static enum hm_status verdict(const struct hm_node *node, const struct hm_contro
     }
     if (voting == 0) {
         snprintf(text, size,
-                 "%s is no member yet: nobody under `join` has answered with a cluster that takes "
-                 "it in",
+                 "%s is not a member yet: no node listed under `join` has admitted it to a cluster",
                  node->config.name.text);
         return HM_NO_QUORUM;
     }
     bool has_quorum = hm_raft_has_quorum(node->control.raft, node->now);
     if (!has_quorum && node->disk_failure != HM_OK) {
         snprintf(text, size,
-                 "degraded: %s cannot write to its disk, and takes no part until it can: another "
-                 "control node tells whether there is a quorum",
+                 "degraded: %s cannot write to its disk and does not vote until it can: check the "
+                 "quorum on another control node",
                  node->config.name.text);
         return HM_NO_QUORUM;
     }
@@ -92,14 +91,15 @@ static enum hm_status verdict(const struct hm_node *node, const struct hm_contro
         HM_LOCAL(hm_buf, revoked);
         hm_lost_voters_put_revoked(node, &revoked);
         snprintf(text, size,
-                 "degraded: %s hears no quorum of the %zu voters; %snothing is committed until a "
-                 "majority is back",
+                 "degraded: no quorum: %s cannot reach a majority of the %zu voters; %sno changes "
+                 "can be committed until a majority is available",
                  node->config.name.text, voting, hm_buf_text(&revoked));
         return HM_NO_QUORUM;
     }
     char lost[400];
     bool warns = hm_lost_voters_text(node, lost, sizeof lost);
-    int used = snprintf(text, size, "a quorum of %zu voter%s", voting, voting == 1 ? "" : "s");
+    int used =
+        snprintf(text, size, "quorum available with %zu voter%s", voting, voting == 1 ? "" : "s");
     if (silent) {
         used += snprintf(text + used, size - (size_t)used, ", %zu of them unreachable", silent);
     }
@@ -114,7 +114,7 @@ void hm_control_status_on_query(struct hm_node *node, const struct hm_request *r
     const struct hm_control_query *query = &request->message->control_query;
     if (!node->control.raft && query->local) {
         hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
-                                  "node %s is not of the control plane; ask without --local",
+                                  "node %s is not a control node: run the command without --local",
                                   node->config.name.text);
         return;
     }
@@ -124,7 +124,7 @@ void hm_control_status_on_query(struct hm_node *node, const struct hm_request *r
     }
     const struct hm_raft *raft = node->control.raft;
     struct hm_control_node nodes[HM_RAFT_VOTERS_MAX];
-    char text[512];
+    char text[1024];
     size_t count;
     const struct hm_voter *voters = hm_raft_voters(raft, &count);
     struct hm_message message = HM_MSG(

@@ -48,8 +48,8 @@ enum hm_status hm_event_log_open(struct hm_node *node, const struct hm_disk_file
     }
     control->log = hm_logs_find(control->logs, 0);
     if (status == HM_OK && !control->log && node->journal_begun && node->cluster) {
-        hm_buf_printf(error, "the journal is empty, so what this node voted is gone: it joins "
-                             "under another id");
+        hm_buf_printf(error, "the journal is empty, so this node's votes are lost: the node will "
+                             "rejoin with a new ID");
         status = HM_STALE;
     }
     if (!control->log) {
@@ -118,7 +118,7 @@ static void learn_cluster(struct hm_node *node)
         hm_generation_take(node, hm_raft_generation(node->control.raft));
         hm_data_keep_identity(node);
         if (node->phase < HM_PHASE_STOPPING) {
-            hm_phase_enter(node, HM_PHASE_ADOPTING, "the log has a cluster");
+            hm_phase_enter(node, HM_PHASE_ADOPTING, "cluster found in the log");
         }
     }
 }
@@ -183,10 +183,10 @@ static void installed(struct hm_node *node)
 
 static void broken(struct hm_node *node, uint64_t index)
 {
-    hm_act_log(node, HM_LOG_ERROR, "entry does not decode",
-               "index=%llu consequence=\"this node stops rather than diverge\"",
+    hm_act_log(node, HM_LOG_ERROR, "cannot decode log entry",
+               "index=%llu consequence=\"stopping to avoid inconsistent state\"",
                (unsigned long long)index);
-    hm_phase_end(node, HM_PHASE_STOPPED, HM_DAMAGED, node->now, "broken log");
+    hm_phase_end(node, HM_PHASE_STOPPED, HM_DAMAGED, node->now, "corrupt log");
 }
 
 static void role_changed(struct hm_node *node, const struct hm_log_effect *effect)
@@ -227,7 +227,7 @@ static void take_notice(struct hm_node *node, const struct hm_log_effect *effect
         hm_recovery_meet_generation(node, &effect->peer, effect->number);
         break;
     case HM_RAFT_FORGOTTEN:
-        hm_outdated_disk_note_set_back(node, "the leader says so");
+        hm_outdated_disk_note_set_back(node, "reported by the leader");
         break;
     case HM_RAFT_CONTRADICTED:
         hm_recovery_meet_history(node, &effect->peer, &node->named_logs->events.name);
@@ -248,7 +248,7 @@ static void take_notice(struct hm_node *node, const struct hm_log_effect *effect
 static void on_named_effect(struct hm_node *node, const struct hm_log_effect *effect)
 {
     if (effect->kind == HM_LOG_NOTICE && effect->notice == HM_RAFT_FORGOTTEN) {
-        hm_outdated_disk_note_set_back(node, "the leader of a named log says so");
+        hm_outdated_disk_note_set_back(node, "reported by the leader of a named log");
     }
     const struct hm_named *named =
         effect->kind == HM_LOG_NOTICE ? hm_named_logs_at(node, effect->log) : NULL;
@@ -405,7 +405,7 @@ void hm_event_log_start_submitted(struct hm_node *node, const struct hm_call *,
 {
     struct hm_event_log *event_log = node->event_log;
     if (answer->status == HM_STALE) {
-        hm_outdated_disk_note_set_back(node, "the log knows of a later start");
+        hm_outdated_disk_note_set_back(node, "the log records a later start of this node");
         return;
     }
     /* The log refuses the address while it belongs to another member. That one may be dead and
@@ -443,7 +443,7 @@ static void notice_removal(struct hm_node *node)
         if (votes || (!heard && known)) {
             node->upward->asks(node, NULL);
         } else {
-            hm_phase_enter(node, HM_PHASE_JOINING, "is no member");
+            hm_phase_enter(node, HM_PHASE_JOINING, "not a member");
         }
     }
 }
@@ -459,10 +459,10 @@ static bool is_outgrown(struct hm_node *node)
     }
     if (node->phase != HM_PHASE_STOPPED) {
         hm_act_log(node, HM_LOG_ERROR, "feature level not supported",
-                   "level=%u supported=%u consequence=\"this node stops rather than diverge\" "
-                   "hint=\"upgrade it\"",
+                   "level=%u supported=%u consequence=\"stopping to avoid inconsistent state\" "
+                   "hint=\"upgrade this node\"",
                    level, node->config.feature);
-        hm_phase_end(node, HM_PHASE_STOPPED, HM_WRONG_FEATURE, node->now, "outgrown");
+        hm_phase_end(node, HM_PHASE_STOPPED, HM_WRONG_FEATURE, node->now, "feature level too high");
     }
     return true;
 }

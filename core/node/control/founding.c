@@ -395,8 +395,8 @@ void hm_founding_found(struct hm_node *node)
 {
     struct hm_control *control = &node->control;
     if (!control->raft || hm_raft_found(control->raft, node->now) != HM_OK) {
-        hm_act_log(node, HM_LOG_ERROR, "cannot found a cluster",
-                   "reason=\"only a node with role control and an empty data directory can\"");
+        hm_act_log(node, HM_LOG_ERROR, "cannot bootstrap a cluster",
+                   "reason=\"requires the control role and an empty data directory\"");
         return;
     }
     hm_founding_go_on(node);
@@ -406,7 +406,7 @@ void hm_founding_found(struct hm_node *node)
 
 void hm_founding_go_on(struct hm_node *node)
 {
-    hm_phase_enter(node, HM_PHASE_FOUNDING, "founds a cluster");
+    hm_phase_enter(node, HM_PHASE_FOUNDING, "bootstrapping a cluster");
     do {
         node->foundation->cluster = hm_random_u64(&node->random);
     } while (node->foundation->cluster == 0);
@@ -464,21 +464,23 @@ void hm_founding_on_found(struct hm_node *node, const struct hm_request *request
     const struct hm_foundation *foundation = node->foundation;
     const struct hm_promise *promised = &foundation->promise;
     if (!node->is_control) {
-        hm_incoming_answer_status(
-            node, request->token, HM_NOT_FOUND,
-            "node %s has no role control, so it founds no cluster; run it on a control node",
-            node->config.name.text);
-    } else if (!hm_founding_is_undone(node)) {
-        hm_incoming_answer_status(node, request->token, HM_DENIED,
-                                  "node %s is in a cluster, or was: only one whose data directory "
-                                  "is empty founds another; `hivemind status` tells how it is",
+        hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
+                                  "cannot bootstrap a cluster: node %s does not have the control "
+                                  "role. Run the command on a control node",
                                   node->config.name.text);
+    } else if (!hm_founding_is_undone(node)) {
+        hm_incoming_answer_status(
+            node, request->token, HM_DENIED,
+            "cannot bootstrap a cluster: node %s is or was a member of a cluster, so its data "
+            "directory is not empty. See `hivemind status`",
+            node->config.name.text);
     } else if (!hm_addr_is_none(&foundation->heard)) {
         hm_incoming_answer_status(
             node, request->token, HM_DENIED,
-            "there is a cluster already: %s is of it, and this node joins it; if its control plane "
-            "is lost for good, `hivemind control recover` on one of its control nodes goes on with "
-            "it; if none is left, take that address out of join:",
+            "cannot bootstrap a cluster: %s already belongs to a cluster, which this node is "
+            "joining. If that cluster has permanently lost its quorum, run `hivemind control "
+            "recover` on one of its control nodes. If no control node is left, remove that address "
+            "from `join`",
             HM_ADDR_TEXT(&foundation->heard));
     } else if (request->message->found.now) {
         hm_incoming_answer_status(node, request->token, HM_OK, "%s", "");
@@ -487,10 +489,11 @@ void hm_founding_on_found(struct hm_node *node, const struct hm_request *request
         bool other = !hm_id_is_none(&promised->node) && !hm_id_equal(&promised->node, &node->id);
         hm_incoming_answer_status(
             node, request->token, HM_OK,
-            "Node %s founds a cluster now, without a majority of the control nodes under join:. "
-            "Those that are in none join it. If one of the others has founded a cluster, there are "
-            "two afterwards: be sure that %s%s%s has not, or never comes back.",
-            node->config.name.text, other ? promised->name.text : "each that is missing",
+            "Node %s will bootstrap a cluster now, without a majority of the control nodes listed "
+            "under `join`. Nodes that are not in a cluster will join it. If another node has "
+            "already bootstrapped a cluster, there will be two clusters (split brain). Make sure "
+            "that %s%s%s has not done so, or stays offline permanently.",
+            node->config.name.text, other ? promised->name.text : "each missing node",
             other && promised->name.size ? " at " : "",
             other && promised->name.size ? HM_ADDR_TEXT(&promised->addr) : "");
     }

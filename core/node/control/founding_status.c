@@ -90,9 +90,9 @@ bool hm_founding_status_text(const struct hm_node *node, char *text, size_t size
     if (is_stranded(node)) {
         snprintf(
             text, size,
-            "no cluster: this node has lost its data, or is new; `hivemind join TOKEN` takes "
-            "it in, with a token that `hivemind token create` prints on another machine; "
-            "without others: `hivemind init --restore BACKUP`, or `hivemind control bootstrap`");
+            "no cluster: this node is new or has lost its data. To join a cluster, run `hivemind "
+            "token create` on a member, then `hivemind join TOKEN` here. If there are no other "
+            "members, run `hivemind init --restore BACKUP` or `hivemind control bootstrap`");
         return true;
     }
     if (node->config.join_count == 0) {
@@ -103,28 +103,29 @@ bool hm_founding_status_text(const struct hm_node *node, char *text, size_t size
     const struct hm_promise *lost = find_lost_promise(node, &whose);
     if (all.there <= 1 && !may_anybody_found(node)) { /* as after `hivemind join` */
         hm_buf_printf(&line,
-                      "no cluster yet: no other control node answers: it is off, or a firewall, "
-                      "here or there, holds back UDP or TCP port %u",
+                      "no cluster yet: no other control node responds. Check that the other nodes "
+                      "are running and that no firewall blocks UDP or TCP port %u",
                       node->config.addr.port);
     } else if (2 * all.there <= all.total) {
-        hm_buf_printf(
-            &line,
-            "no cluster yet: it is founded when %zu of the %zu control nodes under join: are "
-            "there, and %zu %s",
-            all.total / 2 + 1, all.total, all.there, all.there == 1 ? "is" : "are");
+        hm_buf_printf(&line,
+                      "no cluster yet: bootstrapping requires %zu of the %zu control nodes listed "
+                      "under `join`, and %zu %s reachable",
+                      all.total / 2 + 1, all.total, all.there, all.there == 1 ? "is" : "are");
     } else if (lost) {
-        hm_buf_printf(
-            &line,
-            "no cluster yet: %s has promised %s at %s that it alone may found one; start that "
-            "node, or if it never comes back, run `hivemind control bootstrap` on another one",
-            whose.text, lost->name.size ? lost->name.text : "a node", HM_ADDR_TEXT(&lost->addr));
+        hm_buf_printf(&line,
+                      "no cluster yet: %s has promised to let only %s at %s bootstrap the cluster. "
+                      "Start that node, or, if it is permanently lost, run `hivemind control "
+                      "bootstrap` on another control node",
+                      whose.text, lost->name.size ? lost->name.text : "a node",
+                      HM_ADDR_TEXT(&lost->addr));
     } else if (!may_anybody_found(node)) {
-        hm_buf_printf(
-            &line,
-            "no cluster yet: no control node that is there may found it; write `control: "
-            "{bootstrap: true}` into the file of each, or run `hivemind control bootstrap` on one");
+        hm_buf_printf(&line, "no cluster yet: no reachable control node is allowed to bootstrap. "
+                             "Set `control: {bootstrap: true}` on each control node, or run "
+                             "`hivemind control bootstrap` on one of them");
     } else {
-        hm_buf_printf(&line, "no cluster yet: %zu of %zu control nodes agree on who founds it",
+        hm_buf_printf(&line,
+                      "no cluster yet: %zu of %zu control nodes are choosing the node that "
+                      "bootstraps the cluster",
                       all.there, all.total);
     }
     add_missing(&line, node);
@@ -148,9 +149,9 @@ void hm_founding_status_tell(struct hm_node *node)
     if (there != foundation->told_there) {
         foundation->told_there = there;
         if (is_stranded(node)) {
-            hm_act_log(node, HM_LOG_ERROR, "in no cluster", "reason=\"%s\"", text);
+            hm_act_log(node, HM_LOG_ERROR, "not in a cluster", "reason=\"%s\"", text);
         } else {
-            hm_act_log(node, HM_LOG_INFO, "waits for other control nodes", "reason=\"%s\"", text);
+            hm_act_log(node, HM_LOG_INFO, "waiting for other control nodes", "reason=\"%s\"", text);
         }
         hm_act_add(node, &(struct hm_act){.kind = HM_ACT_WAITING, .bytes = hm_bytes_of_text(text)});
     }

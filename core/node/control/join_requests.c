@@ -90,14 +90,14 @@ static void pass_on(struct hm_node *node, const struct hm_join *join)
     if (join->hops >= HOPS_MAX || is_without_leader(node) ||
         !hm_outgoing_pick_control(node, NULL, join->hops, &control)) {
         hm_join_reply_send(node, join, HM_NO_QUORUM,
-                           "the control plane has no quorum, so nobody can be let in");
+                           "the control plane has no quorum, so no node can join");
         return;
     }
     enum hm_swim_state state = hm_swim_state(&node->swim, &control.id);
     if (state == HM_SWIM_STATE_SUSPECT || state == HM_SWIM_STATE_GONE) { /* as all that it knows */
         refuse_join(node, join, HM_NOT_READY,
-                    "reaches no control node, and only these let others in: start one, or if all "
-                    "are lost, see `hivemind help recovery`");
+                    "cannot reach a control node, which is required to admit nodes: start a "
+                    "control node, or, if all are lost, see `hivemind help recovery`");
     }
     control = hm_moved_voters_whereabouts(node, &control);
     send_on(node, &control, join);
@@ -182,23 +182,24 @@ static void refuse_unreached(struct hm_node *node, const struct hm_waiting_join 
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message join;
-    char does[256];
+    char does[384];
     const char *addr = HM_ADDR_TEXT(&waiting->peer.addr);
-    hm_act_log(node, HM_LOG_INFO, "joiner not reached", "addr=%s udp=%s tcp=%s watchers=%u/%u",
-               addr, waiting->reach.datagram ? "yes" : "no", waiting->reach.stream ? "yes" : "no",
-               waiting->reach.reached_by, waiting->reach.witnesses);
+    hm_act_log(node, HM_LOG_INFO, "joining node unreachable",
+               "addr=%s udp=%s tcp=%s watchers=%u/%u", addr, waiting->reach.datagram ? "yes" : "no",
+               waiting->reach.stream ? "yes" : "no", waiting->reach.reached_by,
+               waiting->reach.witnesses);
     if (result == HM_REACH_NO_STREAM) {
         return; /* no answer would arrive; the joiner finds that out by itself */
     }
     if (result == HM_REACH_NO_DATAGRAMS) {
         snprintf(does, sizeof does,
-                 "reaches this node over TCP, but UDP port %u does not work: no datagrams pass "
-                 "between it and %s; a firewall has to let them through both ways",
+                 "can reach this node over TCP, but not on UDP port %u: no datagrams pass to or "
+                 "from %s; open the firewall port in both directions",
                  waiting->peer.addr.port, addr);
     } else {
         snprintf(does, sizeof does,
-                 "reaches this node, but %u of the %u members that would watch it do not: a "
-                 "firewall has to let datagrams of all members through to UDP port %u, and back",
+                 "can reach this node, but %u of the %u members that would monitor it cannot: open "
+                 "firewall port %u for UDP traffic to and from all members",
                  waiting->reach.witnesses - waiting->reach.reached_by, waiting->reach.witnesses,
                  waiting->peer.addr.port);
     }
@@ -688,19 +689,20 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
     if (!serves || node->cluster == 0) {
         hm_founding_hear_joiner(node, join);
         refuse_join(node, join, HM_NOT_READY,
-                    node->is_control ? "is no member itself yet"
-                                     : "is no member itself yet, and lacks role control, with "
-                                       "which a machine lets others in");
+                    node->is_control ? "is not a cluster member yet"
+                                     : "is not a cluster member yet, and lacks the control role "
+                                       "that is required to admit nodes");
     } else if (node->view->epoch < node->generation >> 32) {
         /* The first entry after a recovery or restore is not applied yet. The answer would have the
          * members from before, and the joiner would never hear of the control nodes since. */
-        refuse_join(node, join, HM_NOT_READY, "does not know the members since the recovery yet");
+        refuse_join(node, join, HM_NOT_READY, "has not loaded the member list since the recovery");
     } else if (!node->config.serve_joins && join->hops == 0) {
         refuse_join(node, join, HM_NOT_READY,
-                    "does not serve joins (serve_joins: false); name another member under `join`");
+                    "does not serve joins (serve_joins: false); list another member under `join`");
     } else if (hm_permissions_join(node, &request->from, join) != HM_OK) {
         if (!hm_trust_is_secure(node)) { /* there the joiner would take it for its own refusal */
-            hm_join_reply_send(node, join, HM_DENIED, "not asked for by the joiner");
+            hm_join_reply_send(node, join, HM_DENIED,
+                               "the join request did not come from the joining node");
         }
     } else if (is_unchanged_member(node, join)) {
         /* Anybody can ask in a member's name. A digest with missed events has megabytes. A
@@ -710,15 +712,15 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
         unchanged.told = is_doubted ? (struct hm_place){0} : join->told;
         if (is_doubted && node->is_control) {
             refuse_join(node, join, HM_NOT_READY,
-                        "knows another key for this id: give the node its own node.key back, or "
-                        "put that file aside, and restart it");
+                        "has a different key for this node ID: restore the node's original "
+                        "node.key or move that file away, then restart the node");
         } else {
             answer_unchanged(node, &request->from, &unchanged);
         }
     } else if (!hm_node_is_leader(node)) {
         pass_on(node, join);
     } else if (hm_other_cluster_gives_way(node)) {
-        refuse_join(node, join, HM_NOT_READY, "gives way to another cluster with the same key");
+        refuse_join(node, join, HM_NOT_READY, "is merging into another cluster with the same key");
     } else if (hm_state_is_secure(node->control.state)) {
         judge_key(node, &request->from, join, false);
     } else if (!is_from_joiner(node, &request->from, join)) {

@@ -123,7 +123,7 @@ static bool refuses_unsigned_use(const struct hm_node *node, struct hm_message *
     if (refuses) {
         out->status = HM_DENIED;
         snprintf(out->reason, sizeof out->reason,
-                 "the asked member has not passed the token's signature on: try again");
+                 "the contacted member did not forward the token's signature: try again");
     }
     return refuses;
 }
@@ -142,7 +142,8 @@ static bool refuses_take(struct hm_node *node, const struct hm_id *asker,
                 hm_view_reserved(node->view, one->key, &reserved) &&
                     !hm_name_equal(&reserved.service, &one->owner))) {
         out->status = HM_DENIED;
-        snprintf(out->reason, sizeof out->reason, "%s; there with PORT 0", hm_buf_text(&why));
+        snprintf(out->reason, sizeof out->reason, "%s; on that node, specify port 0",
+                 hm_buf_text(&why));
         return true;
     }
     return hm_state_refuses_take(node->control.state, take, out);
@@ -287,9 +288,9 @@ static void refuse(struct hm_node *node, const struct hm_peer *to, const struct 
     struct hm_message message = HM_MSG(submitted, .call = submit->call, .status = (uint16_t)status,
                                        .reason = hm_bytes_of_text(reason));
     if (status == HM_DENIED && hm_get_varint(&in) == HM_MSG_request_write) {
-        message =
-            HM_MSG(answer, .call = submit->call, .status = HM_DENIED,
-                   .reason = hm_bytes_of_text("a node writes records of its own roles alone"));
+        message = HM_MSG(
+            answer, .call = submit->call, .status = HM_DENIED,
+            .reason = hm_bytes_of_text("a node can write only the records of its own roles"));
     }
     hm_act_send(node, to, &message);
 }

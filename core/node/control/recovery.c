@@ -85,7 +85,7 @@ static void fence(struct hm_node *node, uint64_t generation)
     hm_act_log(node, HM_LOG_ERROR, "fenced", "epoch=%llu met_epoch=%llu reason=\"%s\"",
                (unsigned long long)node->view->epoch, (unsigned long long)epoch_of(generation),
                hm_generation_fence_text());
-    hm_phase_enter(node, HM_PHASE_FENCED, "met another generation");
+    hm_phase_enter(node, HM_PHASE_FENCED, "found another control plane generation");
 }
 
 /* ---- another generation is claimed ----
@@ -154,9 +154,9 @@ static void note_claim(struct hm_node *node, const struct hm_peer *from, uint64_
     }
     if (node->now >= recovery->claim_log_at) {
         recovery->claim_log_at = node->now + CLAIM_LOG_MS;
-        hm_act_log(node, HM_LOG_WARN, "another control plane is claimed",
-                   "by=%s epoch=%llu their_epoch=%llu next=\"goes on; `hivemind control rejoin` "
-                   "here would give way to it\"",
+        hm_act_log(node, HM_LOG_WARN, "conflicting control plane reported",
+                   "by=%s epoch=%llu their_epoch=%llu next=\"continuing; to join the other control "
+                   "plane, run `hivemind control rejoin` here\"",
                    HM_ADDR_TEXT(&from->addr), (unsigned long long)node->view->epoch,
                    (unsigned long long)epoch_of(generation));
     }
@@ -191,9 +191,9 @@ bool hm_recovery_stray_text(const struct hm_node *node, char *text, size_t size)
         return false;
     }
     snprintf(text, size,
-             "healthy, but %s follows another restore or recovery, and is cut off from this one, "
-             "as others may be; if this control plane counts, `hivemind control recover` here "
-             "calls them over",
+             "healthy, but %s (and possibly other nodes) follows a different restore or recovery "
+             "and is disconnected from this control plane. If this control plane is the correct "
+             "one, run `hivemind control recover` here to reconnect those nodes",
              member->name.text);
     return true;
 }
@@ -218,8 +218,8 @@ void hm_recovery_meet_history(struct hm_node *node, const struct hm_peer *leader
 {
     const struct hm_generation_claim *claim = hm_recovery_claim(node);
     if (!claim) {
-        hm_act_log(node, HM_LOG_ERROR, "the leader has another history",
-                   "log=%s leader=%s next=\"takes no part in that log; see `hivemind status`\"",
+        hm_act_log(node, HM_LOG_ERROR, "log diverges from the leader",
+                   "log=%s leader=%s next=\"not participating in this log; see `hivemind status`\"",
                    log->text, HM_ADDR_TEXT(&leader->addr));
     }
     if (!claim || claim->log.size) {
@@ -335,11 +335,11 @@ static enum hm_status begin_generation(struct hm_node *node, uint64_t epoch)
         }
         /* A node that was fenced, or was joining, becomes a member. */
         if (node->phase != HM_PHASE_MEMBER) {
-            hm_phase_enter(node, HM_PHASE_ADOPTING, "recovers the control plane");
+            hm_phase_enter(node, HM_PHASE_ADOPTING, "recovering the control plane");
         }
         node->event_log->silent_at = 0;
         node->generation = generation;
-        hm_act_log(node, HM_LOG_WARN, "recovers the control plane",
+        hm_act_log(node, HM_LOG_WARN, "recovering the control plane",
                    "epoch=%llu last=%llu commit=%llu", (unsigned long long)epoch,
                    (unsigned long long)hm_raft_last_index(node->control.raft),
                    (unsigned long long)hm_raft_commit(node->control.raft));
@@ -351,12 +351,14 @@ static enum hm_status may_recover(const struct hm_node *node, char *reason, size
 {
     const struct hm_raft *raft = node->control.raft;
     if (!raft || hm_raft_last_index(raft) == 0 || node->cluster == 0) {
-        snprintf(reason, size, "node %s has no log to go on with; run it on a control node",
+        snprintf(reason, size,
+                 "cannot recover: node %s has no Raft log. Run the command on a control node",
                  node->config.name.text);
         return HM_NOT_FOUND;
     }
     if (node->recovery->token) {
-        snprintf(reason, size, "node %s recovers already; its disk has yet to have it",
+        snprintf(reason, size,
+                 "a recovery is already in progress on node %s and is being written to disk",
                  node->config.name.text);
         return HM_BUSY;
     }
@@ -367,8 +369,8 @@ static enum hm_status may_recover(const struct hm_node *node, char *reason, size
                    (hm_recovery_claim(node) || (node->generation && hm_trust_is_secure(node)));
     if (node->phase != HM_PHASE_FENCED && hm_raft_has_quorum(raft, node->now) && !decides) {
         snprintf(reason, size,
-                 "the control plane has its quorum: there is nothing to recover, and doing it "
-                 "would fence those that serve; `hivemind control status` tells more");
+                 "nothing to recover: the control plane has a quorum, and a recovery would fence "
+                 "the working control nodes. See `hivemind control status`");
         return HM_DENIED;
     }
     if (node->phase != HM_PHASE_MEMBER && node->phase != HM_PHASE_FENCED &&
@@ -431,9 +433,9 @@ static void pump_recovery(struct hm_node *node)
     HM_ASSERT(status == HM_OK);
     if (failed) {
         message.recover_reply.status = HM_IO;
-        message.recover_reply.reason =
-            hm_bytes_of_text("the disk does not take it: the recovery has begun, and counts when "
-                             "the disk works again; a restart before that takes it back");
+        message.recover_reply.reason = hm_bytes_of_text(
+            "cannot write to the disk: the recovery has started and takes effect when the disk "
+            "works again. A restart before then cancels the recovery");
     }
     hm_incoming_answer(node, recovery->token, &message);
     recovery->token = 0;
@@ -458,7 +460,7 @@ void hm_recovery_on_recover(struct hm_node *node, const struct hm_request *reque
     if (status == HM_OK && request->message->recover.now) {
         status = begin_generation(node, reply->next_epoch);
         if (status != HM_OK) {
-            snprintf(reason, sizeof reason, "the log of node %s cannot go on: %s",
+            snprintf(reason, sizeof reason, "cannot recover the log of node %s: %s",
                      node->config.name.text, hm_status_text(status));
         }
     }
@@ -478,35 +480,36 @@ void hm_recovery_on_rejoin(struct hm_node *node, const struct hm_request *reques
     const struct hm_generation_claim *claim = hm_recovery_claim(node);
     if (node->phase != HM_PHASE_FENCED && !claim) {
         hm_incoming_answer_status(node, request->token, HM_DENIED,
-                                  "node %s is not fenced: there is nothing to put aside",
+                                  "node %s is not fenced and does not need to rejoin",
                                   node->config.name.text);
         return;
     }
     if (!request->message->rejoin.now && node->phase == HM_PHASE_FENCED) {
-        hm_incoming_answer_status(
-            node, request->token, HM_OK,
-            "Node %s puts its control data aside and joins the recovered control plane.",
-            node->config.name.text);
+        hm_incoming_answer_status(node, request->token, HM_OK,
+                                  "Node %s will move its control data to a quarantine directory "
+                                  "and join the recovered control plane.",
+                                  node->config.name.text);
         return;
     }
     if (!request->message->rejoin.now && claim->log.size) {
         const struct hm_name *only = hm_named_logs_only_here(node);
-        hm_incoming_answer_status(node, request->token, HM_OK,
-                                  "Node %s puts its control data aside, and takes the history of "
-                                  "%s. What only this node has committed is lost%s%s.",
-                                  node->config.name.text, HM_ADDR_TEXT(&claim->by),
-                                  only ? ", such as all of log " : "", only ? only->text : "");
+        hm_incoming_answer_status(
+            node, request->token, HM_OK,
+            "Node %s will move its control data to a quarantine directory and adopt the history of "
+            "%s. Changes that only this node has committed will be lost%s%s.",
+            node->config.name.text, HM_ADDR_TEXT(&claim->by), only ? ", including all of log " : "",
+            only ? only->text : "");
         return;
     }
     if (!request->message->rejoin.now) {
         hm_incoming_answer_status(
             node, request->token, HM_OK,
-            "Node %s has a quorum, and gives way to the control plane that %s speaks of: it puts "
-            "its control data aside and joins that one.",
+            "Node %s has a quorum, but will move its control data to a quarantine directory and "
+            "join the control plane that %s reported.",
             node->config.name.text, HM_ADDR_TEXT(&claim->by));
         return;
     }
-    hm_incoming_answer_status(node, request->token, HM_OK, "%s starts anew",
+    hm_incoming_answer_status(node, request->token, HM_OK, "%s is restarting to rejoin the cluster",
                               node->config.name.text);
     if (claim) {
         hm_data_keep_way(node, &claim->by);

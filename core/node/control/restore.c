@@ -69,19 +69,19 @@ static enum hm_status check_roles(const struct hm_backup_check *check,
                                   const struct hm_restore_config *config, struct hm_buf *error)
 {
     if (!hm_member_has_role(&config->self, "control")) {
-        hm_buf_printf(
-            error,
-            "node %s has not the role control; add it to `roles:` in its file, then run this again",
-            config->self.name.text);
+        hm_buf_printf(error,
+                      "node %s does not have the control role: add it to `roles` in the "
+                      "configuration file, then run this command again",
+                      config->self.name.text);
         return HM_DENIED;
     }
     for (uint32_t i = 0; i < check->file.log_count; i++) {
         const char *role = role_of(&check->logs[i]);
         if (role && !hm_member_has_role(&config->self, role)) {
-            hm_buf_printf(
-                error,
-                "the backup has the log of role %s; add it to `roles:` in the file of node %s",
-                role, config->self.name.text);
+            hm_buf_printf(error,
+                          "the backup contains the log of role %s: add that role to `roles` in the "
+                          "configuration file of node %s",
+                          role, config->self.name.text);
             return HM_DENIED;
         }
     }
@@ -94,18 +94,22 @@ enum hm_status hm_restore_may(const struct hm_backup_check *check,
     const struct hm_backup_head *head = &check->file.head;
     if (head->key && head->key != config->key_id && !config->other_key) {
         hm_buf_printf(error,
-                      "the backup is of a cluster with key %08x, the key of node %s is %08x: its "
-                      "hosts would not hear this node; --other-key makes another cluster of it",
+                      "the backup is from a cluster with key %08x, but node %s has key %08x, so "
+                      "the cluster's nodes could not communicate with it. Use the original key, or "
+                      "use --other-key to restore into a separate cluster",
                       head->key, config->self.name.text, config->key_id);
         return HM_DENIED;
     }
     if (hm_state_feature(check->state) > config->self.feature) {
-        hm_buf_printf(error, "the backup is of feature level %u, this release has %u; upgrade it",
+        hm_buf_printf(error,
+                      "the backup requires feature level %u, but this release supports only level "
+                      "%u: upgrade Hivemind",
                       hm_state_feature(check->state), config->self.feature);
         return HM_WRONG_FEATURE;
     }
     if (hm_restore_epoch(head, 0) > UINT32_MAX) {
-        hm_buf_printf(error, "no epoch above %llu is left", (unsigned long long)epoch_of(head));
+        hm_buf_printf(error, "the epoch cannot be increased beyond %llu",
+                      (unsigned long long)epoch_of(head));
         return HM_TOO_LARGE;
     }
     return check_roles(check, config, error);
@@ -154,14 +158,16 @@ static enum hm_status check_rejoin(const struct hm_backup_head *head, struct hm_
     struct hm_node_identity was;
     bool good = hm_data_get_identity(content, &arena, &was);
     if (!good) {
-        hm_buf_printf(error, "file " HM_NODE_REJOIN_FILE " there is damaged; name another "
-                             "directory with data:");
+        hm_buf_printf(error,
+                      "the file " HM_NODE_REJOIN_FILE
+                      " in the data directory is corrupt: set `data_dir` to another directory");
         return HM_DAMAGED;
     }
     if (was.cluster != head->cluster) {
         hm_buf_printf(error,
-                      "file " HM_NODE_REJOIN_FILE " there is of cluster %016llx, the backup is of "
-                      "cluster %016llx; name another directory with data:",
+                      "the file " HM_NODE_REJOIN_FILE
+                      " in the data directory belongs to cluster %016llx, but the backup is from "
+                      "cluster %016llx: set `data_dir` to another directory",
                       (unsigned long long)was.cluster, (unsigned long long)head->cluster);
         return HM_WRONG_CLUSTER;
     }
@@ -178,9 +184,9 @@ enum hm_status hm_restore_is_free(const struct hm_backup_head *head,
         if (is_of_member(head, &files[i]) || (is_of_log(&files[i]) && !begun)) {
             hm_buf_printf(
                 error,
-                "file %s is there already: a node has its data there, which is newer than "
-                "any backup; `hivemind control recover` goes on with it. --replace gives it up, "
-                "if it is of this cluster; else rename that directory",
+                "file %s already exists: the directory contains node data that is newer than any "
+                "backup. To keep that data, run `hivemind control recover`. To discard it, use "
+                "--replace if the data belongs to this cluster, or rename the directory otherwise",
                 files[i].name);
             status = HM_EXISTS;
         } else if (strcmp(files[i].name, HM_NODE_REJOIN_FILE) == 0) {

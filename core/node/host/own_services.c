@@ -114,16 +114,16 @@ void hm_own_config_submitted(struct hm_node *node, const struct hm_submitted *an
         return;
     }
     if (own->is_outdated) {
-        hm_act_log(node, HM_LOG_WARN, "data directory is an older copy",
-                   "reason=\"the control plane knows later requests of this node, and its clock is "
-                   "behind too\" next=\"joins anew when its former self is removed\"");
+        hm_act_log(node, HM_LOG_WARN, "data directory was rolled back",
+                   "reason=\"the control plane has later requests from this node, and the node's "
+                   "clock is behind\" next=\"rejoining after the old membership is removed\"");
     } else {
         hm_act_log(node, HM_LOG_WARN, "host config not committed", "status=%s reason=\"%.*s\"",
                    hm_status_name((enum hm_status)answer->status), HM_TEXT(answer->reason));
     }
     own->submit_at = node->now + (at_once ? 0 : REFUSED_WAIT_MS);
     if (answer->status == HM_REMOVED && node->phase == HM_PHASE_MEMBER) {
-        hm_phase_enter(node, HM_PHASE_JOINING, "the log refuses it as removed");
+        hm_phase_enter(node, HM_PHASE_JOINING, "rejected by the log as removed");
     }
 }
 

@@ -117,7 +117,8 @@ void hm_serving_report_begin(struct hm_node *node, uint64_t token, struct hm_ver
         return;
     }
     if (reports->count >= CHANGE_WAITS_MAX) {
-        hm_incoming_answer_status(node, token, HM_FULL, "%u changes are waited for already",
+        hm_incoming_answer_status(node, token, HM_FULL,
+                                  "too many pending changes (limit: %u): try again",
                                   CHANGE_WAITS_MAX);
         return;
     }
@@ -318,10 +319,10 @@ static void add_write_status(const struct hm_node *node, const struct hm_change_
         return;
     }
     report->reason = hm_node_text(arena,
-                                  "%.*s%sthe change is not on the disk of this node (%s), and a "
-                                  "restart undoes it; writing is tried again every second",
+                                  "%.*s%sthe change is not saved on this node's disk (%s) and "
+                                  "would be lost in a restart; the write is retried every second",
                                   HM_TEXT(report->reason), report->reason.size ? "; " : "",
-                                  status == HM_BUSY ? "which is slow" : hm_status_text(status));
+                                  status == HM_BUSY ? "the disk is slow" : hm_status_text(status));
     if (report->status == HM_OK) {
         report->status = (uint16_t)(status == HM_BUSY ? HM_TIMEOUT : status);
     }
@@ -339,11 +340,12 @@ static void answer_report(struct hm_node *node, struct hm_change_wait *wait)
     if (!wait->committed) {
         report->status = HM_NOT_COMMITTED;
         report->reason =
-            hm_bytes_of_text("pushed, not committed: the control plane has not answered; it is "
-                             "appended to the log as soon as there is a quorum");
+            hm_bytes_of_text("pushed, not committed: the control plane has not responded; the "
+                             "change will be committed when a quorum is available");
     } else if (!is_served(wait)) {
         report->status = HM_TIMEOUT;
-        report->reason = hm_bytes_of_text("committed, but not served by all yet");
+        report->reason = hm_bytes_of_text(
+            "committed, but not yet served by all DNS servers and nginx instances");
     } else {
         report->reason = hm_bytes_of_text(wait->refused);
         report->status = report->reason.size ? HM_NAME_TAKEN : HM_OK;

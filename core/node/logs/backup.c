@@ -137,10 +137,10 @@ static void answer_piece(struct hm_node *node, struct hm_handout *handout, uint6
     if (complete) {
         hm_incoming_answer(node, token, &message);
     } else {
-        hm_incoming_answer_status(
-            node, token, HM_NOT_FOUND,
-            "no member carries log %s (any more): start a control node that did, or delete the log",
-            missing.text);
+        hm_incoming_answer_status(node, token, HM_NOT_FOUND,
+                                  "no member has a replica of log %s: start a control node that "
+                                  "had a replica, or delete the log",
+                                  missing.text);
     }
     if (!complete || (is_lent(node, handout) && is_last)) {
         drop_handout(node, handout);
@@ -165,7 +165,7 @@ static void take_snapshot(struct hm_node *node, struct hm_handout *handout)
     uint32_t log = handout->query.log;
     const struct hm_participant *participant = hm_logs_find(node->control.logs, log);
     if (!participant || hm_participant_applied(participant) == 0 || node->view->cluster == 0) {
-        fail_handout(node, handout, HM_NOT_READY, "there is nothing in the log yet");
+        fail_handout(node, handout, HM_NOT_READY, "the log is still empty");
         return;
     }
     uint64_t applied = hm_participant_applied(participant);
@@ -178,7 +178,7 @@ static void take_snapshot(struct hm_node *node, struct hm_handout *handout)
     hm_replica_snapshot(replica, true, &handout->state);
     if (handout->state.size > HM_WIRE_STORED_BYTES_MAX) {
         fail_handout(node, handout, HM_TOO_LARGE,
-                     "the log's state is larger than a snapshot may be");
+                     "the log's state exceeds the maximum snapshot size");
         return;
     }
     handout->log = (struct hm_backup_log){.log = log,
@@ -207,7 +207,8 @@ static void ask_leader(struct hm_node *node, struct hm_handout *handout, struct 
     struct hm_message question = HM_MSG(index_query, .call = call->id, .log = handout->query.log);
     const struct hm_participant *participant = hm_logs_find(node->control.logs, handout->query.log);
     if (!participant) {
-        fail_handout(node, handout, HM_NOT_FOUND, "the log was deleted meanwhile; begin again");
+        fail_handout(node, handout, HM_NOT_FOUND,
+                     "the log was deleted during the backup: start the backup again");
     } else if (find_leader(node, participant, &call->peer)) {
         hm_calls_try_at(&node->calls, call, node->now + AGAIN_MS);
         hm_act_send(node, &call->peer, &question);
@@ -373,21 +374,20 @@ void hm_backup_call_expired(struct hm_node *node, const struct hm_call *call)
     if (handout->fetches) {
         hm_incoming_answer_status(
             node, handout->token, handout->status ? handout->status : HM_UNREACHABLE,
-            "node %s does not carry log %s, and gets it from none of those that do (%s): %s", self,
-            handout->log.name.text, handout->carriers,
-            handout->status ? handout->reason : "they do not answer");
+            "node %s has no replica of log %s and cannot fetch the log from its replicas (%s): %s",
+            self, handout->log.name.text, handout->carriers,
+            handout->status ? handout->reason : "they do not respond");
     } else if (is_lent(node, handout)) { /* the asking node puts this into its own sentence */
         hm_incoming_answer_status(
             node, handout->token, status,
-            lags ? "their copy is behind its leader; --local takes it"
-                 : "it has no leader with a quorum; --local takes what they have");
+            lags ? "their copy lags behind the leader; use --local to back up that copy"
+                 : "the log has no leader with a quorum; use --local to back up their copy");
     } else {
-        hm_incoming_answer_status(node, handout->token, status,
-                                  "%s%s %s; --local takes what node %s has",
-                                  log ? "log " : "the event log", log ? handout->log.name.text : "",
-                                  lags ? "of this node is behind its leader"
-                                       : "has no leader with a quorum that this node hears",
-                                  self);
+        hm_incoming_answer_status(
+            node, handout->token, status, "%s%s %s; use --local to back up the copy on node %s",
+            log ? "log " : "the event log", log ? handout->log.name.text : "",
+            lags ? "on this node lags behind the leader" : "has no reachable leader with a quorum",
+            self);
     }
     drop_handout(node, handout);
 }
@@ -405,12 +405,13 @@ static void begin_handout(struct hm_node *node, struct hm_handout *handout,
     bool here = !is_named || (exists && is_here(node, &log, query->local));
     if (!exists) {
         hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
-                                  "log %u was deleted meanwhile; begin again", query->log);
+                                  "log %u was deleted during the backup: start the backup again",
+                                  query->log);
         return;
     }
     if (!here && is_lent(node, handout)) {
         hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
-                                  "the node that was asked does not carry it either");
+                                  "the contacted node has no replica either");
         return;
     }
     struct hm_origin asker = handout->asker;
@@ -438,7 +439,7 @@ static void go_on(struct hm_node *node, struct hm_handout *handout,
     if (query->log != handout->log.log || query->applied != handout->log.applied ||
         query->offset >= handout->state.size || handout->token) {
         hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
-                                  "what was being read is no longer held; begin again");
+                                  "the snapshot being read has expired: start the backup again");
         return;
     }
     answer_piece(node, handout, request->token, query->offset);
@@ -451,7 +452,7 @@ static void read_logs(struct hm_node *node, struct hm_handout *handout,
     if (handout->call && (handout->asker.connection != asker.connection ||
                           !hm_id_equal(&handout->asker.peer.id, &asker.peer.id))) {
         hm_incoming_answer_status(node, request->token, HM_BUSY,
-                                  "another backup is being read from node %s; try again later",
+                                  "another backup is in progress on node %s: try again later",
                                   node->config.name.text);
         return;
     }
@@ -465,14 +466,15 @@ void hm_backup_on_query(struct hm_node *node, const struct hm_request *request)
     bool is_ours = hm_id_is_none(&request->from);
     if (!is_ours && (query->log == 0 || !hm_peers_is_control(node, &request->from))) {
         hm_incoming_answer_status(node, request->token, HM_DENIED,
-                                  "a log is handed out to control nodes that lack it");
+                                  "only control nodes can fetch a named log from another node");
     } else if (!node->control.logs) {
-        hm_incoming_answer_status(node, request->token, HM_NOT_FOUND,
-                                  "node %s is not of the control plane; run it on a control node",
-                                  node->config.name.text);
+        hm_incoming_answer_status(
+            node, request->token, HM_NOT_FOUND,
+            "node %s is not a control node: run the command on a control node",
+            node->config.name.text);
     } else if (node->phase == HM_PHASE_FENCED && !query->local) {
         hm_incoming_answer_status(node, request->token, HM_STALE,
-                                  "node %s is fenced; --local takes what it has all the same",
+                                  "node %s is fenced: use --local to back up its data anyway",
                                   node->config.name.text);
     } else {
         read_logs(node, is_ours ? &node->backup->own : &node->backup->lent, request);

@@ -49,7 +49,7 @@ static enum hm_status check_log(const struct hm_backup_check *check,
     hm_replica_fini(&replica);
     if (!fits) {
         hm_buf_printf(check->file.error,
-                      "the state of log %s is whole, but not one that this release reads",
+                      "the state of log %s is intact, but this release cannot read its format",
                       log->name.text);
     }
     return fits ? HM_OK : HM_DAMAGED;

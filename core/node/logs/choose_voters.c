@@ -165,7 +165,7 @@ void hm_choose_voters_tick(struct hm_node *node, struct hm_upkeep *upkeep)
         status = hm_raft_promote(upkeep->raft, node->now, &peer);
     }
     if (status == HM_OK) {
-        hm_act_log(node, HM_LOG_INFO, "voters change", "log=%s voting=%zu caught_up_learners=%zu",
+        hm_act_log(node, HM_LOG_INFO, "changing voters", "log=%s voting=%zu caught_up_learners=%zu",
                    upkeep->log, tally.voting, tally.caught_up);
     }
 }

@@ -105,8 +105,8 @@ static uint32_t first_voters(const struct hm_node *node, const char *role, struc
 static void say_full(struct hm_node *node, const struct hm_name *name)
 {
     if (!node->log_admin->said_full) {
-        hm_act_log(node, HM_LOG_ERROR, "no room for the log of a role",
-                   "log=%s logs=%u consequence=\"the role does nothing until a log is deleted\"",
+        hm_act_log(node, HM_LOG_ERROR, "cannot create the log of a role: too many logs",
+                   "log=%s logs=%u consequence=\"the role is inactive until a log is deleted\"",
                    name->text, LOGS_MAX);
     }
     node->log_admin->said_full = true;
@@ -226,29 +226,30 @@ static void create_log(struct hm_node *node, const struct hm_request *request)
         .voters_count = first_voters(node, NULL, voters)};
     if (!hm_name_is_label(&name)) {
         hm_incoming_answer_status(node, token, HM_BAD_ARGUMENT,
-                                  "'%s' is no name for a log: letters, digits and hyphens, at most "
-                                  "63; the log of a role is there by itself",
+                                  "invalid log name '%s': use at most 63 letters, digits and "
+                                  "hyphens. The logs of roles are created automatically",
                                   create->name.text);
     } else if (hm_name_is(&name, HM_EVENT_LOG)) {
-        hm_incoming_answer_status(
-            node, token, HM_EXISTS,
-            "log " HM_EVENT_LOG
-            " is the cluster's own, which `hivemind events` reads; take another name");
+        hm_incoming_answer_status(node, token, HM_EXISTS,
+                                  "the name " HM_EVENT_LOG
+                                  " is reserved for the cluster's event log (see `hivemind "
+                                  "events`): choose another name");
     } else if (record.keep_entries > HM_KEEP_ENTRIES_MAX || record.keep_bytes > HM_KEEP_BYTES_MAX) {
         hm_incoming_answer_status(node, token, HM_TOO_LARGE,
-                                  "a log keeps at most %u entries and %u bytes of them",
+                                  "a log can retain at most %u entries and %u bytes",
                                   HM_KEEP_ENTRIES_MAX, HM_KEEP_BYTES_MAX);
     } else if (hm_log_records_find(&node->view->records, &name, &arena, &known)) {
         bool ours = create->asked && known.record.asked == create->asked;
-        hm_incoming_answer_status(node, token, ours ? HM_OK : HM_EXISTS, "log %s is there%s",
-                                  name.text, ours ? "" : " already");
+        hm_incoming_answer_status(node, token, ours ? HM_OK : HM_EXISTS, "log %s %s", name.text,
+                                  ours ? "was created" : "already exists");
     } else if (hm_log_records_count(&node->view->records) >= HM_MADE_MAX) {
-        hm_incoming_answer_status(node, token, HM_FULL,
-                                  "there are %zu logs already: none is made beyond %u",
-                                  hm_log_records_count(&node->view->records), HM_MADE_MAX);
+        hm_incoming_answer_status(
+            node, token, HM_FULL,
+            "cannot create the log: %zu logs already exist, and the limit is %u",
+            hm_log_records_count(&node->view->records), HM_MADE_MAX);
     } else if (record.voters_count == 0) {
         hm_incoming_answer_status(node, token, HM_NO_QUORUM,
-                                  "the voters of the control plane are not known here");
+                                  "this node does not know the voters of the control plane");
     } else {
         submit_record(node, request, &name, &record, record.id);
     }
@@ -271,14 +272,14 @@ void hm_log_admin_on_create(struct hm_node *node, const struct hm_request *reque
 static void answer_unknown(struct hm_node *node, uint64_t token, const struct hm_name *name)
 {
     if (hm_generation_knows_log(node)) {
-        hm_incoming_answer_status(
-            node, token, HM_NOT_FOUND,
-            "there is no log %s; `hivemind log list` shows those that there are", name->text);
+        hm_incoming_answer_status(node, token, HM_NOT_FOUND,
+                                  "log %s does not exist: see `hivemind log list`", name->text);
     } else {
-        hm_incoming_answer_status(node, token, HM_NO_QUORUM,
-                                  "the control plane has no quorum, and node %s has not heard of "
-                                  "log %s; `hivemind control status` shows who is missing",
-                                  node->config.name.text, name->text);
+        hm_incoming_answer_status(
+            node, token, HM_NO_QUORUM,
+            "the control plane has no quorum, and node %s has no record of log %s: run `hivemind "
+            "control status` to see which nodes are missing",
+            node->config.name.text, name->text);
     }
 }
 
@@ -293,9 +294,8 @@ void hm_log_admin_on_delete(struct hm_node *node, const struct hm_request *reque
         return;
     }
     if (hm_named_logs_role_of(&name)) {
-        hm_incoming_answer_status(
-            node, request->token, HM_DENIED,
-            "log %s belongs to the role: it is there as long as the cluster is", name.text);
+        hm_incoming_answer_status(node, request->token, HM_DENIED,
+                                  "log %s belongs to a role and cannot be deleted", name.text);
         return;
     }
     HM_LOCAL(hm_arena, arena);
@@ -303,8 +303,9 @@ void hm_log_admin_on_delete(struct hm_node *node, const struct hm_request *reque
     bool there = hm_log_records_find(&node->view->records, &name, &arena, &known);
     if (meant && meant < hm_log_records_next_id(&node->view->records) &&
         !(there && known.record.id == meant)) {
-        hm_incoming_answer_status(node, request->token, HM_OK, "log %s is gone%s", name.text,
-                                  there ? "; another one has its name since" : "");
+        hm_incoming_answer_status(node, request->token, HM_OK, "log %s was deleted%s", name.text,
+                                  there ? "; a new log with the same name has been created since"
+                                        : "");
     } else if (there) {
         struct hm_message once = *request->message;
         once.log_delete.log = known.record.id; /* if it is tried again */
@@ -340,14 +341,14 @@ void hm_log_admin_change(struct hm_node *node, const struct hm_request *request)
     if (!hm_log_records_find(&node->view->records, &name, &arena, &log)) {
         answer_unknown(node, token, &name);
     } else if (!member) {
-        hm_incoming_answer_status(
-            node, token, HM_NOT_FOUND,
-            "there is no member %s; `hivemind members --all` shows those that there are",
-            change->node.text);
-    } else if (!hm_member_has_role(member, "control")) {
-        hm_incoming_answer_status(node, token, HM_BAD_ARGUMENT,
-                                  "node %s has not the role control: it carries no logs",
+        hm_incoming_answer_status(node, token, HM_NOT_FOUND,
+                                  "member %s not found: see `hivemind members --all`",
                                   change->node.text);
+    } else if (!hm_member_has_role(member, "control")) {
+        hm_incoming_answer_status(
+            node, token, HM_BAD_ARGUMENT,
+            "node %s cannot store logs, because it does not have the control role",
+            change->node.text);
     } else {
         struct hm_node_ref kept_out[HM_RAFT_VOTERS_MAX];
         uint32_t count = 0;
@@ -362,10 +363,10 @@ void hm_log_admin_change(struct hm_node *node, const struct hm_request *request)
         record->excluded = kept_out;
         record->excluded_count = count;
         if (change->what == HM_LOG_CHANGE_REMOVE && !has_carrier(node, &log)) {
-            hm_incoming_answer_status(
-                node, token, HM_DENIED,
-                "nobody would be left to carry log %s; let another control node carry it first",
-                name.text);
+            hm_incoming_answer_status(node, token, HM_DENIED,
+                                      "cannot remove the last replica of log %s: add the log to "
+                                      "another control node first",
+                                      name.text);
         } else { /* also if nothing changes: this node may have missed the last change */
             submit_record(node, request, &name, record, 0);
         }
@@ -457,8 +458,8 @@ void hm_log_admin_reply_logs(struct hm_node *node, uint64_t token, const struct 
     size_t at = 0;
     if (!only && !node->caught_up && !hm_generation_knows_log(node)) {
         listed->status = HM_NO_QUORUM;
-        listed->reason = hm_bytes_of_text("the control plane had no quorum since this node "
-                                          "started: it cannot tell which logs there are");
+        listed->reason = hm_bytes_of_text(
+            "cannot list the logs: the control plane has had no quorum since this node started");
     }
     listed->logs = hm_arena_alloc(&arena, LOGS_MAX, sizeof *listed->logs);
     while (listed->logs_count < LOGS_MAX &&

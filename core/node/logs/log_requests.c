@@ -132,7 +132,7 @@ void hm_log_calls_expired(struct hm_node *node, const struct hm_call *call)
                            (message.kind == HM_MSG_log_read && message.log_read.local);
     if (needs_no_leader && (!node->control.logs || hm_generation_knows_log(node))) {
         hm_incoming_answer_status(node, call->user, HM_UNREACHABLE,
-                                  "no control node that carries log %s answers",
+                                  "no control node with a replica of log %s responds",
                                   name_of(&message)->text);
     } else {
         hm_incoming_answer_status(
@@ -140,12 +140,11 @@ void hm_log_calls_expired(struct hm_node *node, const struct hm_call *call)
             name_of(&message)->text,
             message.kind != HM_MSG_log_write ? ""
             : hm_named_logs_role_of(&message.log_write.name)
-                ? "; what was asked may still be done: "
-                  "look before you ask for it again"
+                ? "; the request may still be applied, so check the result before you retry"
             : call->request_id.place
-                ? "; the entry may still come to be in it: look before you append it again"
-                : "; the entry may still come to be in it: a retry in the same session "
-                  "with the same seq is the same entry");
+                ? "; the entry may still be committed, so check the log before you append it again"
+                : "; the entry may still be committed. A retry with the same session and seq does "
+                  "not create a duplicate");
     }
     bool is_cut_off = node->log_calls->is_cut_off || asks_events(&message);
     end_call(node, call->id, HM_OK);
@@ -165,25 +164,23 @@ static void transfer_here(struct hm_node *node, const struct hm_call *call,
     const char *log = named->name.text;
     const struct hm_member *to = hm_members_find_name(&node->view->members, name);
     if (name->size && !to) {
-        end_with_status(
-            node, call, HM_NOT_FOUND,
-            "there is no member %s; `hivemind members --all` shows those that there are",
-            name->text);
+        end_with_status(node, call, HM_NOT_FOUND,
+                        "member %s not found: see `hivemind members --all`", name->text);
     } else if (to && hm_id_equal(&to->id, &node->id)) {
-        end_with_status(node, call, HM_OK, "nothing changes: node %s leads log %s", to->name.text,
+        end_with_status(node, call, HM_OK, "node %s is already the leader of log %s", to->name.text,
                         log);
     } else {
         enum hm_status status =
             hm_raft_transfer(named->upkeep.raft, node->now, to ? &to->id : NULL);
         end_with_status(node, call, status,
-                        status == HM_OK ? "%s is to lead log %s"
+                        status == HM_OK ? "%s is becoming the leader of log %s"
                         : status == HM_NOT_FOUND && to
-                            ? "%s does not vote in log %s; `hivemind log members` shows who does"
-                        : status == HM_NOT_FOUND ? "%s but its leader votes in log %s"
-                                                 : "%s cannot lead log %s now",
+                            ? "%s is not a voter of log %s: see `hivemind log members`"
+                        : status == HM_NOT_FOUND ? "%s other than the leader is a voter of log %s"
+                                                 : "%s cannot become the leader of log %s now",
                         to                       ? to->name.text
-                        : status == HM_NOT_FOUND ? "nobody"
-                                                 : "the most advanced voter",
+                        : status == HM_NOT_FOUND ? "no node"
+                                                 : "the most up-to-date voter",
                         log);
     }
 }
@@ -196,8 +193,8 @@ static void change_here(struct hm_node *node, const struct hm_call *call,
         /* HM_STALE: the last snapshot already has everything that was applied. */
         status = status == HM_STALE ? HM_OK : status;
         end_with_status(node, call, status, "log %s %s%s", named->name.text,
-                        status == HM_OK ? "has a snapshot of all that is in it"
-                                        : "takes no snapshot now: ",
+                        status == HM_OK ? "has an up-to-date snapshot"
+                                        : "cannot take a snapshot now: ",
                         status == HM_OK ? "" : hm_status_text(status));
         return;
     }
@@ -234,10 +231,11 @@ static void do_here(struct hm_node *node, struct hm_call *call, const struct hm_
     if (status == HM_OK) {
         hm_calls_try_at(&node->calls, call, HM_NEVER);
     } else if (!try_again(status)) {
-        end_with_status(node, call, status, "%s",
-                        status == HM_FULL ? "too much is on its way into this log; nothing of it "
-                                            "is lost, try again later"
-                                          : hm_status_text(status));
+        end_with_status(
+            node, call, status, "%s",
+            status == HM_FULL
+                ? "too many writes to this log are pending; no data was lost, try again later"
+                : hm_status_text(status));
     }
 }
 
@@ -270,12 +268,13 @@ static void query_here(struct hm_node *node, const struct hm_call *call,
         outcome.data = hm_buf_view(&time);
         end_with_outcome(node, call, &outcome);
     } else if (hm_incoming_is_crowded(node, call->user)) { /* all that waited are answered now */
-        end_with_status(node, call, HM_BUSY, "this node is asked for too much at once: ask again");
+        end_with_status(node, call, HM_BUSY, "this node is handling too many requests: try again");
     } else if (replica->machine->query) {
         replica->machine->query(replica->context, question, &outcome);
         end_with_outcome(node, call, &outcome);
     } else {
-        end_with_status(node, call, HM_BAD_ARGUMENT, "this log has entries, which are read");
+        end_with_status(node, call, HM_BAD_ARGUMENT,
+                        "this log does not support queries: read its entries instead");
     }
 }
 
@@ -391,7 +390,7 @@ static void begin_session(struct hm_node *node, struct hm_call *call, struct hm_
     if (take_session(node, call, &message->log_write, log_ms)) {
         rewrite(node, call, message);
     } else {
-        end_with_status(node, call, HM_FULL, "too many entries are on their way from this node");
+        end_with_status(node, call, HM_FULL, "too many writes from this node are pending");
     }
 }
 
@@ -449,11 +448,10 @@ static bool is_meant(struct hm_node *node, struct hm_call *call, const struct hm
         return true;
     }
     if (log < hm_log_records_next_id(&node->view->records)) {
-        end_with_status(
-            node, call, HM_NOT_FOUND,
-            "log %s was deleted while the entry was on its way; one that was made since "
-            "under its name has not got it",
-            message->log_write.name.text);
+        end_with_status(node, call, HM_NOT_FOUND,
+                        "log %s was deleted while the write was pending; the entry was not added "
+                        "to any new log of the same name",
+                        message->log_write.name.text);
     }
     return false;
 }
@@ -484,14 +482,14 @@ static void send_on(struct hm_node *node, struct hm_call *call, struct hm_messag
         ask_number(node, call, name_of(message));
     } else if (node->control.logs && !named && role && node->caught_up &&
                hm_members_count_role(&node->view->members, role) == 0) {
-        end_with_status(
-            node, call, HM_UNREACHABLE,
-            "no node of this cluster has role %s; control nodes get it by `roles: [.., %s]`", role,
-            role);
+        end_with_status(node, call, HM_UNREACHABLE,
+                        "no node in this cluster has role %s: add it to the control nodes with "
+                        "`roles: [.., %s]`",
+                        role, role);
     } else if (node->control.logs && !named && !role) {
         if (call->attempt >= UNKNOWN_TRIES && hm_generation_knows_log(node)) {
             end_with_status(node, call, HM_NOT_FOUND,
-                            "there is no log %s; `hivemind log list` shows those that there are",
+                            "log %s does not exist: see `hivemind log list`",
                             name_of(message)->text);
         }
     } else if (named && hm_raft_role(named->upkeep.raft) == HM_RAFT_LEADER) {
@@ -501,7 +499,7 @@ static void send_on(struct hm_node *node, struct hm_call *call, struct hm_messag
             do_here(node, call, named, message);
         }
     } else if (*heading_of(message).hops > HOPS_MAX) {
-        end_with_status(node, call, HM_NOT_LEADER, "this node does not lead the log");
+        end_with_status(node, call, HM_NOT_LEADER, "this node is not the leader of the log");
     } else if (!next_stop(node, call, name_of(message), named, &to)) {
         return; /* tried again soon */
     } else if (needs_session) {
@@ -595,7 +593,7 @@ static void begin_call(struct hm_node *node, uint64_t token, const struct hm_mes
         /* A node that passes an entry on repeats it, and an earlier try may have been taken. */
         hm_incoming_answer_status(
             node, token, *heading_of(&onward).hops ? HM_BUSY : HM_FULL,
-            "node %s has too many entries on their way; this one was not taken",
+            "node %s has too many pending writes; this entry was not accepted",
             node->config.name.text);
         return;
     }
@@ -657,28 +655,27 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
     bool knows_nobody = !node->control.logs && node->view->members.count == 0;
     if (write && write->data.size > DATA_BYTES_MAX) {
         hm_incoming_answer_status(node, request->token, HM_TOO_LARGE,
-                                  "an entry has at most %u bytes; this one has %zu", DATA_BYTES_MAX,
-                                  write->data.size);
+                                  "an entry can have at most %u bytes, but this entry has %zu",
+                                  DATA_BYTES_MAX, write->data.size);
     } else if (write && node->control.logs && hm_node_is_refused(node)) {
         /* It may be the only voter of a log, and the cluster goes on without its entries. */
-        hm_incoming_answer_status(
-            node, request->token, HM_REMOVED,
-            "the cluster does not let node %s in: `hivemind status` there says why",
-            node->config.name.text);
+        hm_incoming_answer_status(node, request->token, HM_REMOVED,
+                                  "the cluster has not admitted node %s: run `hivemind status` on "
+                                  "that node for the reason",
+                                  node->config.name.text);
     } else if (write && hm_id_is_none(&write->session) != (write->seq == 0)) {
         hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT,
-                                  "a session and a seq, which counts from 1, come together");
+                                  "a session and a seq (starting at 1) must be specified together");
     } else if (write && hm_trust_is_secure(node) && hm_log_reads_is_shortened(&write->session)) {
-        hm_incoming_answer_status(
-            node, request->token, HM_BAD_ARGUMENT,
-            "this session is shortened, as readers see it: give the whole one, "
-            "which `hivemind log session` has printed");
+        hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT,
+                                  "this is a shortened session ID, as shown to readers: specify "
+                                  "the full ID that `hivemind log session` printed");
     } else if (write && write->seq == 0 && hm_trust_is_secure(node) &&
                is_plain_host(hm_incoming_origin(node, request->token))) {
         /* Appends without a session would use up the sessions of this node. An honest host sends
          * one only before it knows the members. */
         hm_incoming_answer_status(node, request->token, HM_BUSY,
-                                  "the node has just started: ask again");
+                                  "the node has just started: try again");
     } else if (message->kind == HM_MSG_log_change &&
                message->log_change.what > HM_LOG_CHANGE_SNAPSHOT) {
         hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT, "unknown change");

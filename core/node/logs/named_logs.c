@@ -312,9 +312,10 @@ void hm_named_logs_on_effect(struct hm_node *node, const struct hm_log_effect *e
         take_notice(node, named, effect);
         break;
     case HM_LOG_BROKEN:
-        hm_act_log(node, HM_LOG_ERROR, "entry does not decode",
-                   "log=%s index=%llu consequence=\"nothing more of this log is applied here\"",
-                   named->name.text, (unsigned long long)effect->number);
+        hm_act_log(
+            node, HM_LOG_ERROR, "cannot decode log entry",
+            "log=%s index=%llu consequence=\"this node applies no further entries of this log\"",
+            named->name.text, (unsigned long long)effect->number);
         break;
     default:
         break;
@@ -404,8 +405,8 @@ void hm_named_logs_hand_over(struct hm_node *node)
         struct hm_raft *raft = carried->named[i]->upkeep.raft;
         if (hm_raft_role(raft) == HM_RAFT_LEADER &&
             hm_raft_transfer(raft, node->now, NULL) != HM_OK) {
-            hm_act_log(node, HM_LOG_DEBUG, "leadership stays",
-                       "log=%s reason=\"nobody to hand it to\"", carried->named[i]->name.text);
+            hm_act_log(node, HM_LOG_DEBUG, "leadership not transferred",
+                       "log=%s reason=\"no eligible voter\"", carried->named[i]->name.text);
         }
     }
 }

@@ -120,7 +120,7 @@ static void tick_checks(struct hm_node *node)
     struct hm_peer control;
     if (checks->renew_at && node->now >= checks->renew_at) {
         hm_act_log(node, HM_LOG_INFO, "a control node was revoked",
-                   "next=\"begins anew, and believes only control nodes for two minutes\"");
+                   "next=\"resynchronizing, and trusting only control nodes for two minutes\"");
         checks->renew_at = 0;
         checks->check_at = node->now + AGAIN_MS;
         begin_anew(node, REVOKED_MS);
@@ -173,10 +173,11 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
     node->feed_checks->repeat_at = 0;
     check->ahead = hm_feed_is_ahead(check->known, range->latest) ? check->ahead + 1 : 0;
     if (check->ahead == AHEAD || !hm_feed_agrees(feed, range)) {
-        hm_act_log(node, HM_LOG_WARN, "invalid events",
-                   "feed=%s reason=\"the control plane has others: a machine was broken into\" "
-                   "next=\"begins anew, and believes only control nodes for an hour\"",
-                   range->feed == HM_FEED_STATE ? "state" : "members");
+        hm_act_log(
+            node, HM_LOG_WARN, "invalid events",
+            "feed=%s reason=\"the events differ from the control plane's events: a machine is "
+            "compromised\" next=\"resynchronizing, and trusting only control nodes for an hour\"",
+            range->feed == HM_FEED_STATE ? "state" : "members");
         begin_anew(node, STRICT_MS);
         return;
     }

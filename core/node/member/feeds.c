@@ -74,9 +74,9 @@ static void apply_event(struct hm_node *node, struct hm_bytes bytes)
     if (fits && hm_bootstrap_evolve(node, event) == HM_OK) {
         node->upward->event(node, event);
     } else if (!is_of_members) { /* by that feed a host may have told it */
-        hm_act_log(node, HM_LOG_ERROR, "event of an unknown kind",
-                   "index=%llu consequence=\"this node stops rather than diverge\" "
-                   "hint=\"upgrade it\"",
+        hm_act_log(node, HM_LOG_ERROR, "unknown event type",
+                   "index=%llu consequence=\"stopping to avoid inconsistent state\" hint=\"upgrade "
+                   "this node\"",
                    (unsigned long long)event->index);
         hm_phase_end(node, HM_PHASE_STOPPED, HM_WRONG_FEATURE, node->now, "unknown event");
     }
@@ -86,7 +86,8 @@ static void feed_is_behind(struct hm_node *node, unsigned feed)
 {
     bool members = feed == HM_FEED_MEMBERS;
     hm_act_log(node, HM_LOG_INFO, "too far behind", "feed=%s next=\"%s\"",
-               members ? "members" : "state", members ? "a fresh slice" : "bootstraps anew");
+               members ? "members" : "state",
+               members ? "reloading the member list" : "reloading the cluster state");
     if (node->is_control || node->phase != HM_PHASE_MEMBER) {
         return;
     }

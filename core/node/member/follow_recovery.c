@@ -188,9 +188,10 @@ static void follow_generation(struct hm_node *node, const struct hm_joined *dige
     HM_AUTO_FREE struct hm_peer *neighbours =
         hm_alloc(node->view->members.count, sizeof *neighbours);
     size_t count = list_neighbours(node, neighbours);
-    hm_act_log(node, HM_LOG_WARN, "control plane recovered",
-               "epoch=%llu next=\"bootstraps anew, serving what it has\"",
-               (unsigned long long)number_of(digest->generation));
+    hm_act_log(
+        node, HM_LOG_WARN, "control plane recovered",
+        "epoch=%llu next=\"reloading the cluster state, and serving the previous state meanwhile\"",
+        (unsigned long long)number_of(digest->generation));
     node->follow_recovery->first_call = node->follow_recovery->again_at = 0;
     node->stale = true;
     hm_joining_adopt(node, digest);
@@ -235,18 +236,19 @@ bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size
     }
     if (following->is_revoked) {
         snprintf(text, size,
-                 "stale: the control plane was restored at %s, and has the key of this node as "
-                 "revoked; if that is a mistake, there: `hivemind revoke --undo %s`",
+                 "stale: the control plane was restored at %s and lists this node's key as "
+                 "revoked. If that is a mistake, run `hivemind revoke --undo %s` there",
                  HM_ADDR_TEXT(&following->answered_by), HM_ID_TEXT(&node->trust->key.id));
         return true;
     }
     snprintf(text, size,
-             "stale: %s says that the control plane was restored there, and does not know the key "
-             "of this node, or has none that this node knows; if you have restored it there: "
-             "`hivemind join TOKEN` here, with a token from there%s",
+             "stale: %s reports that the control plane was restored there, but that node and this "
+             "node do not trust each other's keys. If you performed the restore, create a token "
+             "there and run `hivemind join TOKEN` here%s",
              HM_ADDR_TEXT(&following->answered_by),
-             node->is_control ? ", after its control data is put aside: `hivemind help recovery`"
-             : following->again_at ? ", or there the command that `hivemind allow` lists"
+             node->is_control
+                 ? ", after you move this node's control data away (see `hivemind help recovery`)"
+             : following->again_at ? ", or run the command that `hivemind allow` lists there"
                                    : "");
     return true;
 }

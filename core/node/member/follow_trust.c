@@ -111,9 +111,11 @@ static void hear_control(struct hm_node *node, const struct hm_joined *digest)
     if ((node->borrowing.is_kept_out || is_astray) && hm_bootstrap_borrows(node) &&
         node->phase < HM_PHASE_STOPPING) {
         hm_act_log(node, HM_LOG_WARN,
-                   is_astray ? "borrowed a false generation" : "refused by a control node",
-                   "next=\"starts again, without what it has borrowed\"");
-        hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now, "drops what it has borrowed");
+                   is_astray ? "unverified control plane generation was wrong"
+                             : "refused by a control node",
+                   "next=\"restarting without the unverified state\"");
+        hm_phase_end(node, HM_PHASE_STOPPING, HM_CONFLICT, node->now,
+                     "discarding unverified state");
     }
 }
 
@@ -238,7 +240,7 @@ static bool follow_control(struct hm_node *node)
         return false;
     }
     hm_act_log(node, HM_LOG_INFO, may ? "role control allowed" : "role control not allowed",
-               "next=\"starts again %s it\"", may ? "with" : "without");
+               "next=\"restarting %s the role\"", may ? "with" : "without");
     node->stop_status = hm_recovery_has_log(node) ? HM_STALE : HM_NOT_READY;
     node->upward->stops(node, node->now);
     return true;

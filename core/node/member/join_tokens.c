@@ -71,11 +71,11 @@ void hm_node_enroll(struct hm_node *node, hm_ms now, uint64_t number,
     node->fed = true;
     if (node->phase != HM_PHASE_MEMBER) {
         answer_joiner(node, number, HM_NOT_READY,
-                      hm_bytes_of_text("this node is no member of a cluster itself at the moment"));
+                      hm_bytes_of_text("the contacted node is not currently a cluster member"));
     } else if (!node->config.serve_joins) {
-        answer_joiner(
-            node, number, HM_NOT_READY,
-            hm_bytes_of_text("this node does not serve joins (serve_joins: false); ask another"));
+        answer_joiner(node, number, HM_NOT_READY,
+                      hm_bytes_of_text("the contacted node does not serve joins (serve_joins: "
+                                       "false); use another member"));
     } else {
         HM_LOCAL(hm_arena, arena);
         struct hm_message sent = *request;
@@ -150,6 +150,6 @@ void hm_join_tokens_enroll_expired(struct hm_node *node, const struct hm_call *c
 {
     answer_joiner(
         node, call->user, HM_NO_QUORUM,
-        hm_bytes_of_text("the control plane has no quorum, so nobody can join: `hivemind control "
-                         "status` on a member tells which control nodes are missing"));
+        hm_bytes_of_text("the control plane has no quorum, so no node can join: run `hivemind "
+                         "control status` on a member to see which control nodes are missing"));
 }

@@ -335,13 +335,13 @@ static void prefer_first_controls(struct hm_joining *joining, hm_ms now)
 
 void hm_joining_distrust(struct hm_node *node, const struct hm_addr *addr)
 {
-    char text[320];
-    snprintf(
-        text, sizeof text,
-        "%s answers as a control node, but none that this node knew has introduced it; if %sthe "
-        "cluster was restored there without the key of a control node: `hivemind join TOKEN` "
-        "here, with a token from there",
-        HM_ADDR_TEXT(addr), node->trust->first_count ? "those are gone, or " : "");
+    char text[384];
+    snprintf(text, sizeof text,
+             "%s responds as a control node, but no trusted control node has endorsed its key. If "
+             "%sthe cluster was restored there without a control node's key, create a token there "
+             "and run `hivemind join TOKEN` here",
+             HM_ADDR_TEXT(addr),
+             node->trust->first_count ? "the trusted control nodes are lost, or " : "");
     if (node->trust->first_count) {
         prefer_first_controls(node->joining, node->now);
     }
@@ -359,11 +359,10 @@ void hm_joining_unsealed(struct hm_node *node, const struct hm_addr *addr)
         (node->joining->why.size && node->joining->obstacle != other_key)) {
         return; /* an answer that gave a reason tells people more than this */
     }
-    snprintf(
-        text, sizeof text,
-        "%s takes connections and answers nothing: its cluster has another key than this node, "
-        "whose key is %08x, or the node there hangs",
-        HM_ADDR_TEXT(addr), node->config.key_id);
+    snprintf(text, sizeof text,
+             "%s accepts connections but does not respond: either its cluster has another key than "
+             "this node (key %08x), or that node is hung",
+             HM_ADDR_TEXT(addr), node->config.key_id);
     keep_reason(node, hm_bytes_of_text(text), other_key);
 }
 
@@ -374,7 +373,7 @@ static void note_reason(struct hm_node *node, enum hm_status status, struct hm_b
     const struct hm_buf *why = &node->joining->why;
     bool same = why->size == reason.size && memcmp(why->data, reason.data, reason.size) == 0;
     hm_act_log(node, same && why->size ? HM_LOG_DEBUG : HM_LOG_WARN, "join refused",
-               "status=%s reason=\"%.*s\" next=\"retries\"", hm_status_name(status),
+               "status=%s reason=\"%.*s\" next=\"retrying\"", hm_status_name(status),
                HM_TEXT(reason));
     keep_reason(node, reason, obstacle);
 }
@@ -397,17 +396,16 @@ static void explain_silence(struct hm_node *node)
         node->now < joining->silent_since + (joining->by_datagram ? 1 : 3) * SILENT_MS) {
         return;
     }
-    snprintf(
-        text, sizeof text,
-        joining->by_datagram
-            ? "members reach this node over UDP, but no answer comes to TCP port %u, %s: no "
-              "control node runs, or a firewall has to let that through"
-        : joining->by_stream
-            ? "the control plane reaches this node over TCP, but no datagram comes to UDP port "
-              "%u, %s: a firewall has to let it through"
-            : "this node reaches the cluster, but no answer comes to port %u, %s: no control "
-              "node runs, or a firewall, here or on the way, has to let UDP and TCP through",
-        node->config.addr.port, HM_ADDR_TEXT(&node->config.addr));
+    snprintf(text, sizeof text,
+             joining->by_datagram
+                 ? "members can reach this node over UDP, but no response arrives on TCP port %u "
+                   "(%s): no control node is running, or a firewall blocks the port"
+             : joining->by_stream
+                 ? "the control plane can reach this node over TCP, but no datagram arrives on UDP "
+                   "port %u (%s): open the firewall port"
+                 : "this node can reach the cluster, but no response arrives on port %u (%s): no "
+                   "control node is running, or a firewall blocks UDP and TCP on that port",
+             node->config.addr.port, HM_ADDR_TEXT(&node->config.addr));
     note_reason(node, HM_UNREACHABLE, hm_bytes_of_text(text),
                 !is_reached          ? "udp, tcp"
                 : joining->by_stream ? "udp"
@@ -469,10 +467,10 @@ static bool has_its_place(struct hm_node *node)
         char text[HM_COPY_TEXT_BYTES];
         hm_changed_address_text(&former->addr, text);
         keep_reason(node, hm_bytes_of_text(text), "copy");
-        hm_buf_append_text(&joining->why, "; if this one is to replace it, stop that one, and then "
-                                          "start this one again");
+        hm_buf_append_text(&joining->why, "; if this node is meant to replace that node, stop that "
+                                          "node and then restart this node");
         joining->ask_at = HM_NEVER;
-        hm_act_log(node, HM_LOG_ERROR, "copy of another node", "reason=\"%s\"", text);
+        hm_act_log(node, HM_LOG_ERROR, "clone of another node", "reason=\"%s\"", text);
         return false;
     }
     if (!hm_changed_address_is_allowed(node, &own, former->call ? former->call : next_call(node),
@@ -521,12 +519,12 @@ static void tick_joining(struct hm_node *node)
     joining->hurries = false;
     explain_silence(node);
     if (!ask_next(node)) {
-        static const char hint[] = "name a member under join:, or set this machine up with "
-                                   "`hivemind join TOKEN`";
+        static const char hint[] =
+            "list a member under `join`, or set up this machine with `hivemind join TOKEN`";
         joining->ask_at = HM_NEVER;
         /* An unfounded control node has logged already what it waits for. */
         if (!hm_founding_is_undone(node)) {
-            hm_act_log(node, HM_LOG_ERROR, "nobody to join", "hint=\"%s\"", hint);
+            hm_act_log(node, HM_LOG_ERROR, "no node to join", "hint=\"%s\"", hint);
         }
         keep_reason(node, hm_bytes_of_text(hint), NULL);
         return;
@@ -551,12 +549,12 @@ void hm_joining_adopt(struct hm_node *node, const struct hm_joined *digest)
         hm_known_members_take_digest(node, digest);
     }
     hm_data_keep_identity(node);
-    hm_phase_enter(node, HM_PHASE_ADOPTING, "let in");
+    hm_phase_enter(node, HM_PHASE_ADOPTING, "admitted by the cluster");
 }
 
 void hm_joining_become_member(struct hm_node *node)
 {
-    hm_phase_enter(node, HM_PHASE_MEMBER, "is in the cluster");
+    hm_phase_enter(node, HM_PHASE_MEMBER, "joined the cluster");
     hm_outgoing_stream_lost(node, NULL); /* others have refused what came from no member */
     hm_founding_end_mark(node);
     hm_buf_fini(&node->joining->why);
@@ -614,7 +612,7 @@ static void quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *
 {
     size_t end = is_proved ? reason.size : hm_text_before_commands(reason).size;
     hm_buf_printf(out, "%s%s", end && out->size ? "; " : "",
-                  end && !is_proved ? "it is told, without proof: " : "");
+                  end && !is_proved ? "reason given, without proof of its origin: " : "");
     HM_EACH(reason.data, end, letter) {
         hm_put_u8(out, *letter == ';' && !is_proved ? ',' : *letter);
     }
@@ -636,17 +634,17 @@ static void hear_reason(struct hm_node *node, enum hm_status status, struct hm_b
     if (status == HM_REMOVED) {
         hm_buf_printf(
             &why,
-            "the cluster lets this node in when this is run on a control node: `hivemind allow %s",
+            "this node is waiting for authorization. On a control node, run `hivemind allow %s",
             own.name.text);
         (void)hm_permits_put_lacking(&own, &(struct hm_member){0}, &why);
         hm_buf_append_text(
-            &why, hm_member_has_role(&own, "nginx") ? "`" : "`, or here: `hivemind join TOKEN`");
+            &why, hm_member_has_role(&own, "nginx") ? "`" : "`, or run `hivemind join TOKEN` here");
     } else if (status == HM_CONFLICT) {
-        hm_buf_append_text(&why, is_proved ? "" : "it is told, without proof: ");
+        hm_buf_append_text(&why, is_proved ? "" : "reason given, without proof of its origin: ");
         hm_buf_printf(
             &why,
-            "the cluster has revoked the key of this node; if that was a mistake, on a control "
-            "node: `hivemind revoke --undo %s`; otherwise here: `hivemind join --move TOKEN`",
+            "the cluster has revoked the key of this node. If that was a mistake, run `hivemind "
+            "revoke --undo %s` on a control node. Otherwise, run `hivemind join --move TOKEN` here",
             hm_text_is(reason, own.name.text) ? own.name.text : HM_ID_TEXT(&node->trust->key.id));
         reason.size = 0;
     }
@@ -655,11 +653,11 @@ static void hear_reason(struct hm_node *node, enum hm_status status, struct hm_b
     if (status == HM_NAME_TAKEN) {
         /* By default a node has the host name of its machine, up to the first dot, which may be
          * that of another machine, too. */
-        hm_buf_append_text(&why, "; if that is another machine, give this one a name of its "
-                                 "own: `name: NAME` in its configuration (nginx: `name NAME;`)");
+        hm_buf_append_text(&why, "; if that is a different machine, give this node a unique name: "
+                                 "set `name: NAME` in its configuration (nginx: `name NAME;`)");
     } else if (status == HM_DENIED && is_proved && strstr(hm_buf_text(&why), HM_COPY_REFUSAL)) {
-        hm_buf_append_text(&why, "; on a clone `hivemind join --move --name NEW TOKEN` draws "
-                                 "other keys, also for nginx");
+        hm_buf_append_text(&why, "; on a clone, run `hivemind join --move --name NEW TOKEN` to "
+                                 "generate new keys for the daemon and nginx");
     }
     if (logs) {
         note_reason(node, status, hm_buf_view(&why), hm_joining_obstacle_of((uint16_t)status));
@@ -704,7 +702,7 @@ static void check_membership(struct hm_node *node, const struct hm_peer *from,
     } else if (hm_joining_obstacle_of(digest->status) && !hm_recovery_may_claim(node)) {
         hm_trust_ask(node, from); /* any member was asked; this may be a leader that came since */
     } else if (hm_joining_obstacle_of(digest->status)) {
-        hm_phase_enter(node, HM_PHASE_JOINING, "the leader does not let it in");
+        hm_phase_enter(node, HM_PHASE_JOINING, "not admitted by the leader");
     }
 }
 

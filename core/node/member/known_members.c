@@ -398,8 +398,8 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
     }
     node->doubts_until = node->now + DOUBT_MS;
     hm_act_log(node, HM_LOG_WARN, "invalid events of members",
-               "reason=\"the control plane does not know them: a machine was broken into\" "
-               "next=\"believes hosts no more for an hour\"");
+               "reason=\"the control plane has no record of the events: a machine is compromised\" "
+               "next=\"ignoring events from hosts for an hour\"");
     return false;
 }
 

@@ -52,7 +52,8 @@ void hm_membership_on_went(struct hm_node *node, const struct hm_id *id, const s
     } else if (node->phase == HM_PHASE_MEMBER || node->phase == HM_PHASE_ADOPTING) {
         /* This also happens when a leave is committed after this node has stopped waiting for
          * it. */
-        hm_act_log(node, HM_LOG_WARN, "removed from the cluster", "next=\"joins again by itself\"");
+        hm_act_log(node, HM_LOG_WARN, "removed from the cluster",
+                   "next=\"rejoining automatically\"");
         hm_phase_enter(node, HM_PHASE_JOINING, "removed");
     }
 }
@@ -187,7 +188,7 @@ static void take_notice(struct hm_node *node, const struct hm_effect *effect)
         hint(node, id, effect->number, false);
         break;
     case HM_SWIM_STOPPING:
-        hm_act_log(node, HM_LOG_INFO, "member stops", "name=%s", name_of(node, id));
+        hm_act_log(node, HM_LOG_INFO, "member stopping", "name=%s", name_of(node, id));
         hm_failure_decision_forget(&node->failures->decision,
                                    /* Reports so far were about a member that was stopping: they do
                                     * not count as a failure. */
@@ -200,7 +201,7 @@ static void take_notice(struct hm_node *node, const struct hm_effect *effect)
         hint(node, id, effect->number, true);
         break;
     case HM_SWIM_BACK:
-        hm_act_log(node, HM_LOG_INFO, "report taken back", "name=%s", name_of(node, id));
+        hm_act_log(node, HM_LOG_INFO, "failure report withdrawn", "name=%s", name_of(node, id));
         report_member(node, id, false);
         hint(node, id, effect->number, false);
         break;

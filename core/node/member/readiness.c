@@ -147,8 +147,7 @@ static void judge(struct hm_node *node, struct hm_required_role *role)
         live = false;
     }
     if (live != role->live && node->ready_told) {
-        hm_act_log(node, live ? HM_LOG_INFO : HM_LOG_WARN,
-                   live ? "ready again" : "not ready any more",
+        hm_act_log(node, live ? HM_LOG_INFO : HM_LOG_WARN, live ? "ready again" : "no longer ready",
                    "reason=\"a live node with role %s is required\"", role->role);
     }
     role->live = live;

@@ -103,7 +103,7 @@ static void tick_fresh_slice(struct hm_node *node)
     if (node->slices->fresh_tries++ >= FRESH_TRIES && !seldom) {
         node->slices->fresh_at = HM_NEVER;
         node->slices->fresh_by_joining = true;
-        hm_phase_enter(node, HM_PHASE_JOINING, "no control node tells a slice");
+        hm_phase_enter(node, HM_PHASE_JOINING, "no control node sent a member list");
         return;
     }
     hm_ms wait = seldom ? FRESH_SELDOM_MS : FRESH_AGAIN_MS;

@@ -57,7 +57,7 @@ void hm_user_events_on_emit(struct hm_node *node, const struct hm_request *reque
     const struct hm_emit *emit = &request->message->emit;
     if (!hm_utf8_is_plain(emit->name)) {
         hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT,
-                                  "the name of an event is UTF-8 and has no control characters");
+                                  "an event name must be UTF-8 without control characters");
         return;
     }
     struct hm_message body = HM_MSG(request_emit, .name = emit->name, .data = emit->data);
@@ -67,8 +67,8 @@ void hm_user_events_on_emit(struct hm_node *node, const struct hm_request *reque
 void hm_user_events_expired(struct hm_node *node, const struct hm_call *call)
 {
     hm_incoming_answer_status(node, call->user, HM_NO_QUORUM,
-                              "not known to be committed: the control plane did not answer in "
-                              "time, or has no quorum; `hivemind events` tells if it was");
+                              "the event may or may not be committed: the control plane timed out "
+                              "or has no quorum. Check with `hivemind events`");
 }
 
 void hm_user_events_submitted(struct hm_node *node, const struct hm_call *call,

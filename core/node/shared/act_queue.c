@@ -77,7 +77,7 @@ void hm_act_log(struct hm_node *node, enum hm_log_level level, const char *event
     if (count == PEER_LINES) {
         size_t size = hm_min(strlen(line), sizeof line - 60);
         snprintf(line + size, sizeof line - size,
-                 " next=\"logs no more of these for some seconds\"");
+                 " next=\"suppressing similar messages for a few seconds\"");
     }
     /* Reasons and names come from other nodes: a control character must not begin a new line. */
     for (char *letter = line; *letter; letter++) {

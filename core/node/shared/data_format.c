@@ -52,9 +52,9 @@ static enum hm_status check_text(struct hm_node *node, struct hm_bytes content,
     }
     if (format > node->config.feature) {
         hm_buf_printf(error,
-                      "the data directory was written by a newer release, hivemind %s: it is of "
-                      "format %u, and this release, " HM_VERSION ", reads formats up to %u; run "
-                      "hivemind %s or a later one",
+                      "the data directory was written by a newer release, hivemind %s, in format "
+                      "%u. This release, " HM_VERSION
+                      ", reads formats up to %u: run hivemind %s or later",
                       release, format, node->config.feature, release);
         return HM_WRONG_FEATURE;
     }

@@ -37,8 +37,8 @@ bool hm_generation_heeds_log(const struct hm_node *node)
 
 const char *hm_generation_fence_text(void)
 {
-    return "the control plane was recovered without this node, which serves nothing any more; "
-           "`hivemind control rejoin` here puts its control data aside and joins";
+    return "the control plane was recovered without this node, so this node has stopped serving. "
+           "Run `hivemind control rejoin` here to quarantine its control data and rejoin";
 }
 
 bool hm_generation_may_tell(struct hm_node *node, const struct hm_id *id, enum hm_message_kind kind)

@@ -246,7 +246,7 @@ static void expire_requests(struct hm_node *node)
 void hm_incoming_answer_busy(struct hm_node *node, uint64_t token)
 {
     hm_incoming_answer_status(node, token, HM_BUSY,
-                              "node %s is asked for too much at once: ask again",
+                              "node %s is handling too many requests: try again",
                               node->config.name.text);
 }
 
@@ -271,8 +271,8 @@ void hm_incoming_answer(struct hm_node *node, uint64_t token, struct hm_message 
     hm_message_encode(&bytes, message);
     struct hm_message refusal =
         HM_MSG(answer, .call = origin.call, .status = HM_TOO_LARGE,
-               .reason = hm_bytes_of_text("the answer has more than 16 MiB: ask for less, such as "
-                                          "one service"));
+               .reason = hm_bytes_of_text(
+                   "the response exceeds 16 MiB: narrow the request, for example to one service"));
     if (bytes.size > HM_WIRE_MESSAGE_BYTES_MAX) {
         message = &refusal;
         hm_buf_clear(&bytes);
@@ -314,8 +314,8 @@ bool hm_incoming_may_command(struct hm_node *node, uint64_t token, const struct 
     }
     if (origin && origin->is_doubted) {
         hm_incoming_answer_status(node, token, HM_NOT_READY,
-                                  "node %s waits for members and records from a control node, and "
-                                  "runs no command of another node until then",
+                                  "node %s does not accept commands from other nodes until it has "
+                                  "loaded the members and records from a control node",
                                   node->config.name.text);
         return false;
     }

@@ -173,16 +173,16 @@ bool hm_permissions_command(const struct hm_node *node, const struct hm_id *from
         return true;
     }
     bool is_either = strcmp(role, "control") == 0 || strcmp(role, "dns") == 0;
-    hm_buf_printf(why,
-                  "this changes what other nodes have, so only a node with role %s%scontrol or dns "
-                  "may ask for it: ",
-                  is_either ? "" : role, is_either ? "" : ", ");
+    hm_buf_printf(
+        why,
+        "this command affects other nodes, so it requires a node with role %s%scontrol or dns: ",
+        is_either ? "" : role, is_either ? "" : ", ");
     for (size_t i = 0; i < members->count && named < NAMED_MAX; i++) {
         if (may_command(node, members->items[i], role)) {
             hm_buf_printf(why, "%s%s", named++ ? ", " : "run it on ", members->items[i]->name.text);
         }
     }
-    hm_buf_append_text(why, "; `auth: {commands: [host]}` allows others");
+    hm_buf_append_text(why, "; to allow other roles, set `auth: {commands: [host]}`");
     return false;
 }
 

@@ -226,7 +226,7 @@ void hm_outgoing_command(struct hm_node *node, uint64_t token, enum hm_call_kind
 {
     if (node->phase != HM_PHASE_MEMBER) {
         hm_incoming_answer_status(node, token, HM_NOT_READY,
-                                  "node %s is no member of a cluster yet; `hivemind status` tells",
+                                  "node %s is not a cluster member yet: see `hivemind status`",
                                   node->config.name.text);
         return;
     }
@@ -236,7 +236,7 @@ void hm_outgoing_command(struct hm_node *node, uint64_t token, enum hm_call_kind
 
 void hm_outgoing_leave(struct hm_node *node, uint64_t token, enum hm_status end)
 {
-    hm_phase_end(node, HM_PHASE_LEAVING, end, node->now + 2 * LEAVE_MS, "asked to leave");
+    hm_phase_end(node, HM_PHASE_LEAVING, end, node->now + 2 * LEAVE_MS, "leave requested");
     hm_outgoing_submit(node, &HM_MSG(request_leave, .id = node->id), HM_CALL_LEAVE, token,
                        node->now + LEAVE_MS);
 }
@@ -279,9 +279,9 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_peer *from,
     }
     struct hm_submitted told = *answer;
     if (told.status == HM_SESSION_EXPIRED) { /* commands and modules know nothing of sessions */
-        told.reason = hm_bytes_of_text(
-            "this node was removed from the cluster meanwhile, or made many later requests, so it "
-            "is not known whether the change was made: look, and try again");
+        told.reason = hm_bytes_of_text("the change may or may not have been applied: this node was "
+                                       "removed from the cluster in the meantime, or has sent many "
+                                       "later requests. Check the result, and try again if needed");
     }
     hm_calls_take(&node->calls, call);
     send_held(node);
@@ -328,14 +328,15 @@ static uint32_t wait_of(const struct hm_whom *whom)
 enum hm_status hm_outgoing_why_nobody(const struct hm_node *node, struct hm_buf *reason)
 {
     if (node->control.logs && node->cluster) {
-        hm_buf_printf(reason,
-                      "the control plane has no quorum: node %s reaches no other control node",
-                      node->config.name.text);
+        hm_buf_printf(
+            reason, "the control plane has no quorum: node %s cannot reach any other control node",
+            node->config.name.text);
         return HM_NO_QUORUM;
     }
-    hm_buf_printf(
-        reason, "no control node is known to node %s; is it a member yet? `hivemind status` tells",
-        node->config.name.text);
+    hm_buf_printf(reason,
+                  "node %s does not know any control node: run `hivemind status` to check whether "
+                  "it has joined a cluster",
+                  node->config.name.text);
     return HM_UNREACHABLE;
 }
 
@@ -398,7 +399,7 @@ void hm_outgoing_forward_answered(struct hm_node *node, struct hm_call *call,
 void hm_outgoing_forward_expired(struct hm_node *node, const struct hm_call *call)
 {
     const struct hm_whom *whom = hm_call_whom(call);
-    hm_incoming_answer_status(node, call->user, HM_UNREACHABLE, "%s%s did not answer within %g s",
+    hm_incoming_answer_status(node, call->user, HM_UNREACHABLE, "%s%s did not respond within %g s",
                               whom->role.size ? "nodes with role " : "the control plane",
                               whom->role.text, wait_of(whom) / 1e3);
 }

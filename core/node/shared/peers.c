@@ -167,11 +167,11 @@ bool hm_peers_lack_quorum(const struct hm_other_voters *others, bool leaves, str
     if (lack) { /* debian/hivemind.prerm knows "would be no quorum" */
         out->status = HM_DENIED;
         snprintf(out->reason, sizeof out->reason,
-                 "control node %s is away or cannot write its disk, and without %s there would be "
-                 "no quorum: bring it back, or %s",
-                 others->missing.text, leaves ? "this one" : "that vote",
-                 leaves ? "try again when it has been removed"
-                        : "let another machine join; else see `hivemind help recovery`");
+                 "control node %s is offline or cannot write to its disk, and without %s there "
+                 "would be no quorum: bring it back, or %s",
+                 others->missing.text, leaves ? "this node" : "that vote",
+                 leaves ? "try again after it has been removed"
+                        : "join another machine; otherwise see `hivemind help recovery`");
     }
     return lack;
 }

@@ -76,16 +76,19 @@ enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *
     const struct hm_disk_file *letter = find_file(files, count, HM_NODE_LETTER_FILE);
     const struct hm_disk_file *list = find_file(files, count, HM_NODE_TRUSTED_FILE);
     if (!recall_key(node, find_file(files, count, HM_NODE_KEY_FILE))) {
-        hm_buf_printf(error, "file " HM_NODE_KEY_FILE " of the data directory is damaged: restore "
-                             "it from a copy, or remove it, to join with a new key");
+        hm_buf_printf(error, "the file " HM_NODE_KEY_FILE
+                             " in the data directory is corrupt: restore it from a backup, or "
+                             "remove it to join with a new key");
         return HM_DAMAGED;
     }
     if (list && !recall_list(trust, list->content)) {
-        hm_buf_printf(error,
-                      "file " HM_NODE_TRUSTED_FILE " of the data directory is damaged: "
-                      "remove it, and the node believes the first control node that answers. A "
-                      "control node needs its own " HM_NODE_KEY_FILE " then: if that is lost too, "
-                      "copy it from the daily backup first, or else move the directory away");
+        hm_buf_printf(
+            error,
+            "the file " HM_NODE_TRUSTED_FILE
+            " in the data directory is corrupt. If you remove the file, the node trusts the first "
+            "control node that responds. A control node then needs its original " HM_NODE_KEY_FILE
+            ": if that file is also lost, restore it from the daily backup first, or move the data "
+            "directory away");
         return HM_DAMAGED;
     }
     if (node->config.token) {
