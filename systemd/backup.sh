@@ -170,7 +170,7 @@ restore_rows() {
             unknown) ;;
             *) continue 2 ;; # it lives
             esac
-            case $why in *"are away"*) hivemind store drop "$dataset" --yes >/dev/null 2>&1 || true ;; esac
+            case $why in *"replicas are offline"*) hivemind store drop "$dataset" --yes >/dev/null 2>&1 || true ;; esac
             seconds=$((seconds - 1))
             [ $seconds -gt 0 ] || fail "dataset $dataset has no rows yet: $why"
             sleep 1

@@ -305,7 +305,7 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
     }
     if (node->is_control && node->journal_begun && !journal) {
         hm_act_log(
-            node, HM_LOG_WARN, "journal missing",
+            node, HM_LOG_WARN, "journal is missing",
             "reason=\"the journal contained this node's votes\" next=\"joining with a new ID\"");
         become_another(node, &fresh);
     }

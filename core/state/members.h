@@ -63,7 +63,7 @@ uint32_t hm_members_number(const struct hm_member *member);
 #define HM_LAST_CONTROL                                                                           \
     "node %s is the whole control plane%s: removing it would destroy the cluster. Add a control " \
     "node first, or stop the node instead"
-#define HM_LAST_MACHINE " (no other machine has the control role)"
+#define HM_LAST_MACHINE " (the control role is on no other machine)"
 /* The same for the last one with a role that keeps something; with its name three times. */
 #define HM_LAST_OF_ROLE                                                                          \
     "the data of role %s is on no other machine: run `hivemind role add %s` on another control " \

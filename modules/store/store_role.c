@@ -359,11 +359,12 @@ static void on_status(struct hm_module_ctx *ctx)
         }
         if (hm_store_is_only_here(ctx, dataset)) {
             const char *name = dataset->name.text;
-            hm_module_fact(ctx, HM_FACT_ONLY_HERE,
-                           "dataset %s has no complete, reachable replica on any other machine. To "
-                           "move the dataset, run `hivemind store add %s NODE`, then `hivemind "
-                           "store remove %s %s`. To delete it, run `hivemind store drop %s`",
-                           name, name, name, hm_module_name(ctx)->text, name);
+            hm_module_fact(
+                ctx, HM_FACT_ONLY_HERE,
+                "dataset %s is on no other machine that is reachable and fully synchronized. To "
+                "move the dataset, run `hivemind store add %s NODE`, then `hivemind store remove "
+                "%s %s`. To delete it, run `hivemind store drop %s`",
+                name, name, name, hm_module_name(ctx)->text, name);
         }
     }
 }

@@ -170,9 +170,9 @@ def measure_name():
             subprocess.run(["ip", "address", "add", "10.9.0.254/24", "dev", "bridge0"], check=True)
             webs = [stack.enter_context(web_server(dc.places[0])) for dc in dcs]
             until("all have their state", lambda: all("dc-0" in dc.rows() for dc in dcs))
-            says(dcs[0].dc("add", site("sto", dcs[1]), "--as", "ber"), "list 2")
+            says(dcs[0].dc("add", site("sto", dcs[1]), "--as", "ber"), "list version 2")
             start = time.monotonic()
-            says(dcs[0].dc("add", site("dc-1", dcs[2])), "list 3")
+            says(dcs[0].dc("add", site("dc-1", dcs[2])), "list version 3")
             added = time.monotonic() - start
             for number, dc in enumerate(dcs, 1):
                 until("it is a member", lambda dc=dc: len(dc.rows()) == 3)

@@ -126,7 +126,7 @@ class Mock(http.server.ThreadingHTTPServer):
         if path == "/control":
             voters = [{"name": m["name"], "voter": True, "state": "leader" if "leader" in m["state"] else "follower"}
                       for m in self.members if "voter" in m["state"]]
-            return {"status": "OK", "summary": f"a quorum of {len(voters)} voters", "term": 2, "nodes": voters}
+            return {"status": "OK", "summary": f"quorum available with {len(voters)} voters", "term": 2, "nodes": voters}
         if path.startswith("/dns/why/"):
             return self.holder(path.removeprefix("/dns/why/"))
         if path == "/status":

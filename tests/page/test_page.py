@@ -67,7 +67,7 @@ def night(node):
     company(node)
     node.happen("user_event", "api-1", "deploy: api v412", 1500, name="deploy", data="api v412")
     node.change("worker", "worker-2", False, "draining", "passing", 1200)
-    node.change("web", "web-3", False, "failing its check", "failing", 420)
+    node.change("web", "web-3", False, "failing its health check", "failing", 420)
     node.checks.append({"host": "web-3", "port": 8080, "why": "GET /health: 503 Service Unavailable"})
     node.report("service_down", "critical", "redis", "service redis is down", "its host redis-1 failed", "hivemind doctor")
     node.fail("redis-1", 250)
@@ -131,7 +131,7 @@ def test_an_operator_at_night(node, browser):
     browser.until("$('members-count').innerText == '1 of 26'")
     assert browser.text("#services-list").startswith("worker"), browser.text("#services-list")
     assert "worker-2 drains worker:7000" in browser.text("#timeline"), browser.text("#timeline")
-    for name, wanted in {"why web.corp.internal?": ["→ 10.0.1.11, 10.0.1.12, 10.0.1.14", "web-3 10.0.1.13:8080 is left out: failing its check"],
+    for name, wanted in {"why web.corp.internal?": ["→ 10.0.1.11, 10.0.1.12, 10.0.1.14", "web-3 10.0.1.13:8080 is left out: failing its health check"],
                          "_worker._tcp.corp.internal": ["10.0.3.71:7000", "is left out: draining"],
                          "api.corp.internal": ["→ 10.0.0.21, 10.0.0.22", "virtual host of service api"],
                          "web-1.host.corp.internal": ["→ 10.0.1.11", "is a host"],
@@ -159,7 +159,7 @@ def three(node):
     node.fail("a3")
     node.fail("a3-nginx")
     node.verdict = ("OK", "healthy, but control node a3 (10.0.0.3:9610) has been gone since 2026-12-22 14:19 UTC: start it, or if it is "
-                    "gone for good, let another machine join, which takes its place")
+                    "permanently lost, join another machine to replace it")
 
 
 @with_page(three)

@@ -728,7 +728,7 @@ bool scenario_dc_refused(uint64_t seed, bool loud, struct sim_totals *totals, ch
     fed.dcs[0].is_near = fed.dcs[3].is_near = true;
     add_and_wait(3);
     run(fed.world.now + 1500);
-    if (!strstr(fed.answer, "federation already") || fed.dcs[1].record.state != HM_DC_MEMBER) {
+    if (!strstr(fed.answer, "already in a federation") || fed.dcs[1].record.state != HM_DC_MEMBER) {
         sim_fail(&fed.world, "%s; dc01 is in state %u", fed.answer, fed.dcs[1].record.state);
     }
     /* One member says no, while the other one writes its promise, and the new one only later. */
@@ -742,7 +742,7 @@ bool scenario_dc_refused(uint64_t seed, bool loud, struct sim_totals *totals, ch
         sim_fail(&fed.world, "%s; dc02 is in state %u", fed.answer, fed.dcs[2].record.state);
     }
     add_and_wait(6);
-    if (!strstr(fed.answer, "dc06 does not answer")) {
+    if (!strstr(fed.answer, "dc06 does not respond")) {
         sim_fail(&fed.world, "%s", fed.answer);
     }
     /* A member does not hear that the change is over. The next one replaces it there, although the
@@ -766,8 +766,8 @@ bool scenario_dc_refused(uint64_t seed, bool loud, struct sim_totals *totals, ch
     for (size_t i = 3; i <= 4; i++) {
         add_dc(&fed.dcs[i], 7 - i);
         run(fed.world.now + 2000);
-        if (!strstr(fed.answer, "federation already") || fed.dcs[3].record.state != HM_DC_MEMBER ||
-            fed.dcs[4].record.state != HM_DC_MEMBER) {
+        if (!strstr(fed.answer, "already in a federation") ||
+            fed.dcs[3].record.state != HM_DC_MEMBER || fed.dcs[4].record.state != HM_DC_MEMBER) {
             sim_fail(&fed.world, "%s; dc03 and dc04 are in states %u and %u", fed.answer,
                      fed.dcs[3].record.state, fed.dcs[4].record.state);
         }

@@ -277,7 +277,7 @@ def test_leaves(nginx, cluster, ports):
     until("it is a member, and leaves", lambda: subprocess.run(command, check=False, capture_output=True, timeout=15).returncode == 0)
     until("it is told", lambda: "its last table stays until nginx is reloaded" in nginx.log())
     status = subprocess.run([HIVEMIND, "status", *command[2:]], check=False, capture_output=True, text=True, timeout=15)
-    assert "out of the cluster" in status.stdout, status
+    assert "left the cluster" in status.stdout, status
     expect(nginx.get("/", "shop.example"), (200, str(ports[0])))
     os.kill(nginx.masters[-1], signal.SIGHUP)
     follows(nginx, cluster, ports[1])
@@ -399,11 +399,11 @@ def test_restart(nginx, cluster, ports):
         return text in cluster.log()[before:]
 
     nginx.stop()
-    until("its end is noticed", lambda: said("member stops") or said('member failed" name=test-nginx'))
+    until("its end is noticed", lambda: said("member stopping") or said('member failed" name=test-nginx'))
     nginx.start()
     follows(nginx, cluster, ports[1])
     follows(nginx, cluster, ports[0])
-    assert said("member stops") and not said('member failed" name=test-nginx'), cluster.log()[before:]
+    assert said("member stopping") and not said('member failed" name=test-nginx'), cluster.log()[before:]
     nginx.stop()
     until("it is no member any more", lambda: said('member failed" name=test-nginx'), 12)
     nginx.start()

@@ -19,7 +19,7 @@ REST_SHARE = 0.15  # of a processor, at most
 GROWTH_KIB, GROWTH_FILES = 6 << 10, 30  # at rest, since the first calm
 DOCTORS = 4  # at a time
 # What a log may say only if the program is wrong.
-BUGS = re.compile("assert|Sanitizer|runtime error|does not decode|of an unknown kind|no room for|corrupt|not recovered")
+BUGS = re.compile("assert|Sanitizer|runtime error|does not decode|cannot decode|unknown event type|too many logs|no room for|corrupt|not recovered")
 # What doctor finds on machines that have no programs behind their services, and one /etc.
 EXPECTED = {"services", "resolver"}
 START = time.monotonic()

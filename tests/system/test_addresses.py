@@ -109,7 +109,7 @@ def test_ipv6_alone():
         hosts = [add("h1", net.places[1], "host", "join: [c1.example]\n").start(),
                  add("h2", net.places[2], "host", "join: ['2001:db8::1']\n").start()]
         for host in hosts:
-            until("it tells the way out", lambda h=host: "`advertise` has the IPv6 address" in h.ask("status").stdout)
+            until("it tells the way out", lambda h=host: "`advertise` setting is an IPv6 address" in h.ask("status").stdout)
         control.stop()
         control.file.write_text(f"{text}advertise: '2001:db8::1'\n")
         control.start()

@@ -86,7 +86,7 @@ def test_a_lost_control_plane_comes_back():
             "control node c", "`hivemind token create --like c9` there lets this machine in")
         for node in nodes:
             node.kill()
-        bad(restore(nodes[1], file, "--yes"), 1, "identity is there already")
+        bad(restore(nodes[1], file, "--yes"), 1, "identity already exists")
         for node in nodes:
             shutil.rmtree(node.data)
         asked = restore(nodes[1], file)  # without a terminal: no
@@ -104,7 +104,7 @@ def test_a_lost_control_plane_comes_back():
             nodes[1].data.unlink()
         done = restore(nodes[1], file, "--yes")
         assert done.returncode == 0 and "epoch 65537 begins" in done.stdout, done
-        bad(restore(nodes[1], file, "--yes"), 1, "is there already")
+        bad(restore(nodes[1], file, "--yes"), 1, "already exists")
 
         survivor = nodes[1].start()
         until("it has a quorum of one", lambda: voters(survivor) == 1)
@@ -215,7 +215,7 @@ def test_a_backup_misses_nothing():
             bad(hivemind("control", "backup", "--check", wrong), 1, str(wrong), said)
             bad(restore(nodes[0], wrong, "--yes"), 1, str(wrong), said)
         bad(hivemind("control", "backup", "--check", cluster.dir / "none"), 3, "No such file")
-        bad(host.ask("control backup", file), 3, "not of the control plane")
+        bad(host.ask("control backup", file), 3, "not a control node")
         bad(nodes[0].ask("control backup", cluster.dir / "no" / "where"), 1, "No such file",
             "make its directory first")
         bad(nodes[0].ask("control backup"), 2, "it takes FILE")
@@ -296,8 +296,8 @@ def test_who_does_not_hand_out_a_log_is_named():
             one["voters"] for one in json.loads(good(nodes[0], "log list", "--format", "json"))
             if one["name"] == "audit") == 1)
         nodes[2].signal(signal.SIGSTOP)  # a member until the others find out
-        bad(nodes[0].ask("control backup", file), 4, "does not carry log audit", "c3",
-            "do not answer")
+        bad(nodes[0].ask("control backup", file), 4, "no replica of log audit", "c3",
+            "do not respond")
         assert not file.exists()
 
 
@@ -417,10 +417,10 @@ def test_a_host_brings_the_cluster_back():
         first.kill()
         late = cluster.add("w3", free_ports(1)[0], "host", f"join: [127.0.0.1:{own}]\n").start()
         until("a newcomer hears why nobody lets it in",
-              lambda: f"w1 at 127.0.0.1:{own} reaches no control node" in late.ask("status").stdout)
+              lambda: f"w1 at 127.0.0.1:{own} cannot reach a control node" in late.ask("status").stdout)
         for node in late, host:
             node.kill()
-        bad(restore(host, file, "--yes"), 1, "add it to `roles:`")
+        bad(restore(host, file, "--yes"), 1, "add it to `roles`")
         host.file.write_text(host.text.replace("[host]", "[control, host]"))
         assert restore(host, file, "--yes").returncode == 0
         host.start()
@@ -585,11 +585,11 @@ def test_what_is_newer_than_the_backup():
         found = api.get(f"/v1/kv/mode?index={index}&wait=5m")
         assert found[0]["ModifyIndex"] < index, found
         # As `init --restore` does it.
-        until("nobody has the dataset", lambda: "are away" in node.ask("store create", "blog").stderr)
+        until("nobody has the dataset", lambda: "replicas are offline" in node.ask("store create", "blog").stderr)
         good(node, "store drop", "blog", "--yes")
         good(node, "store create", "blog")
         until("the host has the new one", lambda: "store.blog" in host.facts())
-        assert "dataset blog: it may lack rows" in doctor(host)
+        assert "dataset blog: a leftover file" in doctor(host)
 
 
 def test_a_replica_that_starts_just_after_a_restore():
@@ -612,7 +612,7 @@ def test_a_replica_that_starts_just_after_a_restore():
         node.start()
         late.start()
         until("it follows", lambda: late.facts().get("epoch") == str(1 + EPOCH))
-        until("nobody has the dataset", lambda: "are away" in node.ask("store create", "blog").stderr, 60)
+        until("nobody has the dataset", lambda: "replicas are offline" in node.ask("store create", "blog").stderr, 60)
 
 
 def test_a_replica_that_is_added_to_a_damaged_one():
@@ -626,7 +626,7 @@ def test_a_replica_that_is_added_to_a_damaged_one():
         file.with_name(f"{file.name}-wal").unlink(missing_ok=True)
         file.write_bytes(b"no database" * 1000)
         a.start()
-        until("it is closed", lambda: "its file is damaged" in a.facts().get("failing dataset blog", ""))
+        until("it is closed", lambda: "file is corrupt" in a.facts().get("failing dataset blog", ""))
         b = cluster.add("s2", ports[1], "store", f"join: [127.0.0.1:{ports[0]}]\n").start()
         until("there is another replica", lambda: b.ask("store add", "blog", "s2").returncode == 0)
         until("it has a new file", file.exists)

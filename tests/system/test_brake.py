@@ -42,11 +42,11 @@ def test_many_hosts_at_once():
         for number in range(1, 5):  # where the SRV records lead
             assert addresses(server, f"h{number}.host.corp.internal") == [number]
         said = control.ask("status").stdout
-        assert "3 hosts failed at once: the removal brake keeps" in said, said
+        assert "3 hosts failed together: the removal brake keeps" in said, said
         told = {one["host"]: one["reason"] for one in control.json("services")}
         assert told["h1"] == "" and "removal brake" in told["h2"], told
         said = hivemind("doctor", "-c", control.file).stdout
-        assert "joined: healthy, but 3 hosts failed at once" in said and "hivemind services" in said, said
+        assert "joined: healthy, but 3 hosts failed together" in said and "hivemind services" in said, said
 
         until("they are let go", lambda: control.facts()["removal_brake.hosts"] == "0")
         until("only the living one is answered",

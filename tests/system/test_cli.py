@@ -435,7 +435,7 @@ def test_modules_are_asked():
         file.write_text(f"key_file: {valid_key()}\nroles: [control, dns]\ncontrol: {{voters: 4}}\n"
                         "dns: {zones: [{name: a.test}, {name: A.test}]}\n")
         said = expect(2, "check-config", file,
-                      said=f"{file}:3:11: voters is 4: write an odd number").stderr
+                      said=f"{file}:3:11: voters is 4, but must be an odd number").stderr
         assert f"{file}:4:31: zone 'a.test' is there twice" in said, said
         file.write_text(f"key_file: {valid_key()}\nroles: [dns]\n")
         expect(2, "check-config", file, said=f"{file}:2:1: role dns needs a section 'dns' with "

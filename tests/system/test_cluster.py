@@ -114,10 +114,10 @@ def test_without_quorum():
         # Who comes now is told why it has to wait, and waits.
         late = cluster.add("late", free_ports(1)[0], "host",
                            f"join: [127.0.0.1:{nodes['c1'].port}]\n").start()
-        why = "it is told, without proof: the control plane has no quorum, so nobody can be let in"
+        why = "reason given, without proof of its origin: the control plane has no quorum, so no node can join"
         until("it is told why", lambda: late.logged(f'reason="{why}"'))
         told = late.ask("status")
-        assert told.returncode == 1 and f"late: joining; not let in yet: {why}\n" in told.stdout, told
+        assert told.returncode == 1 and f"late: joining; not admitted yet: {why}\n" in told.stdout, told
         nodes["c2"].start()
         until("it heals", lambda: nodes["c1"].ask("status").returncode == 0)
         until("late is in", late.is_healthy)
@@ -145,7 +145,7 @@ def test_a_refused_virtual_host_costs_none():
         assert "own visitors" not in mixed.stderr, mixed
         committed(nodes["h2"].ask("withdraw", "web"))
         done = ours.ask("announce", "web", "80", "--vhost", "theirs.test")
-        assert done.returncode == 1 and "what was granted before stays" in done.stderr, done
+        assert done.returncode == 1 and "earlier virtual hosts are kept" in done.stderr, done
         until("it is kept", lambda: b"ours.test" in (ours.data / "host-announcements").read_bytes())
         ours.kill()
         until("h1 is removed", lambda: "h1" not in nodes["c1"].members())
@@ -161,23 +161,23 @@ def test_a_site_stays_its_services():
         wish = ("announce", "staging", "81", "--vhost", "site.test")
         committed(nodes["h1"].ask("announce", "shop", "80", "--vhost", "site.test"))
         done = other.ask(*wish, "--take-over")
-        assert done.returncode == 1 and "service shop, which is there" in done.stderr, done
+        assert done.returncode == 1 and "service shop, which is still announced" in done.stderr, done
         nodes["h1"].kill()
         until("h1 is removed", lambda: "h1" not in nodes["c1"].members())
         done = other.ask(*wish)
         assert done.returncode == 1 and "`hivemind announce --take-over`" in done.stderr, done
-        waits = "waits for site.test, which is service shop's (away)"
+        waits = "site.test is not granted: it belongs to service shop (offline)"
         assert waits in other.ask("services").stdout
         assert "; hivemind announce staging 0 --vhost 'site.test' --take-over  #" in other.facts()["failing service staging"], other.facts()
-        assert "site.test stays its own" in other.ask("services", "shop").stderr
+        assert "site.test stays reserved" in other.ask("services", "shop").stderr
         # That host may be an intruder's: a control node lets go of the site.
         done = other.ask(*wish, "--take-over")
-        assert done.returncode == 1 and "this changes what other nodes have" in done.stderr, done
+        assert done.returncode == 1 and "affects other nodes" in done.stderr, done
         assert nodes["c1"].ask("announce", "staging", "0", "--vhost", "site.test", "--take-over").returncode == 0
         committed(other.ask(*wish, "--take-over"))
         assert "waits" not in other.ask("services").stdout
         nodes["h1"].start()
-        until("the owner waits", lambda: "waits for site.test, which is service staging's" in
+        until("the owner waits", lambda: "site.test is not granted: it belongs to service staging" in
               other.ask("services").stdout)
         # Anybody's service may have it; who waits has it at once.
         assert other.ask("withdraw", "staging").returncode == 0
@@ -205,9 +205,9 @@ def test_refused():
         twin = other.add("C1", taken, "host", join)
         twin.file.write_text(twin.text.replace(str(other.key), str(cluster.key)))
         twin.start()
-        until("it is told who has it", lambda: twin.logged(f"held by the member at 127.0.0.1:{port}"))
+        until("it is told who has it", lambda: twin.logged(f"in use by the member at 127.0.0.1:{port}"))
         assert one.members() == ["c1"]
-        assert "without proof: name C1 is held by the member" in twin.ask("status").stdout
+        assert "without proof of its origin: name C1 is in use by the member" in twin.ask("status").stdout
         twin.kill()
 
         # Another cluster with the same key.
@@ -221,7 +221,7 @@ def test_refused():
         founder.start()
         until("it is told of the cluster", lambda: founder.logged("WRONG_CLUSTER"))
         assert one.facts()["cluster"] in founder.log.read_text()
-        assert "without proof: this is another cluster than " in founder.ask("status").stdout
+        assert "data directory belongs to another cluster" in founder.ask("status").stdout
         assert one.members() == ["c1"]
         founder.kill()
 
@@ -243,7 +243,7 @@ def test_who_hangs_is_not_accused_of_another_key():
         until("it is healthy", first.is_healthy)
         first.signal(signal.SIGSTOP)
         late = cluster.add("b", ports[1], "host", f"join: [127.0.0.1:{ports[0]}]\n").start()
-        told = until("it says why it waits", lambda: (lambda text: text if "answers nothing" in text else None)(
+        told = until("it says why it waits", lambda: (lambda text: text if "but does not respond" in text else None)(
             late.ask("status").stdout))
         assert "another key" in told and "hangs" in told, told
         first.signal(signal.SIGCONT)
@@ -330,7 +330,7 @@ def test_sighup():
         assert node.stop() == 0
         node.start()
         until("it commits changes", lambda: node.ask("emit", "app.test").returncode == 0)
-        assert "votes, and runs without role control" in node.ask("status").stdout
+        assert "runs without the control role" in node.ask("status").stdout
 
 
 def test_a_log_of_long_ago():
@@ -345,7 +345,7 @@ def test_a_log_of_long_ago():
         assert host.stop() == 0
         host.file.write_text(host.text.replace("control, host", "host"))
         host.start()
-        until("b is a host", lambda: host.is_healthy() and host.logged("role control given up"))
+        until("b is a host", lambda: host.is_healthy() and host.logged("control role removed"))
         last = cluster.add("c", ports[2], "control", join).start()
         until("c learns", lambda: "learner" in last.ask("members", "--all").stdout)
         assert first.ask("leave").returncode == 0
@@ -355,7 +355,7 @@ def test_a_log_of_long_ago():
         for file in (host.data / "quarantine-1").glob("journal-*"):
             file.rename(host.data / file.name)
         host.start()
-        until("b is a host again", lambda: host.log.read_text().count("role control given up") == 2 and host.is_healthy())
+        until("b is a host again", lambda: host.log.read_text().count("control role removed") == 2 and host.is_healthy())
 
 
 def test_one_after_a_crash():
@@ -394,13 +394,13 @@ def test_nobody_there():
 
         # Nobody is named, or one who lets nobody in.
         lonely = cluster.add("lonely", alone, "host").start()
-        until("it says what is missing", lambda: "lonely: joining; not let in yet: name a member "
-              "under join:" in lonely.ask("status").stdout)
+        until("it says what is missing", lambda: "lonely: joining; not admitted yet: list a member "
+              "under `join`" in lonely.ask("status").stdout)
         quiet = cluster.add("quiet", closed, "host",
                             f'join: ["127.0.0.1:{port}"]\nserve_joins: false\n').start()
         until("quiet is a member", quiet.is_healthy)
         guest = cluster.add("guest", last, "host", f'join: ["127.0.0.1:{closed}"]\n').start()
-        until("it is told who does not", lambda: f"without proof: quiet at 127.0.0.1:{closed} "
+        until("it is told who does not", lambda: f"without proof of its origin: quiet at 127.0.0.1:{closed} "
               "does not serve joins" in guest.ask("status").stdout)
 
 
@@ -503,7 +503,7 @@ def test_a_copied_control_node():
             copy.file.write_text(copy.text.replace(f"name: {copy.name}", f"name: {name}"))
             copy.start()
             until("it says that it is a copy", lambda copy=copy, name=name:
-                  f"the node with this identity runs at 127.0.0.1:{nodes[name].port}" in copy.ask("status").stdout)
+                  f"already running at 127.0.0.1:{nodes[name].port}" in copy.ask("status").stdout)
             assert copy.facts()["joining.obstacle"] == "copy"
             copy.kill()
         assert nodes["c1"].leader() == leader
@@ -524,7 +524,7 @@ def test_the_only_control_node_is_copied():
         copy.file.write_text(copy.text.replace("name: copy", "name: c1"))
         copy.start()
         until("it says that it is a copy", lambda:
-              f"the node with this identity runs at 127.0.0.1:{port}" in copy.ask("status").stdout)
+              f"already running at 127.0.0.1:{port}" in copy.ask("status").stdout)
         assert copy.facts()["joining.obstacle"] == "copy"
         assert host.ask("announce", "web", 80, "--timeout", "10s").returncode == 0
         assert "web" in node.ask("services").stdout and "web" not in copy.ask("services").stdout

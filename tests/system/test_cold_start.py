@@ -103,16 +103,16 @@ def test_a_copy_that_does_not_count():
                 until("it answers", lambda: site.ttl("web") == 30)
             site.dns.kill()
 
-        starts(sound[:-100], 0, "the file is damaged")
-        starts(corrupt_byte(sound, 500), 0, "the file is damaged")
-        starts(b"", 0, "the file is damaged")
+        starts(sound[:-100], 0, "the file is corrupt")
+        starts(corrupt_byte(sound, 500), 0, "the file is corrupt")
+        starts(b"", 0, "the file is corrupt")
         starts(sound, 4 * DAY_S, "older than three days")
         starts(sound, 2 * DAY_S, None)
         starts(sound, -400 * DAY_S, None)  # no battery, and no NTP yet
         for file in site.dns.data.iterdir():
             if file.name != "state":
                 shutil.rmtree(file) if file.is_dir() else file.unlink()
-        starts(sound, 0, "it is of another cluster")
+        starts(sound, 0, "belongs to a different cluster")
 
 
 if __name__ == "__main__":

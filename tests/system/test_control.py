@@ -165,7 +165,7 @@ def test_a_moved_voter_is_told_why_it_is_refused():
         until("another node has its name", taker.is_healthy)
         lost.file.write_text(lost.text.replace(f":{lost.port}", f":{new_port}"))
         lost.start()
-        until("status says so", lambda: f"name c3 is held by the member at 127.0.0.1:{port}" in
+        until("status says so", lambda: f"name c3 is in use by the member at 127.0.0.1:{port}" in
               lost.ask("status").stdout)
 
 
@@ -201,13 +201,13 @@ def test_before_there_is_a_cluster():
         join = f"join: [127.0.0.1:{ports[2]}]\n"
         first = cluster.add("c1", ports[0], "control", f"{join}control: {{bootstrap: true}}\n").start()
         second = cluster.add("c2", ports[1], "control", join).start()
-        told = (f"no cluster yet: it is founded when 2 of the 2 control nodes under join: are there, "
-                f"and 1 is; missing: 127.0.0.1:{ports[2]}")
-        closed = f"no cluster yet: no other control node answers: it is off, or a firewall, here or there, holds back UDP or TCP port {ports[1]}"
+        told = (f"no cluster yet: bootstrapping requires 2 of the 2 control nodes listed under `join`, "
+                f"and 1 is reachable; missing: 127.0.0.1:{ports[2]}")
+        closed = f"no cluster yet: no other control node responds. Check that the other nodes are running and that no firewall blocks UDP or TCP port {ports[1]}"
         for node, told in (first, told), (second, closed):
             until(told, lambda n=node, told=told: f"{n.name}: {told}" in n.ask("status").stdout)
             said = node.ask("members")
-            assert said.returncode == 1 and f"{node.name} is no member of a cluster yet" in said.stderr, said
+            assert said.returncode == 1 and f"{node.name} is not a cluster member yet" in said.stderr, said
             said = node.ask("control status")
             assert said.returncode == 5, said
             assert told in said.stdout, said
@@ -233,7 +233,7 @@ def test_one_file_for_all():
         for node in nodes:
             until("all are in one cluster", lambda n=node: n.members() == ["c1", "c2", "c3"])
         asked = nodes[2].ask("control bootstrap", "--yes")
-        assert asked.returncode == 1 and "is in a cluster, or was" in asked.stderr, asked
+        assert asked.returncode == 1 and "is or was a member" in asked.stderr, asked
 
 
 def test_founded_by_hand():

@@ -221,7 +221,7 @@ def test_virtual_hosts_outside_are_refused():
         until("it is served", lambda: ask(server, "buy.corp.internal", A)[0] == NOERROR)
         # What is refused changes nothing, and says what to do. A dns node is asked about it, and the control node knows it.
         for vhost, way in (("shop.example", "write `vhosts_allow: [corp.internal, shop.example]` under `dns:`"),
-                           ("web", "did you mean web.corp.internal?"), ("(a).example", "is no domain name in lower case\n")):
+                           ("web", "did you mean web.corp.internal?"), ("(a).example", "is not a valid lowercase domain name\n")):
             done = announce(host, "web", 81, "--vhost", vhost)
             assert done.returncode == 1 and f"{vhost} is " in done.stderr, done
             assert way in done.stderr and host.ask("services", "web").returncode == 3, done
@@ -266,11 +266,11 @@ def test_services_says_what_dns_answers():
         until("it has passed", lambda: told() == [("passing", True, "")])
         service.close()
         until("it fails", lambda: told() == [
-            ("failing", True, "failing its check, but no other is healthy")])
+            ("failing", True, "failing its health check, but no other instance is healthy")])
         assert ask(server, "db.corp.internal", A)[0] == NOERROR
         assert announce(servers.control, "db", servers.spare.pop()).returncode == 0
         until("another one is healthy", lambda: sorted(told()) == [
-            ("failing", False, "failing its check"), ("unknown", True, "")])
+            ("failing", False, "failing its health check"), ("unknown", True, "")])
 
 
 def test_nameservers_are_those_that_serve_the_zone():
@@ -474,7 +474,7 @@ def test_query_tells_why():
                      and query("_db._tcp.corp.internal", "srv", "--trace").stdout)
         assert f"_db._tcp.corp.internal. 5 IN SRV 10 100 {port} h1.host.corp.internal.\n" in told, told
         assert "source: service db in zone corp.internal\n" in told, told
-        assert re.search(r"\nh1 +127.0.0.1:1 +no +waiting for its check to pass", told), told
+        assert re.search(r"\nh1 +127.0.0.1:1 +no +waiting for its health check to pass", told), told
         done = query("DB.corp.internal", "--format", "json", "--trace")
         told = json.loads(done.stdout)
         assert told["code"] == "NOERROR" and told["records"] == ["db.corp.internal. 5 IN A 127.0.0.1"], told

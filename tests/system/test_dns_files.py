@@ -403,7 +403,7 @@ def test_many_zones():
         node = cluster.add("n1", control, "control, dns, store", write(400, ", sources: [{file: /nowhere}]")).start()
         until("the last one is served", lambda: serial(("127.0.0.1", dns), "z399.example"))
         facts = node.facts()
-        assert facts["more"].endswith("facts are left out here") and len(facts) == 255, facts
+        assert facts["more"].endswith("more details omitted") and len(facts) == 255, facts
         until("there is a dataset", lambda: node.ask("store create", "blog").returncode == 0)
         until("what is only here is told all the same", lambda: "dataset blog" in node.facts().get("unreplicated", ""))
         assert len(node.json("dns zones")) == 400

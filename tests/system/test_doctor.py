@@ -378,7 +378,7 @@ def fault_service_gone(world):
           world.web.ask("doctor").stdout)
     # One that listens may be of no use, too.
     assert world.web.ask("announce", "shop", "8080", "--check", "/nowhere").returncode == 0
-    until("the check fails", lambda: "service shop: waiting for its check to pass" in world.web.ask("doctor").stdout)
+    until("the check fails", lambda: "service shop: waiting for its health check to pass" in world.web.ask("doctor").stdout)
     world.web.ask("withdraw", "shop", "8080")
     world.web.ask("drain", "web")
     until("it is noted", lambda: "web gets no new requests until" in world.web.ask("doctor").stdout)

@@ -181,8 +181,8 @@ def test_bad_events_are_refused():
                                       (("x" * 256,), 2, "1 to 255 bytes"),
                                       (("x", "y" * 513), 2, "at most 512 bytes"),
                                       (("x", "y", "z"), 2, "what is 'z'?"),
-                                      (("two\nlines",), 2, "no control characters"),
-                                      (("\udcff\udcfe",), 2, "the name of an event is UTF-8")):
+                                      (("two\nlines",), 2, "control characters"),
+                                      (("\udcff\udcfe",), 2, "must be UTF-8")):
             done = node.ask("emit", *arguments)
             assert done.returncode == code and said in done.stderr, (arguments, done)
 
@@ -201,7 +201,7 @@ def test_without_quorum_an_emit_exits_with_5():
         nodes[0].kill()
         nodes[1].kill()
         done = nodes[2].ask("emit", "late", "--timeout", "1s")
-        assert done.returncode == 5 and "not known to be committed" in done.stderr, done
+        assert done.returncode == 5 and "may or may not be committed" in done.stderr, done
 
 
 if __name__ == "__main__":

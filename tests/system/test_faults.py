@@ -285,7 +285,7 @@ def fill_up(field, victims, work):
         return all(text.returncode == 1 and "no space left" in text.stdout for text in texts)
     until("the full disks are told", told, 60)
     for node in full:  # others may have a quorum without it, so it does not say that there is none
-        assert "hears no quorum" not in node.ask("control status").stdout
+        assert "cannot reach a majority" not in node.ask("control status").stdout
 
 
 def test_a_full_disk_and_a_crash():
@@ -307,14 +307,14 @@ def test_a_full_disk_and_a_crash():
         for command in (("withdraw", "old"), ("announce", "new", 4001)):
             done = node.ask(*command)
             assert done.returncode == 1 and "committed at" in done.stdout, done
-            assert "no space left on disk), and a restart undoes it" in done.stderr, done
+            assert "no space left on disk) and would be lost in a restart" in done.stderr, done
         assert node.json("announce", "new", 4001)["status"] == "NO_SPACE"
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", api, timeout=20)) as connection:
             connection.request("POST", "/services", json.dumps({"name": "new", "port": 4001}),
                                {"Authorization": "Bearer admin-0123456789abcdef"})
             answer = connection.getresponse()
             said = json.load(answer)
-            assert answer.status == 507 and "a restart undoes it" in said["error"], said
+            assert answer.status == 507 and "would be lost in a restart" in said["error"], said
         disk.free()
         done = node.ask("announce", "new", 4001)  # at once, though the last attempt has just failed
         assert done.returncode == 0, done
@@ -326,7 +326,7 @@ def test_a_full_disk_and_a_crash():
 
 
 def test_dns_follows_without_a_disk():
-    """A control node whose journal cannot write answers with what the others commit, and counts for no quorum."""
+    """A control node whose cannot write journal answers with what the others commit, and counts for no quorum."""
     places.enter()
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(Cluster())
@@ -345,7 +345,7 @@ def test_dns_follows_without_a_disk():
 
         def has_failed():
             log(others[0], "append", NAME, "-", data="x" * 300000, timeout=10)
-            return full.logged("journal cannot write")
+            return full.logged("cannot write journal")
 
         until("three vote", lambda: full.facts().get("control.voters") == "3")
         until("the service is answered", lambda: code("web") == NOERROR)
@@ -399,7 +399,7 @@ def test_full_disks():
             print(f"     {acknowledged} large appends acknowledged, all are there")
         for node in field.nodes:  # each second would be too often: the log may be on the same disk
             said = node.log.read_text()
-            assert 0 < said.count("journal cannot write") <= said.count("journal writes again"), node.name
+            assert 0 < said.count("cannot write journal") <= said.count("journal writable again"), node.name
 
 
 def test_a_build_without_fsync_is_caught():

@@ -76,10 +76,10 @@ def test_list():
             until("all have their state", lambda dc=dc: dc.rows() == {"dc-0": "standalone"})
         says(ber.dc("add", "sto"), "NAME,ADDRESS,PORT", 1)
         says(ber.dc("add", site("me", ber), "--as", "ber"), "is this cluster itself", 1)
-        says(ber.dc("add", "x,::1,1"), "x does not answer at [::1]:1", 1)  # at once, as without a route
+        says(ber.dc("add", "x,::1,1"), "x does not respond at [::1]:1", 1)  # at once, as without a route
         until("all three vote", lambda: ber.node().facts().get("control.voters") == "3", 30)
         lowest = min(ber.node().json("members", "--all")["members"], key=lambda member: member["id"])["name"]
-        says(sto.dc("add", site("ber", ber, int(lowest[1])), "--as", "sto"), "ber is a member; list 2: sto, ber")
+        says(sto.dc("add", site("ber", ber, int(lowest[1])), "--as", "sto"), "(list version 2): sto, ber")
         until("sto has the list", lambda: sto.rows() == {"ber": "member", "sto": "member"})
         # Several nodes begin a change at once: one does, and the others are told at once.
         for _ in range(10):
@@ -87,12 +87,12 @@ def test_list():
                 told = list(pool.map(lambda node: node.ask("dc add", f"nobody,{dc1.places[0].address},1").stderr,
                                      ber.nodes.values()))
             assert not any("control plane" in text for text in told), told
-        says(sto.dc("add", site("BER", dc1)), "ber is a DC of this federation already", 1)
-        says(sto.dc("add", site("dc-1", dc1)), "list 3: sto, ber, dc-1")
+        says(sto.dc("add", site("BER", dc1)), "ber is already a member", 1)
+        says(sto.dc("add", site("dc-1", dc1)), "(list version 3): sto, ber, dc-1")
         everybody = {"ber": "member", "sto": "member", "dc-1": "member"}
         for dc in (ber, sto, dc1):
             until("all have the list", lambda dc=dc: dc.rows() == everybody)
-        says(dc1.dc("add", site("x", ber)), "in a federation already", 1)
+        says(dc1.dc("add", site("x", ber)), "already in a federation", 1)
         # The acting node of ber dies: another one goes on.
         ber.nodes[lowest].signal(signal.SIGSTOP)  # as a machine that is gone: nobody refuses connections
         # A DC that is dead cannot agree, and is only removed as lost.
@@ -105,21 +105,21 @@ def test_list():
         until("so does ber find", lambda: ber.rows().get("sto") == "unreachable")
         text = ber.node().ask("metrics").stdout
         assert "hivemind_dc_unreachable 1" in text and metrics_table.check(text)
-        says(ber.node().ask("doctor"), "dc sto: it has not answered", 1)
+        says(ber.node().ask("doctor"), "dc sto: no response", 1)
         # The refusal of dc-1's change may have gone to the node that was paused: its promise ends by itself.
-        until("sto cannot agree", lambda: "sto does not answer" in ber.dc("remove", "sto").stderr, 40)
-        says(ber.dc("remove", "sto", "--lost"), "list 1003: ber, dc-1")
+        until("sto cannot agree", lambda: "sto does not respond" in ber.dc("remove", "sto").stderr, 40)
+        says(ber.dc("remove", "sto", "--lost"), "(list version 1003): ber, dc-1")
         until("dc-1 has heard", lambda: "sto" not in dc1.rows())
         # It returns, hears that it was removed, and can come in again.
         next(iter(sto.nodes.values())).start()
         until("sto has heard that it was removed",
-              lambda: "list 1004: ber, dc-1, sto" in dc1.dc("add", site("sto", sto)).stdout)
+              lambda: "(list version 1004): ber, dc-1, sto" in dc1.dc("add", site("sto", sto)).stdout)
         until("sto has the list", lambda: len(sto.rows()) == 3)
         says(sto.dc("leave"), "has left the federation")
         until("it has left", lambda: list(sto.rows().values()) == ["standalone"])
         until("ber has heard", lambda: len(ber.rows()) == 2)
         # The others are gone: it leaves without them, and stays out when they return with their old list.
-        says(ber.dc("add", site("sto", sto)), "list 1006")
+        says(ber.dc("add", site("sto", sto)), "list version 1006")
         until("sto has the list", lambda: len(sto.rows()) == 3)
         gone = [node for dc in (ber, dc1) for node in dc.nodes.values() if node.alive()]
         for node in gone:
@@ -132,10 +132,10 @@ def test_list():
         # It blocks changes without --lost. Their refusals say what to do, and change nothing there.
         for dc, *words in (ber, "add", site("new", sto)), (ber, "remove", "sto"), (dc1, "leave"):
             told = until("no other change is under way", lambda dc=dc, words=words: next(
-                (text for text in [dc.dc(*words).stderr] if "a change by" not in text), None))
+                (text for text in [dc.dc(*words).stderr] if "change by" not in text), None))
             assert "`hivemind dc remove sto --lost`" in told, told
         assert sto.rows() == {"sto": "standalone"}
-        until("it is off the list", lambda: "list 2006: ber, dc-1" in ber.dc("remove", "sto", "--lost").stdout)
+        until("it is off the list", lambda: "(list version 2006): ber, dc-1" in ber.dc("remove", "sto", "--lost").stdout)
         until("it can come in again", lambda: "ber, dc-1, sto" in ber.dc("add", site("sto", sto)).stdout)
         until("sto has the list", lambda: len(sto.rows()) == 3)
 
@@ -156,7 +156,7 @@ def test_both_have_moved():
             node.start()
         until("they do not hear each other", lambda: ber.rows().get("sto") == sto.rows().get("ber") == "unreachable")
         says(ber.node().ask("doctor"), "hivemind dc add sto,ADDRESS,9610", 1)
-        says(ber.dc("add", site("sto", sto)), "it is asked at this address now")
+        says(ber.dc("add", site("sto", sto)), "address was updated")
         until("both answer", lambda: ber.rows().get("sto") == sto.rows().get("ber") == "member")
 
 
@@ -170,7 +170,7 @@ def test_a_node_that_is_cut_off_stands_for_no_dc():
 
         until("all vote", lambda: len(voters(ber.node())) == 3)
         (_, lost), *others = sorted(zip(ber.nodes.values(), ber.places), key=lambda one: one[0].facts()["id"])
-        until("sto is added", lambda: "list 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
+        until("sto is added", lambda: "list version 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
         for dc in ber, sto:
             until("it is a GIP", lambda dc=dc: dc.dc("gip", "add", "shop.example", "--service", "web").returncode == 0)
         until("both offer", lambda: len(offered(sto.node(), "ber")) == 3 and offered(others[0][0], "sto"))
@@ -199,7 +199,7 @@ def test_a_lost_offer_is_repeated_without_a_quorum():
 
         until("all vote", lambda: len(voters(ber.node())) == 3)
         decider, *others = sorted(ber.nodes.values(), key=lambda node: node.facts()["id"])
-        until("sto is added", lambda: "list 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
+        until("sto is added", lambda: "list version 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
         for dc in ber, sto:
             until("it is a GIP", lambda dc=dc: dc.dc("gip", "add", "shop.example", "--service", "web").returncode == 0)
         decider.ask("announce", "web", "80")
@@ -227,7 +227,7 @@ def test_a_revoked_node_does_not_speak_for_its_dc():
     with three(3, ["", ""]) as (ber, sto):
         until("all vote", lambda: len(voters(ber.node())) == 3)
         until("it is secure", lambda: ber.node().ask("control secure", "--now").returncode == 0)
-        until("sto is added", lambda: "list 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
+        until("sto is added", lambda: "list version 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
         revoked, *others = sorted(ber.nodes.values(), key=lambda node: node.name == node.leader())
         until("it is out", lambda: others[0].ask("revoke", revoked.name).returncode == 0)
         until("it knows", lambda: "hivemind revoke --undo" in revoked.ask("status").stdout)
@@ -245,9 +245,9 @@ def test_silence_is_seen_after_many_other_names():
     places.enter()
     with three(1) as (ber, sto, osl):
         for number in range(100):
-            until("it fails", lambda n=number: "does not answer" in ber.dc("add", f"x{n},{sto.places[0].address},1", "--as", "ber").stderr)
-        until("sto is added", lambda: "list 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
-        until("osl is added", lambda: "list 3" in ber.dc("add", site("osl", osl)).stdout)
+            until("it fails", lambda n=number: "does not respond" in ber.dc("add", f"x{n},{sto.places[0].address},1", "--as", "ber").stderr)
+        until("sto is added", lambda: "list version 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
+        until("osl is added", lambda: "list version 3" in ber.dc("add", site("osl", osl)).stdout)
         sto.node().kill()
         until("it is silent", lambda: "unreachable" in ber.rows()["sto"])
 
@@ -257,8 +257,8 @@ def test_decision_without_quorum():
     places.enter()
     with three() as (ber, sto, dc1), concurrent.futures.ThreadPoolExecutor() as pool:
         until("all three vote", lambda: ber.node().facts().get("control.voters") == "3", 30)
-        says(ber.dc("add", site("sto", sto), "--as", "ber"), "list 2")
-        says(ber.dc("add", site("dc-1", dc1)), "list 3")
+        says(ber.dc("add", site("sto", sto), "--as", "ber"), "list version 2")
+        says(ber.dc("add", site("dc-1", dc1)), "list version 3")
         asker, *others = ber.nodes.values()
         sto.node().signal(signal.SIGSTOP)
         start = time.monotonic()
@@ -270,7 +270,7 @@ def test_decision_without_quorum():
         until("the time for a change is over", lambda: time.monotonic() > start + 10.5)
         for node in others:
             node.signal(signal.SIGCONT)
-        assert "list 4: ber, sto" in told.result().stdout or "nothing was changed" in told.result().stderr, told.result()
+        assert "(list version 4): ber, sto" in told.result().stdout or "nothing was changed" in told.result().stderr, told.result()
         until("the change is over", lambda: set(asker.json("dc list")[i]["state"] for i in (0, 1)) == {"member"})
 
 
@@ -348,11 +348,11 @@ def test_answers():
 
         for dc in (ber, sto, dc1):
             until("all have their state", lambda dc=dc: dc.rows() == {"dc-0": "standalone"})
-        says(ber.dc("gip", "add", "shop.example", "--service", "web"), "only a member of a federation", 1)
-        says(ber.dc("add", site("sto", sto), "--as", "ber"), "list 2")
+        says(ber.dc("gip", "add", "shop.example", "--service", "web"), "require a federation", 1)
+        says(ber.dc("add", site("sto", sto), "--as", "ber"), "list version 2")
         for number, dc in enumerate((ber, sto, dc1), 1):
             if dc is dc1:
-                says(ber.dc("add", site("dc-1", dc1)), "list 3")
+                says(ber.dc("add", site("dc-1", dc1)), "list version 3")
                 until("it is told soon what the others offer",
                       lambda: [row["gips"] for row in dc1.node().json("dc list")] == [1, 1, 0], 4)
             until("it is a member", lambda dc=dc: len(dc.rows()) >= 2)
@@ -365,17 +365,17 @@ def test_answers():
             says(dc.dc("gip", "add", "shop.example", "--service", "web", *given), "shop.example is a GIP")
             until("it answers for itself", lambda dc=dc, number=number: answers(dc, f"203.0.113.{number}"))
         for name in "shop.test", "$(reboot).example":
-            says(ber.dc("gip", "add", name, "--service", "web"), "in no zone", 1)
+            says(ber.dc("gip", "add", name, "--service", "web"), "in any zone", 1)
         says(ber.dc("gip", "add", "web.example", "--service", "web", "--address", "203.0.113.1,203.0.113.300"),
              "'203.0.113.300' is wrong", 1)
-        says(ber.dc("gip", "add", "web.example", "--service", 'we"b'), "is no name of a service", 1)
-        says(ber.dc("gip", "add", "web.example", "--service", "api"), "web.example is the name of service web", 1)
+        says(ber.dc("gip", "add", "web.example", "--service", 'we"b'), "not a valid service name", 1)
+        says(ber.dc("gip", "add", "web.example", "--service", "api"), "already the DNS name of service web", 1)
         for wrong in "127.0.0.1", ",".join(f"203.0.113.{i}" for i in range(1, 18)):
             says(ber.dc("gip", "add", "web.example", "--service", "web", "--address", wrong), "up to 16 addresses", 1)
         says(dc1.dc("gip", "add", "web.example", "--service", "web", "--address", "10.9.0.1"), "is a GIP")
         found = until("ber knows all offers", lambda: next(filter(
             lambda text: "zone example" in text and "10.9.0.1, which" in text, [ber.node().ask("doctor").stdout]), None))
-        assert "same here and in dc-1" in found and "in sto" not in found, found
+        assert "this data center and dc-1" in found and "and sto" not in found, found
         assert "dc typo: `dc.near`" in found and "dc stone: the filter" in found and "dc sto: " not in found, found
         # The GIP web.example comes before the service of that name.
         told = dc1.node().ask("announce", "web", "80").stderr + dc1.node().ask("dns list", "example").stdout
@@ -387,7 +387,7 @@ def test_answers():
         assert answers(ber, "203.0.113.1") and near_sto("web.example") == ["10.9.0.1"], "others, and other names, do not"
         says(ber.node().ask("vip add", "203.0.113.2", "--service", "web"), "203.0.113.2 is on c0")
         until("an address that leads to a machine here is not used", lambda: near_sto() == ["203.0.113.1"])
-        says(ber.node().ask("vip remove", "203.0.113.2"), "is removed")
+        says(ber.node().ask("vip remove", "203.0.113.2"), "removed VIP")
         until("it is used again", lambda: near_sto() == ["203.0.113.2"])
         # A release that is broken everywhere: the name keeps addresses, as that of the service does.
         for dc, service in ((ber, "api"), (sto, "api"), (dc1, "no-api")):
@@ -409,9 +409,9 @@ def test_answers():
             says(dc.dc("gip", "add", "example", "--service", "web", "--address", f"203.0.113.{1 + (dc is sto)}"), "example is a GIP")
         until("so does the zone's own name", lambda: near_sto("example") == ["203.0.113.2"])
         for dc in (ber, sto):
-            says(dc.dc("gip", "remove", "example"), "has the answers of its zone")
+            says(dc.dc("gip", "remove", "example"), "removed GIP")
         says(ber.node().ask("dns add", "example", "plain", "60", "TXT", "no-address"), "committed")
-        says(ber.dc("gip", "add", "plain.example.", "--service", "wbe"), "no healthy instance of service wbe")
+        says(ber.dc("gip", "add", "plain.example.", "--service", "wbe"), "wbe has no healthy instance")
         says(ber.dc("gip", "add", "plain.example.", "--service", "web"), "plain.example is a GIP\n")
         until("a name without an address in the zone gets the service's hosts",
               lambda: "10.9.0.1" in ber.node().ask("dns query", "plain.example", "A").stdout)
@@ -419,14 +419,14 @@ def test_answers():
         says(ber.node().ask("vip add", "2001:db8::100", "--service", "web"), "is on c0")
         until("it gets the VIP", lambda: "2001:db8::100" in ber.node().ask("dns query", "plain.example", "AAAA").stdout)
         assert "10.9.0.1" in ber.node().ask("dns query", "plain.example", "A").stdout, "visitors with IPv4 alone need an address"
-        says(ber.node().ask("vip remove", "2001:db8::100"), "is removed")
+        says(ber.node().ask("vip remove", "2001:db8::100"), "removed VIP")
         until("it has lost the VIP", lambda: "2001:db8::100" not in ber.node().ask("dns query", "plain.example", "AAAA").stdout)
         assert {gip["name"] for gip in ber.node().json("dc gip list")} == {"shop.example", "plain.example"}
         says(ber.node().ask("dns add", "example", "plain", "60", "MX", "0 mail"), "committed")
         says(ber.node().ask("dns add", "example", "plain", "60", "AAAA", "2001:db8::1"), "committed")
         until("one with an address keeps that answer",
               lambda: "10.9.0.1" not in ber.node().ask("dns query", "plain.example", "A").stdout)
-        says(ber.dc("drain"), "the other DCs answer")
+        says(ber.dc("drain"), "is drained")
         assert ber.rows()["ber"] == "drained"
         until("the next one stands in", lambda: answers(ber, "203.0.113.2"))
         sto.node().signal(signal.SIGSTOP)
@@ -446,7 +446,7 @@ def test_answers():
         until("so do those near sto", lambda: near_sto() == ["203.0.113.3"])
         print(f"a service is gone in one DC: the others lead elsewhere after {time.monotonic() - start:.2f} s")
         says(plain.ask("drain"), "drained")
-        says(ber.dc("undrain"), "for itself")
+        says(ber.dc("undrain"), "no longer drained")
         until("it answers for itself again", lambda: answers(ber, "203.0.113.1"))
         until("so does the next one", lambda: answers(sto, "203.0.113.1"))
         # A service that has just returned is not offered yet, while another DC has it; a new GIP shows that offers arrive.
@@ -464,7 +464,7 @@ def test_answers():
               lambda: answers(ber, "203.0.113.1") and answers(dc1, "203.0.113.3"))
         for dc in (ber, dc1):
             dc.node().ask("announce", "web", "80")
-        says(sto.dc("gip", "remove", "shop.example"), "has the answers of its zone")
+        says(sto.dc("gip", "remove", "shop.example"), "removed GIP")
         until("it has no answer", lambda: answers(sto))
         until("nothing is left of it", lambda: "shop" not in sto.node().ask("dns list", "example").stdout)
         # More than others take is not offered.
@@ -473,7 +473,7 @@ def test_answers():
             told = list(pool.map(lambda i: dc1.dc("gip", "add", f"{i}.{'a' * 63}.{'b' * 63}.{'c' * 63}.example",
                                                   "--service", "web", "--address", many).returncode, range(75)))
         assert not any(told), told
-        until("doctor says so", lambda: "are not offered to other DCs" in dc1.node().ask("doctor").stdout)
+        until("doctor says so", lambda: "are not shared with other data centers" in dc1.node().ask("doctor").stdout)
         # Answers of other DCs in a signed zone would count as forged.
         ber.node().file.write_text(ber.node().text.replace("name: example,", "name: example, dnssec: {},"))
         ber.node().signal(signal.SIGHUP)
@@ -485,7 +485,7 @@ def test_answers():
         node.stop()
         node.file.write_text(re.sub("^dc: .*$", "", node.text.replace("control, dc, dns", "control, dns"), flags=re.MULTILINE))
         node.start()
-        until("doctor says so", lambda: "role dc: no machine has it" in node.ask("doctor").stdout)
+        until("doctor says so", lambda: "no node has the dc role" in node.ask("doctor").stdout)
 
 
 if __name__ == "__main__":

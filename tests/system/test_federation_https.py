@@ -46,7 +46,7 @@ def test_certificates():
         (place / "uacme").write_text(UACME % (place / "seen"))
         (place / "uacme").chmod(0o755)
         subprocess.run(["mount", "--bind", place / "uacme", "/usr/bin/uacme"], check=True)
-        until("sto is added", lambda: "list 2" in dcs[0].dc("add", site("sto", dcs[1]), "--as", "ber").stdout)
+        until("sto is added", lambda: "list version 2" in dcs[0].dc("add", site("sto", dcs[1]), "--as", "ber").stdout)
         servers = []
         for number, dc in enumerate(dcs):
             until("it is a member", lambda dc=dc: len(dc.rows()) == 2)

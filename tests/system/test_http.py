@@ -333,7 +333,7 @@ def test_bad_input():
         assert api.refusal("GET", "/servces") == (404, "there is no such path: did you mean /services?")
         for path, role in ("/store", "store"), ("/store/blog", "store"), ("/zones", "dns"):
             status, why = api.refusal("GET", path)
-            assert status == 503 and f"no member has role {role}" in why, (path, status, why)
+            assert status == 503 and f"no member has the {role} role" in why, (path, status, why)
         status, headers, _ = api.send("PUT", "/services")
         assert (status, headers["Allow"]) == (405, "GET, HEAD, POST, OPTIONS")
         assert api.refusal('P"T', "/services")[0] == 405

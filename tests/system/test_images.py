@@ -29,7 +29,7 @@ def test_one_of_two_voters_of_a_log_comes_back_from_an_image():
         shutil.rmtree(c3.data)
         image.rename(c3.data)
         c3.start()
-        until("it knows", lambda: c3.logged("older copy"))
+        until("it knows", lambda: c3.logged("was rolled back"))
         until("the log goes on", lambda: c1.ask("log append a third").returncode == 0)
         assert "second" in done(c1, "log read a")
 
@@ -75,7 +75,7 @@ def test_the_newest_image_starts_last():
             until("they go on", lambda: c2.ask("revoke h1").returncode == 0)
             until("the log, too", lambda: c2.ask("log append a other").returncode == 0)
             c1.start()
-            until("it says so", lambda: "with another history" in said(c1))
+            until("it says so", lambda: "with a different history" in said(c1))
             assert not (c1.data / "quarantine-1").exists()
             done(c1, "control rejoin --yes")
             until("it follows", lambda: c1.is_healthy() and "h1" not in c1.members() and voters(c2) == ["c1", "c2", "c3"])
@@ -100,7 +100,7 @@ def test_an_image_of_the_only_voter_overwrites_nothing():
         image.rename(c1.data)
         c2.start()
         c1.start()
-        until("it says so", lambda: "with another history" in said(c2))
+        until("it says so", lambda: "with a different history" in said(c2))
         c1.stop()
         until("it is recovered", lambda: c2.ask("control recover --yes").returncode == 0)
         until("nothing is lost", lambda: "new" in c2.ask("log read a").stdout)
@@ -111,8 +111,8 @@ def test_images_of_different_ages_start_together():
         nodes = set_two_of_three_back(cluster, ["c2", "c3"])
         for node in nodes:
             node.start()
-        until("both know", lambda: all(node.logged("older copy") for node in nodes[1:]))
-        until("both have decided", lambda: all(node.logged("keeps its id") or (node.data / "quarantine-1").exists() for node in nodes[1:]))
+        until("both know", lambda: all(node.logged("was rolled back") for node in nodes[1:]))
+        until("both have decided", lambda: all(node.logged("keeping the node ID") or (node.data / "quarantine-1").exists() for node in nodes[1:]))
         until("the log goes on", lambda: nodes[0].ask("log append a more").returncode == 0)
         assert "new" in done(nodes[0], "log read a")
 

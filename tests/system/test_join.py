@@ -145,7 +145,7 @@ def test_founder_without_data():
             host.run(f"hivemind join {token}")
         until("all three vote", lambda: read(hosts[1], "status")["details"].get("control.voters") == "3")
         hosts[0].run("systemctl stop hivemind; rm -r /var/lib/hivemind/*; systemctl start hivemind")
-        assert "`hivemind join TOKEN` takes it in" in hosts[0].run("hivemind status", check=False).stdout
+        assert "`hivemind join TOKEN` here" in hosts[0].run("hivemind status", check=False).stdout
         token = hosts[1].run("hivemind token create").stdout.strip()
         assert "conf.d/join.yaml <==" in hosts[0].run(f"hivemind join --dry-run {token}").stdout
         hosts[0].run("mkdir /etc/hivemind/hivemind.d")  # the node reads that instead
@@ -170,7 +170,7 @@ def test_founder_without_data():
         # Nobody is left of those that its file names, and its data is gone: it asks those that the token names.
         hosts[2].run("systemctl stop hivemind; rm -rf /var/lib/hivemind/* /etc/hivemind/conf.d/join.yaml; "
                      "sed -i 's/\"10.9.0.[0-9]*\"/\"10.9.0.99\"/' /etc/hivemind/hivemind.yaml; systemctl start hivemind")
-        assert "nobody under `join` has answered" in hosts[2].run("hivemind status", check=False).stdout
+        assert "no node listed under `join` has responded" in hosts[2].run("hivemind status", check=False).stdout
         # So it does after a run that has failed before it wrote them.
         token = hosts[0].run("hivemind token create --uses 2").stdout.strip()
         assert "it lacks role" in hosts[2].run(f"hivemind join --role host,vip {token}", check=False).stderr
@@ -200,7 +200,7 @@ def test_founder_without_data():
         until("nobody still connects to it, which would show it the way", lambda: not any(
             other.run("ss -Htn state syn-sent dst 10.9.0.4").stdout for other in hosts), 60)
         host.start()
-        until("it finds nobody", lambda: "nobody under `join` has answered" in host.run(
+        until("it finds nobody", lambda: "no node listed under `join` has responded" in host.run(
             "hivemind status", check=False).stdout)
         print(host.run(f"hivemind join {hosts[0].run('hivemind token create').stdout}").stdout)
         assert "nothing to change" in host.run("hivemind init").stdout
@@ -343,7 +343,7 @@ def test_renamed():
         third.run(f"hivemind join --name m2 {token}")
         second.start()
         for node in "m2", "m2-nginx":
-            until(f"{node} is refused", lambda node=node: "is held by" in second.run(
+            until(f"{node} is refused", lambda node=node: "is in use by" in second.run(
                 f"hivemind status --socket /run/hivemind/{node}.sock", check=False).stdout)
         moved = second.run(f"hivemind join --rename old {token}").stdout
         assert "services, zones, roles and backup.conf" in moved, moved
@@ -468,13 +468,13 @@ def test_no_vip_for_an_nginx_that_waits():
         assert "hivemind allow m2-nginx nginx" in second.run("hivemind init --roles nginx", check=False, timeout=30).stderr
         until("it passes its check", lambda: re.search("m2 .*passing", first.run("hivemind services nginx-sites").stdout))
         said = first.run("hivemind vip move 10.9.0.100 m2", check=False).stderr
-        assert "the nginx of that host is no member" in said and "`hivemind allow`" in said, said
+        assert "nginx on that host is not a cluster member" in said and "`hivemind allow`" in said, said
         first.run("hivemind allow m2-nginx nginx")
         until("it moves", lambda: first.run("hivemind vip move 10.9.0.100 m2", check=False).returncode == 0)
         # Its holder gives nginx up, and the other nginx cannot take it.
         first.run("hivemind drain")
         second.run("rm /etc/hivemind/conf.d/nginx.yaml; systemctl reload hivemind")
-        until("that is told", lambda: "its host does not announce nginx-sites" in first.run("hivemind doctor", check=False).stdout)
+        until("that is told", lambda: "does not announce service nginx-sites" in first.run("hivemind doctor", check=False).stdout)
 
 
 def test_the_vip_of_a_revoked_nginx():
@@ -498,16 +498,16 @@ def test_the_vip_of_a_revoked_nginx():
         leads_to("10.9.0.100")
         first.run("hivemind role remove vip; hivemind revoke m2-nginx")
         leads_to("10.9.0.1")
-        tells("the nginx of m2 is no member")
+        tells("nginx on m2 is not a cluster member")
         first.run("hivemind revoke --undo m2-nginx")
         leads_to("10.9.0.100")
         first.run("hivemind role add vip; hivemind revoke m2-nginx")
         until("m1 takes it", lambda: "10.9.0.100" in first.run("ip addr").stdout)
         leads_to("10.9.0.100")
         first.run("hivemind drain")
-        assert "the nginx of that host is no member" in first.run("hivemind vip move 10.9.0.100 m2", check=False).stderr
+        assert "nginx on that host is not a cluster member" in first.run("hivemind vip move 10.9.0.100 m2", check=False).stderr
         first.run("hivemind undrain; rm /etc/hivemind/conf.d/roles.yaml; systemctl restart hivemind")
-        tells("the nginx of m2 is no member")
+        tells("nginx on m2 is not a cluster member")
 
 
 def voters(host):
@@ -553,7 +553,7 @@ def test_a_lost_control_node_is_replaced():
         for command in ("status", "control status", "doctor"):
             said = first.run(f"hivemind {command}", check=False).stdout
             print("\n".join(said.splitlines()[:12]))
-            assert "control node m2 (10.9.0.2:9610) " in said and "let another machine join" in said, said
+            assert "control node m2 (10.9.0.2:9610) " in said and "join another machine" in said, said
         assert "old" in first.run("hivemind services 2>&1").stdout
         assert "m1 is a member: " in first.run("hivemind forget m1", check=False).stderr
         assert "no machine m22 was in the cluster" in first.run("hivemind forget m22", check=False).stderr
@@ -648,7 +648,7 @@ def test_life_of_keys():
         assert names() == everybody
 
         said = third.run("hivemind role add store", timeout=20).stdout
-        assert said == "m3 gets role store when this is run on a control node: hivemind allow m3 store\n", said
+        assert said == "m3 is waiting for authorization of role store. On a control node, run: hivemind allow m3 store\n", said
         first.run("hivemind allow m3 store")
         await_verdict(third, "healthy")
         assert "restarted the node: healthy" in first.run("hivemind role add store").stdout

@@ -69,15 +69,15 @@ def test_doctor_names_who_waits():
         assert "hivemind allow" not in told(c1)
         cluster.node("control", "host").start()
         until("it is named", lambda: "wait for `hivemind allow`: control;" in told(c2))
-        assert "let another machine join" in told(c2)
+        assert "join another machine" in told(c2)
         c3 = cluster.node("c3", "control").start()
         until("it is named", lambda: "c3" in told(c1))
-        assert "let another machine join" not in told(c1), told(c1)
+        assert "join another machine" not in told(c1), told(c1)
 
         allow_what_it_says(c1, c3)
         until("all vote", lambda: len(voters(c1)) == 3)
         done(c3, "leave")
-        until("two vote", lambda: "only 2 voters, and when one fails nothing is committed: let another machine join" in told(c1))
+        until("two vote", lambda: "only 2 voters" in told(c1))
         cluster.node("c4", "control").start()
         until("it is named", lambda: "nothing is committed: allow the waiting c4, which" in told(c1))
         assert "token create" not in told(c1), told(c1)
@@ -184,7 +184,7 @@ def test_nobody_reads_the_session_of_another():
         done(control, "log create", "audit")
         done(control, "log append", "audit", "paid 1")
         session = re.search(r'"session": ?"(.*?)"', done(host, "log read", "audit", "--format", "json"))[1]
-        assert "is shortened" in host.ask("log append", "audit", "junk", "--session", session, "--seq", 2).stderr
+        assert "shortened session ID" in host.ask("log append", "audit", "junk", "--session", session, "--seq", 2).stderr
         done(control, "log append", "audit", "paid 2")
         assert "paid 2" in done(control, "log read", "audit")
 
@@ -259,9 +259,9 @@ def test_nobody_is_told_to_start_a_revoked_voter():
         done(c1, "revoke", "c3")
         revoked = f"control node c3 (127.0.0.1:{c3.port}) was revoked"
         for told in said(c1), done(c2, "control status"), hivemind("doctor", "-c", c1.file).stdout:
-            assert revoked in told and "let another machine join" in told and "start" not in told, told
+            assert revoked in told and "join another machine" in told and "start" not in told, told
         c2.kill()
-        until("there is no quorum", lambda: "hears no quorum" in c1.ask("control status").stdout)
+        until("there is no quorum", lambda: "cannot reach a majority" in c1.ask("control status").stdout)
         told = hivemind("doctor", "-c", c1.file).stdout
         assert revoked in told and "on c2:" in told and "on c3:" not in told, told
 
@@ -275,7 +275,7 @@ def test_a_revoked_voter_registers_no_name():
         until("names work", lambda: c2.ask("names register", "a", "--owner", "x").returncode == 0)
         done(c1, "revoke", "c2")
         until("it knows why", lambda: "hivemind revoke --undo" in said(c2))
-        assert "does not let node c2 in" in refused(c2, "names register", "b", "--owner", "x")
+        assert "has not admitted node c2" in refused(c2, "names register", "b", "--owner", "x")
         done(c1, "revoke", "--undo", "c2")
         until("names work again", lambda: c2.ask("names register", "b", "--owner", "y").returncode == 0, 40)
 
@@ -437,7 +437,7 @@ def test_key_files():
         c1 = cluster.found()
 
         # The only control node keeps its data for the day when the key is back.
-        refuses_to_start_without_key(c1, "copy the file from the daily backup")
+        refuses_to_start_without_key(c1, "restore the file from the daily backup")
         until("it is back", c1.is_healthy)
 
         c2, c3, host = (cluster.admit(*what) for what in (("c2", "control"), ("c3", "control"), ("h1", "host")))
@@ -456,7 +456,7 @@ def test_key_files():
 
         host.stop()
         (host.data / "node.key").write_text("what\n")
-        assert host.start().wait() != 0 and host.logged("node.key of the data directory is damaged")
+        assert host.start().wait() != 0 and host.logged("node.key in the data directory is corrupt")
         for node in host, c3:
             before = node.alive() and node.facts()["id"]
             if before:
@@ -624,9 +624,9 @@ def test_nodes_that_do_not_follow_a_restore_say_so():
         # They stay with the first restore, which has the same epoch, until they are called over.
         for _ in "second", "third":
             restore(with_key=True)
-            until("it names the way out", lambda: re.search("h1 follows another.*`hivemind control recover`", said(c1)))
+            until("it names the way out", lambda: re.search("h1 .*follows a different.*`hivemind control recover`", said(c1)))
             done(c1, "control recover", "--yes")
-            assert "follows another" not in said(c1)
+            assert "follows a different" not in said(c1)
             until("it has come", lambda: early.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
 
 

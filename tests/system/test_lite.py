@@ -96,21 +96,21 @@ def test_it_comes_and_goes():
                   lite.log.read_text().strip().split("\n")[-1])
             keeper = until("somebody keeps it", lambda: cluster.keeper("video"))
             assert keeper in ("d1", "d2")
-            assert cluster.nodes[keeper].facts()["lite.leases"] == "1 of 1 lite hosts"
+            assert cluster.nodes[keeper].facts()["lite.leases"] == "1 of 1 lite clients"
             assert cluster.nodes["c1"].members() == ["c1", "d1", "d2"]
             # Its name is its own: no member gets it, and no other lite host.
             with Lite(cluster, "CAM", "--join", cluster.join, "--service", "other:1", "--once",
                       device="b") as other:
                 assert other.process.wait(20) == 1
-                assert other.said("name CAM is held by the lite host at 127.0.0.1:"), \
+                assert other.said("name CAM is in use by the lite client at 127.0.0.1:"), \
                     other.log.read_text()
             with Lite(cluster, "d1", "--join", cluster.join, "--service", "other:1",
                       "--once") as other:
                 assert other.process.wait(20) == 1
-                assert other.said("name d1 is held by the member at"), other.log.read_text()
+                assert other.said("name d1 is in use by the member at"), other.log.read_text()
             taken = cluster.add("cam", free_ports(1)[0], "host", f"join: [{cluster.join}]\n").start()
             until("a member of that name is refused",
-                  lambda: taken.logged("name cam is held by the lite host at"))
+                  lambda: taken.logged("name cam is in use by the lite client at"))
             taken.kill()
             del cluster.nodes["cam"]
             assert lite.stop() == 0 and lite.said("cam is withdrawn")

@@ -155,7 +155,7 @@ def test_bytes_of_any_kind():
         assert done.stdout == b"".join(bytes([48 + n]) * 1000000 for n in range(3))
 
         # Of five entries four are kept: the first is told to be gone.
-        refused(nodes[1], 1, "keeps its entries from 2 on", "read", "blobs", "--from", 1)
+        refused(nodes[1], 1, "starts at index 2", "read", "blobs", "--from", 1)
         assert [item["index"] for item in items(nodes[0], "blobs")] == [2, 3, 4, 5]
 
         # A newline at the end is a byte as others are, unless it is not meant.
@@ -173,8 +173,8 @@ def test_ranges_and_who_leads():
         for number in range(1, 6):
             good(host, "append", "orders", number)
         assert texts(host, "orders", "--from", 4, "--to", 100) == ["4", "5"]
-        refused(host, 3, "there is no entry 6", "read", "orders", "--from", 6, "--to", 100)
-        refused(host, 1, "2 is no longer there", "read", "orders", "--to", 2)
+        refused(host, 3, "entry 6 does not exist", "read", "orders", "--from", 6, "--to", 100)
+        refused(host, 1, "2 is no longer retained", "read", "orders", "--to", 2)
         refused(host, 2, "--raw", "read", "orders", "--raw", "--format", "json")
         with open("/dev/full", "wb") as full:
             done = subprocess.run([str(HIVEMIND), "log", "read", "orders", "--socket",
@@ -182,46 +182,46 @@ def test_ranges_and_who_leads():
                                   stderr=subprocess.PIPE, check=False)
         assert done.returncode == 1 and b"No space left" in done.stderr, done
         assert "c0 leads log orders" in good(host, "transfer", "orders", "c0")
-        refused(host, 3, "h0 does not vote in log orders", "transfer", "orders", "h0")
-        refused(host, 3, "nobody but its leader votes", "transfer", "orders")
-        refused(host, 3, "no member c9", "transfer", "orders", "c9")
+        refused(host, 3, "h0 is not a voter of log orders", "transfer", "orders", "h0")
+        refused(host, 3, "no node other than the leader", "transfer", "orders")
+        refused(host, 3, "member c9 not found", "transfer", "orders", "c9")
         told = json.loads(good(host, "append", "orders", "x", "--format", "json"))
         assert told == {"log": "orders", "index": 6, "text": ""}, told
         node.kill()
-        refused(host, 5, "look before you append it again", "append", "orders", "y")
+        refused(host, 5, "before you append it again", "append", "orders", "y")
 
 
 def test_what_is_refused():
     with Cluster() as cluster:
         nodes = begin(cluster, 3)
         host = nodes[3]
-        refused(host, 3, "there is no log nothing", "append", "nothing", "x")
-        refused(nodes[0], 3, "there is no log nothing", "read", "nothing")
-        refused(host, 3, "there is no log nothing", "read", "nothing", "--local")
-        refused(host, 3, "there is no log nothing", "delete", "nothing")
-        refused(host, 3, "there is no log nothing", "members", "nothing")
+        refused(host, 3, "log nothing does not exist", "append", "nothing", "x")
+        refused(nodes[0], 3, "log nothing does not exist", "read", "nothing")
+        refused(host, 3, "log nothing does not exist", "read", "nothing", "--local")
+        refused(host, 3, "log nothing does not exist", "delete", "nothing")
+        refused(host, 3, "log nothing does not exist", "members", "nothing")
         refused(host, 2, "letters, digits", "create", "no_label")
-        refused(host, 1, "log events is the cluster's own", "create", "Events")
+        refused(host, 1, "name events is reserved", "create", "Events")
         refused(host, 2, "from 1 to 131072", "create", "big", "--keep", 1000000)
         good(host, "create", "Orders")
-        refused(nodes[1], 1, "log orders is there already", "create", "orders")
+        refused(nodes[1], 1, "log orders already exists", "create", "orders")
         assert int(good(host, "append", "orders", "x")) == 1
         refused(host, 3, "log orders ends at 1", "read", "orders", "--from", 2)
         refused(host, 2, "at most", "append", "orders", data=b"x" * (1 << 20))
-        refused(host, 2, "come together", "append", "orders", "x", "--seq", 1)
+        refused(host, 2, "specified together", "append", "orders", "x", "--seq", 1)
         refused(host, 2, "from 1 to 9223372036854775807", "append", "orders", "x", "--session",
                 "0" * 31 + "1", "--seq", 2**63)
         refused(host, 2, "takes NAME", "append")
         old = "0" * 31 + "1"
         refused(host, 1, "session is not known", "append", "orders", "x", "--session", old, "--seq",
                 1)
-        refused(host, 2, "has not the role control", "remove", "orders", "h0")
-        refused(host, 3, "no member nobody; `hivemind members --all` shows", "add", "orders", "nobody")
-        refused(host, 3, "no member nobody; `hivemind members --all` shows", "transfer", "orders", "nobody")
-        refused(host, 2, "the log of a role is there by itself", "create", "role.x")
+        refused(host, 2, "does not have the control role", "remove", "orders", "h0")
+        refused(host, 3, "member nobody not found", "add", "orders", "nobody")
+        refused(host, 3, "member nobody not found", "transfer", "orders", "nobody")
+        refused(host, 2, "invalid log name", "create", "role.x")
         for number in range(59):
             good(nodes[0], "create", f"log-{number}")
-        refused(host, 1, "hivemind: full: there are 60 logs already: none is made beyond 60", "create",
+        refused(host, 1, "the limit is 60", "create",
                 "one-more")
         assert len(json.loads(good(host, "list", "--format", "json"))) == 60
 
@@ -251,7 +251,7 @@ def test_who_carries_it():
         good(host, "transfer", "moves", other.name)
         until("leadership moved", lambda: info(host, "moves")["leader"] == other.name)
         assert f"{other.name} leads log moves" in good(host, "transfer", "moves", other.name)
-        refused(host, 3, f"{host.name} does not vote in log moves", "transfer", "moves", host.name)
+        refused(host, 3, f"{host.name} is not a voter of log moves", "transfer", "moves", host.name)
         assert f"no longer carried by {other.name}" in good(host, "remove", "moves", other.name)
         listed = [one["name"] for one in json.loads(good(host, "members", "moves", "--format", "json"))]
         assert len(listed) == len(set(listed)), listed
@@ -284,7 +284,7 @@ def test_who_carries_it():
         assert texts(host, "moves") == ["new"]
         good(host, "remove", "moves", nodes[0].name)
         good(host, "remove", "moves", nodes[1].name)
-        refused(host, 1, "let another control node carry it first", "remove", "moves", nodes[2].name)
+        refused(host, 1, "last replica", "remove", "moves", nodes[2].name)
 
 
 if __name__ == "__main__":

@@ -91,7 +91,7 @@ def test_a_cluster():
         until("it is removed", lambda: metrics(c1).get(("hivemind_events_total", 'kind="member_failed"')) == 1)
         until("web is down: nobody withdrew it", lambda: metrics(c1).get(("hivemind_service_down", 'service="web"')) == 1)
         assert metrics(c1)[("hivemind_services", 'state="down"')] == 1
-        assert "since its last one failed" in c1.ask("services", "web").stderr
+        assert "since its last host failed" in c1.ask("services", "web").stderr
         assert "no host announces web since the last one failed\n" in c1.ask("services").stdout
         assert "h1" in c1.ask("events", "--service", "web").stdout
         told |= check(c1.ask("metrics").stdout)

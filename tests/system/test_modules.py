@@ -355,12 +355,12 @@ def test_a_role_that_forges_records():
             assert "evil" not in said, said
         assert not list(cluster.dir.rglob("evil*"))
 
-        # An address of all sites that is no VIP can be removed.
+        # An address of all sites that is not a VIP can be removed.
         alone = cluster.add("vip-1", ports[2], "control, host, vip, dc, dns, forger",
                             f"control: {{bootstrap: true}}\nmodules: [{cluster.dir}/forger.so]\n{dc}"
                             f"dns: {{listen: ['127.0.0.1:{ports[3]}'], zones: [{{name: example}}]}}\n").start()
         assert "no longer" in until("it is removed", lambda: alone.ask("vip remove", "10.9.0.100").stdout)
-        assert "is no VIP" in alone.ask("vip remove", "10.9.0.100").stderr
+        assert "is not a VIP" in alone.ask("vip remove", "10.9.0.100").stderr
 
         until("a quote hides no GIP", lambda: "a+b.example" in alone.ask("dc gip list").stdout)
 
@@ -369,7 +369,7 @@ def test_a_role_that_forges_records():
             until("it is served", lambda: "6.6.6.6" in alone.ask("dns query", name, "A").stdout)
             said = alone.ask("dns query", name, "TXT").stdout + alone.ask("dns list", "example").stdout
             assert "federation" in said and "evil" not in said, said
-            assert "answers of its zone again" in alone.ask("dc gip remove", name).stdout
+            assert "removed GIP" in alone.ask("dc gip remove", name).stdout
             until("it is gone", lambda: "6.6.6.6" not in alone.ask("dns query", name, "A").stdout)
         until("no GIP is left", lambda: "example" not in alone.ask("dc gip list").stdout)
 

@@ -116,7 +116,7 @@ def test_one_owner_a_name():
         done = subprocess.run([str(HIVEMIND), "log", "delete", "role.names", "--socket",
                                str(nodes[0].socket)], env=ENVIRONMENT, capture_output=True, text=True,
                               timeout=60, check=False)
-        assert done.returncode == 1 and "belongs to the role" in done.stderr, done
+        assert done.returncode == 1 and "belongs to a role" in done.stderr, done
         done = subprocess.run([str(HIVEMIND), "log", "append", "role.names", "x", "--socket",
                                str(host.socket)], env=ENVIRONMENT, capture_output=True, text=True,
                               timeout=60, check=False)
@@ -291,7 +291,7 @@ def test_some_control_nodes_have_the_role():
         for node in nodes:
             good(node, "register", f"of {node.name}", "--owner", node.name)
         left = nodes[0].ask("leave")
-        assert left.returncode == 1 and "what role names keeps is on no other machine" in left.stderr, left
+        assert left.returncode == 1 and "the data of role names is on no other machine" in left.stderr, left
         # The role comes to the others by a restart: they vote once there are three.
         for node in nodes[1:3]:
             node.stop()
@@ -353,8 +353,8 @@ def test_nobody_has_the_role():
     with Cluster() as cluster:
         nodes = begin(cluster, 1, with_names=0)
         for node in nodes:
-            refused(node, 4, "no node of this cluster has role names; control nodes get it "
-                    "by `roles: [.., names]`", "check", "x")
+            refused(node, 4, "no node in this cluster has role names: add it to the control nodes "
+                    "with `roles: [.., names]`", "check", "x")
 
 
 def test_one_node_keeps_names_over_a_restart():

@@ -147,7 +147,7 @@ def test_another_federation_key_is_named():
     with Secure() as cluster, Secure() as elsewhere:
         node, other = found_dc(cluster), found_dc(elsewhere)
         admit_puppet(cluster, "dc").do(WRITE, "dc", "state", dc_record(MEMBER, dc_list(2, site("own", node.port), site("x", other.port))))
-        assert "another federation key" in until("it is silent", lambda: node.facts().get("failing dc x"))
+        assert "different federation key" in until("it is silent", lambda: node.facts().get("failing dc x"))
 
 
 def test_role_vip_leads_no_sites():

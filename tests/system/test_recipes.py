@@ -221,7 +221,7 @@ def test_three_node_cluster():
 
         recipe.run(*hosts)
         until("nginx answers on all", lambda: one.run("hivemind services nginx-sites").stdout.count(" passing ") == 3)
-        assert re.search(r"^10.9.0.100 is on m[23] \(eth0\), \d+ ms\nDNS leads", recipe.run(one))
+        assert re.search(r"^10.9.0.100 is on m[23] \(eth0\), \d+ ms\nthe virtual hosts", recipe.run(one))
         until("DNS leads there", lambda: leads() == ["100"])
         holder, = [host for host in (two, three) if host.run(f"hivemind vip list | grep -w {host.name}", check=False).stdout]
         holder.run("hivemind vip add 10.9.0.100 --sites")  # as who does all of it on each machine

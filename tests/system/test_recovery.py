@@ -94,7 +94,7 @@ def test_a_survivor_goes_on():
         until("and a row", lambda: nodes[2].ask("store set", "shared", "k1", "name=Ann").returncode == 0)
         until("all three vote", lambda: voters(nodes[1]) == 3 and nodes[2].is_healthy())
         early = nodes[1].ask("control recover", "--yes")
-        assert early.returncode == 1 and "there is nothing to recover" in early.stderr, early
+        assert early.returncode == 1 and "nothing to recover" in early.stderr, early
         asker = Asker(server, "web.corp.internal")
         asker.start()
         serial = dnsquery.serial(server, "corp.internal")
@@ -142,9 +142,9 @@ def test_a_survivor_goes_on():
         for words in (), ("--yes",):  # it is not even asked
             done = host.ask("control rejoin", *words)
             assert done.returncode == 1 and "not fenced" in done.stderr, done
-            assert "puts its control data aside" not in done.stdout, done
+            assert "will move its control data" not in done.stdout, done
         done = last.ask("control rejoin")
-        assert done.returncode == 1 and "joins the recovered control plane" in done.stdout, done
+        assert done.returncode == 1 and "join the recovered control plane" in done.stdout, done
         assert "fenced" in last.ask("control status").stdout
         done = last.ask("control rejoin", "--yes", "--format", "json")
         assert done.returncode == 0 and json.loads(done.stdout) == {"rejoins": True}, done
@@ -237,7 +237,7 @@ def test_a_voter_without_its_journal_is_another():
             file.unlink()
         snapshots = [file.name for file in victim.data.glob("snapshot-*")]
         victim.start()
-        until("it says so", lambda: victim.logged("journal is gone"))
+        until("it says so", lambda: victim.logged("journal is missing"))
         until("it is back", victim.is_healthy)
         aside = [file.name for file in victim.data.glob("quarantine-1/snapshot-*")]
         assert sorted(aside) == sorted(snapshots) and snapshots
@@ -285,7 +285,7 @@ def test_an_image_from_when_it_alone_voted():
             shutil.move(cluster.dir / "image", first.data)
             until("the others go on", lambda: others[0].ask("announce", "late", "8080").returncode == 0)
             first.start()
-            until("it tells of them", lambda: "with other voters: it or this node runs on an older copy" in first.ask("status").stdout)
+            until("it tells of them", lambda: "with different voters" in first.ask("status").stdout)
             assert others[0].ask("announce", "later", "8080").returncode == 0 and others[0].leader() != "c0"
             assert first.ask("control rejoin", "--yes").returncode == 0
             until("it is one of them", lambda: "later" in first.ask("services").stdout)

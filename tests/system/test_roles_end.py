@@ -166,7 +166,7 @@ def test_a_dns_server_without_its_role_stops_answering():
                 server.start()
             else:
                 server.process.send_signal(signal.SIGCONT)
-            until("it knows", lambda: server.logged("records not allowed"))
+            until("it knows", lambda: server.logged("access to records withdrawn"))
             until("it is back", lambda: "hivemind allow d1 dns" in said(server) and not (server.data / "state").exists())
             until("resolvers ask another", lambda: (dnsquery.ask(("127.0.0.1", server.dns_port), "web.home.arpa", dnsquery.A) or [0])[0] == SERVFAIL)
             allow_what_it_says(c1, server)
@@ -188,9 +188,9 @@ def test_a_copy_that_cannot_be_removed_is_not_served():
         server.process.send_signal(signal.SIGCONT)
         until("it knows", lambda: server.logged("zones ended") and not is_served(server, "web"))
         cluster.admit("d2", "dns")
-        assert not is_served(server, "web") and not server.logged("records not allowed")
+        assert not is_served(server, "web") and not server.logged("access to records withdrawn")
         copy.rmdir()
-        until("it starts again", lambda: server.logged("records not allowed"))
+        until("it starts again", lambda: server.logged("access to records withdrawn"))
 
 
 def test_who_has_let_a_revoked_machine_in_is_listed_while_away():
@@ -221,7 +221,7 @@ def test_a_role_that_came_after_the_backup_ends():
         assert hivemind("control", "restore", cluster.dir / "backup", "-c", c1.file, "--yes", "--replace").returncode == 0
         until("it is restored", c1.start().is_healthy)
         server.start()
-        until("it knows", lambda: server.logged("records not allowed") and not (server.data / "state").exists())
+        until("it knows", lambda: server.logged("access to records withdrawn") and not (server.data / "state").exists())
 
 
 def test_a_successor_keeps_its_right_to_an_nginx():

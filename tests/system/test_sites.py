@@ -277,12 +277,12 @@ def test_who_is_inside():
 
         # Each instance that says something has to allow the visitor.
         second = site[0], start_application("intra"), *site[2:]
-        assert "stays closed until that says --public" in announce(two, *second, "--public")
+        assert "is still restricted until that says --public" in announce(two, *second, "--public")
         sites.answer("403", INTRA, source=VISITOR)
         announce(two, *second, "--internal", f"--allow-from={VISITOR},{OFFICE_6},{GATEWAY}")
         for source, answer in (OFFICE, "403"), (VISITOR, "403"), (GATEWAY, "403"), (OFFICE_6, "200 intra"):
             sites.answer(answer, INTRA, source=source)
-        assert "stays closed" in announce(one, *site, code=1)
+        assert "is still restricted" in announce(one, *site, code=1)
         sites.answer("200 intra", INTRA, source=GATEWAY)
 
         # Without --internal, private addresses are not allowed.
@@ -448,8 +448,8 @@ def test_a_rule_outlasts_its_site():
         # Neither taking the name opens it, nor announcing it. --public does, and it stays open without the service.
         announce(sites.control, "other", 0, "--vhost", own, "--take-over")
         is_closed()
-        assert f"{own} stays closed by an earlier --internal" in announce(two, "other", intra, "--vhost", own, code=1)
-        assert "stays closed" in two.ask("doctor").stdout
+        assert f"{own} is still restricted by an earlier --internal" in announce(two, "other", intra, "--vhost", own, code=1)
+        assert "is still restricted" in two.ask("doctor").stdout
         sites.answer("200 own", own, source=OFFICE)
         sites.answer("403", own, source=VISITOR)
         # An upstream with service= has the kept rule, too.
@@ -517,7 +517,7 @@ def test_names_below_a_closed_wildcard():
         announce(two, "old", app, "--vhost", "old.lab.example")
         announce(one, "lab", app, "--vhost", "*.lab.example", "--internal", f"--allow-from={OFFICE}")
         told = announce(two, "new", app, "--vhost", names[0], "--vhost", names[1], code=1)
-        assert "stays closed" in told and all(name in told for name in names), told
+        assert "is still restricted" in told and all(name in told for name in names), told
         for name in names:
             sites.answer("200 app", name, source=OFFICE)
             sites.answer("403", name, source=VISITOR)

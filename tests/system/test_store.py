@@ -106,7 +106,7 @@ def test_a_row_is_on_all():
         assert [item["key"] for item in a.json("store list", "blog")] == ["user:ann"]
         run(c, "delete", "blog", "user:ann", "age")
         until("the field is gone", lambda: all("age" not in row(n, "user:ann") for n in (a, b, c)))
-        assert "is UTF-8" in run(c, "delete", "blog", "user:ann", "\udcff", code=2)
+        assert "valid UTF-8" in run(c, "delete", "blog", "user:ann", "\udcff", code=2)
         for key, place in ("todo:a", 2), ("todo:b", 1):
             run(a, "set", "blog", key, f"place:={place}")
         listed = run(a, "list", "blog", "todo:", "--by", "place")
@@ -118,8 +118,8 @@ def test_a_row_is_on_all():
         assert "too big integer" in take('{"put": "c", "row": {"n": 12345678901234567890}}')
         assert "line 3 is no" in take('{"put": "c", "row": {}}', "", '{"get": "c"}') and row(a, "c") == {}
         told = take('{"put": "past", "row": {"until": 17}}', '{"put": "c", "row": {"x": 1}}', '{"put": "d", "row": {"": 1}}')
-        assert "line 1 is left out: row past" in told and "row d: the name of a field" in told and "before 2" in told, told
-        assert "give the field another name" in run(a, "set", "blog", "shop", "from:=9", "until:=17", code=2)
+        assert "skipped line 1: row past" in told and "row d: a field name" in told and "before line 2" in told, told
+        assert "use a different field name" in run(a, "set", "blog", "shop", "from:=9", "until:=17", code=2)
         numbers = {"price": 19.99, "at": 1767204123.5, "sum": 1234567.89, "odd": 0.1 + 0.2, "large": 1e300, "whole": 2.0, "text": "19.989999999999998"}
         run(a, "set", "blog", "cup", *[f"{name}:={json.dumps(value)}" for name, value in numbers.items()])
         assert row(a, "cup") == numbers and run(a, "get", "blog", "cup", "price") == "19.99\n"
@@ -135,7 +135,7 @@ def test_a_row_is_on_all():
             done = subprocess.run([HIVEMIND, "store", "list", "blog", "long:", *options, "--socket", path], capture_output=True, text=True,
                                   env=ENVIRONMENT, check=False)
             assert done.returncode == 0 and "".join(line[5] for line in done.stdout.splitlines()[1:]) == order, (options, done.stderr)
-            assert "any more" in done.stderr, done.stderr
+            assert "anymore" in done.stderr, done.stderr
             take(json.dumps({"put": f"long:{row_at_edge}", "row": {"at": 9 - row_at_edge, "x": "x" * 300000}}))
         run(a, "delete", "blog", "user:ann")
         until("the row is gone", lambda: not any(row(n, "user:ann") for n in (a, b, c)))
@@ -143,7 +143,7 @@ def test_a_row_is_on_all():
         run(a, "create", "blog")
         plain = cluster.add("h1", free_ports(1)[0], "host", f"join: [127.0.0.1:{a.port}]\n").start()
         until("it is healthy", plain.is_healthy)
-        assert "h1 is no member with role store" in run(a, "add", "blog", "h1", code=2)
+        assert "h1 is not a member with the store role" in run(a, "add", "blog", "h1", code=2)
         passes_on = cluster.add("s4", free_ports(1)[0], "host, store", f"join: [127.0.0.1:{a.port}]\ntags: ['location=59.33,18.06']\n").start()
         until("it is healthy", passes_on.is_healthy)
         for i in range(4):  # it is the only one that says where it is
@@ -237,7 +237,7 @@ def test_the_role_is_taken_out_of_the_file():
         node.stop()
         node.file.write_text(node.text)
         node.start()
-        until("the machine names its file", lambda: "it may lack rows" in node.ask("status").stdout)
+        until("the machine names its file", lambda: "a leftover file" in node.ask("status").stdout)
         until("a write that follows the drop has arrived", lambda: node.ask("store create", "blog").returncode == 0)
         run(node, "set", "blog", "k", "v:=2")
         assert len(list((node.data / "store").glob("blog-*.db"))) == 2, "the only copy of its rows is deleted"
@@ -302,11 +302,11 @@ def test_over_http():
                             ("value FROM json_each('[7]')", 7)):
             assert ask(one, "GET", f"/blog?sql=SELECT%20{urllib.parse.quote(value)}")[1]["rows"] == [[text]], value
         endless = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT max(x) FROM n"
-        for wrong, says in (("SELECT fields('', 1, 2, 3)", "wrong number"), ("DELETE FROM kept", "not authorized"), (endless, "more than a second"), ("SELEC", "syntax"),
+        for wrong, says in (("SELECT fields('', 1, 2, 3)", "wrong number"), ("DELETE FROM kept", "not authorized"), (endless, "time limit"), ("SELEC", "syntax"),
                             ("SELECT length(hex(zeroblob(400000000)))", "more than 64 MiB"),
-                            ("SELECT instr(hex(zeroblob(4000000)), hex(zeroblob(400000)) || '1')", "more than a second"),
+                            ("SELECT instr(hex(zeroblob(4000000)), hex(zeroblob(400000)) || '1')", "time limit"),
                             ("WITH t0 AS (SELECT 1)" + "".join(f", t{i} AS (SELECT 1 FROM t{i-1} a, t{i-1} b)" for i in range(1, 25))
-                             + " SELECT 1 FROM t24 LIMIT 0", "it takes more than"),
+                             + " SELECT 1 FROM t24 LIMIT 0", "the query exceeded"),
                             ("ATTACH '/etc/passwd' AS p", "not authorized"), ("PRAGMA journal_mode=off", "not authorized")):
             status, told = ask(one, "GET", f"/blog?sql={urllib.parse.quote(wrong)}")
             assert status == 400 and says in told["error"], (wrong, told)
@@ -371,7 +371,7 @@ def test_over_http():
         run(nodes[1], "drop", "blog", "--yes")
         run(nodes[1], "create", "blog")
         until("there is another one", lambda: ask(other, "GET", "/blog")[0] == 200)
-        assert "read all rows anew" in ask(other, "GET", f"/blog?since={last['version']}")[1]["error"]
+        assert "read all rows again" in ask(other, "GET", f"/blog?since={last['version']}")[1]["error"]
 
 
 class Stream:
@@ -513,7 +513,7 @@ def test_faults_are_told():
         assert "saved on" in run(nodes[0], "set", "blog", "a", "x=2")
         until("there is room again", lambda: "the disk is full" not in nodes[0].ask("status").stdout)
         unknown = ([{"delete": f"{i}-{j}-" + "k" * 1000} for j in range(1000)] for i in range(99))
-        until("deletions leave room for the log", lambda: "delete some rows at a time" in take(next(unknown)))
+        until("deletions leave room for the log", lambda: "delete fewer rows" in take(next(unknown)))
         assert os.statvfs(small).f_bavail * os.statvfs(small).f_frsize > 2 << 20
         with contextlib.suppress(OSError), open(small / "rest", "wb", 0) as file:
             while file.write(bytes(4096)):
@@ -712,28 +712,28 @@ def test_a_disk_that_is_lost():
         until("its own file has the rows", lambda: own_keys(c) == own_keys(a) != [])
         run(a, "drop", "blog", "--yes")
         until("the files are gone", lambda: not list(cluster.dir.glob("*.data/store/*")))
-        assert "there is no dataset blog" in run(b, "get", "blog", "second", code=3)
+        assert "dataset blog does not exist" in run(b, "get", "blog", "second", code=3)
         for name in ("d1", "d2", "d3", "d4"):  # whoever is slower hears what is there, not that his write was late
             with ThreadPoolExecutor(3) as pool:
                 said = sorted(done.stderr for done in pool.map(lambda node, name=name: node.ask("store create", name), (a, b, c)))
-            assert [f"there is a dataset {name} already" in one for one in said] == [False, True, True], said
+            assert [f"dataset {name} already exists" in one for one in said] == [False, True, True], said
         run(a, "create", "lone", "--replicas", "1")
         has_it = next(node for node in (a, b, c) if f" {node.name} " in run(node, "status", "lone"))
         other = next(node for node in (a, b, c) if node is not has_it)
         assert "dataset lone" not in hivemind("doctor", "-c", other.file).stdout
-        until("it is the last one", lambda: "dataset lone is on no other machine that answers" in has_it.ask("leave").stderr)
+        until("it is the last one", lambda: "dataset lone is on no other machine" in has_it.ask("leave").stderr)
         run(has_it, "set", "lone", "k", "v:=1")
         for is_dropped in False, True:
             has_it.kill()
             until("doctor names a dataset without any replica", lambda: "dataset lone is lost: all machines that have it are gone"
                   in hivemind("doctor", "-c", other.file).stdout)
-            assert f"are away: start {has_it.name}" in run(other, "create", "lone", code=1), "it would be empty"
+            assert f"replicas are offline. Start node {has_it.name}" in run(other, "create", "lone", code=1), "it would be empty"
             if is_dropped:
                 run(other, "drop", "lone", "--yes")
                 run(other, "create", "lone", "--replicas", "1")
             has_it.start()
             until("the row is there", lambda: row(other, "k", "lone") or is_dropped)
-        until("the machine names its file", lambda: "dataset lone: it may lack rows" in hivemind("doctor", "-c", has_it.file).stdout)
+        until("the machine names its file", lambda: "dataset lone: a leftover file" in hivemind("doctor", "-c", has_it.file).stdout)
         file, = (has_it.data / "store").glob("lone-*.db")
         fix = next(line.partition("; ")[2] for line in has_it.ask("status").stdout.splitlines() if str(file) in line)
         (cluster.dir / "hivemind").write_text(f"#!/bin/sh\nexec {HIVEMIND} \"$@\" --socket {other.socket}\n")
@@ -765,7 +765,7 @@ def test_damage_that_only_reads_meet():
         a.start()
         until("other rows are read", lambda: row(a, "k1"))
         with subprocess.Popen([HIVEMIND, "store", "get", "blog", "k250", "--socket", a.socket], env=ENVIRONMENT) as reader:
-            until("it tells", lambda: "its file is damaged" in a.facts().get("failing dataset blog", ""))
+            until("it tells", lambda: "file is corrupt" in a.facts().get("failing dataset blog", ""))
             reader.kill()
         until("the file is put aside", file.with_name(f"{file.name}.damaged").exists)
         dropped = a.ask("store drop", "blog", "--yes")
@@ -795,10 +795,10 @@ def test_damage_while_the_other_replica_is_away():
         until("it has the dataset", lambda: "store.blog" in a.facts())
         assert "no replica" in a.ask("store get", "blog", "k").stderr
         assert a.facts()["store.blog"] == "not ready", "the new file is empty, and must not answer"
-        assert "waits for a copy" in a.facts().get("failing dataset blog", "")
+        assert "waiting for a copy" in a.facts().get("failing dataset blog", "")
         b.start()
         until("it has copied the other one", lambda: own_keys(a) == own_keys(b) != [])
-        until("it names the file", lambda: "may lack writes" in a.facts().get("failing dataset blog", ""))
+        until("it names the file", lambda: "may be lost" in a.facts().get("failing dataset blog", ""))
         file.with_name(f"{file.name}.damaged").unlink()
         assert "failing dataset blog" not in a.facts()
 
@@ -890,10 +890,10 @@ def test_a_clock_that_is_ahead():
         clock = cluster.dir / "clock"
         clock.write_text("3600")
         c.start({"LD_PRELOAD": str(CLOCK_LIBRARY), "HIVEMIND_CLOCK": str(clock), "ASAN_OPTIONS": "verify_asan_link_order=0"})
-        until("it is refused", lambda: "the other replicas refuse it" in c.ask("status").stdout)
+        until("it is refused", lambda: "the other replicas reject" in c.ask("status").stdout)
         until("it writes alone", lambda: "on 1 of 3" in c.ask("store set", "blog", "alone", "x:=1").stdout)
         until("that lasts", lambda: any(one["delay_ms"] > 12000 for one in a.json("store status", "blog")[0]["replicas"]))
-        assert "no other replica has yet" in run(a, "remove", "blog", "s3", code=1)
+        assert "not replicated yet" in run(a, "remove", "blog", "s3", code=1)
 
 
 if __name__ == "__main__":

@@ -140,7 +140,7 @@ def test_only_its_owner_makes_one():
         assert by_another("status").returncode == 0
         assert by_another("token", "list").returncode == 0
         done = by_another("token", "create")
-        assert done.returncode == 1 and "worth the cluster key" in done.stderr and not done.stdout
+        assert done.returncode == 1 and "same access as the cluster key" in done.stderr and not done.stdout
         assert not node.json("token list")
 
 

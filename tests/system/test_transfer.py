@@ -232,7 +232,7 @@ def change(node, number):
                 ("announce", f"web{number}", 8000 + number),
                 ("dns remove", ZONE, f"r{number - 2}")]
     done = node.ask(*commands[number % 3])
-    assert done.returncode == 0 or "committed, but not served by all" in done.stderr, done.stderr
+    assert done.returncode == 0 or "committed, but not yet served by all" in done.stderr, done.stderr
 
 
 def test_secondaries():

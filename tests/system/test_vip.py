@@ -189,7 +189,7 @@ def test_holder_fails():
         until("another host has it", lambda: listed(control)["10.6.0.100"] not in ("-", old.name))
         assert client.wait(5) is not None
         done = control.ask("vip move", "10.6.0.100", old.name)
-        assert "or the cable there is out" in done.stderr, done
+        assert "link to that network is down" in done.stderr, done
         remove(control, "10.6.0.100")
 
         first.stop()
@@ -380,33 +380,33 @@ def test_requests():
         for place in net.places:
             subprocess.run([*place.inside, "ip", "address", "add", f"fd09::{place.address.rpartition('.')[2]}/64", "dev",
                             "eth0", "nodad"], check=True)
-        refused("add 10.9.0 --service web", "is no address", 2)
+        refused("add 10.9.0 --service web", "not a valid host address", 2)
         refused("add 10.9.0.100", "--service NAME or --sites", 2)
         refused("add 10.9.0.100 --service web --zone example", "--service NAME or --sites", 2)
-        refused("add 10.9.0.100 --sites", "no host can have it: .* service nginx-sites")
-        refused("add 10.9.0.100 --service db", "no host can have it: .* service db")
+        refused("add 10.9.0.100 --sites", "no host can hold the VIP: .* service nginx-sites")
+        refused("add 10.9.0.100 --service db", "no host can hold the VIP: .* service db")
         refused("add 10.8.0.100 --service web", "outside the networks of w\\d")
-        refused("add 10.9.0.2 --service web", "the own address of w1")
+        refused("add 10.9.0.2 --service web", "regular address of node w1")
         refused("add 10.9.0.0 --service web", "first or last address of its network \\(/24\\)", 2)
         refused("add 10.9.0.255/24 --service web", "first or last address", 2)
         refused("add fd09:: --service web", "first or last address of its network \\(/64\\)", 2)
         refused("add 10.9.0.100/16 --service web", "write 10.9.0.100/24", 2)
         refused("add fd09::100/24 --service web", "write fd09::100/64", 2)
-        refused("add 10.9.0.254 --service web", "in use: the machine with the MAC address")
-        refused("add fd09::1 --service web", f"in use: .* {other}")
-        refused("remove 10.9.0.100", "is no VIP", 3)
+        refused("add 10.9.0.254 --service web", "in use by the machine with the MAC address")
+        refused("add fd09::1 --service web", f"in use by .* {other}")
+        refused("remove 10.9.0.100", "is not a VIP", 3)
         assert one.json("vip list") == []
 
         # All sites lead to a VIP only if that works, seen from another machine.
         assert one.ask("announce", "nginx-sites", "80").returncode == 0
         done = subprocess.run([*one.inside, HIVEMIND, "vip", "add", VIP, "--sites", "--socket", one.socket],
                               capture_output=True, text=True, check=False)
-        assert f"{VIP} is removed: only this machine can have it" in done.stderr, done
+        assert f"{VIP} was not added: only this machine" in done.stderr, done
         subprocess.run(["ip", "route", "add", "unreachable", VIP], check=True)  # for the command
-        refused(f"add {VIP} --sites", "`vip: {command: ..}` leads it to its host", 4)
+        refused(f"add {VIP} --sites", "`vip: {command: ..}` to route", 4)
         subprocess.run(["ip", "route", "delete", "unreachable", VIP], check=True)
         refused(f"add {VIP} --sites --zone nowhere", "no zone nowhere", 3)
-        refused(f"add {VIP} --sites", "role vip and also dns or control: .*role add vip")
+        refused(f"add {VIP} --sites", "the dns or the control role.*role add vip")
         assert one.json("vip list") == []
         assert one.ask("withdraw", "nginx-sites").returncode == 0
 
@@ -419,9 +419,9 @@ def test_requests():
         assert sorted(control.json("vip list"), key=str) == both
         told = subprocess.run([*one.inside, "curl", "-s", "http://127.0.0.1:8610/vip"], capture_output=True, check=True)
         assert sorted(json.loads(told.stdout), key=str) == both
-        refused(f"add {VIP} --service web", "is a VIP of service web already, on w1")
-        refused(f"move {VIP} w2", "w2 may not set addresses: `hivemind doctor`")
-        refused(f"move {VIP} c1", "that is no living host with role vip")
+        refused(f"add {VIP} --service web", "already a VIP of service web, held by w1")
+        refused(f"move {VIP} w2", "w2 lacks the permission")
+        refused(f"move {VIP} c1", "offline or lacks the vip role")
         assert barred.ask("drain").returncode == 0
         refused(f"move {VIP} w2", "that host has no healthy instance of service web")
         assert barred.ask("undrain").returncode == 0
@@ -432,7 +432,7 @@ def test_requests():
         subprocess.run(left, check=True)
         found = barred.ask("doctor", "-c", barred.file).stdout
         assert "lacks CAP_NET_ADMIN or CAP_NET_RAW" in found, found
-        assert f"{VIP}: this machine has it, too, though it is on w1" in found, found
+        assert f"{VIP}: the VIP is held by w1, but" in found, found
         subprocess.run(["del" if word == "add" else word for word in left], check=True)
 
         subprocess.run([*one.inside, "ip", "link", "add", "other0", "up", "type", "veth", "peer", "name", "other1"], check=True)
@@ -449,7 +449,7 @@ def test_requests():
         # While the host settles an earlier claim, as by the address that w2 had, it notes no other one.
         until("the claim is noted", lambda: observer.claim() or one.logged(f"another machine\" module=vip addr={VIP} mac={observer.mac}"))
         until("it is defended", lambda: any(when > start and mac == one.mac for when, mac in observer.claims))
-        assert f"the machine with the MAC address {observer.mac} " in one.facts()[f"failing vip {VIP}"], one.facts()
+        assert f"the machine that has the MAC address {observer.mac} " in one.facts()[f"failing vip {VIP}"], one.facts()
         assert not one.logged("mac=02:00:00:00:00:66"), "a router has passed it on"
         assert not one.logged("mac=02:00:00:00:00:67"), "it is from another network"
         assert not one.logged("mac=02:00:00:00:00:69"), "it is from another card of this machine"
@@ -476,7 +476,7 @@ def test_requests():
         one.start()
         until("it takes it again", lambda: set(listed(control).values()) == {"w1"})
         done = one.ask("vip remove", VIP)
-        assert done.stdout.startswith(f"{VIP} is removed, "), done
+        assert done.stdout.startswith(f"removed VIP {VIP}, "), done
         until("it is gone", lambda: VIP not in addresses(one) and "fd09::100/128" in addresses(one))
 
         # A command that comes right after another one may be there before what that one has changed.
@@ -585,7 +585,7 @@ def test_nobody_is_left():
         host.stop()
         host.file.write_text(host.text.replace("http, vip", "http"))
         host.start()
-        until("it is told", lambda: "no host of web has role vip" in told())
+        until("it is told", lambda: "no host of service web has the vip role" in told())
         found = control.ask("doctor", "-c", control.file).stdout
         assert f"vip {VIP}: nobody has it" in found and "hivemind role add vip" in found, found
 

@@ -127,8 +127,8 @@ TEST(test_who_does_not_hand_it_out_is_named)
     cluster.dead[0] = cluster.dead[1] = true;
     ask(&cluster, lacking, (struct hm_backup_query){0});
     await_reply(&cluster);
-    expect_answer(&cluster, HM_NO_QUORUM, "does not carry log audit");
-    expect_answer(&cluster, HM_NO_QUORUM, "it has no leader with a quorum; --local takes");
+    expect_answer(&cluster, HM_NO_QUORUM, "no replica of log audit");
+    expect_answer(&cluster, HM_NO_QUORUM, "no leader with a quorum; use --local");
     ask(&cluster, lacking, (struct hm_backup_query){.local = true});
     expect_log(&cluster, lacking, true);
 

@@ -508,13 +508,13 @@ TEST(health_says_what_is_served, set_up, tear_down)
     config_of(&config, "web", NULL);
     service->checked = true;
     assert_int_equal(push(fixture, 1, 1, 1, &config.config), HM_OK);
-    expect_instances(fixture, "web", "a 10.0.0.1:8080 waiting for its check to pass");
+    expect_instances(fixture, "web", "a 10.0.0.1:8080 waiting for its health check to pass");
     service->health = 1;
     assert_int_equal(push(fixture, 1, 1, 2, &config.config), HM_OK);
     expect_instances(fixture, "web", "a 10.0.0.1:8080 served healthy");
     service->health = 2;
     assert_int_equal(push(fixture, 1, 1, 3, &config.config), HM_OK);
-    expect_instances(fixture, "web", "a 10.0.0.1:8080 served failing its check");
+    expect_instances(fixture, "web", "a 10.0.0.1:8080 served failing its health check");
     service->health = 1;
     service->draining = true;
     assert_int_equal(push(fixture, 1, 1, 4, &config.config), HM_OK);
@@ -556,10 +556,10 @@ TEST(the_brake_keeps_instances, set_up, tear_down)
     brake(fixture, 2, "a");
     expect_notes(fixture, "service:web members:host");
     expect_instances(fixture, "web",
-                     "a 10.0.0.1:8080 served healthy failed, kept by the removal brake");
+                     "a 10.0.0.1:8080 served healthy host failed, retained by the removal brake");
     hm_catalog_reload(fixture->catalog);
     expect_instances(fixture, "web",
-                     "a 10.0.0.1:8080 served healthy failed, kept by the removal brake");
+                     "a 10.0.0.1:8080 served healthy host failed, retained by the removal brake");
 
     struct hm_name name = hm_name_of("A"); /* DNS servers have to agree on its addresses */
     join(fixture, 1, "a");

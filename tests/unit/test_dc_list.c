@@ -126,7 +126,7 @@ TEST(test_twice_is_not_two)
                                 &(struct hm_dc_change){.gone = gone, .gone_count = 5, .lost = true},
                                 &arena, &why),
                      HM_DENIED);
-    assert_string_equal(hm_buf_text(&why), "d is named twice");
+    assert_string_equal(hm_buf_text(&why), "d is specified twice");
     /* Nor do two of four go on alone: the other two may do the same. */
     assert_int_equal(hm_dc_plan(&own,
                                 &(struct hm_dc_change){.gone = gone, .gone_count = 2, .lost = true},

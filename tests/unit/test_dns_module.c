@@ -46,7 +46,7 @@ TEST(test_quiet_secondaries)
          " {'zone': 'a', 'to': '10.0.0.5', 'state': 'notified 60 s ago'}]",
          NULL},
         {"[{'zone': 'a', 'to': '10.0.0.5', 'changed_s': 90},"
-         " {'node': 'dns2', 'problem': 'role dns did not answer within 1.5 s'}]",
+         " {'node': 'dns2', 'problem': 'role dns did not respond within 1.5 s'}]",
          NULL},
         {"[{'zone': 'a', 'to': '10.0.0.5', 'changed_s': 90},"
          " {'zone': 'a', 'to': '10.0.0.5', 'problem': 'it does not answer notifications'}]",

@@ -61,9 +61,10 @@ TEST(test_one_file_for_all)
     run_for(&cluster, 60000);
     assert_true(cluster_of(&cluster, 0) == 0);
     assert_int_equal(cluster.waits[0], 1); /* as long as nobody comes */
-    expect_status(&cluster, 0,
-                  "c1: no cluster yet: it is founded when 2 of the 3 control nodes under join: are "
-                  "there, and 1 is; missing: 10.0.0.2:9610, 10.0.0.3:9610");
+    expect_status(
+        &cluster, 0,
+        "c1: no cluster yet: bootstrapping requires 2 of the 3 control nodes listed under "
+        "`join`, and 1 is reachable; missing: 10.0.0.2:9610, 10.0.0.3:9610");
     start(&cluster, "c2", &control_module, true);
     run_for(&cluster, 3000);
     expect_one_cluster(&cluster, 2);
@@ -97,7 +98,7 @@ TEST(test_only_the_first_may_found)
     start(&cluster, "c1", &control_module, false);
     start(&cluster, "c2", &control_module, false);
     run_for(&cluster, 20000);
-    expect_status(&cluster, 1, "no control node that is there may found it");
+    expect_status(&cluster, 1, "no reachable control node is allowed to bootstrap");
     start(&cluster, "c3", &control_module, true);
     run_for(&cluster, 4000);
     expect_one_cluster(&cluster, 3);
@@ -168,7 +169,7 @@ TEST(test_without_its_data_it_waits)
     run_for(&cluster, 60000);
     assert_true(cluster_of(&cluster, 0) == 0);
     assert_int_equal(cluster.waits[0], 1);
-    expect_status(&cluster, 0, "this node has lost its data, or is new; `hivemind join TOKEN`");
+    expect_status(&cluster, 0, "this node is new or has lost its data");
     do_on(&cluster, 0, &found);
     run_for(&cluster, 1000);
     expect_one_cluster(&cluster, 1);
@@ -227,17 +228,17 @@ TEST(test_a_promise_ends_by_hand)
     assert_true(cluster_of(&cluster, 2) == 0);
     expect_status(
         &cluster, 2,
-        "c2 has promised c1 at 10.0.0.1:9610 that it alone may found one; start that "
-        "node, or if it never comes back, run `hivemind control bootstrap` on another one");
+        "c2 has promised to let only c1 at 10.0.0.1:9610 bootstrap the cluster. Start that "
+        "node");
     tell(&cluster, 2, &(struct hm_message){.kind = HM_MSG_found});
-    expect_answer(&cluster, HM_OK, "two afterwards");
+    expect_answer(&cluster, HM_OK, "two clusters");
     run_for(&cluster, 5000);
     assert_true(cluster_of(&cluster, 2) == 0);
     do_on(&cluster, 2, &found);
     run_for(&cluster, 6000);
     assert_int_equal(members(&cluster, 1), 2);
     tell(&cluster, 1, &found);
-    expect_answer(&cluster, HM_DENIED, "node c2 is in a cluster, or was");
+    expect_answer(&cluster, HM_DENIED, "node c2 is or was a member");
     finish(&cluster);
 }
 
@@ -325,7 +326,7 @@ TEST(test_one_with_hosts_goes_on)
     }
     expect_status(&cluster, 0, "healthy, but c2 at ");
     expect_status(&cluster, 2, "healthy, but c1 at ");
-    expect_status(&cluster, 0, "Anybody with the cluster key can say so: look whether");
+    expect_status(&cluster, 0, "can forge this report");
     finish(&cluster);
 }
 

@@ -103,13 +103,13 @@ TEST(test_a_quorum_is_not_talked_down)
         assert_true(hm_node_is_ready(cluster.nodes[i]));
     }
     assert_int_equal(members(&cluster, leader_of(&cluster)), 7);
-    expect_verdict(&cluster, 0, "10.0.0.10:9610 says that the control plane was recovered");
+    expect_verdict(&cluster, 0, "10.0.0.10:9610 reports that the control plane was recovered");
     /* People decide. */
     tell(&cluster, 0, &(struct hm_message){.kind = HM_MSG_rejoin});
-    expect_answer(&cluster, HM_OK, "gives way to the control plane that 10.0.0.10:9610 speaks of");
+    expect_answer(&cluster, HM_OK, "join the control plane that 10.0.0.10:9610 reported");
     assert_false(cluster.stopped[0]);
     tell(&cluster, 0, &(struct hm_message){.kind = HM_MSG_rejoin, .rejoin = {.now = true}});
-    expect_answer(&cluster, HM_OK, "starts anew");
+    expect_answer(&cluster, HM_OK, "is restarting");
     run_for(&cluster, 200);
     assert_true(cluster.stopped[0]);
     assert_int_equal(cluster.ends[0], HM_STALE);

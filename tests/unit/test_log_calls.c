@@ -230,9 +230,9 @@ TEST(test_a_log_is_made_once)
         struct hm_addr addr = addr_of(i);
         hm_node_stream_down(cluster.nodes[HOST], cluster.now, &addr, HM_UNREACHABLE);
     }
-    expect_answer(&cluster, HM_OK, "log moves is there");
+    expect_answer(&cluster, HM_OK, "log moves was created");
     tell(&cluster, HOST, &create);
-    expect_answer(&cluster, HM_EXISTS, "log moves is there already");
+    expect_answer(&cluster, HM_EXISTS, "log moves already exists");
     finish(&cluster);
 }
 
@@ -384,7 +384,7 @@ TEST(test_no_quorum_is_not_no_log)
         {.kind = HM_MSG_log_delete, .log_delete = {.name = moves}}};
     for (size_t i = 0; i < sizeof asked / sizeof *asked; i++) {
         tell(&cluster, 0, &asked[i]);
-        expect_answer(&cluster, HM_NOT_FOUND, "there is no log moves");
+        expect_answer(&cluster, HM_NOT_FOUND, "log moves does not exist");
     }
     cluster.dead[1] = cluster.dead[2] = true;
     run_for(&cluster, 5000);
@@ -420,7 +420,7 @@ TEST(test_who_was_kept_out_may_have_left)
     keep_out(&cluster, 1);
     expect_answer(&cluster, HM_OK, "");
     keep_out(&cluster, 0);
-    expect_answer(&cluster, HM_DENIED, "nobody would be left to carry log moves");
+    expect_answer(&cluster, HM_DENIED, "last replica of log moves");
     finish(&cluster);
 }
 

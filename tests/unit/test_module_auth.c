@@ -99,10 +99,10 @@ TEST(roles_may_write)
     assert_non_null(strstr(fixture_text(&ctx.logs), "request denied kind=request_write from=02"));
     ctx.module->reload(&ctx, NULL, NULL);
     expect_writers(&ctx, "++--");
-    assert_string_equal(
-        fixture_text(&ctx.answer),
-        "DENIED: only a node with a role of auth.writers changes records: run it on "
-        "control, dns");
+    assert_string_equal(fixture_text(&ctx.answer),
+                        "DENIED: only nodes with a role listed in auth.writers can change records: "
+                        "run the command on "
+                        "control, dns");
     /* The core knows who writes these (permissions.c). */
     change.scope = hm_name_of("vips");
     assert_int_equal(submit(&ctx, 3, 3, &write), HM_OK);
@@ -159,7 +159,8 @@ TEST(voters_are_odd)
     assert_int_equal(
         fixture_start(&ctx, "key_file: /k\nroles: [control]\ncontrol: {voters: 4}\n", &error),
         HM_BAD_CONFIG);
-    assert_non_null(strstr(fixture_text(&error), "a.yaml:3:11: voters is 4: write an odd number"));
+    assert_non_null(
+        strstr(fixture_text(&error), "a.yaml:3:11: voters is 4, but must be an odd number"));
     hm_buf_fini(&error);
     fixture_fini(&ctx);
 }

@@ -324,7 +324,8 @@ TEST(test_failed_orders)
     run_for(&ctx, 290, "");
     run_for(&ctx, 20, "");
     ctx.module->status(&ctx);
-    assert_non_null(strstr(fixture_text(&ctx.facts), "failing pool web=its last command failed"));
+    assert_non_null(
+        strstr(fixture_text(&ctx.facts), "failing pool web=the last start or stop command failed"));
     run_for(&ctx, 60, "start 1,"); /* a minute later, with the number of the same machine */
     run_for(&ctx, 300 + 100, "");  /* two minutes after that one has failed */
     run_for(&ctx, 30, "start 1,");
@@ -485,7 +486,8 @@ TEST(test_pools_that_do_nothing)
             "/start, stop: /stop}]}\n",
             i ? "max: 3" : "min: 5, max: 3");
         assert_int_equal(fixture_start(&ctx, hm_buf_text(&yaml), &error), HM_BAD_CONFIG);
-        assert_non_null(strstr(hm_buf_text(&error), i ? "starts no host" : "below `min`: 3 and 5"));
+        assert_non_null(
+            strstr(hm_buf_text(&error), i ? "never start a host" : "less than `min` (5)"));
         fixture_fini(&ctx);
     }
 }

@@ -453,7 +453,7 @@ static bool center_is_degraded(struct pair *pair)
 {
     char text[512];
     hm_node_verdict(pair->nodes[0], text, sizeof text);
-    return strstr(text, "the last changes are not served here") != NULL;
+    return strstr(text, "not serving the latest changes") != NULL;
 }
 
 TEST(what_a_module_cannot_serve_is_not_reported_as_served)
@@ -527,7 +527,7 @@ TEST(a_module_writes_records)
     assert_int_equal(writer.answers[0].status, HM_OK);
     assert_int_equal(writer.answers[0].index, record->index);
     assert_int_equal(writer.answers[1].status, HM_CONFLICT);
-    assert_non_null(strstr(writer.reason, "notes k was changed at"));
+    assert_non_null(strstr(writer.reason, "notes k was changed concurrently"));
     assert_int_equal(writer.told, 22); /* nobody sees half of a write */
     finish(&pair);
 }
@@ -546,8 +546,9 @@ TEST(a_module_that_may_not_write)
     write_as_guest(pair.now + 4000);
     run_until(&pair, guest_is_answered);
     assert_int_equal(guest.status, HM_DENIED);
-    assert_string_equal(guest.reason, "only a node with a role of auth.writers changes records: "
-                                      "run it on center");
+    assert_string_equal(guest.reason,
+                        "only nodes with a role listed in auth.writers can change records: "
+                        "run the command on center");
     finish(&pair);
 }
 

@@ -585,7 +585,8 @@ TEST(test_a_vip_for_sites_is_added_again)
 {
     set_up();
     ask_about(&world.machines[0], HM_VIP_ADD, "web", "control");
-    assert_non_null(strstr(fixture_text(&world.machines[0].ctx.answer), "is a VIP of service web"));
+    assert_non_null(
+        strstr(fixture_text(&world.machines[0].ctx.answer), "already a VIP of service web"));
     HM_LOCAL(hm_buf, value);
     hm_message_encode(&value, &HM_MSG(vip_record, .service = hm_name_of(HM_SITES_SERVICE),
                                       .holder = hm_name_of("w0")));
@@ -614,7 +615,7 @@ TEST(test_requests_during_a_takeover)
         }
         run_for(1000);
         assert_string_equal(fixture_text(&asked->ctx.answer),
-                            i % 2 ? "OK: " VIP " is on w4 ()" : "OK: " VIP " is removed");
+                            i % 2 ? "OK: " VIP " is on w4 ()" : "OK: removed VIP " VIP);
         assert_int_equal(has_vip(asked), i % 2);
         assert_int_equal(holders(), i % 2);
         tear_down();
@@ -627,7 +628,7 @@ TEST(test_a_plain_host_gives_it_to_nobody)
     ask(&world.machines[4], HM_VIP_TAKE, "host");
     run_for(1000);
     assert_string_equal(fixture_text(&world.machines[4].ctx.answer),
-                        "DENIED: only nodes with role vip ask for that");
+                        "DENIED: only nodes with the vip role can send this request");
     assert_true(has_vip(&world.machines[0]) && world.commits == 1);
     tear_down();
 }

@@ -654,7 +654,7 @@ TEST(test_a_host_is_asked_for_its_checks_anywhere)
     for (size_t i = 0; i < cluster.count; i++) {
         tell(&cluster, i, &query);
         await_reply(&cluster);
-        expect_answer(&cluster, HM_NOT_FOUND, "node h1 checks nothing");
+        expect_answer(&cluster, HM_NOT_FOUND, "node h1 runs no health checks");
     }
     finish(&cluster);
 }
@@ -830,8 +830,8 @@ TEST(test_what_a_role_does_is_passed_on_to_it)
     }
     cluster.dead[4] = true;
     run_for(&cluster, 5000);
-    ask_to_forget(&cluster, 0, "no member has role dns");
-    ask_to_forget(&cluster, 5, "no member has role dns");
-    ask_to_forget(&cluster, stranger, "no member has role dns");
+    ask_to_forget(&cluster, 0, "no member has the dns role");
+    ask_to_forget(&cluster, 5, "no member has the dns role");
+    ask_to_forget(&cluster, stranger, "no member has the dns role");
     finish(&cluster);
 }

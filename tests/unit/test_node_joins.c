@@ -77,8 +77,8 @@ TEST(test_who_is_refused_in_a_crowd_is_told_why)
     start(&cluster, "last", &dns_module, false);
     run_for(&cluster, 100);
     assert_int_equal(members(&cluster, 0), 11);
-    expect_refused(&cluster, twin_1, "name d1 is held by the member at 10.0.0.4:9610");
-    expect_refused(&cluster, twin_2, "name h2 is held by the member at 10.0.0.7:9610");
+    expect_refused(&cluster, twin_1, "name d1 is in use by the member at 10.0.0.4:9610");
+    expect_refused(&cluster, twin_2, "name h2 is in use by the member at 10.0.0.7:9610");
     expect_refused(&cluster, twin_2, "`name: NAME`");
     assert_int_equal(entries(&cluster), before + 4);
     finish(&cluster);
@@ -161,7 +161,7 @@ TEST(test_who_lost_its_disk_takes_its_name_back)
         /* Somebody else with its name is refused as ever. */
         size_t other = start(&cluster, number == 3 ? "d1" : "h1", &dns_module, false);
         run_for(&cluster, 100);
-        expect_refused(&cluster, other, "is held by the member at");
+        expect_refused(&cluster, other, "is in use by the member at");
         boot(&cluster, number);
         run_for(&cluster, 200);
         struct hm_id again = hm_node_id(cluster.nodes[number]);
@@ -199,7 +199,7 @@ TEST(test_who_is_not_reached_stays_out)
         hm_node_free(cluster.nodes[1]);
         boot(&cluster, 1);
         run_for(&cluster, 8000);
-        expect_refused(&cluster, 1, "no answer comes to TCP port 9610");
+        expect_refused(&cluster, 1, "no response arrives on TCP port 9610");
         finish(&cluster);
     }
 }
@@ -213,7 +213,7 @@ TEST(test_who_is_reached_over_tcp_alone_names_udp)
     cluster.no_datagrams[0] = cluster.no_datagrams[1] = true;
     start(&cluster, "second", &host_module, false);
     run_for(&cluster, 20000);
-    expect_refused(&cluster, 1, "no datagram comes to UDP port 9610");
+    expect_refused(&cluster, 1, "no datagram arrives on UDP port 9610");
     finish(&cluster);
 }
 
@@ -254,7 +254,7 @@ TEST(test_who_hears_nothing_names_the_firewall)
     assert_int_equal(hm_joining_why(cluster.nodes[1]).size, 0);
     hm_node_stream_up(cluster.nodes[1], cluster.now, &first);
     run_for(&cluster, 12000);
-    expect_refused(&cluster, 1, "no answer comes to port 9610");
+    expect_refused(&cluster, 1, "no response arrives on port 9610");
     assert_true(cluster.unreached > 0); /* the leader's log has it, too */
     cluster.no_datagrams[1] = cluster.no_streams[1] = false;
     run_for(&cluster, 8000);
@@ -283,7 +283,7 @@ TEST(test_a_copy_does_not_replace_the_original)
             run_for(&cluster, 8000);
             struct hm_addr place = addr_of(original);
             assert_non_null(hm_members_find_addr(&hm_node_view(cluster.nodes[0])->members, &place));
-            expect_refused(&cluster, copy, "runs at 10.0.0.2:9610");
+            expect_refused(&cluster, copy, "running at 10.0.0.2:9610");
             assert_int_equal(members(&cluster, original), 2);
             hm_node_stop(cluster.nodes[original], cluster.now);
             run_for(&cluster, 300);
@@ -354,7 +354,7 @@ TEST(test_whom_only_the_leader_reaches_stays_out)
         run_for(&cluster, 5000);
         assert_int_equal(members(&cluster, 0), 8);
         assert_int_equal(hm_node_view(cluster.nodes[0])->index, before);
-        expect_refused(&cluster, 8, "members that would watch it do not");
+        expect_refused(&cluster, 8, "members that would monitor it cannot");
         cluster.no_datagrams[8] = false;
         run_for(&cluster, 3000);
         assert_int_equal(members(&cluster, 0), 9);

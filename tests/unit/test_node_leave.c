@@ -80,13 +80,13 @@ TEST(test_a_lost_voter_is_named)
     assert_string_equal(verdict_of(&cluster, leader).text, "healthy");
     cluster.no_datagrams[lost] = true; /* a firewall lets streams through */
     run_for(&cluster, 10000);
-    expect_advice(&cluster, leader, "it runs and votes, but is not let in");
+    expect_advice(&cluster, leader, "was not admitted as a member");
     cluster.dead[lost] = true;
     run_for(&cluster, 30000);
     snprintf(part, sizeof part, "control node %s (", cluster.configs[lost].name.text);
     expect_advice(&cluster, leader, part);
     expect_advice(&cluster, other, part);
-    expect_advice(&cluster, other, "let another machine join");
+    expect_advice(&cluster, other, "join another machine");
     start(&cluster, "new", &control_module, false);
     run_for(&cluster, 5000);
     assert_string_equal(verdict_of(&cluster, leader).text, "healthy");
@@ -134,7 +134,7 @@ TEST(test_a_voter_without_its_role_is_replaced)
     run_for(&cluster, 5000);
     assert_int_equal(members(&cluster, leader), 7);
     assert_int_equal(fact_of(&cluster, leader, "control.voters"), 3);
-    expect_advice(&cluster, leader, "votes, and runs without role control: give it the role again");
+    expect_advice(&cluster, leader, "runs without the control role: add the role again");
     size_t fresh = start(&cluster, "new", &control_module, false);
     run_for(&cluster, 5000);
     assert_string_equal(verdict_of(&cluster, leader).text, "healthy");
@@ -314,7 +314,7 @@ TEST(test_who_was_away_finds_the_others_again)
     cluster.dead[1] = false;
     run_for(&cluster, 30000);
     assert_true(cluster.resolves[1] > 0);
-    expect_status(&cluster, 1, "cut off: none of the 1 nodes that it watches answers");
+    expect_status(&cluster, 1, "cut off: none of the 1 monitored nodes responds");
     struct hm_addr moved = addr_of(2);
     hm_node_set_join(cluster.nodes[1], &moved, &(uint8_t){0}, 1, 0);
     run_for(&cluster, 40000);
@@ -399,7 +399,7 @@ TEST(test_no_voter_leaves_while_the_quorum_needs_it)
     run_for(&cluster, 1000);
     cluster.dead[away] = true;
     tell(&cluster, leader, &HM_MSG(leave));
-    expect_answer(&cluster, HM_DENIED, "is away");
+    expect_answer(&cluster, HM_DENIED, "is offline");
     finish(&cluster);
 }
 
@@ -411,7 +411,7 @@ TEST(test_no_voter_leaves_just_after_the_death_of_another)
     size_t leader = leader_of(&cluster), away = (leader + 1) % 3, leaver = (leader + 2) % 3;
     cluster.dead[away] = true;
     tell(&cluster, leaver, &HM_MSG(leave));
-    expect_answer(&cluster, HM_DENIED, "is away");
+    expect_answer(&cluster, HM_DENIED, "is offline");
     assert_int_equal(members(&cluster, leader), 6); /* although it was removed meanwhile */
     assert_true(hm_raft_has_quorum(cluster.nodes[leader]->control.raft, cluster.now));
     finish(&cluster);
@@ -429,7 +429,7 @@ TEST(test_no_voter_leaves_while_another_one_stops)
     tell(&cluster, leaver, &HM_MSG(leave));
     assert_int_equal(cluster.nodes[leaver]->phase,
                      HM_PHASE_MEMBER); /* whatever the leader's release */
-    expect_answer(&cluster, HM_DENIED, "is away");
+    expect_answer(&cluster, HM_DENIED, "is offline");
     hm_outgoing_leave(cluster.nodes[leaver], 0, HM_STALE);
     drain(&cluster, leaver);
     run_for(&cluster, 3000);

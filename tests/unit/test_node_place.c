@@ -76,7 +76,7 @@ TEST(test_busy)
     start_seven(&cluster);
     tell(&cluster, HOST, &(struct hm_message){.kind = HM_MSG_paths});
     tell(&cluster, HOST, &(struct hm_message){.kind = HM_MSG_paths});
-    expect_answer(&cluster, HM_BUSY, "for somebody else");
+    expect_answer(&cluster, HM_BUSY, "already running");
     finish(&cluster);
 }
 

@@ -61,7 +61,7 @@ TEST(test_no_member_has_it)
     struct cluster cluster;
     start_all(&cluster, 1);
     assert_false(app_is_ready(&cluster));
-    check_verdict(&cluster, HM_NOT_READY, "role dns is required and no member has it");
+    check_verdict(&cluster, HM_NOT_READY, "role dns is required, but no member has it");
     start(&cluster, "d1", &dns_module, false);
     run_for(&cluster, 3000);
     assert_true(app_is_ready(&cluster));
@@ -69,7 +69,7 @@ TEST(test_no_member_has_it)
     cluster.dead[D1] = true; /* the quorum removes it */
     run_for(&cluster, 10000);
     assert_false(app_is_ready(&cluster));
-    check_verdict(&cluster, HM_NOT_READY, "role dns is required and no member has it");
+    check_verdict(&cluster, HM_NOT_READY, "role dns is required, but no member has it");
     finish(&cluster);
 }
 
@@ -91,7 +91,7 @@ TEST(test_without_quorum_a_dead_one_counts_not)
             step(&cluster);
         }
         assert_int_equal(members(&cluster, APP), 9);
-        check_verdict(&cluster, HM_NOT_READY, "none of the 1 members that have it answers");
+        check_verdict(&cluster, HM_NOT_READY, "none of the 1 members with that role responds");
         for (hm_ms until = cluster.now + 30000; cluster.now < until;) { /* nor now and then */
             step(&cluster);
             assert_false(app_is_ready(&cluster));

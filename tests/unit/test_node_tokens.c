@@ -58,7 +58,7 @@ TEST(test_only_the_owner_makes_tokens)
     struct cluster cluster = {0};
     start_seven(&cluster);
     tell(&cluster, 0, &token_change);
-    expect_answer(&cluster, HM_DENIED, "worth the cluster key");
+    expect_answer(&cluster, HM_DENIED, "same access as the cluster key");
     tell(&cluster, 0, &(struct hm_message){.kind = HM_MSG_tokens_query});
     await_reply(&cluster);
     create(&cluster, 0);

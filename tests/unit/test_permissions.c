@@ -452,7 +452,7 @@ TEST(test_a_host_reads_no_values)
     hm_message_encode(&clock, &HM_MSG(key_clock, .session = id_of(&cluster, OTHER)));
     say(&cluster, leader, HOST,
         &HM_MSG(log_query, .call = 8, .name = hm_name_of("events"), .data = hm_buf_view(&clock)));
-    assert_true(is_told(&cluster, HOST, "only a node with role http"));
+    assert_true(is_told(&cluster, HOST, "requires a node with role http"));
     hm_buf_fini(&clock);
     finish(&cluster);
 }

@@ -181,7 +181,7 @@ TEST(test_a_recovery_that_the_disk_does_not_take)
         boot_survivor(&survivor);
         survivor.disk_fails = true;
         ask_to_recover(&survivor);
-        told(&survivor, HM_IO, "the disk does not take it");
+        told(&survivor, HM_IO, "cannot write to the disk");
         if (works_again) {
             survivor.disk_fails = false;
             tick_for(&survivor, 3000);

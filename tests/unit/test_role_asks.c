@@ -115,10 +115,10 @@ TEST(test_a_role_asks_another)
     }
     target = hm_node_id(cluster.nodes[0]);
     ask_role(&cluster, relay, RELAY_TO, "dns");
-    expect_answer(&cluster, HM_UNREACHABLE, "has no role that does this");
+    expect_answer(&cluster, HM_UNREACHABLE, "has no role that handles");
     target = (struct hm_id){{77}};
     ask_role(&cluster, relay, RELAY_TO, "dns");
-    expect_answer(&cluster, HM_UNREACHABLE, "the node that role dns asks is no member");
+    expect_answer(&cluster, HM_UNREACHABLE, "role dns is not a member");
     finish(&cluster);
 }
 
@@ -161,7 +161,7 @@ TEST(test_a_role_that_takes_no_messages)
         struct hm_message message =
             HM_MSG(role_ask, .role = hm_name_of("mute"), .timeout_ms = 4000, .number = 1);
         tell(&cluster, i, &message);
-        expect_answer(&cluster, HM_NOT_FOUND, "takes no messages");
+        expect_answer(&cluster, HM_NOT_FOUND, "does not accept messages");
     }
     finish(&cluster);
 }
@@ -193,11 +193,11 @@ TEST(test_nobody_answers)
     size_t relay = start(&cluster, "r1", &relay_module, false);
     run_for(&cluster, 3000);
     ask_role(&cluster, relay, RELAY, "nothing");
-    expect_answer(&cluster, HM_UNREACHABLE, "no member has role nothing");
+    expect_answer(&cluster, HM_UNREACHABLE, "no member has the nothing role");
     ask_role(&cluster, relay, RELAY, "relay"); /* itself: silent */
-    expect_answer(&cluster, HM_TIMEOUT, "role relay did not answer within 3 s");
+    expect_answer(&cluster, HM_TIMEOUT, "role relay did not respond within 3 s");
     ask_role(&cluster, 0, SILENCE, "");
-    expect_answer(&cluster, HM_UNREACHABLE, "nodes with role relay did not answer within 4 s");
+    expect_answer(&cluster, HM_UNREACHABLE, "nodes with role relay did not respond within 4 s");
     ask_role(&cluster, 0, LOUD, "");
     expect_answer(&cluster, HM_TOO_LARGE, "");
     /* Longer than a question may be. */
@@ -233,7 +233,7 @@ TEST(test_a_module_asks_its_node)
     hm_buf_clear(&command);
     hm_message_encode(&command, &(struct hm_message){.kind = HM_MSG_announce});
     ask_relay(&cluster, relay, COMMAND, hm_buf_view(&command));
-    expect_answer(&cluster, HM_NOT_FOUND, "run it on a node with role host");
+    expect_answer(&cluster, HM_NOT_FOUND, "run it on a node with the host role");
     /* From another node such a message is nothing. */
     struct hm_message forged = {.kind = HM_MSG_role_ask,
                                 .role_ask = {.body = hm_buf_view(&command)}};
@@ -267,7 +267,7 @@ TEST(test_a_restarted_node_is_asked_before_it_knows_members)
     hm_node_free(cluster.nodes[relay]);
     boot(&cluster, relay);
     ask_role(&cluster, leader_of(&cluster), RELAY, "dns");
-    expect_answer(&cluster, HM_BUSY, "ask again");
+    expect_answer(&cluster, HM_BUSY, "try again");
     run_for(&cluster, 1000);
     ask_role(&cluster, leader_of(&cluster), RELAY, "dns");
     expect_answer(&cluster, HM_OK, "d");

@@ -609,7 +609,7 @@ TEST(test_a_false_role_runs_no_command)
     run_for(&cluster, 100);
     assert_int_equal(commands, 0);
     tell(&cluster, HOST, &ask);
-    expect_answer(&cluster, HM_NOT_READY, "waits for members and records");
+    expect_answer(&cluster, HM_NOT_READY, "loaded the members and records");
     assert_int_equal(commands, 0);
 
     /* Nor does the DNS server pass a command on as its own. */
@@ -745,7 +745,7 @@ TEST(test_nobody_has_a_node_answer_itself)
     tell(&cluster, DNS, &HM_MSG(log_delete, .name = hm_name_of("orders")));
     say(&cluster, DNS, intruder,
         &HM_MSG(role_ask, .call = cluster.nodes[DNS]->calls.last_id, .role = hm_name_of("dns")));
-    expect_answer(&cluster, HM_UNREACHABLE, "did not answer");
+    expect_answer(&cluster, HM_UNREACHABLE, "did not respond");
     finish(&cluster);
 }
 

@@ -246,7 +246,7 @@ TEST(test_a_consumer_says_that_no_control_node_answers)
     assert_false(status_has(node, "but"));
     cluster.no_streams[DNS] = true;
     run_for(&cluster, 80000);
-    assert_true(status_has(node, "no control node answers"));
+    assert_true(status_has(node, "no control node responds"));
     assert_true(node->slices->fresh_at < cluster.now + 60000); /* it looks under join:, too */
     cluster.no_streams[DNS] = false;
     run_for(&cluster, 6000);
@@ -283,7 +283,7 @@ TEST(test_no_stranger_chooses_a_command_that_status_shows)
         }
     }
     refuse_join(&cluster, number, HM_NOT_READY, "it is late; wait: `evil`");
-    assert_true(status_has(node, "without proof: it is late, wait"));
+    assert_true(status_has(node, "without proof of its origin: it is late, wait"));
     refuse_join(&cluster, number, HM_REMOVED, "");
     assert_true(status_has(node, "`hivemind allow new host`"));
     finish(&cluster);
@@ -367,7 +367,7 @@ TEST(test_a_claimed_restore_is_forgotten_after_a_minute)
     say(&cluster, OTHER, stranger(1),
         &HM_MSG(joined, .call = call, .status = HM_REMOVED, .cluster = node->cluster,
                 .generation = (uint64_t)(1 + HM_EPOCH_RECOVERY) << 32));
-    assert_true(status_has(node, "says that the control plane was restored"));
+    assert_true(status_has(node, "reports that the control plane was restored"));
     run_for(&cluster, 61000);
     assert_true(status_has(node, "healthy"));
     finish(&cluster);

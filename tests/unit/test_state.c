@@ -508,7 +508,8 @@ TEST(test_records_are_bounded)
     fill_records(state, HM_RECORDS_MAX / 2);
     struct hm_outcome outcome = apply(state, 1, 1, &write);
     assert_int_equal(outcome.status, HM_FULL);
-    assert_string_equal(outcome.reason, "there are 524288 records already, and room for 524288");
+    assert_string_equal(outcome.reason,
+                        "limit reached: there are already 524288 records, and the limit is 524288");
     change.key = hm_bytes_of_text("00000007"); /* it is there */
     assert_int_equal(apply(state, 1, 2, &write).status, HM_OK);
     join(state, 2, "a");
@@ -528,7 +529,7 @@ TEST(test_records_are_bounded)
     fill_records(state, HM_RECORDS_MAX / 4 * 3);
     join(state, 2, "a");
     assert_string_equal(change_host(state, 2, 1, "v.test", "web").reason,
-                        "v.test finds no room: there are 786433 records already");
+                        "v.test cannot be granted: the record limit is reached (786433 records)");
     free_state(state);
 }
 
@@ -882,7 +883,7 @@ TEST(test_texts_have_no_control_characters)
     apply(state, 1, 0, &joins);
     assert_int_equal(hm_state_view(state)->members.count, 2); /* the other one is in */
     assert_string_equal(change_host(state, 3, 1, "a\n.test", "web").reason,
-                        "names and texts have no control characters");
+                        "names and text must not contain control characters");
     struct hm_label tag = {hm_name_of("a\tb")};
     struct hm_buf config = {0};
     hm_message_encode(&config,

@@ -18,8 +18,8 @@ static void fail_host(struct hm_state *state, uint8_t number)
     assert_int_equal(outcome.status, HM_OK);
 }
 
-#define AWAY "shop.test belongs to service shop, which is away, for another "
-#define TAKE " h; `hivemind announce --take-over` takes it over"
+#define AWAY "shop.test belongs to service shop, which is offline, and stays reserved for "
+#define TAKE " h; to claim it, use `hivemind announce --take-over`"
 
 TEST(test_a_vhost_stays_its_services_while_that_is_away)
 {
@@ -91,9 +91,9 @@ TEST(test_a_person_gives_it_to_another)
     /* Not while its service is there, and not by anybody. */
     struct hm_outcome outcome = take(state, 3, "other", "shop.test");
     assert_int_equal(outcome.status, HM_NAME_TAKEN);
-    assert_string_equal(
-        outcome.reason,
-        "shop.test belongs to service shop, which is there: withdraw it from that first");
+    assert_string_equal(outcome.reason,
+                        "shop.test belongs to service shop, which is still announced: withdraw the "
+                        "virtual host from that service first");
     assert_int_equal(take(state, 3, "other", "free.test").events, 0);
     fail_host(state, 2);
     assert_int_equal(take(state, 4, "other", "shop.test").status, HM_DENIED);
@@ -134,7 +134,8 @@ TEST(test_a_service_is_renamed)
      */
     change_host(state, 2, 3, "", "");
     change_host(state, 3, 3, "", "");
-    assert_non_null(strstr(change_host(state, 2, 4, "shop.test", "newer").reason, "which is away"));
+    assert_non_null(
+        strstr(change_host(state, 2, 4, "shop.test", "newer").reason, "which is offline"));
     assert_string_equal(change_host(state, 3, 4, "shop.test", "newer").reason, "");
     assert_string_equal(owner_of(state, "shop.test"), "newer");
     change_host(state, 2, 5, "", "");
@@ -199,10 +200,10 @@ TEST(test_a_service_goes_on_without_a_site)
     assert_string_equal(change_host(state, 3, 2, "y", "other").reason, "");
     /* One of its instances is restarted. */
     serve(state, 2, 3, "x");
-    assert_non_null(strstr(change_host(state, 3, 3, "w", "other").reason, "which is away"));
+    assert_non_null(strstr(change_host(state, 3, 3, "w", "other").reason, "which is offline"));
     serve(state, 2, 4, "1u 2v");
     serve(state, 2, 5, "2v");
-    assert_non_null(strstr(change_host(state, 3, 4, "u", "other").reason, "which is away"));
+    assert_non_null(strstr(change_host(state, 3, 4, "u", "other").reason, "which is offline"));
     serve(state, 2, 6, "x");
     /* The host has failed, and comes back with less: the site is gone, and kept for its service. */
     fail_host(state, 2);
@@ -210,7 +211,7 @@ TEST(test_a_service_goes_on_without_a_site)
     join(state, 2, "a");
     serve(state, 2, 1, "-");
     assert_string_equal(owner_of(state, "x"), "nobody");
-    assert_non_null(strstr(change_host(state, 3, 5, "x", "other").reason, "which is away"));
+    assert_non_null(strstr(change_host(state, 3, 5, "x", "other").reason, "which is offline"));
     free_state(state);
 }
 
@@ -289,21 +290,22 @@ TEST(test_some_names_are_more_than_a_site)
     struct hm_state *state = founded();
     struct hm_outcome outcome;
     join(state, 2, "a");
-    assert_non_null(strstr(change_host(state, 2, 1, "wpad.test", "x").reason, "more than a site"));
+    assert_non_null(
+        strstr(change_host(state, 2, 1, "wpad.test", "x").reason, "is a reserved name"));
     allow(state, 1, "corp.internal corp.internal", "corp.internal"); /* as a zone does by itself */
     for (uint64_t i = 0; i < sizeof names / sizeof *names; i++) {
         outcome = change_host(state, 2, 2 + i, names[i], "x");
-        assert_non_null(strstr(outcome.reason, "more than a site"));
+        assert_non_null(strstr(outcome.reason, "is a reserved name"));
         assert_string_equal(owner_of(state, names[i]), "nobody");
     }
     outcome = change_host(state, 2, 10, "Shop.corp.internal", "x");
-    assert_string_equal(outcome.reason, "Shop.corp.internal is no domain name in lower case");
+    assert_string_equal(outcome.reason, "Shop.corp.internal is not a valid lowercase domain name");
     assert_string_equal(change_host(state, 2, 11, "host.corp.internal", "x").reason, "");
     assert_string_equal(change_host(state, 2, 12, "my-wpad.corp.internal", "x").reason, "");
     allow(state, 2, "corp.internal wpad.corp.internal", "wpad.corp.internal");
     assert_string_equal(change_host(state, 2, 13, "wpad.corp.internal", "x").reason, "");
-    assert_non_null(
-        strstr(change_host(state, 2, 15, "isatap.corp.internal", "x").reason, "more than a site"));
+    assert_non_null(strstr(change_host(state, 2, 15, "isatap.corp.internal", "x").reason,
+                           "is a reserved name"));
     assert_string_equal(change_host(state, 2, 16, "corp.internal", "x").reason, "");
     free_state(state);
 }
@@ -313,7 +315,7 @@ TEST(test_only_domain_names_are_granted)
     struct hm_state *state = founded();
     join(state, 2, "a");
     assert_string_equal(change_host(state, 2, 1, "../../x", "web").reason,
-                        "../../x is no domain name in lower case");
+                        "../../x is not a valid lowercase domain name");
     change_host(state, 2, 2, "-x.shop.example", "web");
     assert_string_equal(owner_of(state, "-x.shop.example"), "nobody");
     free_state(state);
@@ -329,11 +331,11 @@ TEST(test_what_was_granted_stays_when_its_replacement_is_refused)
     change_host(state, 3, 1, "theirs.corp.internal", "theirs");
     assert_string_equal(
         change_host(state, 2, 2, "new.example", "web").reason,
-        "new.example is outside vhosts_allow (corp.internal); what was granted before stays");
+        "new.example is outside vhosts_allow (corp.internal); earlier virtual hosts are kept");
     assert_string_equal(owner_of(state, "old.corp.internal"), "web");
     assert_string_equal(
         change_host(state, 2, 3, "theirs.corp.internal", "web").reason,
-        "theirs.corp.internal belongs to service theirs; what was granted before stays");
+        "theirs.corp.internal belongs to service theirs; earlier virtual hosts are kept");
     assert_string_equal(owner_of(state, "old.corp.internal"), "web");
 
     /* What else is asked for is granted; another service of the host may have what was kept. */
@@ -394,17 +396,17 @@ TEST(test_each_service_is_told_its_own)
                                       claim_of("theirs.test", "api")};
     struct hm_outcome outcome = ask_for(state, 2, 2, claims, 4);
     static const char both[] =
-        "web.example is outside vhosts_allow (test); refused as well: theirs.test";
+        "web.example is outside vhosts_allow (test); also refused: theirs.test";
     assert_string_equal(outcome.reason, both);
     expect_refusal(&outcome, "web", both, NULL);
     expect_refusal(&outcome, "api",
-                   "theirs.test belongs to service theirs; what was granted before stays",
+                   "theirs.test belongs to service theirs; earlier virtual hosts are kept",
                    "api.test");
     expect_refusal(&outcome, "fine", NULL, NULL);
     /* The same again. */
     outcome = ask_for(state, 2, 2, claims, 4);
     expect_refusal(&outcome, "api",
-                   "theirs.test belongs to service theirs; what was granted before stays",
+                   "theirs.test belongs to service theirs; earlier virtual hosts are kept",
                    "api.test");
     expect_refusal(&outcome, "web", both, NULL);
     outcome = ask_for(state, 2, 3, claims, 1);
@@ -425,7 +427,7 @@ TEST(test_who_is_refused_much_is_told_how_much)
         claims[i] = claim_of(keys[i], "web");
     }
     assert_string_equal(ask_for(state, 2, 1, claims, 20).reason,
-                        "shop-00.in-many.example is outside vhosts_allow (test); refused as well: "
+                        "shop-00.in-many.example is outside vhosts_allow (test); also refused: "
                         "shop-01.in-many.example, shop-02.in-many.example, "
                         "shop-03.in-many.example, shop-04.in-many.example, "
                         "shop-05.in-many.example, 14 more");
@@ -615,7 +617,8 @@ TEST(test_the_rule_of_the_last_instance_stays)
         assert_int_equal(apply(state, 1, 1, &write).status, HM_DENIED);
         change.present = true;
         assert_int_equal(apply(state, 1, 2, &write).status, HM_DENIED);
-        assert_non_null(strstr(announce_wiki(state, 3, "open", 0, 1).reason, "stays closed"));
+        assert_non_null(
+            strstr(announce_wiki(state, 3, "open", 0, 1).reason, "is still restricted"));
         assert_string_equal(rule_of(state, "s0.test"), "private");
         announce_wiki(state, 3, "allow=any", 0, 1);
         assert_string_equal(rule_of(state, "s0.test"), "open");
@@ -645,7 +648,8 @@ TEST(test_no_rule_is_pushed_out)
     announce_wiki(state, 2, "allow=private", 0, 1);
     for (unsigned first = 1; first <= 16384; first += HM_VHOSTS_MAX) {
         struct hm_outcome outcome = announce_wiki(state, 3, "allow=private", first, HM_VHOSTS_MAX);
-        assert_int_equal(strstr(outcome.reason, "no room") != NULL, first + HM_VHOSTS_MAX > 16384);
+        assert_int_equal(strstr(outcome.reason, "can store only") != NULL,
+                         first + HM_VHOSTS_MAX > 16384);
     }
     assert_string_equal(rule_of(state, "s16384.test"), "open");
     announce_wiki(state, 2, "allow=10.0.0.1", 0, 1);
