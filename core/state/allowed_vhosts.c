@@ -86,10 +86,9 @@ void hm_state_tell_outside(const struct hm_allowed *allowed, struct hm_bytes key
 {
     size_t size = HM_REASON_BYTES;
     if (!is_vhost(key) || means_more(allowed, key)) {
-        const char *why =
-            is_vhost(key)
-                ? "means more than a site: it is granted where vhosts_allow names just that, too"
-                : "is no domain name in lower case";
+        const char *why = is_vhost(key) ? "is a reserved name: to use it as a virtual host, list "
+                                          "the exact name in vhosts_allow"
+                                        : "is not a valid lowercase domain name";
         snprintf(reason, size, "%.*s %s", hm_state_shown(key), (const char *)key.data, why);
         return;
     }

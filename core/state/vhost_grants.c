@@ -651,8 +651,8 @@ void hm_state_change_claims(struct hm_state *state, struct hm_claims_change chan
     if (!hm_state_keep_rules(state, change.host, out)) {
         snprintf(out->reason, sizeof out->reason,
                  "an --internal rule will not outlast its virtual host, because the cluster can "
-                 "store only %u such rules; # remove the rules of unused virtual hosts: see IP "
-                 "allowlists in the manual",
+                 "store only %u such rules; # remove the rules of unused virtual hosts: hivemind "
+                 "help ip-allowlists",
                  CLOSED_MAX);
     }
     hm_state_tell_refused(state, change.host, change.claims, change.count, out);

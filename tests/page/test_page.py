@@ -71,7 +71,7 @@ def night(node):
     node.checks.append({"host": "web-3", "port": 8080, "why": "GET /health: 503 Service Unavailable"})
     node.report("service_down", "critical", "redis", "service redis is down", "its host redis-1 failed", "hivemind doctor")
     node.fail("redis-1", 250)
-    node.report("service_degraded", "warning", "web", "service web: 1 of 4 instances unhealthy", "web-3: failing its check",
+    node.report("service_degraded", "warning", "web", "service web: 1 of 4 instances unhealthy", "web-3: failing its health check",
                 "hivemind services web")
 
 
@@ -82,7 +82,7 @@ def thousands(node, count=10_000):
         node.join(f"{service}-{i}", addr, "host")
         node.serve(service, f"{service}-{i}", f"{addr}:80")
     for i in (1, 2, 3):
-        node.change(f"service-{i}", f"service-{i}-{i}", False, "failing its check", "failing", 60)
+        node.change(f"service-{i}", f"service-{i}-{i}", False, "failing its health check", "failing", 60)
         node.report("service_degraded", "warning", f"service-{i}", f"service service-{i}: 1 of 103 instances unhealthy")
 
 
@@ -119,11 +119,11 @@ def test_an_operator_at_night(node, browser):
     assert browser.text("#verdict") == "redis is down", browser.text("#verdict")
     assert problems.startswith("service redis is down\nits host redis-1 failed"), problems
     assert "hivemind token create" in problems, problems
-    assert "web: 1 of 4 instances unhealthy" in problems and "failing its check" in problems, problems
+    assert "web: 1 of 4 instances unhealthy" in problems and "failing its health check" in problems, problems
     assert browser.run("document.querySelector('#problems a').hash") == "#service=redis"
     assert "3 of 3 voters, 1 may fail" in browser.text("#facts")
 
-    browser.until("$('problems').innerText.includes('failing its check (GET /health: 503 Service Unavailable)')")
+    browser.until("$('problems').innerText.includes('failing its health check (GET /health: 503 Service Unavailable)')")
 
     # The keyboard alone: / and a name, in all lists; then why a DNS name is answered so.
     browser.press("/", "/")
@@ -341,7 +341,7 @@ def test_a_real_node():
         browser.until("$('link').innerText == 'live'")
         assert node.ask("announce", "web", "8080", "--vhost", "shop.corp.internal").returncode == 0
         browser.until("$('services-list').innerText.includes('web')")
-        browser.until("/sick is down[^]*waiting for its check to pass .*refused/.test($('problems').innerText)")
+        browser.until("/sick is down[^]*waiting for its health check to pass .*refused/.test($('problems').innerText)")
         browser.until("$('timeline').innerText.includes('web:8080')")
         assert node.ask("dns add", "corp.internal", "*.dev", "1m", "CNAME", "web").returncode == 0
         for name, why in {"web.corp.internal": "It is the service web", "x.dev.corp.internal": "The records of *.dev.corp.internal",

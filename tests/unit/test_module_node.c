@@ -578,6 +578,6 @@ TEST(a_write_of_a_node_that_was_removed)
                                      .status = HM_SESSION_EXPIRED,
                                      .reason = hm_bytes_of_text("request 7 is old")));
     assert_int_equal(writer.answers[0].status, HM_SESSION_EXPIRED);
-    assert_non_null(strstr(writer.reason, "this node was removed from the cluster"));
+    assert_non_null(strstr(writer.reason, "may or may not have been applied"));
     finish(&pair);
 }

@@ -262,7 +262,7 @@ TEST(test_a_leave_that_is_committed_late)
     size_t leader = leader_of(&cluster);
     cluster.dead[(leader + 1) % 3] = cluster.dead[(leader + 2) % 3] = true;
     tell(&cluster, 6, &(struct hm_message){.kind = HM_MSG_leave, .leave = {.call = 1}});
-    expect_answer(&cluster, HM_NO_QUORUM, "stays");
+    expect_answer(&cluster, HM_NO_QUORUM, "remains a member");
     cluster.dead[0] = cluster.dead[1] = cluster.dead[2] = false;
     run_for(&cluster, 20000);
     assert_false(cluster.stopped[6]);

@@ -50,7 +50,7 @@ void hm_outdated_disk_note_set_back(struct hm_node *node, const char *sign)
         node->outdated_disk->told = node->becomes_another = true;
         node->outdated_disk->checked = false;
         node->outdated_disk->look_at = node->now + LEADERS_MS;
-        hm_act_log(node, HM_LOG_WARN, "data directory is an older copy", "sign=\"%s\"", sign);
+        hm_act_log(node, HM_LOG_WARN, "data directory was rolled back", "evidence=\"%s\"", sign);
     }
 }
 
@@ -180,7 +180,8 @@ static void stay(struct hm_node *node, const char *reason)
     node->becomes_another = false;
     hm_raft_note_forgotten(node->control.raft);
     hm_named_logs_note_forgotten(node);
-    hm_act_log(node, HM_LOG_WARN, "keeps its id", "reason=\"%s\" next=\"catches up\"", reason);
+    hm_act_log(node, HM_LOG_WARN, "keeping the node ID", "reason=\"%s\" next=\"catching up\"",
+               reason);
 }
 
 static bool is_leaving(const struct hm_node *node)
@@ -221,11 +222,11 @@ void hm_outdated_disk_answered(struct hm_node *node, struct hm_call *call,
         heard += other && one->voting && one->known && one->heard;
     }
     if (hm_trust_is_secure(node)) {
-        stay(node, "leaving a secure cluster would withdraw role control");
+        stay(node, "leaving a secure cluster would withdraw the control role");
     } else if (2 * heard > others && !hm_named_logs_only_here(node) && has_leaders(node)) {
         hm_outgoing_leave(node, 0, HM_STALE);
     } else {
-        stay(node, "the control plane cannot do without this node now");
+        stay(node, "the control plane needs this node now");
     }
 }
 

@@ -45,7 +45,7 @@ static enum hm_status check_text(struct hm_node *node, struct hm_bytes content,
     char release[RELEASE_BYTES];
     unsigned format;
     if (!parse_format(content, &format, release)) {
-        hm_buf_printf(error, "file " HM_NODE_FORMAT_FILE " of the data directory is damaged: it "
+        hm_buf_printf(error, "file " HM_NODE_FORMAT_FILE " in the data directory is corrupt: it "
                              "does not name the release that wrote the directory. Copy the file "
                              "from another node that runs the same release");
         return HM_DAMAGED;
