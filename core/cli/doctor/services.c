@@ -258,6 +258,10 @@ static bool is_diagnosed(const struct hm_doctor *doctor, const json_t *problem,
     if (strcmp(kind, "service_down") == 0 || strcmp(kind, "service_degraded") == 0) {
         return json_object_get(faulty, hm_json_text_at(problem, "subject")) != NULL;
     }
+    if (strcmp(kind, "role_down") == 0) {
+        return strcmp(hm_json_text_at(problem, "subject"), HM_NGINX_ROLE) == 0 &&
+               hm_doctor_has_found(doctor, "nginx-running");
+    }
     if (strcmp(kind, "older_release") == 0) {
         return hm_doctor_has_found(doctor, "releases");
     }
