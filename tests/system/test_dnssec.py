@@ -396,8 +396,8 @@ def test_compact_denial():
         assert "; negative response, fully validated" in delv(server, ds, "web", "TXT")
         whole = subprocess.run(["dig", "@127.0.0.1", "-p", str(server[1]), "+dnssec", "+norecurse", f"nothing.{ZONE}",
                                 "A"], stdout=subprocess.PIPE, text=True, check=True).stdout
-        assert re.search(rf"^nothing\.{ZONE}\.\s+\d+\s+IN\s+NSEC\s+\\000\.nothing\.{ZONE}\. RRSIG NSEC TYPE128$",
-                         whole, re.MULTILINE), whole
+        assert re.search(rf"^nothing\.{ZONE}\.\s+\d+\s+IN\s+NSEC\s+\\000\.nothing\.{ZONE}\. RRSIG NSEC "
+                         r"(TYPE128|NXNAME)$", whole, re.MULTILINE), whole
         node.file.write_text(node.text.replace(settings, f"{settings}, transfer: {{to: [127.0.0.1]}}"))
         done = system.hivemind("check-config", node.file)
         assert done.returncode != 0 and "secondaries cannot sign" in done.stderr + done.stdout, done

@@ -438,6 +438,16 @@ static void expect_denied(struct dns_fixture *fixture, const char *name, const c
     ldns_pkt_free(answer);
 }
 
+/* Type 128 is printed as TYPE128 or as NXNAME, depending on the version of ldns. */
+static void expect_nonexistent(struct dns_fixture *fixture, const char *name)
+{
+    char types[40];
+    char *nxname = ldns_rr_type2str((ldns_rr_type)128);
+    snprintf(types, sizeof types, "RRSIG NSEC %s", nxname);
+    free(nxname);
+    expect_denied(fixture, name, types);
+}
+
 /* A name that is not there, one that has only names below it, and one with another type. */
 TEST(test_compact_denial)
 {
@@ -453,7 +463,7 @@ TEST(test_compact_denial)
     hm_dnssec_served_put(&served, fixture.zone, &name, &set, 1);
     hm_dnssec_served_sign(&served);
     hm_dns_set_fini(&set);
-    expect_denied(&fixture, "none.corp.internal", "RRSIG NSEC TYPE128");
+    expect_nonexistent(&fixture, "none.corp.internal");
     expect_denied(&fixture, "b.corp.internal", "RRSIG NSEC");
     expect_denied(&fixture, "a.b.corp.internal", "TXT RRSIG NSEC");
 
@@ -474,7 +484,7 @@ TEST(test_compact_denial)
         ldns_pkt_free(answer);
     }
     allowance->second--;
-    expect_denied(&fixture, "none.corp.internal", "RRSIG NSEC TYPE128");
+    expect_nonexistent(&fixture, "none.corp.internal");
     hm_dnssec_served_fini(&served);
     dns_fixture_fini(&fixture);
 }
