@@ -63,10 +63,16 @@ static void parse_dnskey(char *text, struct hm_buf *out)
     FILE *file = fmemopen(text, strlen(text), "r");
     HM_ASSERT(file != NULL);
     ldns_rr *record = NULL;
-    ldns_status status = LDNS_STATUS_SYNTAX_EMPTY; /* a comment or an empty line */
-    while (status == LDNS_STATUS_SYNTAX_EMPTY && !feof(file)) {
-        status = ldns_rr_new_frm_fp(&record, file, NULL, NULL, NULL);
-    }
+    ldns_rdf *origin = NULL; /* ldns stores $ORIGIN here, and crashes if given no place for it */
+    uint32_t ttl = 0;
+    ldns_status status;
+    bool is_skipped; /* a comment, an empty line or a directive */
+    do {
+        status = ldns_rr_new_frm_fp(&record, file, &ttl, &origin, NULL);
+        is_skipped = status == LDNS_STATUS_SYNTAX_EMPTY || status == LDNS_STATUS_SYNTAX_ORIGIN ||
+                     status == LDNS_STATUS_SYNTAX_TTL;
+    } while (is_skipped && !feof(file));
+    ldns_rdf_deep_free(origin);
     if (status == LDNS_STATUS_OK && ldns_rr_get_type(record) == LDNS_RR_TYPE_DNSKEY) {
         hm_ldns_append_data(record, out);
     }

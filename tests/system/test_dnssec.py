@@ -291,8 +291,12 @@ def test_key_of_another_server():
             done = node.ask("dns roll", ZONE, "--key", f"{stranger}.private", "--yes")
             assert done.returncode != 0 and re.search("key beside it|belong together", done.stderr), done
             assert node.ask("dns ds", ZONE).stdout.strip() == before
+            public = pathlib.Path(f"{key}.key")
+            record = public.read_text()
+            public.write_text(f"$ORIGIN {ZONE}.\n$TTL 60\n{record}")  # a .key file is a zone file
             done = node.ask("dns roll", ZONE, "--key", f"{key}.private", "--yes")
             assert done.returncode == 0, done
+            public.write_text(record)
             ds = until("it has another record", lambda b=before, n=node: (now := n.ask("dns ds", ZONE).stdout.strip()) != b and now)
             theirs = subprocess.run([shutil.which("dnssec-dsfromkey", path=PATH), "-2", f"{key}.key"], capture_output=True,
                                     text=True, check=True).stdout.strip()
