@@ -7,6 +7,9 @@
 
 /* Parses a time such as "3600", "1h" or "1h30m". Returns seconds; -1: it is invalid. */
 int64_t hm_dns_parse_time(const char *word);
+/* Parses a record type such as "MX" or "TYPE65280", including the names that only ldns knows.
+ * Returns 0 if the type is invalid. */
+uint16_t hm_dns_parse_type(const char *word);
 /* Parses data such as "10 mail", and appends it in wire form. Every name without a final dot is
  * relative to `origin`, unless a user has `typed` it and it already ends in `origin`
  * (hm_dns_name_parse_in). Returns false and appends nothing if the text is invalid, or if the type

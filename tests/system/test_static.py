@@ -55,7 +55,7 @@ dns:
         assert zone in run(primary, "zones")
         run(primary, "commit", zone)
         run(primary, "add", zone, "www", 60, "A", "10.0.0.2")
-        run(primary, "add", zone, "www", 60, "WKS", "10.0.0.2 tcp 80")
+        run(primary, "add", zone, "www", 60, "WKS", "10.0.0.2 6 80")
         run(primary, "set", zone, "www", 60, "HTTPS", "1 . alpn=h2")
         assert "1 . alpn=h2" in run(primary, "list", zone)
         until("the query shows the record", lambda: "IN HTTPS 1 . alpn=h2" in run(primary, "query", f"www.{zone}", "HTTPS"))
