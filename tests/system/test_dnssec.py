@@ -291,8 +291,12 @@ def test_key_of_another_server():
             done = node.ask("dns rollover", ZONE, "--key", f"{stranger}.private", "--yes")
             assert done.returncode != 0 and re.search("key beside it|belong together", done.stderr), done
             assert node.ask("dns ds", ZONE).stdout.strip() == before
+            public = pathlib.Path(f"{key}.key")
+            record = public.read_text()
+            public.write_text(f"$ORIGIN {ZONE}.\n$TTL 60\n{record}")  # a .key file is a zone file
             done = node.ask("dns rollover", ZONE, "--key", f"{key}.private", "--yes")
             assert done.returncode == 0, done
+            public.write_text(record)
             ds = until("it has another record", lambda b=before, n=node: (now := n.ask("dns ds", ZONE).stdout.strip()) != b and now)
             theirs = subprocess.run([shutil.which("dnssec-dsfromkey", path=PATH), "-2", f"{key}.key"], capture_output=True,
                                     text=True, check=True).stdout.strip()
@@ -396,8 +400,8 @@ def test_compact_denial():
         assert "; negative response, fully validated" in delv(server, ds, "web", "TXT")
         whole = subprocess.run(["dig", "@127.0.0.1", "-p", str(server[1]), "+dnssec", "+norecurse", f"nothing.{ZONE}",
                                 "A"], stdout=subprocess.PIPE, text=True, check=True).stdout
-        assert re.search(rf"^nothing\.{ZONE}\.\s+\d+\s+IN\s+NSEC\s+\\000\.nothing\.{ZONE}\. RRSIG NSEC TYPE128$",
-                         whole, re.MULTILINE), whole
+        assert re.search(rf"^nothing\.{ZONE}\.\s+\d+\s+IN\s+NSEC\s+\\000\.nothing\.{ZONE}\. RRSIG NSEC "
+                         r"(TYPE128|NXNAME)$", whole, re.MULTILINE), whole
         node.file.write_text(node.text.replace(settings, f"{settings}, transfer: {{to: [127.0.0.1]}}"))
         done = system.hivemind("check-config", node.file)
         assert done.returncode != 0 and "secondaries cannot sign" in done.stderr + done.stdout, done
