@@ -96,9 +96,8 @@ static void do_act(struct hm_daemon *daemon, const struct hm_act *act)
 {
     switch (act->kind) {
     case HM_ACT_SEND:
-        hm_transport_send_to(daemon->transport,
-                             &(struct hm_receiver){act->addr, act->to, act->is_member}, act->stream,
-                             act->brief, act->bytes);
+        hm_transport_send_to(daemon->transport, &(struct hm_receiver){act->addr, act->to},
+                             act->stream, act->brief, act->bytes);
         break;
     case HM_ACT_HOLD:
         hm_transport_hold(daemon->transport, &act->addr, act->hold);

@@ -10,38 +10,91 @@
 #define BATCHES_A_TURN 8
 #define TRIES          4 /* to send one datagram */
 
-/* Opens a received frame and hands its payload on, or counts why not. */
+/* Counts a frame that opened, or why it did not. */
+static void count_frame(struct hm_transport_counters *counters, enum hm_status status)
+{
+    switch (status) {
+    case HM_OK:
+        counters->frames_in++;
+        break;
+    case HM_UNSEALED:
+        counters->unsealed++;
+        break;
+    case HM_DENIED:
+        counters->forged++;
+        break;
+    case HM_NOT_FOUND:
+        counters->unknown++;
+        break;
+    case HM_REPLAYED:
+        counters->replayed++;
+        break;
+    case HM_BUSY:
+        counters->turned_away++;
+        break;
+    default:
+        counters->malformed++;
+        break;
+    }
+}
+
+static enum hm_status take_shared_frame(struct hm_transport *transport, const struct hm_addr *from,
+                                        struct hm_bytes frame)
+{
+    uint64_t cluster;
+    enum hm_status status = hm_open_shared(&transport->key, frame, &cluster, &transport->plain);
+    if (status == HM_OK) {
+        transport->events.received(transport->events.context, from, false, cluster, HM_SEAL_SHARED,
+                                   hm_buf_view(&transport->plain));
+    }
+    return status;
+}
+
+static enum hm_status answer_question(struct hm_transport *transport, const struct hm_addr *from,
+                                      const struct hm_peer_frame *question)
+{
+    enum hm_status status =
+        hm_peer_seal_answer(&transport->peers, transport->cluster, question, &transport->frames);
+    if (status == HM_OK) {
+        transport->counters.astray++;
+        hm_datagrams_queue(transport, from);
+    }
+    return status;
+}
+
+static enum hm_status take_peer_frame(struct hm_transport *transport, const struct hm_addr *from,
+                                      struct hm_bytes frame)
+{
+    struct hm_peer_frame opened;
+    enum hm_status status = hm_peer_open(&transport->peers, frame, &opened, &transport->plain);
+    if (status != HM_OK) {
+        return status;
+    }
+    if (opened.kind == HM_PEER_QUESTION) {
+        return answer_question(transport, from, &opened);
+    }
+    hm_out_heard(transport, from);
+    if (opened.kind == HM_PEER_ANSWER) {
+        hm_routes_take_answer(transport, from, &opened);
+    } else {
+        hm_routes_note_payload(transport, from, opened.session);
+        transport->events.received(transport->events.context, from, false, opened.cluster,
+                                   HM_SEAL_BOUND, hm_buf_view(&transport->plain));
+    }
+    return HM_OK;
+}
+
 static void take_frame(struct hm_transport *transport, const struct hm_addr *from,
                        struct hm_bytes frame)
 {
-    struct hm_opened opened = {0};
     hm_buf_clear(&transport->plain);
     transport->counters.bytes_in += frame.size;
     if (hm_enroll_is_question(frame)) {
         hm_enrollment_take(transport, from, frame);
-        return;
-    }
-    switch (hm_open(&transport->opener, frame, &opened, &transport->plain)) {
-    case HM_OK:
-        transport->counters.frames_in++;
-        transport->counters.astray += opened.form == HM_SEAL_ASTRAY;
-        hm_out_heard(transport, from);
-        hm_starts_heard(transport, from, &opened, hm_buf_view(&transport->plain));
-        transport->events.received(transport->events.context, from, false, opened.cluster,
-                                   opened.form, hm_buf_view(&transport->plain));
-        break;
-    case HM_UNSEALED:
-        transport->counters.unsealed++;
-        break;
-    case HM_NOT_FOUND:
-        transport->counters.unknown++;
-        break;
-    case HM_REPLAYED:
-        transport->counters.replayed++;
-        break;
-    default:
-        transport->counters.malformed++;
-        break;
+    } else if (!transport->own || (frame.size > 0 && frame.data[0] == HM_FRAME_SHARED)) {
+        count_frame(&transport->counters, take_shared_frame(transport, from, frame));
+    } else {
+        count_frame(&transport->counters, take_peer_frame(transport, from, frame));
     }
 }
 
@@ -114,11 +167,18 @@ static void drain_errors(struct hm_transport *transport)
     }
 }
 
+/* Could each datagram of another batch have its key agreement in this turn of the loop? If not, the
+ * datagrams wait in the socket, so that a node that many peers contact at once loses none. */
+static bool has_budget_for_batch(const struct hm_transport *transport)
+{
+    return transport->peers.known_agreements + HM_DATAGRAM_BATCH <= HM_KNOWN_AGREEMENTS_MAX;
+}
+
 static void on_udp(void *user, int)
 {
     struct hm_transport *transport = user;
     drain_errors(transport);
-    for (int i = 0; i < BATCHES_A_TURN; i++) {
+    for (int i = 0; i < BATCHES_A_TURN && has_budget_for_batch(transport); i++) {
         int count = receive_batch(transport);
         if (count < HM_DATAGRAM_BATCH && (count >= 0 || errno != ECONNREFUSED)) {
             return;
@@ -133,26 +193,21 @@ void hm_datagrams_init(struct hm_transport *transport)
         hm_watch_open(transport->loop, transport->sockets.udp, HM_WATCH_READ, on_udp, transport);
 }
 
-void hm_datagrams_queue(struct hm_transport *transport, const struct hm_addr *to,
-                        const struct hm_seal_start *named, bool brief, struct hm_bytes payload)
+void hm_datagrams_queue(struct hm_transport *transport, const struct hm_addr *to)
 {
-    if (transport->datagram_count == HM_DATAGRAM_BATCH) {
-        hm_datagrams_flush(transport);
-    }
     struct hm_datagram *datagram = &transport->datagrams[transport->datagram_count];
+    size_t offset = transport->datagram_count ? datagram[-1].offset + datagram[-1].size : 0;
     datagram->to_size = hm_socket_address(to, transport->family, &datagram->to);
     if (datagram->to_size == 0) {
+        transport->frames.size = offset;
         transport->counters.dropped++;
         return;
     }
-    datagram->offset = transport->frames.size;
-    if (brief) {
-        hm_seal_brief(&transport->sealer, transport->cluster, named, payload, &transport->frames);
-    } else {
-        hm_seal(&transport->sealer, transport->cluster, named, payload, &transport->frames);
+    datagram->offset = offset;
+    datagram->size = transport->frames.size - offset;
+    if (++transport->datagram_count == HM_DATAGRAM_BATCH) {
+        hm_datagrams_flush(transport);
     }
-    datagram->size = transport->frames.size - datagram->offset;
-    transport->datagram_count++;
 }
 
 void hm_datagrams_flush(struct hm_transport *transport)

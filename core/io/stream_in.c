@@ -99,8 +99,8 @@ static bool answer_preamble(struct hm_in_link *link, const struct hm_key *key)
     randombytes_buf(random, sizeof random);
     if (!link->federated) {
         size = HM_GREETING_BYTES;
-        hm_greeting_make(key, transport->cluster, random, &transport->opener.self.id,
-                         link->got.data, ours, &link->seal);
+        hm_greeting_make(key, transport->cluster, random, &transport->self, link->got.data, ours,
+                         &link->seal);
         if (transport->own && hm_preamble_is_marked(key, link->got.data)) {
             size = HM_SIGNED_GREETING_BYTES;
             link->handshake = hm_alloc(1, sizeof *link->handshake);
@@ -245,6 +245,10 @@ static bool take_frame(struct hm_in_link *link, struct hm_bytes frame)
         hm_out_heard_host(transport, &link->from);
     } else if (link->federated) {
         transport->events.cluster_asked(transport->events.context, link->number, payload);
+    } else if (transport->own && hm_id_is_none(&link->peer_key)) {
+        /* Anyone with the cluster key can open an unsigned stream. `hivemind doctor` does, to test
+         * packet sizes, so the stream stays open. */
+        transport->counters.astray++;
     } else {
         transport->signer = link->peer_key;
         transport->events.received(transport->events.context, &link->from, true, cluster,
@@ -320,7 +324,7 @@ static bool read_once(struct hm_in_link *link, size_t most, bool *gone)
 }
 
 /* The time that the sender has taken in this turn. Streams and keys cost nothing, so a sender is a
- * known key, or all strangers, or all other clusters. A stream of release 0.6 has no key. Also sets
+ * known key, or all strangers, or all other clusters. An unsigned stream has no key. Also sets
  * `is_stranger` of the link. */
 static uint16_t *time_of_sender(struct hm_in_link *link)
 {

@@ -15,6 +15,8 @@
 #define RESTORED_MS       10000u /* a clock that leaps so far may belong to a restored machine */
 
 _Static_assert(PAYLOAD_BYTES_MAX >= HM_WIRE_MESSAGE_BYTES_MAX + 36, "room for an envelope");
+_Static_assert(HM_KNOWN_AGREEMENTS_MAX + HM_UNKNOWN_AGREEMENTS_MAX < TURN_SIGNATURES,
+               "datagrams leave some handshakes to streams");
 
 hm_ms hm_transport_now(const struct hm_transport *transport)
 {
@@ -23,7 +25,9 @@ hm_ms hm_transport_now(const struct hm_transport *transport)
 
 bool hm_transport_may_sign(const struct hm_transport *transport)
 {
-    return transport->signatures < TURN_SIGNATURES;
+    const struct hm_peer_seal *peers = &transport->peers;
+    return transport->signatures + peers->known_agreements + peers->unknown_agreements <
+           TURN_SIGNATURES;
 }
 
 void hm_transport_moves(const struct hm_transport *transport, const struct hm_addr *addr)
@@ -72,12 +76,10 @@ void hm_transport_flush(struct hm_transport *transport)
 static void renew_salt(struct hm_transport *transport)
 {
     uint64_t salt;
-    do {
-        randombytes_buf(&salt, sizeof salt);
-    } while (salt == 0);
+    randombytes_buf(&salt, sizeof salt);
     hm_sealer_init(&transport->sealer, &transport->key, salt);
-    transport->opener.self.salt = salt;
-    hm_starts_fini(&transport->starts); /* peers have to learn it, from datagrams in full */
+    hm_peer_sessions_clear(&transport->peers.sessions); /* their keys depend on the salt */
+    hm_routes_fini(&transport->routes);
     hm_out_renew(transport);
 }
 
@@ -96,6 +98,7 @@ static void on_prepare(uv_prepare_t *prepare)
 {
     struct hm_transport *transport = prepare->data;
     transport->signatures = 0;
+    transport->peers.known_agreements = transport->peers.unknown_agreements = 0;
     transport->turn =
         (struct hm_in_turn){transport->turn.number + 1, .favoured = transport->turn.waiting};
     look_at_clock(transport);
@@ -141,6 +144,16 @@ static void set_limits(struct hm_transport_limits *limits)
     }
 }
 
+static void init_peers(struct hm_transport *transport)
+{
+    uint64_t seed;
+    randombytes_buf(&seed, sizeof seed);
+    transport->peers = (struct hm_peer_seal){
+        .key = &transport->key, .sealer = &transport->sealer, .self = &transport->self};
+    hm_peer_sessions_init(&transport->peers.sessions, transport->limits.senders_max, seed,
+                          transport->events.knows, transport->events.context);
+}
+
 struct hm_transport *hm_transport_new(uv_loop_t *loop, const struct hm_sockets *sockets,
                                       const struct hm_key *key,
                                       const struct hm_transport_limits *limits,
@@ -158,7 +171,7 @@ struct hm_transport *hm_transport_new(uv_loop_t *loop, const struct hm_sockets *
     set_limits(&transport->limits);
     hm_token_hash_key(key, transport->enrollment.key_hash);
     randombytes_buf(&transport->enrollment.seed, sizeof transport->enrollment.seed);
-    hm_opener_init(&transport->opener, key, transport->limits.senders_max);
+    init_peers(transport);
     renew_salt(transport);
     hm_datagrams_init(transport);
     hm_in_init(transport);
@@ -178,7 +191,7 @@ void hm_transport_free(struct hm_transport *transport)
     hm_handle_close((uv_handle_t *)transport->prepare);
     hm_timer_close(transport->timer);
     hm_datagrams_fini(transport);
-    hm_starts_fini(&transport->starts);
+    hm_routes_fini(&transport->routes);
     hm_enrollment_fini(&transport->enrollment);
     hm_refusals_fini(transport);
     hm_out_fini(transport);
@@ -186,7 +199,7 @@ void hm_transport_free(struct hm_transport *transport)
     hm_cluster_asks_fini(transport);
     hm_sockets_close(&transport->sockets);
     hm_sealer_fini(&transport->sealer);
-    hm_opener_fini(&transport->opener);
+    hm_peer_seal_fini(&transport->peers);
     hm_key_wipe(&transport->key);
     hm_key_wipe(&transport->federation);
     hm_free(transport);
@@ -204,12 +217,12 @@ void hm_transport_federate(struct hm_transport *transport, const struct hm_key *
 
 void hm_transport_set_self(struct hm_transport *transport, const struct hm_id *id)
 {
-    transport->opener.self = (struct hm_seal_start){*id, transport->sealer.salt};
+    transport->self = *id;
 }
 
 void hm_transport_sign(struct hm_transport *transport, const struct hm_node_key *key)
 {
-    transport->own = key;
+    transport->own = transport->peers.own = key;
 }
 
 struct hm_id hm_transport_signer(const struct hm_transport *transport)
@@ -223,10 +236,14 @@ void hm_transport_send_to(struct hm_transport *transport, const struct hm_receiv
     if (payload.size > PAYLOAD_BYTES_MAX) {
         return; /* another node may have chosen its size: it is lost, as any message can be */
     }
-    if (!stream && payload.size <= HM_WIRE_DATAGRAM_BYTES_MAX) {
-        hm_starts_send(transport, to, brief, payload);
-    } else {
+    if (stream || payload.size > HM_WIRE_DATAGRAM_BYTES_MAX) {
         hm_out_send(transport, to, payload);
+    } else if (hm_id_is_none(&to->id)) {
+        hm_seal_shared(&transport->sealer, transport->cluster, payload, &transport->frames);
+        hm_datagrams_queue(transport, &to->addr);
+    } else {
+        HM_ASSERT(transport->own != NULL);
+        hm_routes_send(transport, to, brief, payload);
     }
 }
 

@@ -20,7 +20,8 @@ struct hm_transport_events {
     void *context;
     /* A payload was received and opened; valid during the call. `from` is the sender's socket,
      * whose port means nothing for a stream. `cluster` is the sender's cluster id, 0 before it
-     * joined. `form`: how far the sender is authenticated (seal.h): HM_SEAL_BOUND for a stream. */
+     * joined. `form`: what the seal proves (seal.h). A datagram of form HM_SEAL_BOUND is from the
+     * node whose id begins the payload. */
     void (*received)(void *context, const struct hm_addr *from, bool stream, uint64_t cluster,
                      enum hm_seal_form form, struct hm_bytes payload);
     /* The stream to this address is connected. */
@@ -56,8 +57,9 @@ struct hm_transport_events {
      * and ends the stream if it is the first. May be NULL: all may go. */
     enum hm_status (*judge_receiver)(void *context, const struct hm_id *id,
                                      const struct hm_id *key_id, struct hm_bytes payload);
-    /* Is the node that has opened a stream under this id and key no stranger? The streams of all
-     * strangers together get as much time as those of one key. May be NULL: nobody is a stranger.
+    /* Is the node with this id and key no stranger? The streams of all
+     * strangers together get as much time as those of one key, and their datagram sessions have a
+     * separate table. May be NULL: nobody is a stranger.
      */
     bool (*knows)(void *context, const struct hm_id *id, const struct hm_id *key_id);
 };
@@ -65,8 +67,7 @@ struct hm_transport_events {
 /* The receiver of a payload. */
 struct hm_receiver {
     struct hm_addr addr;
-    struct hm_id id; /* none: any node at the address */
-    bool is_member;  /* never gets datagrams of version 1 (seal.h) */
+    struct hm_id id; /* none: any process at the address; a datagram is then a shared frame */
 };
 
 /* Limits; 0 means the default. Accepted streams take at most half of the files that the process may
@@ -80,7 +81,7 @@ struct hm_transport_limits {
     size_t unproved_max;    /* accepted streams that did not yet: 1,024; beyond that one of them is
                                closed */
     size_t unproved_per_host_max; /* the same for one IP address: 64 */
-    size_t senders_max;           /* senders remembered against replays: 16,384 */
+    size_t senders_max;           /* datagram sessions of known keys: 16,384 */
     hm_ms handshake_ms;           /* to connect, and to prove the key: 5 s */
     hm_ms idle_ms;                /* until an unused stream is closed: 60 s */
     hm_ms hold_after_ms;          /* a hold that ends earlier connects nothing: 1 s */
@@ -95,17 +96,19 @@ struct hm_transport_counters {
     uint64_t frames_out;
     uint64_t bytes_in; /* with headers and tags */
     uint64_t bytes_out;
-    uint64_t unsealed;    /* frames and streams that could not be opened */
-    uint64_t unknown;     /* brief datagrams from senders whose full form was not seen yet */
-    uint64_t replayed;    /* datagrams that were seen before */
-    uint64_t astray;      /* datagrams for an earlier start of this node, and payloads that were not
-                             sent because another node had the address, or may not read them */
+    uint64_t unsealed; /* frames and streams that could not be opened */
+    uint64_t unknown;  /* brief datagrams that no session opened */
+    uint64_t replayed; /* datagrams that were seen before */
+    uint64_t astray; /* hellos, datagrams for an earlier process, payloads of unsigned streams, and
+                        payloads that were not sent because another node had the address, or may not
+                        read them */
     uint64_t malformed;   /* bytes that are no frame, and streams that broke the protocol */
-    uint64_t forged;      /* streams with a wrong signature, or in another node's name */
+    uint64_t forged;      /* streams and datagrams that do not prove the node that they name */
     uint64_t refused;     /* addresses that refused a datagram and a connection */
     uint64_t unfounded;   /* ICMP refusals that quote no datagram of ours: forged, or too late */
     uint64_t dropped;     /* datagrams that the system refused to send */
-    uint64_t turned_away; /* accepted streams that were closed to make room */
+    uint64_t turned_away; /* accepted streams that were closed to make room, and datagrams beyond
+                             the budget for key agreements */
 };
 
 /* Takes over `sockets`. Copies `events`, whose functions are all set but for `enroll` and
@@ -123,7 +126,8 @@ void hm_transport_set_cluster(struct hm_transport *transport, uint64_t cluster);
 
 /* Sets the node's own id, once, before anything is sent or received. */
 void hm_transport_set_self(struct hm_transport *transport, const struct hm_id *id);
-/* From now on streams are signed with this key, if the other end has one, too. It must remain valid
+/* From now on streams are signed with this key, payloads of unsigned streams are dropped, and
+ * datagrams can be sent to node ids. The node's id is derived from the key, which must remain valid
  * until hm_transport_free. */
 void hm_transport_sign(struct hm_transport *transport, const struct hm_node_key *key);
 /* During `received`: the id of the key that has signed the stream; none: no key has. The payload
@@ -136,10 +140,10 @@ struct hm_id hm_transport_signer(const struct hm_transport *transport);
  * a stream arrive in order, or stream_down is called. One with more than the longest message and
  * its envelope is dropped.
  *
- * A `brief` datagram (seal.h) can only be opened by a peer that has received a full one from this
- * process, since the peer started and since our cluster id last changed. A peer that cannot open it
- * says nothing, so send in full when no answer comes. The payload of a datagram begins with the
- * sender (HM_SEAL_WHO_BYTES). */
+ * A `brief` datagram (peer_seal.h) can only be opened by a peer that has received a full one from
+ * this process, since the peer started and since our cluster id last changed. A peer that cannot
+ * open it says nothing, so send in full when no answer comes. The payload of a datagram to a node
+ * id begins with the sender (HM_SEAL_WHO_BYTES). */
 void hm_transport_send_to(struct hm_transport *transport, const struct hm_receiver *to, bool stream,
                           bool brief, struct hm_bytes payload);
 /* Answers the request `number` of `enroll` with a message enroll_answer, with the cluster key or

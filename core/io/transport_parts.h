@@ -6,12 +6,13 @@
 #include "core/io/descriptors_and_timers.h"
 #include "core/io/transport.h"
 #include "core/wire/enroll_frames.h"
+#include "core/wire/peer_seal.h"
 
 #define HM_DATAGRAM_BATCH       32
 #define HM_DATAGRAM_FRAME_BYTES 2048
 #define HM_STREAM_CLUSTER_BYTES 8 /* the cluster id in front of every payload on a stream */
 
-_Static_assert(HM_WIRE_DATAGRAM_BYTES_MAX + HM_SEAL_FRAME_EXTRA <= HM_DATAGRAM_FRAME_BYTES, "");
+_Static_assert(HM_WIRE_DATAGRAM_BYTES_MAX + HM_SEAL_FULL_EXTRA <= HM_DATAGRAM_FRAME_BYTES, "");
 
 /* A datagram that waits for the flush. Its frame is at `offset` of hm_transport.frames. */
 struct hm_datagram {
@@ -21,11 +22,11 @@ struct hm_datagram {
     size_t size;
 };
 
-struct hm_start;
+struct hm_peer_route;
 
-/* What is known of each peer's current start, by node id (peer_restarts.c). */
-struct hm_starts {
-    struct hm_start *items;
+/* The session for each node id and address that datagrams are sent to (peer_routes.c). */
+struct hm_peer_routes {
+    struct hm_peer_route *items;
     size_t count;
     struct hm_index by_id;
 };
@@ -89,10 +90,12 @@ struct hm_transport {
     struct hm_transport_limits limits; /* defaults filled in */
     struct hm_transport_counters counters;
     struct hm_key key;
-    struct hm_key federation;      /* for role dc; zero: there is none */
-    const struct hm_node_key *own; /* NULL: streams are not signed */
-    struct hm_id signer;           /* see hm_transport_signer */
-    unsigned signatures;           /* made or checked in this turn of the loop */
+    struct hm_key federation; /* for role dc; zero: there is none */
+    struct hm_id self;        /* node id */
+    const struct hm_node_key
+        *own;            /* NULL: streams are not signed, and datagrams are shared frames */
+    struct hm_id signer; /* see hm_transport_signer */
+    unsigned signatures; /* made or checked in this turn of the loop */
     struct hm_cluster_ask *asks;
     uint64_t cluster;
     struct hm_sockets sockets;
@@ -101,8 +104,8 @@ struct hm_transport {
     hm_ms wall_ahead; /* of the monotonic clock */
 
     struct hm_sealer sealer;
-    struct hm_opener opener; /* `self`: this node and start; none: datagrams of version 1 only */
-    struct hm_starts starts;
+    struct hm_peer_seal peers; /* usable once `own` is set */
+    struct hm_peer_routes routes;
     struct hm_enrollment enrollment;
     struct hm_watch *udp;
     struct hm_buf plain; /* the payload that was opened last */
@@ -148,10 +151,8 @@ void hm_cluster_asks_fini(struct hm_transport *transport);
 
 /* datagram.c */
 void hm_datagrams_init(struct hm_transport *transport);
-/* Seals a datagram and adds it to the batch. `named` is the receiver's id and start; NULL: version
- * 1, for any receiver. */
-void hm_datagrams_queue(struct hm_transport *transport, const struct hm_addr *to,
-                        const struct hm_seal_start *named, bool brief, struct hm_bytes payload);
+/* Adds the frame that was just appended to `frames` to the batch. */
+void hm_datagrams_queue(struct hm_transport *transport, const struct hm_addr *to);
 void hm_datagrams_flush(struct hm_transport *transport);
 void hm_datagrams_fini(struct hm_transport *transport);
 
@@ -161,14 +162,17 @@ void hm_enrollment_take(struct hm_transport *transport, const struct hm_addr *fr
                         struct hm_bytes frame);
 void hm_enrollment_fini(struct hm_enrollment *enrollment);
 
-/* peer_restarts.c */
-/* Sends a datagram in the version that the receiver supports. */
-void hm_starts_send(struct hm_transport *transport, const struct hm_receiver *to, bool brief,
+/* peer_routes.c */
+/* Sends a payload under the session of a node, or a hello if there is none yet. */
+void hm_routes_send(struct hm_transport *transport, const struct hm_receiver *to, bool brief,
                     struct hm_bytes payload);
-/* Learns the sender's start from a datagram that was opened. */
-void hm_starts_heard(struct hm_transport *transport, const struct hm_addr *from,
-                     const struct hm_opened *opened, struct hm_bytes payload);
-void hm_starts_fini(struct hm_starts *starts);
+/* Records that a payload of this session has arrived. */
+void hm_routes_note_payload(struct hm_transport *transport, const struct hm_addr *from,
+                            struct hm_peer_session *session);
+/* Gives the route that asked for this answer its session, and sends the payloads that waited. */
+void hm_routes_take_answer(struct hm_transport *transport, const struct hm_addr *from,
+                           const struct hm_peer_frame *answer);
+void hm_routes_fini(struct hm_peer_routes *routes);
 
 /* port_unreachable.c */
 void hm_refusals_note_sent(struct hm_transport *transport, const struct hm_addr *to,

@@ -225,7 +225,7 @@ static bool note_reason(struct lite_lease *lease, struct hm_bytes reason)
 }
 
 static enum lite_news take_kept(struct lite_lease *lease, hm_ms now,
-                                const struct hm_keepalive_reply *kept)
+                                const struct hm_keepalive_reply *kept, bool is_awaited)
 {
     bool news = !lease->kept || (kept->committed && !lease->committed);
     lease->kept = true;
@@ -237,7 +237,9 @@ static enum lite_news take_kept(struct lite_lease *lease, hm_ms now,
     lease->refused_wait_ms = 0;
     /* The next keepalive goes to the best keeper, which may be another one now. */
     choose_target(lease, now);
-    lease->next_at = now + lease->interval_ms;
+    /* A further reply to the same call may be a replay, which must not postpone the keepalive. */
+    hm_ms due = now + lease->interval_ms;
+    lease->next_at = is_awaited ? due : hm_min(due, lease->next_at);
     if (kept->reason.size && note_reason(lease, kept->reason)) {
         return LITE_LIMITED;
     }
@@ -303,7 +305,7 @@ static enum lite_news take_answer(struct lite_lease *lease, hm_ms now,
     switch (kept->status) {
     case HM_OK:
         lease->hops = 0;
-        return lease->withdrawing ? LITE_NOTHING : take_kept(lease, now, kept);
+        return lease->withdrawing ? LITE_NOTHING : take_kept(lease, now, kept, answer);
     case HM_STALE:
         raise_version(lease, &kept->version);
         lease->next_at = now;

@@ -14,13 +14,11 @@
 #include <sodium.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/random.h>
 #include <sys/socket.h>
 #include <time.h>
 #include <unistd.h>
 
 #define FRAME_BYTES_MAX 2048
-#define SENDERS_MAX     16 /* keepers and members whose frames it can check at a time */
 #define SECRET_DIGITS   32 /* as /etc/machine-id has */
 #define EXIT_FAILED     1
 #define EXIT_SILENT     4
@@ -29,9 +27,8 @@ struct lite {
     struct lite_options options;
     struct lite_lease lease;
     struct hm_sealer sealer;
-    struct hm_opener opener;
+    struct hm_key key; /* the cluster key */
     struct lite_socket socket;
-    struct hm_seal_start keeper; /* who answered from that address; none: nobody */
     struct hm_buf config;
     struct hm_buf payload;
     struct hm_buf frame;
@@ -81,18 +78,15 @@ static void make_key(const struct lite_options *options, struct hm_node_key *key
 
 /* ---- the socket ---- */
 
-/* Sends a keepalive. The frame names the keeper if it is known. A second try does not name it,
- * because another member may have taken over the address. */
+/* Sends a keepalive. */
 static void send_payload(struct lite *lite, hm_ms now)
 {
     bool goes_on = hm_addr_equal(&lite->socket.peer, &lite->lease.current) &&
                    !lite_socket_has_moved(&lite->socket);
     bool connected = goes_on || lite_socket_connect(&lite->socket, &lite->lease.current);
-    lite->keeper = goes_on ? lite->keeper : (struct hm_seal_start){0};
-    bool named = !hm_id_is_none(&lite->keeper.id) && lite->lease.tries <= 1;
+
     hm_buf_clear(&lite->frame);
-    hm_seal(&lite->sealer, 0, named ? &lite->keeper : NULL, hm_buf_view(&lite->payload),
-            &lite->frame);
+    hm_seal_shared(&lite->sealer, 0, hm_buf_view(&lite->payload), &lite->frame);
     if (!connected || send(lite->socket.fd, lite->frame.data, lite->frame.size, 0) < 0) {
         lite_lease_unreachable(&lite->lease, now);
     }
@@ -119,7 +113,7 @@ static void tell_silent(const struct lite *lite)
         lite_say("nobody to ask: %s", joins);
     } else {
         lite_say("no answer from %s: not reachable, no member, or of another key; ours is %08x",
-                 joins, lite->opener.key_id);
+                 joins, lite->sealer.key_id);
     }
 }
 
@@ -183,25 +177,13 @@ static bool tell_news(struct lite *lite, enum lite_news news, const struct hm_ad
     }
 }
 
-/* Does a frame that passed the check of its seal count? Of two programs that both can name their
- * peer in frames, each has to name the other. */
-static bool note_keeper(struct lite *lite, const struct hm_opened *opened)
-{
-    if (lite->payload.size < HM_SEAL_WHO_BYTES || opened->form == HM_SEAL_ASTRAY) {
-        return false;
-    }
-    lite->keeper = (struct hm_seal_start){.salt = opened->salt};
-    memcpy(lite->keeper.id.bytes, lite->payload.data, sizeof lite->keeper.id.bytes);
-    return true;
-}
-
 static bool receive(struct lite *lite, int *code)
 {
     uint8_t bytes[FRAME_BYTES_MAX];
     for (;;) {
         ssize_t size = recv(lite->socket.fd, bytes, sizeof bytes, 0);
         hm_ms now = hm_now_ms();
-        struct hm_opened opened;
+        uint64_t cluster;
         if (size < 0 && errno == EINTR) {
             continue;
         }
@@ -212,9 +194,8 @@ static bool receive(struct lite *lite, int *code)
             return false;
         }
         hm_buf_clear(&lite->payload);
-        if (hm_open(&lite->opener, (struct hm_bytes){bytes, (size_t)size}, &opened,
-                    &lite->payload) == HM_OK &&
-            note_keeper(lite, &opened)) {
+        if (hm_open_shared(&lite->key, (struct hm_bytes){bytes, (size_t)size}, &cluster,
+                           &lite->payload) == HM_OK) {
             struct hm_addr from = lite->socket.peer;
             enum lite_news news =
                 lite_lease_receive(&lite->lease, now, hm_buf_view(&lite->payload));
@@ -282,29 +263,27 @@ static int keep_lease(struct lite *lite)
 int main(int argc, char **argv)
 {
     static struct lite lite = {.socket = {.fd = -1}};
-    struct hm_key key;
     HM_LOCAL(hm_buf, error);
-    uint64_t salt;
     int code;
     signal(SIGPIPE, SIG_IGN); /* it goes on if nobody reads what it says */
     if (!lite_options_read(&lite.options, argc, argv, &code)) {
         return code;
     }
-    if (sodium_init() < 0 || getrandom(&salt, sizeof salt, 0) != sizeof salt) {
+    if (sodium_init() < 0) {
         lite_say("no randomness on this machine");
         return EXIT_FAILED;
     }
     hm_process_hide_memory();
-    if (hm_keyfile_read(lite.options.key, &key, &error) != HM_OK) {
+    if (hm_keyfile_read(lite.options.key, &lite.key, &error) != HM_OK) {
         lite_say("%.*s", HM_TEXT(error));
         return EXIT_FAILED;
     }
     if (error.size > 0) {
         lite_say("%.*s", HM_TEXT(error));
     }
-    hm_sealer_init(&lite.sealer, &key, salt);
-    hm_opener_init(&lite.opener, &key, SENDERS_MAX);
-    hm_key_wipe(&key);
+    uint64_t salt;
+    randombytes_buf(&salt, sizeof salt);
+    hm_sealer_init(&lite.sealer, &lite.key, salt);
     hm_message_encode(&lite.config, &(struct hm_message){.kind = HM_MSG_host_config,
                                                          .host_config = lite.options.config});
     lite.lease = (struct lite_lease){.name = lite.options.name,
@@ -313,15 +292,17 @@ int main(int argc, char **argv)
                                      .interval_ms = lite.options.interval_ms};
     make_key(&lite.options, &lite.lease.key);
     lite.lease.id = hm_lite_id_of(&lite.lease.key.id);
-    lite.lease.call = salt >> 2; /* answers are not signed: a forger must not guess their number */
+    /* Answers are not signed, and may be replayed: only the number of the call ties them to this
+     * process. */
+    randombytes_buf(&lite.lease.call, sizeof lite.lease.call);
+    lite.lease.call >>= 2;
     lite.socket.watch_fd = hm_route_watch();
-    lite.opener.self = (struct hm_seal_start){lite.lease.id, salt};
     lite_lookup_init();
     look_up(&lite);
     lite_lease_start(&lite.lease, hm_now_ms());
     code = keep_lease(&lite);
     hm_sealer_fini(&lite.sealer);
-    hm_opener_fini(&lite.opener);
+    hm_key_wipe(&lite.key);
     hm_buf_fini(&lite.config);
     hm_buf_fini(&lite.payload);
     hm_buf_fini(&lite.frame);

@@ -682,8 +682,8 @@ static void hear_other_generation(struct hm_node *node, const struct hm_peer *fr
     }
 }
 
-/* May anybody say this in the name of a member? What is about joining, as the member may have
- * moved, and probes, which are answered and change nothing. */
+/* May a revoked node send this? Messages about joining, which tell it why it is refused, and
+ * probes, which are answered and change nothing. */
 static bool is_for_anybody(enum hm_message_kind kind)
 {
     bool is_of_log = (kind >= HM_MSG_vote_request && kind <= HM_MSG_forgotten) ||
@@ -759,7 +759,7 @@ static void receive(struct hm_node *node, const struct hm_addr *from, bool strea
     node->source.port = 0;
     /* The source of a datagram can be forged. */
     node->first_hand = stream && (!from || hm_addr_same_ip(from, &peer.addr));
-    hm_permissions_judge_sender(node, &peer.id, stream);
+    hm_permissions_judge_sender(node, &peer.id);
     if (bound && cluster && cluster == hm_generation_mark(node)) {
         hm_roll_call_answered(node, &peer.id);
     }
@@ -779,17 +779,19 @@ static void receive(struct hm_node *node, const struct hm_addr *from, bool strea
             node->dropped++;
             break;
         }
-        /* What does not name this node and this start as its receiver could be a recording. Answers
-         * to questions about copies have the number of the question, and keepalives of lite hosts
-         * answer a challenge. */
-        if (!bound && !is_own_id && message.kind != HM_MSG_keepalive) {
-            continue;
+        /* Anyone with the cluster key can seal or replay an unbound payload under any id. A
+         * keepalive has a challenge and a signature of its own, but must not use a node's quotas.
+         */
+        if (!bound &&
+            (message.kind != HM_MSG_keepalive || hm_permissions_has_rights(node, &peer.id))) {
+            node->dropped++;
+            break;
         }
         if ((!stream && hm_message_class(message.kind) != HM_CLASS_DATAGRAM) ||
             lacks_signature(node, &peer.id, stream, message.kind) ||
             is_premature(node, &message, stream) ||
-            (!node->is_itself && !is_for_anybody(message.kind))) {
-            node->dropped++; /* it is only sent to pretend another address or name */
+            (node->is_revoked && !is_for_anybody(message.kind))) {
+            node->dropped++;
         } else if (is_of_our_cluster(node, cluster, &message)) {
             hm_dispatch_message(node, &peer, &message);
         } else if (cluster && node->cluster && is_about_life(node, &message)) {

@@ -137,7 +137,6 @@ struct hm_act {
     enum hm_act_kind kind;
     struct hm_addr addr;
     struct hm_id to;
-    bool is_member;
     bool stream;
     bool brief;
     bool hold;
@@ -173,9 +172,9 @@ HM_MUST_USE enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64
 
 /* ---- events in ---- */
 
-/* An opened payload from a peer, which meant this node and this start of it. `from` is the source
- * of a datagram and none for a stream; `cluster` is what the clear header said. What does not
- * decode is counted and dropped. */
+/* An opened payload for this process. The caller has verified that the node whose id begins the
+ * payload sent it. `from` is the source of a datagram and none for a stream; `cluster` is what the
+ * clear header said. What does not decode is counted and dropped. */
 void hm_node_receive(struct hm_node *node, hm_ms now, const struct hm_addr *from, bool stream,
                      uint64_t cluster, struct hm_bytes payload);
 /* The same from a stream that the key with this id has signed. */
@@ -193,8 +192,8 @@ HM_MUST_USE enum hm_status hm_node_judge_receiver(const struct hm_node *node,
 /* Tells how long that took. Questions of hosts are dropped for the rest of a second of which those
  * from the same address have taken half: others want answers, too. */
 void hm_node_took(struct hm_node *node, const struct hm_addr *from, uint64_t us);
-/* The same of a datagram that was meant for another start of this node, or for nobody by name. Not
- * all messages count then. */
+/* As hm_node_receive, for a datagram under the cluster key alone, which proves no sender. Only
+ * keepalives of lite clients are accepted. */
 void hm_node_receive_unbound(struct hm_node *node, hm_ms now, const struct hm_addr *from,
                              uint64_t cluster, struct hm_bytes payload);
 /* The stream to this address was opened. */

@@ -428,8 +428,9 @@ static void revoke_machine(struct hm_state *state, const struct hm_name *name,
             text, "If a DNS server runs there, it goes on with old answers: take it out of "
                   "resolvers and NS records\n");
     }
-    hm_buf_append_text(text, "It can still read and send datagrams until you change the cluster "
-                             "key, which has time: `hivemind help cluster-key`\n");
+    hm_buf_append_text(text,
+                       "With the cluster key it can still query names, addresses and user events. "
+                       "To prevent that, rotate the key: `hivemind help cluster-key`\n");
 }
 
 /* Has another key had the name of this revoked one since then? */

@@ -6,8 +6,7 @@
 #include <sodium.h>
 #include <string.h>
 
-/* Bit of all counters: see seal.h. */
-#define KNOWS_BOUND (UINT64_C(1) << 47)
+#define COUNTER_BYTES 6
 
 _Static_assert(HM_SEAL_TAG_BYTES == crypto_aead_chacha20poly1305_ietf_ABYTES, "tag");
 _Static_assert(HM_KEY_BYTES == crypto_aead_chacha20poly1305_ietf_KEYBYTES, "key");
@@ -62,85 +61,100 @@ bool hm_seal_unseal(const uint8_t *subkey, uint64_t counter, struct hm_bytes hea
 
 /* ---- datagrams ---- */
 
-void hm_seal_subkey(const struct hm_key *key, uint64_t salt, uint8_t out[HM_KEY_BYTES])
+static void derive_subkey(const uint8_t cluster_key[HM_KEY_BYTES], uint64_t salt,
+                          uint8_t out[HM_KEY_BYTES])
 {
     static const char context[] = "hivemind datagram";
     uint8_t input[sizeof context - 1 + 8];
     memcpy(input, context, sizeof context - 1);
     hm_seal_put_le(input + sizeof context - 1, salt, 8);
-    crypto_generichash(out, HM_KEY_BYTES, input, sizeof input, key->bytes, HM_KEY_BYTES);
+    crypto_generichash(out, HM_KEY_BYTES, input, sizeof input, cluster_key, HM_KEY_BYTES);
 }
 
 void hm_sealer_init(struct hm_sealer *sealer, const struct hm_key *key, uint64_t salt)
 {
-    *sealer = (struct hm_sealer){.key_id = hm_key_id(key), .salt = salt, .counter = KNOWS_BOUND};
-    hm_seal_subkey(key, salt, sealer->subkey);
-}
-
-struct hm_bytes hm_seal_context_full(struct hm_seal_context *context, const uint8_t *header,
-                                     const struct hm_id *to)
-{
-    const size_t size = HM_SEAL_HEADER_BYTES + HM_SEAL_START_BYTES;
-    if (!to) {
-        return (struct hm_bytes){header, HM_SEAL_HEADER_BYTES};
-    }
-    memcpy(context->bytes, header, size);
-    memcpy(context->bytes + size, to->bytes, sizeof to->bytes);
-    return (struct hm_bytes){context->bytes, size + sizeof to->bytes};
-}
-
-void hm_seal(struct hm_sealer *sealer, uint64_t cluster, const struct hm_seal_start *to,
-             struct hm_bytes payload, struct hm_buf *out)
-{
-    HM_ASSERT(sealer->counter < HM_SEAL_COUNTER_MAX);
-    struct hm_seal_context context;
-    uint64_t counter = ++sealer->counter;
-    size_t header = HM_SEAL_HEADER_BYTES + (to ? HM_SEAL_START_BYTES : 0u);
-    uint8_t *frame = hm_buf_extend(out, header + payload.size + HM_SEAL_TAG_BYTES);
-    frame[0] = to ? HM_SEAL_VERSION_BOUND : HM_SEAL_VERSION;
-    hm_seal_put_le(frame + 1, sealer->key_id, 4);
-    hm_seal_put_le(frame + 5, cluster, 8);
-    hm_seal_put_le(frame + 13, sealer->salt, 8);
-    hm_seal_put_le(frame + 21, counter, HM_SEAL_COUNTER_BYTES);
-    if (to) {
-        hm_seal_put_le(frame + HM_SEAL_HEADER_BYTES, to->salt, HM_SEAL_START_BYTES);
-    }
-    hm_seal_seal(sealer->subkey, counter,
-                 hm_seal_context_full(&context, frame, to ? &to->id : NULL), payload,
-                 frame + header);
-}
-
-struct hm_bytes hm_seal_context_brief(struct hm_seal_context *context, const uint8_t *header,
-                                      uint64_t cluster, const uint8_t *who,
-                                      const struct hm_seal_start *to)
-{
-    uint8_t *at = context->bytes;
-    memcpy(at, header, HM_SEAL_BRIEF_BYTES);
-    hm_seal_put_le(at += HM_SEAL_BRIEF_BYTES, cluster, 8);
-    memcpy(at += 8, who, HM_SEAL_WHO_BYTES);
-    memcpy(at += HM_SEAL_WHO_BYTES, to->id.bytes, sizeof to->id.bytes);
-    hm_seal_put_le(at + sizeof to->id.bytes, to->salt, HM_SEAL_START_BYTES);
-    return (struct hm_bytes){context->bytes, sizeof context->bytes};
-}
-
-void hm_seal_brief(struct hm_sealer *sealer, uint64_t cluster, const struct hm_seal_start *to,
-                   struct hm_bytes payload, struct hm_buf *out)
-{
-    HM_ASSERT(sealer->counter < HM_SEAL_COUNTER_MAX && payload.size >= HM_SEAL_WHO_BYTES);
-    HM_ASSERT(to->salt != 0);
-    struct hm_seal_context context;
-    uint64_t counter = ++sealer->counter;
-    struct hm_bytes rest = {payload.data + HM_SEAL_WHO_BYTES, payload.size - HM_SEAL_WHO_BYTES};
-    uint8_t *frame = hm_buf_extend(out, HM_SEAL_BRIEF_BYTES + rest.size + HM_SEAL_TAG_BYTES);
-    frame[0] = HM_SEAL_BRIEF | HM_SEAL_VERSION_BOUND;
-    hm_seal_put_le(frame + 1, sealer->salt, 4);
-    hm_seal_put_le(frame + 5, counter, 4);
-    hm_seal_seal(sealer->subkey, counter,
-                 hm_seal_context_brief(&context, frame, cluster, payload.data, to), rest,
-                 frame + HM_SEAL_BRIEF_BYTES);
+    *sealer = (struct hm_sealer){.key_id = hm_key_id(key), .salt = salt};
+    derive_subkey(key->bytes, salt, sealer->subkey);
 }
 
 void hm_sealer_fini(struct hm_sealer *sealer)
 {
     hm_wipe(sealer, sizeof *sealer);
+}
+
+uint64_t hm_seal_next_counter(struct hm_sealer *sealer)
+{
+    HM_ASSERT(sealer->counter < HM_SEAL_COUNTER_MAX);
+    return ++sealer->counter;
+}
+
+uint64_t hm_seal_put_header(struct hm_sealer *sealer, uint8_t kind, uint64_t cluster, uint8_t *out)
+{
+    uint64_t counter = hm_seal_next_counter(sealer);
+    out[0] = kind;
+    hm_seal_put_le(out + 1, sealer->key_id, 4);
+    hm_seal_put_le(out + 5, cluster, 8);
+    hm_seal_put_le(out + 13, sealer->salt, 8);
+    hm_seal_put_le(out + 21, counter, COUNTER_BYTES);
+    return counter;
+}
+
+struct hm_seal_header hm_seal_get_header(const uint8_t *in)
+{
+    return (struct hm_seal_header){.key_id = (uint32_t)hm_seal_get_le(in + 1, 4),
+                                   .cluster = hm_seal_get_le(in + 5, 8),
+                                   .salt = hm_seal_get_le(in + 13, 8),
+                                   .counter = hm_seal_get_le(in + 21, COUNTER_BYTES)};
+}
+
+/* The first or second key, whichever has this id; NULL: neither. */
+static const uint8_t *find_cluster_key(const struct hm_key *key, uint32_t key_id)
+{
+    if (key_id == hm_key_id(key)) {
+        return key->bytes;
+    }
+    struct hm_key second = {{0}};
+    bool is_second = hm_key_second(key, &second) && key_id == hm_key_id(&second);
+    hm_key_wipe(&second);
+    return is_second ? key->second : NULL;
+}
+
+const uint8_t *hm_seal_unseal_shared(const struct hm_key *key, const struct hm_seal_header *header,
+                                     struct hm_bytes head, struct hm_bytes sealed,
+                                     struct hm_buf *out)
+{
+    uint8_t subkey[HM_KEY_BYTES];
+    const uint8_t *cluster_key = find_cluster_key(key, header->key_id);
+    if (!cluster_key) {
+        return NULL;
+    }
+    derive_subkey(cluster_key, header->salt, subkey);
+    bool opens = hm_seal_unseal(subkey, header->counter, head, sealed, out);
+    hm_wipe(subkey, sizeof subkey);
+    return opens ? cluster_key : NULL;
+}
+
+void hm_seal_shared(struct hm_sealer *sealer, uint64_t cluster, struct hm_bytes payload,
+                    struct hm_buf *out)
+{
+    uint8_t *frame = hm_buf_extend(out, payload.size + HM_SEAL_FRAME_EXTRA);
+    uint64_t counter = hm_seal_put_header(sealer, HM_FRAME_SHARED, cluster, frame);
+    hm_seal_seal(sealer->subkey, counter, (struct hm_bytes){frame, HM_SEAL_HEADER_BYTES}, payload,
+                 frame + HM_SEAL_HEADER_BYTES);
+}
+
+enum hm_status hm_open_shared(const struct hm_key *key, struct hm_bytes frame, uint64_t *cluster,
+                              struct hm_buf *out)
+{
+    if (frame.size < HM_SEAL_FRAME_EXTRA || frame.data[0] != HM_FRAME_SHARED) {
+        return HM_BAD_BYTES;
+    }
+    struct hm_seal_header header = hm_seal_get_header(frame.data);
+    struct hm_bytes head = {frame.data, HM_SEAL_HEADER_BYTES};
+    struct hm_bytes sealed = {frame.data + head.size, frame.size - head.size};
+    if (!hm_seal_unseal_shared(key, &header, head, sealed, out)) {
+        return HM_UNSEALED;
+    }
+    *cluster = header.cluster;
+    return HM_OK;
 }

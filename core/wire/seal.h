@@ -4,7 +4,6 @@
 #pragma once
 
 #include "core/base/bytes.h"
-#include "core/base/hash_index.h"
 #include "core/base/ids.h"
 #include "core/base/status.h"
 #include "core/wire/message.h"
@@ -40,118 +39,58 @@ void hm_key_wipe(struct hm_key *key);
 
 /* ---- datagrams ----
  *
- * The full form of a frame:
+ * A frame begins with a header in clear text, which its tag covers. Numbers are little-endian:
  *
- *   version u8 | key id u32 | cluster u64 | salt u64 | counter u48 | start u64 | sealed payload
- *        | tag
+ *   kind u8 | key id u32 | cluster u64 | salt u64 | counter u48
  *
- * Numbers are little-endian. The header is sent in clear text, and authenticated. The sealing key
- * is BLAKE2b(cluster key, "hivemind datagram" | salt), and the nonce is the counter. `start` is the
- * salt of the receiver's process, 0 while that is not known. The tag also covers the receiver's
- * node id, which is not sent because both sides know it. So a frame that is redirected to another
- * node does not open there, and a frame that was recorded before its receiver started is not
- * accepted.
+ * The salt identifies the sender's process. Frames between nodes are described in peer_seal.h. Lite
+ * clients and their keepers exchange shared frames:
  *
- * A payload begins with the sender's identity. A receiver that has opened a full frame of a sender
- * knows that identity, the sender's cluster and its salt. For such receivers there is a brief form,
- * which has only the low bytes of salt and counter, and leaves out what the receiver knows:
+ *   header | sealed payload | tag
  *
- *   0x80 + version u8 | salt u32 | counter u32 | sealed rest of the payload | tag (16)
- *
- * The parts that are left out are still authenticated: behind the header the tag covers cluster
- * u64, the sender's identity, and the receiver's node id and start. So a brief frame opens as
- * exactly the frame that was sent, or not at all: then the receiver has opened no full frame of the
- * sender, or none since one of these values changed.
- *
- * Version 1 is for an address whose node is not known yet: it has no `start`, the tag covers no
- * receiver, and there is no brief form. Devices with hivemind-lite of release 0.5, which may stay,
- * trust it from processes that know no other; the highest bit of the counters says that this one
- * does. */
+ * Their key is BLAKE2b(cluster key, "hivemind datagram" | salt), and the nonce is the counter.
+ * Anyone with the cluster key can seal any shared frame, so opening one changes no state, and there
+ * is no anti-replay window. A keepalive has a challenge and a signature instead. */
 
-#define HM_SEAL_VERSION        1
-#define HM_SEAL_VERSION_BOUND  2
-#define HM_SEAL_VERSION_SIGNED 3 /* of greetings alone: signed_stream.h */
-#define HM_SEAL_HEADER_BYTES   27
-#define HM_SEAL_START_BYTES    8 /* what version 2 adds to the header */
-#define HM_SEAL_TAG_BYTES      16
-#define HM_SEAL_FRAME_EXTRA    (HM_SEAL_HEADER_BYTES + HM_SEAL_TAG_BYTES)
-#define HM_SEAL_BOUND_EXTRA    (HM_SEAL_FRAME_EXTRA + HM_SEAL_START_BYTES)
-#define HM_SEAL_WHO_BYTES      17
-#define HM_SEAL_BRIEF_BYTES    9
-#define HM_SEAL_WINDOW_FRAMES  1024
-
-/* The receiver of a frame: one start of a node. */
-struct hm_seal_start {
-    struct hm_id id;
-    uint64_t salt; /* salt of its sealer; 0: not known */
+enum hm_frame_kind {
+    HM_FRAME_SHARED = 0x01,
+    HM_FRAME_HELLO = 0x04,
+    HM_FRAME_ANSWER = 0x05,
+    HM_FRAME_FULL = 0x06,
+    HM_FRAME_BRIEF = 0x86,
 };
+
+#define HM_SEAL_HEADER_BYTES 27
+#define HM_SEAL_TAG_BYTES    16
+#define HM_SEAL_FRAME_EXTRA  (HM_SEAL_HEADER_BYTES + HM_SEAL_TAG_BYTES)
+#define HM_SEAL_WHO_BYTES                                                   \
+    17 /* the sender's id and a zero byte, which begin a datagram's payload \
+        */
 
 /* The state of a process for sealing datagrams. */
 struct hm_sealer {
     uint8_t subkey[HM_KEY_BYTES];
     uint32_t key_id;
     uint64_t salt;
-    /* Of the last frame; < 2^48, from 2^47 on: four years of a million a second. */
-    uint64_t counter;
+    uint64_t counter; /* of the last frame to any receiver; < 2^48: 8 years of a million a second */
 };
 
-/* `salt`: 64 random bits, not all 0, drawn anew at every start of the process. */
+/* `salt`: 64 random bits, generated again at every start of the process. */
 void hm_sealer_init(struct hm_sealer *sealer, const struct hm_key *key, uint64_t salt);
-/* Appends one frame to `out`: of version 2, or of version 1 if `to` is NULL. `cluster` is 0 before
- * joining. */
-void hm_seal(struct hm_sealer *sealer, uint64_t cluster, const struct hm_seal_start *to,
-             struct hm_bytes payload, struct hm_buf *out);
-/* hm_seal in the brief form. The payload has at least HM_SEAL_WHO_BYTES, and the receiver's start
- * is known (asserted). */
-void hm_seal_brief(struct hm_sealer *sealer, uint64_t cluster, const struct hm_seal_start *to,
-                   struct hm_bytes payload, struct hm_buf *out);
 void hm_sealer_fini(struct hm_sealer *sealer);
+/* Appends a shared frame to `out`. `cluster` is 0 before joining. */
+void hm_seal_shared(struct hm_sealer *sealer, uint64_t cluster, struct hm_bytes payload,
+                    struct hm_buf *out);
+/* Opens a shared frame, and appends its payload to `out`. HM_BAD_BYTES: too short, or of another
+ * kind. HM_UNSEALED: another cluster key, or modified. On failure nothing is appended. */
+HM_MUST_USE enum hm_status hm_open_shared(const struct hm_key *key, struct hm_bytes frame,
+                                          uint64_t *cluster, struct hm_buf *out);
 
-/* How far a frame that was opened can be trusted. */
+/* What the seal of a received payload proves. */
 enum hm_seal_form {
-    HM_SEAL_BOUND,  /* sealed for this start of this node */
-    HM_SEAL_ASTRAY, /* its sender does not know this start of this node. The frame may
-                       have been recorded, or sent to the wrong node. Only messages for which that
-                       is harmless are accepted; the answer tells the sender the right start */
+    HM_SEAL_BOUND,  /* it was sealed for this process, and has not been received before */
+    HM_SEAL_SHARED, /* only that some holder of the cluster key sealed it, at some time */
 };
-
-/* What hm_open returns besides the payload. */
-struct hm_opened {
-    uint64_t cluster;
-    uint64_t salt; /* of the sender's process */
-    enum hm_seal_form form;
-};
-
-struct hm_seal_sender;
-
-/* The state of a process for opening datagrams: one entry for each salt with a frame that opened.
- * Frames that do not open never take or move an entry. When all entries are taken, the one that was
- * silent for longest is replaced. Old frames of that sender would then open again, which is why
- * messages carry versions. */
-struct hm_opener {
-    struct hm_key key;
-    uint32_t key_id;
-    uint32_t second_id;        /* the same as key_id if there is no second key */
-    struct hm_seal_start self; /* set by the caller; zero: only version 1 opens */
-    struct hm_seal_sender *senders;
-    struct hm_index by_salt; /* by the low bytes of the salt, which brief frames have */
-    size_t count;            /* <= most */
-    size_t capacity;
-    size_t most;
-    uint32_t newest; /* ends of the list by last use, when count > 0 */
-    uint32_t oldest;
-};
-
-/* `senders_max` >= 1; an entry takes about 230 bytes, made when first needed. */
-void hm_opener_init(struct hm_opener *opener, const struct hm_key *key, size_t senders_max);
-/* Opens a frame of any form, and appends its complete payload to `out`. HM_BAD_BYTES: too short, or
- * another version. HM_UNSEALED: another key, meant for another node, or changed on the way.
- * HM_NOT_FOUND: a brief frame whose sender is not known from a full one, or that is not for this
- * start. HM_REPLAYED: seen before, or more than HM_SEAL_WINDOW_FRAMES behind the sender's newest.
- * On failure nothing is appended and no window moves. */
-HM_MUST_USE enum hm_status hm_open(struct hm_opener *opener, struct hm_bytes frame,
-                                   struct hm_opened *opened, struct hm_buf *out);
-void hm_opener_fini(struct hm_opener *opener);
 
 /* ---- streams ----
  *
@@ -166,6 +105,8 @@ void hm_opener_fini(struct hm_opener *opener);
  * Between two clusters the answer is only a preamble of version 1, and the keys are BLAKE2b(key of
  * the federation, "hivemind stream" | both preambles | direction). */
 
+#define HM_SEAL_VERSION          1
+#define HM_SEAL_VERSION_SIGNED   3 /* of greetings alone: signed_stream.h */
 #define HM_PREAMBLE_BYTES        24
 #define HM_PREAMBLE_RANDOM_BYTES 11
 #define HM_STREAM_LENGTH_BYTES   4

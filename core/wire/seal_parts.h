@@ -1,18 +1,14 @@
-/* Shared by sealing and opening. For seal*.c alone. */
+/* Shared by sealing and opening. For core/wire alone. */
 #pragma once
 
 #include "core/wire/seal.h"
 
-#define HM_SEAL_COUNTER_BYTES 6
-#define HM_SEAL_COUNTER_MAX   ((UINT64_C(1) << 48) - 1)
-#define HM_SEAL_BRIEF         0x80u /* bit of the version: the brief form */
+#define HM_SEAL_COUNTER_MAX ((UINT64_C(1) << 48) - 1)
 
 /* Little-endian numbers. */
 void hm_seal_put_le(uint8_t *out, uint64_t value, size_t bytes);
 uint64_t hm_seal_get_le(const uint8_t *in, size_t bytes);
 
-/* Derives the key for datagrams with this salt. */
-void hm_seal_subkey(const struct hm_key *key, uint64_t salt, uint8_t out[HM_KEY_BYTES]);
 /* Writes the sealed payload and its tag. */
 void hm_seal_seal(const uint8_t *subkey, uint64_t counter, struct hm_bytes head,
                   struct hm_bytes payload, uint8_t *out);
@@ -20,17 +16,20 @@ void hm_seal_seal(const uint8_t *subkey, uint64_t counter, struct hm_bytes head,
 bool hm_seal_unseal(const uint8_t *subkey, uint64_t counter, struct hm_bytes head,
                     struct hm_bytes sealed, struct hm_buf *out);
 
-/* The data that the tag covers besides the payload: the header, then what both sides know. */
-struct hm_seal_context {
-    uint8_t bytes[HM_SEAL_BRIEF_BYTES + 8 + HM_SEAL_WHO_BYTES + 16 + HM_SEAL_START_BYTES];
+struct hm_seal_header {
+    uint32_t key_id;
+    uint64_t cluster;
+    uint64_t salt;
+    uint64_t counter;
 };
 
-_Static_assert(sizeof(struct hm_seal_context) >= HM_SEAL_HEADER_BYTES + HM_SEAL_START_BYTES + 16,
-               "a full one fits as well");
-
-/* `to` is NULL in version 1. */
-struct hm_bytes hm_seal_context_full(struct hm_seal_context *context, const uint8_t *header,
-                                     const struct hm_id *to);
-struct hm_bytes hm_seal_context_brief(struct hm_seal_context *context, const uint8_t *header,
-                                      uint64_t cluster, const uint8_t *who,
-                                      const struct hm_seal_start *to);
+/* Takes the counter for the next frame. */
+uint64_t hm_seal_next_counter(struct hm_sealer *sealer);
+/* Writes the HM_SEAL_HEADER_BYTES of the next frame, and returns its counter. */
+uint64_t hm_seal_put_header(struct hm_sealer *sealer, uint8_t kind, uint64_t cluster, uint8_t *out);
+struct hm_seal_header hm_seal_get_header(const uint8_t *in);
+/* hm_seal_unseal with the key that any holder of the cluster key derives from `header`. Returns the
+ * bytes of the first or second cluster key, whichever the header names; NULL: nothing opened. */
+const uint8_t *hm_seal_unseal_shared(const struct hm_key *key, const struct hm_seal_header *header,
+                                     struct hm_bytes head, struct hm_bytes sealed,
+                                     struct hm_buf *out);

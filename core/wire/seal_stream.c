@@ -6,6 +6,8 @@
 #include <sodium.h>
 #include <string.h>
 
+#define VERSION_BOUND 2 /* of a greeting that names the accepting node */
+
 void hm_preamble_make(const struct hm_key *key, uint64_t cluster,
                       const uint8_t random[HM_PREAMBLE_RANDOM_BYTES],
                       uint8_t out[HM_PREAMBLE_BYTES])
@@ -67,7 +69,7 @@ void hm_greeting_make(const struct hm_key *key, uint64_t cluster,
     struct hm_stream_seal back;
     HM_LOCAL(hm_buf, proof);
     hm_preamble_make(key, cluster, random, out);
-    out[0] = HM_SEAL_VERSION_BOUND;
+    out[0] = VERSION_BOUND;
     memcpy(out + HM_PREAMBLE_BYTES, self->bytes, sizeof self->bytes);
     derive(&back, key, connector, out, self, HM_STREAM_FROM_ACCEPTOR);
     hm_stream_seal(&back, (struct hm_bytes){0}, &proof);
@@ -88,12 +90,12 @@ enum hm_status hm_greeting_read(const struct hm_key *key,
     size_t size = 0;
     memcpy(id.bytes, in + HM_PREAMBLE_BYTES, sizeof id.bytes);
     /* A greeting gets version 3 when it is signed, after its frame was sealed. */
-    uint8_t answer[HM_PREAMBLE_BYTES] = {HM_SEAL_VERSION_BOUND};
+    uint8_t answer[HM_PREAMBLE_BYTES] = {VERSION_BOUND};
     memcpy(answer + 1, in + 1, sizeof answer - 1);
     derive(&back, key, connector, answer, &id, HM_STREAM_FROM_ACCEPTOR);
     enum hm_status status = hm_stream_frame_bytes(proof, &size);
     if (status != HM_OK || size != proof.size ||
-        (in[0] != HM_SEAL_VERSION_BOUND && in[0] != HM_SEAL_VERSION_SIGNED)) {
+        (in[0] != VERSION_BOUND && in[0] != HM_SEAL_VERSION_SIGNED)) {
         status = HM_UNSEALED;
     } else {
         status = hm_stream_open(&back, proof, &plain);

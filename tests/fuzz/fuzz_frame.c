@@ -1,51 +1,56 @@
-/* Fuzzes the opening of sealed frames and streams, with raw input and with our own frames, of both
- * versions and forms, that are partly overwritten. Only an unmodified frame may open, and only
- * once. Also fuzzes the answer to a stream's preamble, which needs the key, and both proofs of a
- * signed handshake. */
+/* Fuzzes the opening of sealed frames and streams, with raw input and with our own frames that are
+ * partly overwritten. Only an unmodified frame may open, and only once. The input also chooses the
+ * frames of an insider with the cluster key, after which no honest frame may be refused. Also
+ * fuzzes the answer to a stream's preamble, which needs the key, and both proofs of a signed
+ * handshake. */
 #include "core/base/assert.h"
 #include "core/wire/signed_stream.h"
+#include "tests/unit/peer_world.h"
 
 #include <string.h>
+
+#define FORGERIES_MAX 40 /* more than one key has sessions */
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static const struct hm_key key = {{1, 2, 3, 4}};
 
-static void try_datagram(struct hm_bytes input, bool bound, bool brief)
+/* Flips the bits of the input, from the place that its first byte says. True: there were some. */
+static bool flip(uint8_t *bytes, size_t size, struct hm_bytes input)
 {
-    static const char payload[] = "it says who speaks";
-    struct hm_sealer sealer;
-    struct hm_opener opener;
-    struct hm_buf frame = {0};
-    struct hm_buf plain = {0};
-    struct hm_opened opened;
-    const struct hm_seal_start self = {{{7}}, 8};
-    const struct hm_seal_start *to = bound ? &self : NULL;
-    /* A key for each kind: a fuzzer that watches comparisons finds our frames, and one of another
-     * kind is as good as this. */
-    struct hm_key own = key;
-    own.bytes[HM_KEY_BYTES - 1] = (uint8_t)(1 + 2 * brief + bound);
-    hm_sealer_init(&sealer, &own, 5);
-    hm_opener_init(&opener, &own, 2);
-    opener.self = self;
-    hm_seal(&sealer, 1, to, hm_bytes_of_text(payload), &frame);
-    if (brief) {
-        HM_ASSERT(hm_open(&opener, hm_buf_view(&frame), &opened, &plain) == HM_OK);
-        hm_buf_clear(&frame);
-        hm_seal_brief(&sealer, 1, to, hm_bytes_of_text(payload), &frame);
+    bool changed = false;
+    for (size_t i = 1, at = input.data[0] % size; i < input.size && at < size; i++, at++) {
+        bytes[at] ^= input.data[i];
+        changed = changed || input.data[i];
     }
-    HM_ASSERT(hm_open(&opener, input, &opened, &plain) != HM_OK ||
-              hm_bytes_equal(input, hm_buf_view(&frame)));
-    size_t over = input.size < frame.size ? input.size : frame.size;
-    bool changed = memcmp(frame.data, input.data, over) != 0;
-    memcpy(frame.data, input.data, over);
-    enum hm_status status = hm_open(&opener, hm_buf_view(&frame), &opened, &plain);
-    HM_ASSERT(changed ? status != HM_OK : status == HM_OK || status == HM_REPLAYED);
-    HM_ASSERT(hm_open(&opener, hm_buf_view(&frame), &opened, &plain) != HM_OK);
-    hm_sealer_fini(&sealer);
-    hm_opener_fini(&opener);
-    hm_buf_fini(&frame);
-    hm_buf_fini(&plain);
+    return changed;
+}
+
+static void try_datagrams(struct hm_bytes input)
+{
+    HM_LOCAL(peer, victim);
+    HM_LOCAL(peer, target);
+    HM_LOCAL(peer, insider);
+    HM_LOCAL(hm_buf, frame);
+    uint64_t cluster;
+    peer_init(&victim, &peer_cluster_key, 1, 100);
+    peer_init(&target, &peer_cluster_key, 2, 200);
+    peer_init(&insider, &peer_cluster_key, input.size % 2 ? 3 : 300, 300);
+    peer_connect(&victim, &target);
+    peer_connect(&insider, &target);
+    hm_buf_set(&frame, input);
+    (void)!hm_open_shared(&key, input, &cluster, &insider.plain);
+    (void)peer_open(&insider, &frame);
+    for (int brief = 0; brief < 2; brief++) {
+        peer_seal(&victim, &target, PEER_CLUSTER, brief, &frame);
+        bool changed = flip(frame.data, frame.size, input);
+        HM_ASSERT((peer_open(&target, &frame) == HM_OK) == !changed);
+        HM_ASSERT(peer_open(&target, &frame) != HM_OK);
+    }
+    struct hm_reader choices = hm_reader_of(input);
+    for (int i = 0; i < FORGERIES_MAX && hm_reader_left(&choices) >= FORGERY_CHOICE_BYTES; i++) {
+        (void)attack_once(&insider, &victim, &target, &choices);
+    }
 }
 
 static void try_stream(struct hm_bytes input)
@@ -81,17 +86,6 @@ static void try_greeting(struct hm_bytes input)
                    memcmp(greeting + 1, input.data + 1, over - 1) != 0;
     memcpy(greeting, input.data, over);
     HM_ASSERT((hm_greeting_read(&key, connector, greeting, &peer, &out) == HM_OK) == !changed);
-}
-
-/* Flips the bits of the input, from the place that its first byte says. True: there were some. */
-static bool flip(uint8_t *bytes, size_t size, struct hm_bytes input)
-{
-    bool changed = false;
-    for (size_t i = 1, at = input.data[0] % size; i < input.size && at < size; i++, at++) {
-        bytes[at] ^= input.data[i];
-        changed = changed || input.data[i];
-    }
-    return changed;
 }
 
 /* Whoever has the cluster key can seal any greeting and any hello. Only the signed ones count. */
@@ -132,9 +126,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     uint64_t cluster;
     char text[HM_KEY_TEXT_BYTES];
     if (size > 0) {
-        try_datagram(input, false, false);
-        try_datagram(input, true, false);
-        try_datagram(input, true, true);
+        try_datagrams(input);
         try_greeting(input);
         try_stream(input);
         try_handshake(input, size % 2);

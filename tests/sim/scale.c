@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/engine/event_parcel.h"
-#include "core/wire/seal.h"
+#include "core/wire/peer_seal.h"
 #include "tests/sim/plant.h"
 
 #include <malloc.h>
@@ -12,7 +12,7 @@
 #include <string.h>
 
 #define COMMIT_MS       5u
-#define DATAGRAM_EXTRA  (28u + HM_SEAL_FRAME_EXTRA + HM_SEAL_WHO_BYTES) /* IP and UDP on top */
+#define DATAGRAM_EXTRA  (28u + HM_SEAL_FULL_EXTRA + HM_SEAL_WHO_BYTES) /* IP and UDP on top */
 #define BRIEF_EXTRA     (28u + HM_SEAL_BRIEF_BYTES + HM_SEAL_TAG_BYTES)
 #define FRESH_MS        500u
 #define BEGUN_MS        1200u /* and an interval: still less than SCALE_MOMENTS */

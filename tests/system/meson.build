@@ -141,6 +141,7 @@ foreach name : [
     'http',
     'http_events',
     'http_hostile',
+    'forged_datagrams',
     'liars',
     'lite',
     'log',

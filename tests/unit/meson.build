@@ -55,6 +55,7 @@ unit_tests = [
   ['founding', ['test_founding.c'], [node_cluster]],
   ['frame_stream', ['test_frame_stream.c'], [dns]],
   ['generations', ['test_generations.c'], [node_cluster]],
+  ['peer_seal', ['test_peer_seal.c'], [wire]],
   ['permissions', ['test_permissions.c'], [node_cluster]],
   ['vhost_grants', ['test_vhost_grants.c', 'state_fixture.c'], [state]],
   ['http', ['test_http.c'], [modules]],

@@ -75,6 +75,20 @@ TEST(test_a_refused_withdrawal_is_no_success)
     assert_int_equal(lite_lease_receive(&lease, 1100, hm_buf_view(&payload)), LITE_ABANDONED);
 }
 
+TEST(test_a_replayed_reply_does_not_postpone_the_next_keepalive)
+{
+    HM_LOCAL(hm_buf, payload);
+    struct lite_lease lease = {.interval_ms = INTERVAL_MS};
+    struct hm_addr addr = net_peer(1).addr;
+    enum lite_news news;
+    lite_lease_set_joins(&lease, &addr, 1);
+    lite_lease_start(&lease, 1000);
+    assert_true(lite_lease_tick(&lease, 1000, &payload, &news));
+    assert_int_equal(hear_kept(&lease, 1000, ""), LITE_COMMITTED);
+    assert_int_equal(hear_kept(&lease, 1000 + INTERVAL_MS - 1, ""), LITE_NOTHING);
+    assert_int_equal(lite_lease_deadline(&lease), 1000 + INTERVAL_MS);
+}
+
 TEST(test_a_refused_virtual_host_is_told_once)
 {
     struct lite_lease lease = {.interval_ms = INTERVAL_MS};

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "core/wire/node_key.h"
 #include "tests/node_inside.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
@@ -40,8 +41,9 @@ static void say_as(struct cluster *cluster, size_t to, size_t from, size_t as,
     if (next) {
         hm_message_encode(&payload, next);
     }
-    hm_node_receive(cluster->nodes[to], cluster->now, &addr, true, cluster->cluster_ids[to],
-                    hm_buf_view(&payload));
+    hm_node_receive_signed(cluster->nodes[to], cluster->now, &addr,
+                           &hm_node_own_key(cluster->nodes[from])->id, cluster->cluster_ids[to],
+                           hm_buf_view(&payload));
     drain(cluster, to);
     hm_buf_fini(&payload);
 }
@@ -222,7 +224,7 @@ TEST(test_a_host_shuts_nobody_out_for_long)
     finish(&cluster);
 }
 
-/* From its own address, which is all that it has. */
+/* It can sign only with its own key. */
 TEST(test_a_host_takes_no_other_name)
 {
     struct cluster cluster;

@@ -1,251 +1,199 @@
-/* The receiver that frames name. */
-#include "core/base/memory.h"
-#include "core/io/transport.h"
-#include "tests/unit/test.h"
+/* Which process a node's frames reach: over restarts, with clones, and under attack. */
+#include "tests/unit/transport_world.h"
 
-#include <stdio.h>
-#include <string.h>
-#include <sys/socket.h>
-#include <unistd.h>
-
-#define GUARD_MS 20000
-
-/* A node's transport, and what counted there, by form. */
-struct end {
-    struct hm_transport *transport;
-    struct hm_addr addr;
-    struct hm_id id;
-    size_t datagrams[3];
-    size_t payloads[3];
-    size_t ups;
-    char last[32];
-};
-
-struct world {
-    uv_loop_t loop;
-    uv_timer_t guard;
-    bool late;
-    struct end a;
-    struct end b;
-    struct end c;
-};
-
-static const struct hm_key key = {{1}};
-
-static void on_received(void *context, const struct hm_addr *from, bool stream, uint64_t cluster,
-                        enum hm_seal_form form, struct hm_bytes payload)
+static const struct hm_transport_counters *counters_of(const struct end *end)
 {
-    struct end *end = context;
-    (void)from;
-    (void)cluster;
-    if (payload.size > HM_SEAL_WHO_BYTES) { /* else it only says who is there */
-        ++*(stream ? &end->payloads[form] : &end->datagrams[form]);
-        snprintf(end->last, sizeof end->last, "%.*s", (int)(payload.size - HM_SEAL_WHO_BYTES),
-                 (const char *)payload.data + HM_SEAL_WHO_BYTES);
-    }
+    return hm_transport_counters(end->transport);
 }
 
-static void on_up(void *context, const struct hm_addr *addr)
+static bool last_text_is(const struct end *end, const char *text)
 {
-    struct end *end = context;
-    (void)addr;
-    end->ups++;
+    return end->last.size == HM_SEAL_WHO_BYTES + strlen(text) &&
+           memcmp(end->last.data + HM_SEAL_WHO_BYTES, text, strlen(text)) == 0;
 }
 
-static void on_down(void *context, const struct hm_addr *addr, enum hm_status why)
+/* Nodes a and b, after a has sent b one datagram. */
+static void begin(struct world *world, const struct hm_transport_limits *limits)
 {
-    (void)context;
-    (void)addr;
-    (void)why;
+    world_start(world, limits);
+    give_key(&world->a, 1);
+    give_key(&world->b, 2);
+    send_as_node(&world->a, node_at(&world->b), IN_FULL, "first");
+    UNTIL(world, world->b.datagrams == 1);
 }
 
-static void on_refused(void *context, const struct hm_addr *addr)
+static void start_node(struct world *world, struct end *end, uint8_t key_number)
 {
-    (void)context;
-    (void)addr;
+    start(world, end, &ours, NULL);
+    give_key(end, key_number);
 }
 
-/* At the address that it had, if any. */
-static void start(struct world *world, struct end *end, char name)
-{
-    const struct hm_transport_events events = {end, on_received, on_up, on_down, on_refused};
-    struct hm_sockets sockets;
-    struct hm_buf error = {0};
-    if (hm_addr_is_none(&end->addr)) {
-        assert_true(hm_addr_parse("127.0.0.1", 0, &end->addr));
-    }
-    assert_int_equal(hm_sockets_open(&end->addr, &sockets, &error), HM_OK);
-    end->transport = hm_transport_new(&world->loop, &sockets, &key, NULL, &events);
-    end->addr = sockets.addr;
-    end->id = (struct hm_id){{(uint8_t)name}};
-    hm_transport_set_self(end->transport, &end->id);
-}
-
-static void stop(struct end *end)
+static void stop_node(struct end *end)
 {
     hm_transport_free(end->transport);
+    hm_buf_fini(&end->last);
     *end = (struct end){.addr = end->addr, .id = end->id};
 }
 
-static void on_guard(uv_timer_t *guard)
+static void restart_b(struct world *world)
 {
-    struct world *world = guard->data;
-    world->late = true;
+    char where[HM_ADDR_TEXT_BYTES];
+    stop_node(&world->b);
+    start_at(world, &world->b, &ours, hm_addr_format(&world->b.addr, where), NULL);
+    give_key(&world->b, 2);
 }
 
-static void world_init(struct world *world)
+/* Takes the datagram that an end has just queued, as an attacker on the network does. */
+static void intercept(struct end *end, struct hm_buf *out)
 {
-    memset(world, 0, sizeof *world);
-    assert_int_equal(uv_loop_init(&world->loop), 0);
-    uv_timer_init(&world->loop, &world->guard);
-    world->guard.data = world;
-    uv_timer_start(&world->guard, on_guard, GUARD_MS, 0);
+    assert_int_equal(end->transport->datagram_count, 1);
+    hm_buf_set(out, hm_buf_view(&end->transport->frames));
+    hm_buf_clear(&end->transport->frames);
+    end->transport->datagram_count = 0;
 }
 
-static void world_fini(struct world *world)
+static void inject(const struct end *to, const struct hm_buf *frame)
 {
-    stop(&world->a);
-    stop(&world->b);
-    stop(&world->c);
-    uv_close((uv_handle_t *)&world->guard, NULL);
-    uv_run(&world->loop, UV_RUN_DEFAULT);
-    assert_int_equal(uv_loop_close(&world->loop), 0);
+    int fd = stranger(&to->addr, SOCK_DGRAM);
+    put(fd, hm_buf_view(frame));
+    close(fd);
 }
 
-#define UNTIL(world, claim)                      \
-    while (!(claim)) {                           \
-        uv_run(&(world)->loop, UV_RUN_ONCE);     \
-        if ((world)->late) {                     \
-            fail_msg("waited in vain: " #claim); \
-        }                                        \
-    }
-
-enum how { IN_FULL, BRIEF, STREAM };
-
-static void say(struct end *from, const struct hm_receiver *to, enum how how, const char *text)
-{
-    struct hm_buf payload = {0};
-    hm_buf_append(&payload, from->id.bytes, sizeof from->id.bytes);
-    hm_put_u8(&payload, 0);
-    hm_buf_append_text(&payload, text);
-    hm_transport_send_to(from->transport, to, how == STREAM, how == BRIEF, hm_buf_view(&payload));
-    hm_buf_fini(&payload);
-}
-
-static struct hm_receiver to(const struct end *end, bool is_member)
-{
-    return (struct hm_receiver){end->addr, end->id, is_member};
-}
-
-/* Somebody on the way leads to c what a says to b. */
-TEST(test_relayed)
+TEST(test_frames_that_are_redirected_to_another_node)
 {
     struct world world;
-    world_init(&world);
-    start(&world, &world.a, 'a');
-    start(&world, &world.b, 'b');
-    start(&world, &world.c, 'c');
-    const struct hm_receiver b = to(&world.b, true);
-    const struct hm_receiver c = to(&world.c, true);
-    const struct hm_receiver led = {world.c.addr, world.b.id, true};
-    const struct hm_transport_counters *at_a = hm_transport_counters(world.a.transport);
-    const struct hm_transport_counters *at_c = hm_transport_counters(world.c.transport);
-    say(&world.a, &led, IN_FULL, "for b");
-    UNTIL(&world, at_c->unsealed == 1);
-    say(&world.a, &b, IN_FULL, "for b"); /* now a knows the start of b */
-    UNTIL(&world, world.b.datagrams[HM_SEAL_BOUND] >= 1);
-    say(&world.a, &led, IN_FULL, "for b");
-    say(&world.a, &led, BRIEF, "for b");
-    UNTIL(&world, at_c->unsealed >= 2 && at_c->unknown == 1);
-    say(&world.a, &led, STREAM, "for b");
-    UNTIL(&world, at_a->astray == 1);
-    say(&world.a, &c, STREAM, "for c");
-    UNTIL(&world, world.c.payloads[HM_SEAL_BOUND] == 1);
-    assert_string_equal(world.c.last, "for c");
-    for (int form = 0; form < 3; form++) {
-        assert_int_equal(world.c.datagrams[form], 0);
+    struct end c = {0};
+    HM_LOCAL(hm_buf, frame);
+    begin(&world, NULL);
+    start_node(&world, &c, 3);
+    const struct hm_receiver redirected = {c.addr, world.b.id};
+    send_as_node(&world.a, redirected, IN_FULL, "for b");
+    for (enum way way = IN_FULL; way <= BRIEFLY; way++) {
+        hm_transport_flush(world.a.transport);
+        send_as_node(&world.a, node_at(&world.b), way, "for b");
+        intercept(&world.a, &frame);
+        inject(&c, &frame);
     }
+    UNTIL(&world, counters_of(&c)->unsealed == 2 && counters_of(&c)->unknown == 1);
+    send_as_node(&world.a, redirected, BY_STREAM, "for b");
+    UNTIL(&world, counters_of(&world.a)->astray == 1);
+    send_as_node(&world.a, node_at(&c), BY_STREAM, "for c");
+    UNTIL(&world, c.payloads == 1);
+    assert_true(last_text_is(&c, "for c"));
+    assert_int_equal(c.datagrams, 0);
+    stop_node(&c);
     world_fini(&world);
 }
 
-/* A datagram that was recorded before its receiver started anew does not count, though that knows
- * no sender yet; what its sender says now does, without being said twice. */
-TEST(test_recorded_before_a_restart)
+TEST(test_a_recording_is_refused_before_and_after_a_restart)
 {
     struct world world;
-    uint8_t recorded[2048];
-    world_init(&world);
-    start(&world, &world.a, 'a');
-    start(&world, &world.b, 'b');
-    const struct hm_receiver b = to(&world.b, true);
-    say(&world.a, &b, IN_FULL, "hello");
-    UNTIL(&world, world.b.datagrams[HM_SEAL_BOUND] == 1);
-    stop(&world.b);
-    /* Who listens on the wire. */
-    struct sockaddr_storage address;
-    socklen_t size = hm_socket_address(&world.b.addr, AF_INET, &address);
-    int wire = socket(AF_INET, SOCK_DGRAM, 0);
-    assert_int_equal(bind(wire, (struct sockaddr *)&address, size), 0);
-    say(&world.a, &b, IN_FULL, "recorded");
+    HM_LOCAL(hm_buf, recorded);
+    begin(&world, NULL);
+    send_as_node(&world.a, node_at(&world.b), IN_FULL, "recorded");
+    intercept(&world.a, &recorded);
+    inject(&world.b, &recorded);
+    inject(&world.b, &recorded);
+    UNTIL(&world, counters_of(&world.b)->replayed == 1);
+    assert_int_equal(world.b.datagrams, 2);
+    restart_b(&world);
+    inject(&world.b, &recorded);
+    UNTIL(&world, counters_of(&world.b)->astray == 1);
+    assert_int_equal(world.b.datagrams, 0);
+    /* This frame names the process that has ended. It is answered, and sent again. */
+    send_as_node(&world.a, node_at(&world.b), IN_FULL, "now");
+    UNTIL(&world, last_text_is(&world.b, "now"));
+    world_fini(&world);
+}
+
+TEST(test_a_reply_needs_no_hello)
+{
+    struct world world;
+    begin(&world, NULL);
+    send_as_node(&world.b, node_at(&world.a), BRIEFLY, "reply");
+    UNTIL(&world, world.a.datagrams == 1);
+    assert_int_equal(counters_of(&world.a)->astray, 0);
+    world_fini(&world);
+}
+
+TEST(test_a_brief_frame_is_not_lost_once_the_restarted_peer_was_heard)
+{
+    struct world world;
+    begin(&world, NULL);
+    restart_b(&world);
+    send_as_node(&world.b, node_at(&world.a), IN_FULL, "back");
+    UNTIL(&world, world.a.datagrams == 1);
+    send_as_node(&world.a, node_at(&world.b), BRIEFLY, "welcome");
+    UNTIL(&world, last_text_is(&world.b, "welcome"));
+    world_fini(&world);
+}
+
+/* The answer that b gives an attacker who sends a hello in a's name. */
+static void obtain_answer(struct world *world, uint64_t named_salt, struct hm_buf *out)
+{
+    struct hm_peer_frame question = {
+        .kind = HM_PEER_QUESTION,
+        .named_salt = named_salt,
+        .sender = {.id = world->a.id, .salt = world->a.transport->sealer.salt}};
+    memcpy(question.sender.public_key, world->a.key.public_key, HM_PUBLIC_KEY_BYTES);
+    assert_int_equal(hm_peer_seal_answer(&world->b.transport->peers, 0, &question, out), HM_OK);
+}
+
+TEST(test_answers_that_an_attacker_has_saved_change_no_route)
+{
+    struct world world;
+    HM_LOCAL(hm_buf, of_old_process);
+    HM_LOCAL(hm_buf, of_new_process);
+    begin(&world, NULL);
+    obtain_answer(&world, world.b.transport->sealer.salt, &of_old_process);
+    restart_b(&world);
+    obtain_answer(&world, world.b.transport->sealer.salt, &of_new_process);
+    send_as_node(&world.a, node_at(&world.b), IN_FULL, "resolves the route");
+    UNTIL(&world, last_text_is(&world.b, "resolves the route"));
+    send_as_node(&world.a, node_at(&world.b), IN_FULL, "is kept for an answer");
+    UNTIL(&world, last_text_is(&world.b, "is kept for an answer"));
+    size_t received = world.b.datagrams;
+    uint64_t frames_in = counters_of(&world.a)->frames_in;
+    inject(&world.a, &of_new_process);
+    inject(&world.a, &of_old_process);
+    UNTIL(&world, counters_of(&world.a)->frames_in == frames_in + 2); /* both are authentic */
+    send_as_node(&world.a, node_at(&world.b), BRIEFLY, "last");
+    UNTIL(&world, last_text_is(&world.b, "last") || counters_of(&world.b)->unknown);
+    assert_int_equal(world.b.datagrams, received + 1);
+    assert_int_equal(counters_of(&world.b)->astray, 1);
+    world_fini(&world);
+}
+
+/* A clone has the id of its original. The leader has to reach each of the two. */
+TEST(test_two_processes_with_one_id)
+{
+    struct world world;
+    struct end clone = {0};
+    begin(&world, NULL);
+    start_node(&world, &clone, 2);
+    send_as_node(&clone, node_at(&world.a), IN_FULL, "I am b, too");
+    UNTIL(&world, world.a.datagrams == 1);
+    send_as_node(&world.a, node_at(&world.b), BRIEFLY, "to the original");
+    send_as_node(&world.a, node_at(&clone), BRIEFLY, "to the clone");
+    send_as_node(&clone, node_at(&clone), IN_FULL, "to itself");
+    UNTIL(&world, last_text_is(&world.b, "to the original") && clone.datagrams == 2);
+    stop_node(&clone);
+    world_fini(&world);
+}
+
+TEST(test_routes_to_unknown_nodes_do_not_evict_a_known_route)
+{
+    struct world world;
+    begin(&world, &(struct hm_transport_limits){.senders_max = 4});
+    send_as_node(&world.b, node_at(&world.a), IN_FULL, "reply");
+    UNTIL(&world, world.a.datagrams == 1);
+    for (uint8_t i = 0; i < 50; i++) {
+        send_as_node(&world.a, (struct hm_receiver){world.b.addr, {{2, i}}}, IN_FULL, "nobody");
+        assert_true(world.a.transport->routes.count <= 8);
+    }
     hm_transport_flush(world.a.transport);
-    ssize_t got = recv(wire, recorded, sizeof recorded, 0);
-    assert_true(got > 0);
-    close(wire);
-    start(&world, &world.b, 'b');
-    wire = socket(AF_INET, SOCK_DGRAM, 0);
-    assert_int_equal(sendto(wire, recorded, (size_t)got, 0, (struct sockaddr *)&address, size),
-                     got);
-    UNTIL(&world, world.b.datagrams[HM_SEAL_ASTRAY] == 1);
-    assert_int_equal(world.b.datagrams[HM_SEAL_BOUND], 0);
-    /* a names the start that is gone; b tells, and gets it again. */
-    say(&world.a, &b, IN_FULL, "now");
-    UNTIL(&world, strcmp(world.b.last, "now") == 0 && world.b.datagrams[HM_SEAL_BOUND] >= 1);
-    close(wire);
-    world_fini(&world);
-}
-
-/* Devices hear and do not answer: what is said to one later names its start as well. */
-TEST(test_one_that_only_listens)
-{
-    struct world world;
-    world_init(&world);
-    start(&world, &world.a, 'a');
-    start(&world, &world.b, 'b');
-    const struct hm_receiver a = to(&world.a, false);
-    const struct hm_receiver b = to(&world.b, false);
-    say(&world.b, &a, IN_FULL, "hello");
-    UNTIL(&world, world.a.datagrams[HM_SEAL_BOUND] == 1);
-    for (size_t i = 1; i <= 4; i++) {
-        say(&world.a, &b, IN_FULL, "kept");
-        UNTIL(&world, world.b.datagrams[HM_SEAL_BOUND] == i);
-        for (hm_ms from = uv_now(&world.loop); uv_now(&world.loop) < from + 50;) {
-            uv_run(&world.loop, UV_RUN_NOWAIT);
-        }
-    }
-    assert_int_equal(world.b.datagrams[HM_SEAL_ASTRAY], 0);
-    world_fini(&world);
-}
-
-/* A copy of a machine, or of a device, has the id of the original. Each is spoken to as the one
- * that it is, or nobody could ask the original whether it is still there. */
-TEST(test_two_of_one_id)
-{
-    struct world world;
-    world_init(&world);
-    start(&world, &world.a, 'a');
-    start(&world, &world.b, 'b');
-    start(&world, &world.c, 'b');
-    const struct hm_receiver a = to(&world.a, false);
-    const struct hm_receiver b = to(&world.b, false);
-    const struct hm_receiver c = to(&world.c, false);
-    say(&world.b, &a, IN_FULL, "I am b");
-    UNTIL(&world, world.a.datagrams[HM_SEAL_BOUND] == 1);
-    say(&world.c, &a, IN_FULL, "so am I");
-    UNTIL(&world, world.a.datagrams[HM_SEAL_BOUND] == 2);
-    say(&world.a, &b, BRIEF, "you are");
-    say(&world.a, &c, BRIEF, "are you?");
-    UNTIL(&world, world.b.datagrams[HM_SEAL_BOUND] == 1 && world.c.datagrams[HM_SEAL_BOUND] == 1);
-    assert_string_equal(world.b.last, "you are");
-    assert_string_equal(world.c.last, "are you?");
+    send_as_node(&world.a, node_at(&world.b), BRIEFLY, "brief");
+    assert_int_equal(world.a.transport->frames.data[0], HM_FRAME_BRIEF);
+    UNTIL(&world, last_text_is(&world.b, "brief"));
     world_fini(&world);
 }

@@ -26,36 +26,30 @@ TEST(test_datagrams_both_ways)
     world_fini(&world);
 }
 
-/* A brief datagram reaches only who has heard this process in full, in this cluster. */
+/* A brief datagram reaches only a peer that has received a full one, in this cluster. */
 TEST(test_brief_datagrams)
 {
     struct world world;
-    static const char text[] = "it says who it is, then something";
-    struct hm_id anna;
-    struct hm_id bert = {{'b'}};
     world_start(&world, NULL);
-    memcpy(anna.bytes, text, sizeof anna.bytes);
-    hm_transport_set_self(world.a.transport, &anna);
-    hm_transport_set_self(world.b.transport, &bert);
+    give_key(&world.a, 1);
+    give_key(&world.b, 2);
     const struct hm_transport_counters *counters = hm_transport_counters(world.b.transport);
-    const struct hm_receiver to = {.id = bert, .addr = world.b.addr, .is_member = true};
-    hm_transport_send_to(world.a.transport, &to, false, false, hm_bytes_of_text(text));
-    /* Bert answers with his start, and gets it again. */
-    UNTIL(&world, world.b.datagrams == 2 && world.a.datagrams == 1);
+    send_as_node(&world.a, node_at(&world.b), BRIEFLY, "waits for the answer to a hello");
+    UNTIL(&world, world.b.datagrams == 1);
+    assert_int_equal(world.b.form, HM_SEAL_BOUND);
     for (unsigned turn = 0; turn < 2; turn++) {
-        unsigned before = (unsigned)world.b.datagrams;
+        size_t before = world.b.datagrams;
         hm_transport_set_cluster(world.a.transport, 77 + turn);
-        hm_transport_send_to(world.a.transport, &to, false, true, hm_bytes_of_text(text));
+        send_as_node(&world.a, node_at(&world.b), BRIEFLY, "lost");
         UNTIL(&world, counters->unknown == turn + 1);
-        hm_transport_send_to(world.a.transport, &to, false, false, hm_bytes_of_text(text));
+        send_as_node(&world.a, node_at(&world.b), IN_FULL, "full");
         UNTIL(&world, world.b.datagrams == before + 1);
         world.b.cluster = 0;
-        hm_transport_send_to(world.a.transport, &to, false, true, hm_bytes_of_text(text));
+        send_as_node(&world.a, node_at(&world.b), BRIEFLY, "brief");
         UNTIL(&world, world.b.datagrams == before + 2);
-        assert_true(last_is(&world.b, text));
         assert_int_equal(world.b.cluster, 77 + turn);
     }
-    assert_int_equal(counters->unsealed, 0);
+    assert_int_equal(counters->unsealed + world.a.datagrams, 0);
     world_fini(&world);
 }
 
@@ -63,25 +57,19 @@ TEST(test_brief_datagrams)
 TEST(test_a_new_salt)
 {
     struct world world;
-    static const char text[] = "it says who it is, then something";
-    struct hm_id anna;
-    struct hm_id bert = {{'b'}};
     world_start(&world, NULL);
-    memcpy(anna.bytes, text, sizeof anna.bytes);
-    hm_transport_set_self(world.a.transport, &anna);
-    hm_transport_set_self(world.b.transport, &bert);
-    const struct hm_receiver to = {.id = bert, .addr = world.b.addr, .is_member = true};
-    hm_transport_send_to(world.a.transport, &to, false, false, hm_bytes_of_text(text));
-    UNTIL(&world, world.b.datagrams == 2 && world.a.datagrams == 1);
+    give_key(&world.a, 1);
+    give_key(&world.b, 2);
+    send_as_node(&world.a, node_at(&world.b), IN_FULL, "before");
+    UNTIL(&world, world.b.datagrams == 1);
     hm_transport_hold(world.a.transport, &world.b.addr, true);
     UNTIL(&world, world.a.ups == 1);
     uint64_t salt = world.a.transport->sealer.salt;
     world.a.transport->wall_ahead -= 20000;
     UNTIL(&world, world.a.ups == 2); /* with a new key */
     assert_int_not_equal(world.a.transport->sealer.salt, salt);
-    world.b.datagrams = 0;
-    hm_transport_send_to(world.a.transport, &to, false, true, hm_bytes_of_text(text));
-    UNTIL(&world, world.b.datagrams && last_is(&world.b, text));
+    send_as_node(&world.a, node_at(&world.b), BRIEFLY, "after");
+    UNTIL(&world, world.b.datagrams == 2);
     world_fini(&world);
 }
 
@@ -276,7 +264,7 @@ TEST(test_refusals_need_proof)
         gone = world.b.addr;
         gone.port = (uint16_t)(gone.port + 1);
         struct hm_buf seen = {0};
-        hm_seal(&world.a.transport->sealer, 0, NULL, hm_bytes_of_text("there?"), &seen);
+        hm_seal_shared(&world.a.transport->sealer, 0, hm_bytes_of_text("there?"), &seen);
         hm_refusals_note_sent(world.a.transport, &gone, hm_buf_view(&seen));
         hm_refusals_take(world.a.transport, &world.b.addr, hm_buf_view(&seen));
         assert_int_equal(counters->unfounded, 3);
@@ -339,8 +327,10 @@ TEST(test_who_is_heard_again_is_not_kept_waiting)
         back += waited;
     }
     start_at(&world, &world.b, &ours, hm_addr_format(&world.b.addr, where), NULL);
-    send_text(&world.a, &world.b.addr, true, "at last");
-    send_text(&world.b, &world.a.addr, false, "here");
+    give_key(&world.a, 1);
+    give_key(&world.b, 2);
+    send_as_node(&world.a, node_at(&world.b), BY_STREAM, "at last");
+    send_as_node(&world.b, node_at(&world.a), IN_FULL, "here");
     UNTIL(&world, world.b.payloads == 1);
     assert_true(uv_now(&world.loop) - back < 2500); /* of 3000 or more */
     world_fini(&world);
@@ -356,14 +346,16 @@ TEST(test_who_is_heard_again_is_connected_anew)
     hm_watch_set(world.b.transport->tcp, 0);
     assert_int_equal(listen(world.b.transport->sockets.tcp, 0), 0);
     (void)!hm_out_connect(world.b.transport, &world.b.addr, &first);
-    send_text(&world.a, &world.b.addr, true, "at last");
+    give_key(&world.a, 1);
+    give_key(&world.b, 2);
+    send_as_node(&world.a, node_at(&world.b), BY_STREAM, "at last");
     for (uv_timer_start(&world.guard, on_guard, 1100, 0); !world.late;) {
         uv_run(&world.loop, UV_RUN_ONCE);
     }
     world.late = false;
     uv_timer_start(&world.guard, on_guard, 700, 0);
     hm_watch_set(world.b.transport->tcp, HM_WATCH_READ);
-    send_text(&world.b, &world.a.addr, false, "here");
+    send_as_node(&world.b, node_at(&world.a), IN_FULL, "here");
     UNTIL(&world, world.b.payloads);
     close(first);
     world_fini(&world);
@@ -453,7 +445,7 @@ TEST(test_a_peer_that_does_not_read)
     world_fini(&world);
 }
 
-TEST(test_replayed_and_broken_datagrams)
+TEST(test_shared_and_broken_datagrams)
 {
     struct world world;
     struct hm_sealer sealer;
@@ -463,8 +455,7 @@ TEST(test_replayed_and_broken_datagrams)
     const struct hm_transport_counters *counters = hm_transport_counters(world.a.transport);
     int fd = stranger(&world.a.addr, SOCK_DGRAM);
     hm_sealer_init(&sealer, &ours, 4);
-    hm_seal(&sealer, 0, NULL, hm_bytes_of_text("once"), &frame);
-    put(fd, hm_buf_view(&frame));
+    hm_seal_shared(&sealer, 0, hm_bytes_of_text("once"), &frame);
     put(fd, hm_buf_view(&frame));
     put(fd, hm_bytes_of_text("no frame"));
     put(fd, hm_bytes_of_text(""));
@@ -472,7 +463,7 @@ TEST(test_replayed_and_broken_datagrams)
     put(fd, hm_buf_view(&frame)); /* longer than any of ours */
     UNTIL(&world, counters->malformed == 3);
     assert_int_equal(counters->frames_in, 1);
-    assert_int_equal(counters->replayed, 1);
+    assert_int_equal(world.a.form, HM_SEAL_SHARED);
     assert_int_equal(world.a.datagrams, 1);
     close(fd);
     hm_sealer_fini(&sealer);

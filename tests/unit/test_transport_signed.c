@@ -278,8 +278,8 @@ TEST(test_who_passes_a_handshake_on_cannot_go_on)
     world_fini(&world);
 }
 
-/* Without the mark Bob answers as a node of release 0.6 does. What comes then has no signer, and
- * Alice sends nothing to a greeting without a proof. */
+/* Without the mark Bob sends an unsigned greeting, and drops the payloads that follow. Alice sends
+ * nothing to a greeting without a proof. */
 TEST(test_who_strips_the_mark_gets_no_signer)
 {
     struct world world;
@@ -298,8 +298,8 @@ TEST(test_who_strips_the_mark_gets_no_signer)
                      HM_OK);
     put_frame(call.fd, &call.first, (struct hm_bytes){0});
     put_frame(call.fd, &call.first, word_of(&alice));
-    UNTIL(&world, world.b.payloads == 1);
-    assert_true(hm_id_is_none(&world.b.signer));
+    UNTIL(&world, counters_of(&world.b)->astray == 1);
+    assert_int_equal(world.b.payloads, 0);
     hm_greeting_make(&ours, 0, (uint8_t[HM_PREAMBLE_RANDOM_BYTES]){2}, &bob.id, marked,
                      call.greeting, &call.first);
     put(fd, (struct hm_bytes){call.greeting, HM_GREETING_BYTES});

@@ -20,6 +20,8 @@
 struct end {
     struct hm_transport *transport;
     struct hm_addr addr;
+    struct hm_node_key key; /* see give_key */
+    struct hm_id id;
     size_t datagrams;
     size_t payloads; /* over streams */
     size_t bytes;
@@ -166,6 +168,34 @@ static inline void send_text(struct end *from, const struct hm_addr *to, bool st
                              const char *text)
 {
     send_bytes(from->transport, to, stream, hm_bytes_of_text(text));
+}
+
+/* Makes a started end a node, with the key of this number. */
+static inline void give_key(struct end *end, uint8_t number)
+{
+    hm_node_key_init(&end->key, (uint8_t[HM_KEY_BYTES]){number});
+    end->id = hm_node_key_name(&end->key, (struct hm_id){{1}});
+    hm_transport_set_self(end->transport, &end->id);
+    hm_transport_sign(end->transport, &end->key);
+}
+
+enum way { IN_FULL, BRIEFLY, BY_STREAM };
+
+/* Sends from one node to the node with this id and address. */
+static inline void send_as_node(struct end *from, struct hm_receiver to, enum way way,
+                                const char *text)
+{
+    HM_LOCAL(hm_buf, payload);
+    hm_buf_append(&payload, from->id.bytes, sizeof from->id.bytes);
+    hm_put_u8(&payload, 0);
+    hm_buf_append_text(&payload, text);
+    hm_transport_send_to(from->transport, &to, way == BY_STREAM, way == BRIEFLY,
+                         hm_buf_view(&payload));
+}
+
+static inline struct hm_receiver node_at(const struct end *end)
+{
+    return (struct hm_receiver){end->addr, end->id};
 }
 
 static inline bool last_is(const struct end *end, const char *text)

@@ -56,9 +56,8 @@ void hm_moved_voters_note(struct hm_node *node, const struct hm_id *from,
     bool itself = hm_id_equal(from, &asker->id);
     /* A control node that was just started may not have applied its log, and knows no members.
      * In a secure cluster any member may pass a join on, as the voter is then asked itself. */
-    bool is_true = itself ? node->is_itself
-                          : node->view->cluster == 0 || hm_trust_is_secure(node) ||
-                                hm_permissions_has_rights(node, from);
+    bool is_true = itself || node->view->cluster == 0 || hm_trust_is_secure(node) ||
+                   hm_permissions_has_rights(node, from);
     if (!committed || !is_true || (hm_trust_is_secure(node) && !node->is_proved) ||
         (node->control.raft && hm_raft_has_quorum(node->control.raft, node->now))) {
         return;

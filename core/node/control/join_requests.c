@@ -582,15 +582,13 @@ static hm_ms joins_deadline(const struct hm_node *node)
 
 /* ---- the responder, at last ---- */
 
-/* Does the joiner speak for itself? Whoever passes its join on could give it other roles, and so
- * could anybody in its name. A newcomer has nothing to lose; whether a member has another address
- * is tested later. */
+/* Does the joiner speak for itself? Whoever passes its join on could give it other roles. A
+ * newcomer has nothing to lose. */
 static bool is_from_joiner(const struct hm_node *node, const struct hm_id *from,
                            const struct hm_join *join)
 {
     const struct hm_member *known = hm_members_find(&node->view->members, &join->member.id);
-    return !known || (hm_id_equal(from, &join->member.id) &&
-                      (node->is_itself || !hm_addr_equal(&known->addr, &join->member.addr)));
+    return !known || hm_id_equal(from, &join->member.id);
 }
 
 /* Has a member whose join was passed on send it to this leader: at the address that the log has,

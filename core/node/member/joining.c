@@ -689,7 +689,7 @@ static void check_membership(struct hm_node *node, const struct hm_peer *from,
         hm_trust_is_control(node, &node->signer)) {
         hm_phase_enter(node, HM_PHASE_JOINING, "refused as revoked");
     } else if (!node->is_control && digest->status == HM_REMOVED && !hm_trust_is_secure(node) &&
-               ((node->is_itself && hm_permissions_is_control(node, &from->id)) ||
+               (hm_permissions_is_control(node, &from->id) ||
                 answers_seeking(node, digest->call))) {
         /* It has missed `control secure`. A secure node gets this answer also for an impostor. */
         node->trust->was_refused = true;
@@ -777,7 +777,7 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_peer *from,
                    (unsigned long long)refusal->cluster, (unsigned long long)node->cluster,
                    HM_TEXT(hm_buf_view(&reason)));
     }
-    if (refusal->status == HM_REMOVED && refusal->cluster == node->cluster && node->is_itself &&
+    if (refusal->status == HM_REMOVED && refusal->cluster == node->cluster && !node->is_revoked &&
         hm_permissions_is_control(node, &from->id) && node->phase == HM_PHASE_MEMBER &&
         (!is_led || hm_id_equal(&leader.id, &from->id))) {
         /* The other node may just be behind. Then the join is answered like that of any member, and

@@ -64,7 +64,7 @@ void hm_slice_refresh_note_cut_off(struct hm_node *node, bool cut_off)
 void hm_slice_refresh_hear_member(struct hm_node *node, const struct hm_peer *from)
 {
     struct hm_slices *slices = node->slices;
-    if (node->is_control || node->phase != HM_PHASE_MEMBER || !node->is_itself ||
+    if (node->is_control || node->phase != HM_PHASE_MEMBER || node->is_revoked ||
         node->now < slices->follow_at || !hm_peers_is_control(node, &from->id) ||
         hm_addr_equal(&hm_members_find(&node->view->members, &from->id)->addr, &from->addr)) {
         return;

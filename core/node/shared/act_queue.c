@@ -135,10 +135,12 @@ static void send_bytes(struct hm_node *node, const struct hm_peer *to, enum way 
         hm_envelope_put(node, stream, &payload);
     }
     hm_buf_append(&payload, message.data, message.size);
+    /* A lite client has no session. Without an id its reply is sealed with the cluster key alone.
+     */
+    struct hm_id receiver = kind == HM_MSG_keepalive_reply ? (struct hm_id){{0}} : to->id;
     hm_act_add(node, &(struct hm_act){.kind = HM_ACT_SEND,
                                       .addr = known.addr,
-                                      .to = to->id,
-                                      .is_member = hm_members_find(&node->view->members, &to->id),
+                                      .to = receiver,
                                       .stream = stream,
                                       .brief = way == BRIEFLY && !stream,
                                       .bytes = hm_buf_view(&payload)});

@@ -138,9 +138,9 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_origin *origin)
     struct hm_incoming_requests *requests = node->incoming_requests;
     size_t place = place_of(node, &node->source);
     uint16_t *of_address = &requests->of_address[place];
-    /* Anybody can ask to join in the name of a node with rights. */
+
     bool is_counted = !hm_addr_is_none(&node->source) &&
-                      !(node->is_itself && hm_permissions_has_rights(node, &origin->peer.id));
+                      (node->is_revoked || !hm_permissions_has_rights(node, &origin->peer.id));
     uint16_t *of_key =
         is_counted && !hm_id_is_none(&node->signer)
             ? &requests->of_key[hm_hash_id(node->config.secret, &node->signer) % ADDRESSES]
@@ -151,7 +151,7 @@ uint64_t hm_incoming_open(struct hm_node *node, const struct hm_origin *origin)
                      (node->now < requests->second_ends && requests->took_us[place] > SHARE_US);
     bool floods = node->acts.first < node->acts.count &&
                   node->acts.bytes.size > 2 * WAITING_BYTES && !hm_addr_is_none(&node->source) &&
-                  !(node->is_itself && hm_permissions_is_control(node, &origin->peer.id));
+                  (node->is_revoked || !hm_permissions_is_control(node, &origin->peer.id));
     if (requests->count >= REQUESTS_MAX || (is_counted && is_greedy) || floods) {
         return 0;
     }

@@ -2,7 +2,6 @@
  * name. A secure cluster has ids proved and roles allowed; an open one takes both on trust. */
 #include "core/node/shared/node_permissions.h"
 
-#include "core/base/hash.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/trusted_nodes.h"
@@ -188,6 +187,15 @@ bool hm_permissions_command(const struct hm_node *node, const struct hm_id *from
 
 /* ---- requests to the log ---- */
 
+/* Is this the id of a lite client? No node may join under it. */
+static bool is_lite(const struct hm_node *node, const struct hm_id *id)
+{
+    struct hm_host_place place;
+    struct hm_lite lite;
+    return hm_view_place(node->view, id, &place) && hm_view_lite(node->view, &place.name, &lite) &&
+           hm_id_equal(&lite.id, id);
+}
+
 /* HM_DENIED, or HM_BUSY if the sender is no member here: it may just have been let in, and will ask
  * again. */
 static enum hm_status judge(const struct hm_node *node, const struct hm_id *session,
@@ -209,7 +217,7 @@ static enum hm_status judge(const struct hm_node *node, const struct hm_id *sess
         return HM_DENIED;
     }
     if (who == OWNER) {
-        return HM_OK;
+        return is_lite(node, session) ? HM_DENIED : HM_OK;
     }
     if (!member) {
         return HM_BUSY;
@@ -253,16 +261,6 @@ enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *f
     return status;
 }
 
-/* Every member can read the id of a lite host in the events. A lite host itself sends only
- * keepalives, which its keeper checks. */
-static bool is_lite(const struct hm_node *node, const struct hm_id *id)
-{
-    struct hm_host_place place;
-    struct hm_lite lite;
-    return hm_view_place(node->view, id, &place) && hm_view_lite(node->view, &place.name, &lite) &&
-           hm_id_equal(&lite.id, id);
-}
-
 /* Any member may forward the join of another node, for it may have been asked. */
 enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *from,
                                    const struct hm_join *join)
@@ -303,43 +301,6 @@ enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_id 
 
 /* ---- who speaks ---- */
 
-#define ASKS   3u   /* unanswered ones, until a member is not at its own address */
-#define ASK_MS 300u /* between two */
-
-/* Members that were heard from other addresses, by hashes of their ids. */
-struct hm_speakers {
-    struct speaker {
-        struct hm_id id;
-        uint32_t asks; /* at its own address, since it was heard there */
-        hm_ms asked_at;
-    } items[256];
-};
-
-const struct hm_part hm_part_speakers = {.size = sizeof(struct hm_speakers)};
-
-static bool is_at_home(struct hm_node *node, const struct hm_id *id)
-{
-    struct speaker *speaker = &node->speakers->items[hm_hash_id(0, id) % 256];
-    struct hm_peer known;
-    bool is_known = hm_peers_find(node, id, &known);
-    if (!is_known && is_lite(node, id)) {
-        return false;
-    }
-    bool is_home = hm_addr_is_none(&node->source) || hm_id_equal(id, &node->id) || !is_known ||
-                   hm_addr_same_ip(&node->source, &known.addr);
-    if (hm_id_equal(&speaker->id, id) ? is_home : !is_home) {
-        *speaker = (struct speaker){.id = *id};
-    }
-    bool is_due = speaker->asks == 0 || node->now >= speaker->asked_at + ASK_MS;
-    if (!is_home && is_due && speaker->asks < ASKS) {
-        speaker->asks++;
-        speaker->asked_at = node->now;
-        hm_act_send(node, &known, &HM_MSG(ping));
-        return false;
-    }
-    return is_home || is_due;
-}
-
 bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_id *key,
                                    uint8_t *had)
 {
@@ -351,18 +312,14 @@ bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_i
     return is_revoked;
 }
 
-void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id, bool stream)
+void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id)
 {
     uint8_t had;
-    if (!stream || !hm_trust_is_secure(node)) {
-        node->is_itself = is_at_home(node, id);
-        return;
-    }
-    bool is_owner = hm_id_fits(id, &node->signer);
-    node->is_revoked = !(is_owner && hm_members_find(&node->view->members, id)) &&
-                       hm_permissions_is_revoked_key(node, &node->signer, &had);
-    node->is_proved = is_owner && !node->is_revoked;
-    node->is_itself = node->is_proved;
+    struct hm_id key = hm_key_id_in(id);
+    bool is_secure = hm_trust_is_secure(node);
+    node->is_revoked = is_secure && !hm_members_find(&node->view->members, id) &&
+                       hm_permissions_is_revoked_key(node, &key, &had);
+    node->is_proved = is_secure && !hm_id_is_none(&node->signer) && !node->is_revoked;
 }
 
 /* ---- Raft, and other messages between nodes ---- */

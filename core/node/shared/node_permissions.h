@@ -39,12 +39,9 @@ enum hm_sender {
 };
 HM_MUST_USE bool hm_permissions_sends(const struct hm_node *node, const struct hm_id *from,
                                       const struct hm_message *message, enum hm_sender who);
-/* Sets `is_itself`, `is_proved` and `is_revoked` of the node: is the sender of the frame that is
- * being handled the one whose id it gives? In a secure cluster a stream proves that by its key.
- * Otherwise whoever has the cluster key can give any id, so a frame that comes from another address
- * than the member's counts only if the member does not answer at its own, as after a move or behind
- * NAT. One with the id of a lite host never does. */
-void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id, bool stream);
+/* Sets `is_proved` and `is_revoked` of the node, for the sender of the frame that is being handled.
+ */
+void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id);
 /* Is this key revoked? Records can be false, so other nodes take a control node's key for revoked
  * only when it has left their trusted list. `had` gets the key's roles, as HM_HAD_*. */
 HM_MUST_USE bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_id *key,

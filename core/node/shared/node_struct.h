@@ -125,10 +125,9 @@ struct hm_node {
     struct hm_arena arena; /* memory for the message that is being handled */
     struct hm_addr source; /* from where that message came, without port; none: this machine */
     bool first_hand;       /* that message came over a stream from the sender's own address */
-    bool is_itself;        /* its sender is the member that it says, see node_permissions.h */
     struct hm_id signer;   /* id of the key that has signed its stream; none: no key has */
     bool is_proved;        /* that is the key of its sender, and this cluster is secure */
-    bool is_revoked;       /* that key was revoked */
+    bool is_revoked;       /* the sender's key was revoked */
     const struct hm_letter *letter; /* of a join or a keepalive; NULL: none */
     struct hm_id asker; /* who asks, if a control node passes the message on; none: its sender */
     bool fed;           /* something came in since the last pump */
