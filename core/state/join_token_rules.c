@@ -405,7 +405,7 @@ bool hm_state_refuses_enroll(const struct hm_state *state, const struct hm_reque
     return is_refused(state, request, time_ms, true, &arena, &found, out);
 }
 
-static bool is_other_control( const struct hm_member *member,
+static bool is_other_control(const struct hm_member *member,
                              const struct hm_request_enroll *request)
 {
     return hm_member_has_role(member, "control") && !(member->feeds & HM_MEMBER_GIVES_UP) &&
@@ -420,7 +420,7 @@ static size_t count_controls(const struct hm_state *state, const struct hm_reque
     const struct hm_view *view = &state->view;
     struct hm_range range = hm_records_range(&view->records, HM_SCOPE_TOKENS);
     size_t count = HM_SUM(view->members.items, view->members.count, member,
-                          is_other_control( *member, request));
+                          is_other_control(*member, request));
     for (size_t i = range.first; i < range.end && count < CONTROLS_WANTED; i++) {
         struct hm_request_enroll use;
         const struct hm_record *record = view->records.items[i];
@@ -430,7 +430,7 @@ static size_t count_controls(const struct hm_state *state, const struct hm_reque
             !hm_name_equal_nocase(&use.name, &request->name)) {
             /* A control node that has asked for another name is counted already. */
             count += !HM_FIND(view->members.items, view->members.count, member,
-                              is_other_control( *member, request) &&
+                              is_other_control(*member, request) &&
                                   hm_addr_same_ip(&(*member)->addr, &use.addr));
         }
         hm_arena_clear(&arena);

@@ -621,8 +621,7 @@ TEST(a_withdrawn_vhost_is_kept_for_a_while, set_up, tear_down)
     HM_LOCAL(hm_buf, reserved);
     struct hm_name service = {0};
     struct hm_bytes key = hm_bytes_of_text("shop.example");
-    hm_message_encode(&reserved,
-                      &HM_MSG(vacant_vhost, .service = hm_name_of("web"), .until_ms = 1));
+    hm_message_encode(&reserved, &HM_MSG(vacant_vhost, hm_name_of("web"), .until_ms = 1));
     change_record(fixture, HM_SCOPE_VHOSTS, hm_bytes_of_text("web"));
     change_record(fixture, HM_SCOPE_RESERVED, hm_buf_view(&reserved));
     expect_notes(fixture, "vhost:shop.example record:shop.example");
