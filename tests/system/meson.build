@@ -143,6 +143,7 @@ foreach name : [
     'http',
     'http_events',
     'http_hostile',
+    'forged_datagrams',
     'liars',
     'lite',
     'log',
