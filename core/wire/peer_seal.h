@@ -1,5 +1,5 @@
 /* Datagrams between nodes, under keys that only the two processes have. The cluster key alone
- * neither reads nor forges them. No I/O. docs/WIRE.md describes the exchange.
+ * neither reads nor forges them. No I/O. docs/internals/wire-format.md describes the exchange.
  *
  * Three kinds of frame begin with the header of seal.h and an introduction:
  *

@@ -1,6 +1,6 @@
 #!/usr/bin/env python3
 """An attacker with the cluster key forges datagrams in the name of other nodes, with the highest counter. That once
-advanced their anti-replay windows, and removed them from the cluster. The frames are built from docs/WIRE.md."""
+advanced their anti-replay windows, and removed them from the cluster. The frames are built from docs/internals/wire-format.md."""
 
 import ctypes
 import ctypes.util
