@@ -9,6 +9,10 @@ static const struct hm_conf_key keys[] = {
      .help = "allow this node to bootstrap a cluster when its data directory is empty and a "
              "majority of the control nodes in `join` is reachable (immediately if `join` is not "
              "set); can be set on all control nodes, which then agree on one cluster"},
+    {"root_key", HM_CONF_PATH,
+     .help = "file with the private root key, from `hivemind keygen --cluster DIR`; a node with "
+             "this key needs no token. Default: the node fetches the key from a control node when "
+             "it is promoted, and stores it in its data directory"},
     {"voters", HM_CONF_INTEGER, .fallback = "3", .min = 1, .max = 15,
      .help = "number of voting control nodes; must be odd. Additional control nodes are learners, "
              "which replace voters that are removed"},

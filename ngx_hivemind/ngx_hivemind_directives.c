@@ -32,7 +32,7 @@ static char *refuse_argument(ngx_conf_t *cf, const char *takes, const ngx_str_t 
 static const char *why_key_is_bad(ngx_fd_t fd, struct hm_key *key, bool *for_group, uid_t *owner)
 {
     struct stat stat;
-    uint8_t text[256];
+    uint8_t text[HM_KEY_FILE_BYTES_MAX];
     if (fstat(fd, &stat) != 0 || !S_ISREG(stat.st_mode)) {
         return "is no regular file: name one that `hivemind keygen` made";
     }

@@ -118,6 +118,10 @@ static bool is_key_valid(const char *file, const struct hm_settings *settings, s
         return true;
     }
     enum hm_status status = hm_settings_read_key(settings, &key, error);
+    if (status == HM_OK) {
+        HM_LOCAL(hm_root_key, root);
+        status = hm_settings_read_root_key(settings, &key, &root, error);
+    }
     hm_key_wipe(&key);
     if (status == HM_OK && error->size) {
         fprintf(stderr, "%s: warning: %s\n", file, hm_buf_text(error));

@@ -433,6 +433,34 @@ enum hm_status hm_settings_read_key(const struct hm_settings *settings, struct h
     return status;
 }
 
+enum hm_status hm_settings_read_root_key(const struct hm_settings *settings,
+                                         const struct hm_key *key, struct hm_root_key *out,
+                                         struct hm_buf *message)
+{
+    HM_LOCAL(hm_buf, reason);
+    const struct hm_conf_node *section = hm_conf_get(settings->root, "control");
+    const char *path = section ? hm_conf_text(section, "root_key") : NULL;
+    if (!path) {
+        return HM_OK;
+    }
+    const struct hm_roots roots = hm_roots_of(key);
+    enum hm_status status = hm_keyfile_read_root(path, out, &reason);
+    if (status == HM_OK && !hm_roots_include(&roots, out)) {
+        hm_buf_printf(&reason,
+                      "the root key %s does not belong to the cluster key %s. Use root.key and "
+                      "cluster.key from the same `hivemind keygen --cluster DIR` call",
+                      path, hm_conf_text(settings->root, "key_file"));
+        hm_root_key_fini(out);
+        status = HM_DENIED;
+    }
+    if (status != HM_OK) {
+        const struct hm_conf_origin *at = &hm_conf_get(section, "root_key")->origin;
+        hm_buf_printf(message, "%s:%u:%u: %s", at->file, at->line, at->column,
+                      hm_buf_text(&reason));
+    }
+    return status;
+}
+
 /* ---- reload ---- */
 
 /* Gives the map in which a value has changed the old one, or none if there was none. */

@@ -55,6 +55,13 @@ void hm_settings_secrets(const struct hm_settings *settings, const char *paths[3
  * and the position of `key` in the configuration. On success, `message` may get a warning. */
 HM_MUST_USE enum hm_status hm_settings_read_key(const struct hm_settings *settings,
                                                 struct hm_key *out, struct hm_buf *message);
+/* Reads the file of `control.root_key`, which must belong to the cluster key `key`. Without that
+ * setting the result is HM_OK and `out` is unchanged. On failure `message` names the setting's
+ * line. */
+HM_MUST_USE enum hm_status hm_settings_read_root_key(const struct hm_settings *settings,
+                                                     const struct hm_key *key,
+                                                     struct hm_root_key *out,
+                                                     struct hm_buf *message);
 /* The schema with all installed modules, for documents. Its memory is in `arena`. */
 const struct hm_conf_schema *hm_settings_schema(struct hm_arena *arena, struct hm_loader *loader);
 /* Frees everything; all zero is valid. */

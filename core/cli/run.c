@@ -56,7 +56,8 @@ struct run {
     struct hm_node_counter counters[2];
     struct hm_place_of_node place;
     struct hm_node_config node;
-    struct hm_node_key token; /* the signing key of the join token in the configuration */
+    struct hm_node_key token;    /* the signing key of the join token in the configuration */
+    struct hm_root_key root_key; /* from `control.root_key` */
     struct hm_roaming *roaming;
     enum hm_status end;
     struct hm_buf error; /* why the node could not start */
@@ -143,6 +144,7 @@ static void set_node(const struct hm_settings *settings, const struct hm_place_o
         .restart_grace_ms = hm_conf_duration(settings->root, "restart_grace"),
         .key_id = node->key_id, /* stays that of the key that the node started with */
         .token = node->token,
+        .root_key = node->root_key,
         .counters = node->counters,
         .counter_count = node->counter_count,
         .list_restarts = node->list_restarts,
@@ -440,6 +442,10 @@ static enum hm_status open_node(struct run *run)
         status = read_key(run, &key, &run->error);
     }
     if (status == HM_OK) {
+        status = hm_settings_read_root_key(&run->settings, &key, &run->root_key, &run->error);
+        run->node.root_key = hm_root_key_is_set(&run->root_key) ? &run->root_key : NULL;
+    }
+    if (status == HM_OK) {
         status = read_token(run);
     }
     if (status == HM_OK) {
@@ -544,6 +550,7 @@ static int run_once(const struct hm_run_options *options, struct hm_kept_sockets
     hm_settings_fini(&run.settings);
     hm_loader_fini(&run.loader);
     hm_place_fini(&run.place);
+    hm_root_key_fini(&run.root_key);
     hm_buf_fini(&run.error);
     return code;
 }

@@ -608,6 +608,7 @@ static enum hm_status start_node(struct hm_daemon *daemon, const struct hm_daemo
     node.syncs = &daemon->disk_times.all;
     node.durable = config->data != NULL;
     hm_token_hash_key(config->key, node.key_hash);
+    node.roots = hm_roots_of(config->key);
     node.boot_least = boot_least();
     node.join_count = known_addresses(config->join, config->join_count, node.join, node.join_entry);
     if (getrandom(&node.seed, sizeof node.seed, 0) != (ssize_t)sizeof node.seed ||

@@ -27,8 +27,8 @@ struct hm_daemon_events {
 
 /* Borrowed until hm_daemon_open returns; what `node` points to, until hm_daemon_close. */
 struct hm_daemon_config {
-    /* seed, io, join, durable and key_hash are filled in here. Counters are added to those of the
-     * caller, of which there are at most 2. */
+    /* seed, io, join, durable, key_hash and roots are filled in here. Counters are added to those
+     * of the caller, of which there are at most 2. */
     const struct hm_node_config *node;
     const struct hm_key *key;
     struct hm_sockets sockets; /* taken over, also on failure */

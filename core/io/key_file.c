@@ -11,8 +11,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#define FILE_BYTES_MAX 256
-
 static bool is_our_group(gid_t gid)
 {
     gid_t ours;
@@ -72,10 +70,8 @@ static enum hm_status explain(struct hm_buf *error, const char *what, const char
         hm_buf_append_text(error,
                            "; it is never overwritten: name another file, or remove it first");
     } else if (why == ENOENT && strcmp(what, "read") == 0) {
-        hm_buf_printf(error,
-                      "; `hivemind keygen -o %s` makes one for a new cluster, a member of an old "
-                      "one has its key",
-                      path);
+        hm_buf_append_text(error, "; copy the file from another machine of the cluster, or create "
+                                  "the keys of a new cluster with `hivemind keygen --cluster DIR`");
     } else if (why == ENOENT) {
         hm_buf_append_text(error, "; make its directory first");
     }
@@ -85,10 +81,11 @@ static enum hm_status explain(struct hm_buf *error, const char *what, const char
                            : HM_IO;
 }
 
-enum hm_status hm_keyfile_read(const char *path, struct hm_key *out, struct hm_buf *error)
+/* Reads a file that only this user can read. The caller wipes `text`. */
+static enum hm_status read_private_file(const char *path, uint8_t text[HM_KEY_FILE_BYTES_MAX],
+                                        size_t *size, struct hm_buf *error)
 {
     struct stat about;
-    uint8_t text[FILE_BYTES_MAX];
     HM_AUTO_CLOSE int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
     if (fd < 0 || fstat(fd, &about) != 0) {
         return explain(error, "read", path, errno);
@@ -97,20 +94,33 @@ enum hm_status hm_keyfile_read(const char *path, struct hm_key *out, struct hm_b
     if (status != HM_OK) {
         return status;
     }
-    ssize_t size = read(fd, text, sizeof text);
-    if (size < 0) {
+    ssize_t count = read(fd, text, HM_KEY_FILE_BYTES_MAX);
+    if (count < 0) {
         return explain(error, "read", path, errno);
     }
-    status = hm_key_parse((struct hm_bytes){text, (size_t)size}, out);
+    *size = (size_t)count;
+    return HM_OK;
+}
+
+enum hm_status hm_keyfile_read(const char *path, struct hm_key *out, struct hm_buf *error)
+{
+    uint8_t text[HM_KEY_FILE_BYTES_MAX];
+    size_t size = 0;
+    enum hm_status status = read_private_file(path, text, &size, error);
+    if (status != HM_OK) {
+        return status;
+    }
+    status = hm_key_parse((struct hm_bytes){text, size}, out);
     hm_wipe(text, sizeof text);
     if (status != HM_OK) {
         hm_buf_printf(error,
-                      "%s holds no key: 64 hex digits are wanted, as `hivemind keygen` writes them",
+                      "invalid key file %s: expected one or two lines as `hivemind keygen` writes "
+                      "them. Copy the file again from another machine",
                       path);
     } else if (!sodium_is_zero(out->second, sizeof out->second) && error->size == 0) {
         hm_buf_printf(error,
-                      "%s has two keys: who has the second is believed, too, until its line "
-                      "is removed everywhere",
+                      "%s has two keys: both are accepted until you finish the rotation and remove "
+                      "the second line",
                       path);
     }
     return status;
@@ -125,27 +135,61 @@ void hm_key_draw(struct hm_key *out)
     hm_wipe(random, sizeof random);
 }
 
+enum hm_status hm_keyfile_read_root(const char *path, struct hm_root_key *out, struct hm_buf *error)
+{
+    uint8_t text[HM_KEY_FILE_BYTES_MAX];
+    size_t size = 0;
+    enum hm_status status = read_private_file(path, text, &size, error);
+    if (status != HM_OK) {
+        return status;
+    }
+    hm_buf_clear(error);
+    status = hm_root_key_parse((struct hm_bytes){text, size}, out);
+    hm_wipe(text, sizeof text);
+    if (status != HM_OK) {
+        hm_buf_printf(error,
+                      "invalid root key file %s: expected \"root:\" and 64 hex digits, as "
+                      "`hivemind keygen --cluster DIR` writes them. Copy root.key again from a "
+                      "control node or a backup",
+                      path);
+    }
+    return status;
+}
+
+void hm_key_draw_cluster(struct hm_key *key, struct hm_root_key *root)
+{
+    hm_key_draw(key);
+    hm_root_key_init(root, key->bytes);
+    hm_key_draw(key);
+    memcpy(key->root, root->public_key, sizeof key->root);
+}
+
+enum hm_status hm_keyfile_create(const char *path, const char *text, struct hm_buf *error)
+{
+    HM_AUTO_CLOSE int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (fd < 0) {
+        return explain(error, "create", path, errno);
+    }
+    ssize_t size = (ssize_t)strlen(text);
+    if (write(fd, text, (size_t)size) != size || fsync(fd) != 0) {
+        (void)explain(error, "write", path, errno);
+        unlink(path);
+        return HM_IO;
+    }
+    return HM_OK;
+}
+
 enum hm_status hm_keyfile_generate(const char *path, struct hm_key *out, struct hm_buf *error)
 {
     struct hm_key key;
     char text[HM_KEY_TEXT_BYTES];
-    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (fd < 0) {
-        return explain(error, "make", path, errno);
-    }
     hm_key_draw(&key);
     hm_key_format(&key, text);
-    ssize_t size = (ssize_t)strlen(text);
-    bool good = write(fd, text, (size_t)size) == size && fsync(fd) == 0;
-    int why = errno;
-    close(fd);
-    hm_wipe(text, sizeof text);
-    if (good) {
+    enum hm_status status = hm_keyfile_create(path, text, error);
+    if (status == HM_OK) {
         *out = key;
-    } else {
-        unlink(path);
-        (void)explain(error, "write", path, why);
     }
+    hm_wipe(text, sizeof text);
     hm_key_wipe(&key);
-    return good ? HM_OK : HM_IO;
+    return status;
 }

@@ -1,9 +1,9 @@
-/* Reads and creates the file with the cluster key. It is read only if other users cannot read it,
- * and never overwritten. */
+/* Reads and creates key files. A key file is read only if other users cannot read it, and is never
+ * overwritten. */
 #pragma once
 
 #include "core/base/status.h"
-#include "core/wire/seal.h"
+#include "core/wire/root_key.h"
 
 /* Reads the cluster key. The mode must be 0600 or less. 0640 with group hivemind, as earlier
  * releases made it, is accepted with a warning in `error`; a file with two keys gives a warning as
@@ -17,3 +17,12 @@ HM_MUST_USE enum hm_status hm_keyfile_generate(const char *path, struct hm_key *
                                                struct hm_buf *error);
 /* Generates a key from the system's random numbers. */
 void hm_key_draw(struct hm_key *out);
+/* Generates the two keys of a new cluster. `key` includes the public half of `root`. */
+void hm_key_draw_cluster(struct hm_key *key, struct hm_root_key *root);
+/* Reads a private root key. The errors are those of hm_keyfile_read(). */
+HM_MUST_USE enum hm_status hm_keyfile_read_root(const char *path, struct hm_root_key *out,
+                                                struct hm_buf *error);
+/* Writes a secret to a new file with mode 0600. HM_EXISTS: the file exists, and is unchanged. After
+ * any other failure there is no file. `error` has a sentence. */
+HM_MUST_USE enum hm_status hm_keyfile_create(const char *path, const char *text,
+                                             struct hm_buf *error);

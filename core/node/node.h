@@ -8,7 +8,7 @@
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
 #include "core/engine/disk.h"
-#include "core/wire/node_key.h"
+#include "core/wire/root_key.h"
 
 struct hm_node;
 struct hm_module;
@@ -48,6 +48,8 @@ struct hm_node_counter {
 #define HM_NODE_KEY_FILE     "node.key"
 #define HM_NODE_LETTER_FILE  "letter"
 #define HM_NODE_TRUSTED_FILE "trusted"
+/* The private root key of a control node that has no setting `control.root_key`. */
+#define HM_NODE_ROOT_KEY_FILE "root.key"
 
 /* The configuration of a node. What it points to must remain valid until hm_node_free. */
 struct hm_node_config {
@@ -89,6 +91,10 @@ struct hm_node_config {
     /* The signing key of a join token, by which the node asks to be let in; read in hm_node_start
      * alone. NULL: there is none. */
     const struct hm_node_key *token;
+    struct hm_roots roots; /* the public root keys, from the cluster key file */
+    /* The key of `control.root_key`, which is one of `roots`; read only in hm_node_start. NULL: the
+     * setting is absent. */
+    const struct hm_root_key *root_key;
     const struct hm_module *const *modules; /* roles and middlewares, in the order of the chain */
     const struct hm_conf_node *const *sections; /* one for each module; NULL: none given */
     const struct hm_conf_node *root;            /* the whole configuration; may be NULL */

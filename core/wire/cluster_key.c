@@ -7,13 +7,18 @@
 #include <sodium.h>
 #include <string.h>
 
-/* 64 hex digits. */
-static bool parse_digits(const uint8_t *text, uint8_t out[HM_KEY_BYTES])
+#define DIGITS (2 * (size_t)HM_KEY_BYTES)
+
+/* Parses 64 hex digits at `*at`, and advances `*at`. */
+static bool parse_digits(struct hm_bytes text, size_t *at, uint8_t out[HM_KEY_BYTES])
 {
     size_t size = 0;
-    return sodium_hex2bin(out, HM_KEY_BYTES, (const char *)text, 2 * (size_t)HM_KEY_BYTES, NULL,
-                          &size, NULL) == 0 &&
-           size == HM_KEY_BYTES;
+    if (text.size - *at < DIGITS || sodium_hex2bin(out, HM_KEY_BYTES, (const char *)text.data + *at,
+                                                   DIGITS, NULL, &size, NULL) != 0) {
+        return false;
+    }
+    *at += DIGITS;
+    return size == HM_KEY_BYTES;
 }
 
 static size_t skip_space(struct hm_bytes text, size_t at)
@@ -24,16 +29,27 @@ static size_t skip_space(struct hm_bytes text, size_t at)
     return at;
 }
 
+/* Parses one line at `*at`, and advances `*at` to the next line. */
+static bool parse_line(struct hm_bytes text, size_t *at, uint8_t key[HM_KEY_BYTES],
+                       uint8_t root[HM_KEY_BYTES])
+{
+    bool good = parse_digits(text, at, key);
+    if (good && *at < text.size && text.data[*at] == ':') {
+        *at += 1;
+        good = parse_digits(text, at, root);
+    }
+    size_t end = *at;
+    *at = skip_space(text, end);
+    return good && (*at > end || end == text.size);
+}
+
 enum hm_status hm_key_parse(struct hm_bytes text, struct hm_key *out)
 {
-    const size_t digits = 2 * (size_t)HM_KEY_BYTES;
     struct hm_key key = {0};
-    bool good = text.size >= digits && parse_digits(text.data, key.bytes);
-    size_t next = good ? skip_space(text, digits) : 0;
-    if (good && next < text.size) {
-        good = next > digits && text.size - next >= digits &&
-               parse_digits(text.data + next, key.second) &&
-               skip_space(text, next + digits) == text.size;
+    size_t at = 0;
+    bool good = parse_line(text, &at, key.bytes, key.root);
+    if (good && at < text.size) {
+        good = parse_line(text, &at, key.second, key.second_root) && at == text.size;
     }
     if (good) {
         *out = key;
@@ -49,14 +65,26 @@ bool hm_key_second(const struct hm_key *key, struct hm_key *out)
     }
     *out = (struct hm_key){{0}};
     memcpy(out->bytes, key->second, sizeof out->bytes);
+    memcpy(out->root, key->second_root, sizeof out->root);
     return true;
+}
+
+bool hm_key_has_root(const struct hm_key *key)
+{
+    return !sodium_is_zero(key->root, sizeof key->root);
 }
 
 void hm_key_format(const struct hm_key *key, char text[HM_KEY_TEXT_BYTES])
 {
-    sodium_bin2hex(text, HM_KEY_TEXT_BYTES, key->bytes, HM_KEY_BYTES);
-    text[HM_KEY_TEXT_BYTES - 2] = '\n';
-    text[HM_KEY_TEXT_BYTES - 1] = 0;
+    size_t size = DIGITS;
+    sodium_bin2hex(text, DIGITS + 1, key->bytes, HM_KEY_BYTES);
+    if (hm_key_has_root(key)) {
+        text[size++] = ':';
+        sodium_bin2hex(text + size, DIGITS + 1, key->root, HM_KEY_BYTES);
+        size += DIGITS;
+    }
+    text[size] = '\n';
+    text[size + 1] = 0;
 }
 
 void hm_key_generate(const uint8_t random[HM_KEY_BYTES], struct hm_key *out)

@@ -18,7 +18,7 @@
 #define ANSWER_KEY_AT        2u
 #define SEALED_AT            (ANSWER_KEY_AT + 32u)
 #define PROOF_BYTES          32u
-#define KEY_PART_BYTES       (HM_KEY_BYTES + PROOF_BYTES)
+#define KEY_PART_BYTES       (2 * HM_KEY_BYTES + PROOF_BYTES)
 
 _Static_assert(BODY_AT + HM_ENROLL_BODY_MAX <= MACHINE_AT, "");
 _Static_assert(SEALED_AT + 1 + KEY_PART_BYTES + HM_ENROLL_REPLY_MAX + HM_SEAL_TAG_BYTES <=
@@ -183,10 +183,11 @@ static enum hm_status read_content(const struct hm_token *token,
     bool good = true;
     if (with_key) {
         memcpy(told.bytes, key_part.data, HM_KEY_BYTES);
+        memcpy(told.root, key_part.data + HM_KEY_BYTES, HM_KEY_BYTES);
         hm_token_hash_key(&told, hash);
         prove(&told, question, message, proof);
         good = sodium_memcmp(hash, token->key_hash, sizeof hash) == 0 &&
-               sodium_memcmp(proof, key_part.data + HM_KEY_BYTES, sizeof proof) == 0;
+               sodium_memcmp(proof, key_part.data + 2 * HM_KEY_BYTES, sizeof proof) == 0;
         if (good) {
             *key = told;
         }
@@ -304,7 +305,8 @@ enum hm_status hm_enroll_reply(const struct hm_key *key, bool with_key,
     content[0] = with_key;
     if (with_key) {
         memcpy(content + used, key->bytes, HM_KEY_BYTES);
-        prove(key, question, message, content + used + HM_KEY_BYTES);
+        memcpy(content + used + HM_KEY_BYTES, key->root, HM_KEY_BYTES);
+        prove(key, question, message, content + used + 2 * HM_KEY_BYTES);
         used += KEY_PART_BYTES;
     }
     memcpy(content + used, message.data, message.size);

@@ -32,7 +32,7 @@
 #define HM_ENROLL_QUESTION     0x71u
 #define HM_ENROLL_ANSWER       0x72u
 #define HM_ENROLL_BODY_MAX     512u  /* limit of a question's body */
-#define HM_ENROLL_REPLY_MAX    1080u /* limit of the message in an answer */
+#define HM_ENROLL_REPLY_MAX    1048u /* limit of the message in an answer */
 #define HM_ENROLL_SECRET_BYTES 32
 #define HM_ENROLL_CHECK_BYTES  16
 

@@ -8,25 +8,32 @@
 #include "core/base/status.h"
 #include "core/wire/message.h"
 
-#define HM_KEY_BYTES      32
-#define HM_KEY_TEXT_BYTES 66 /* 64 hex digits, a newline, a NUL */
+#define HM_KEY_BYTES          32
+#define HM_KEY_FILE_BYTES_MAX 512
+#define HM_KEY_TEXT_BYTES     131 /* two times 64 hex digits, a colon, a newline, a NUL */
 
 /* ---- the cluster key ---- */
 
-/* While a cluster changes its key, each node has two keys (docs/security/rotate-cluster-key.md): it
- * seals with the first one, and opens frames that are sealed with either. */
+/* The contents of a key file. During a rotation the file has two lines
+ * (docs/security/rotate-cluster-key.md): a node seals with the first key, opens frames that are
+ * sealed with either key, and trusts both root keys. A plain key, as the federation and libhivemind
+ * use it, has no root key. Absent keys are zero. */
 struct hm_key {
     uint8_t bytes[HM_KEY_BYTES];
-    uint8_t second[HM_KEY_BYTES]; /* zero: there is none */
+    uint8_t second[HM_KEY_BYTES];
+    uint8_t root[HM_KEY_BYTES]; /* the public root key (root_key.h) of the first line */
+    uint8_t second_root[HM_KEY_BYTES];
 };
 
-/* Gives the second key by itself; false: there is none. */
+/* Returns the second line as a key of its own. False: there is no second line. */
 bool hm_key_second(const struct hm_key *key, struct hm_key *out);
+/* Does the first line have a public root key? */
+bool hm_key_has_root(const struct hm_key *key);
 
-/* Parses the text of a key file: 64 hex digits, perhaps 64 more behind white space, and white space
- * at the end. HM_BAD_BYTES for anything else. */
+/* Parses the text of a key file: one or two lines, each with the key as 64 hex digits and
+ * optionally a colon and the public root key as 64 hex digits. HM_BAD_BYTES for anything else. */
 HM_MUST_USE enum hm_status hm_key_parse(struct hm_bytes text, struct hm_key *out);
-/* Formats the first key as 64 hex digits and a newline; the caller wipes the text. */
+/* Formats the first line, with a newline. The caller wipes the text. */
 void hm_key_format(const struct hm_key *key, char text[HM_KEY_TEXT_BYTES]);
 /* Makes a key from random bytes of a secure source. */
 void hm_key_generate(const uint8_t random[HM_KEY_BYTES], struct hm_key *out);

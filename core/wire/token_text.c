@@ -162,8 +162,12 @@ void hm_token_wipe(struct hm_token *token)
 void hm_token_hash_key(const struct hm_key *key, uint8_t out[HM_TOKEN_HASH_BYTES])
 {
     static const uint8_t context[] = "hivemind token";
-    crypto_generichash(out, HM_TOKEN_HASH_BYTES, context, sizeof context - 1, key->bytes,
-                       HM_KEY_BYTES);
+    crypto_generichash_state state;
+    crypto_generichash_init(&state, key->bytes, HM_KEY_BYTES, HM_TOKEN_HASH_BYTES);
+    crypto_generichash_update(&state, context, sizeof context - 1);
+    crypto_generichash_update(&state, key->root, sizeof key->root);
+    crypto_generichash_final(&state, out, HM_TOKEN_HASH_BYTES);
+    hm_wipe(&state, sizeof state);
 }
 
 void hm_token_sign_keys(const struct hm_token *token, uint8_t public_key[HM_TOKEN_PUBLIC_BYTES],

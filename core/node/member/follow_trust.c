@@ -287,6 +287,7 @@ static void start_trust(struct hm_node *node)
 static void free_trust(struct hm_node *node)
 {
     hm_node_key_fini(&node->trust->key);
+    hm_root_key_fini(&node->trust->root);
     hm_buf_fini(&node->trust->letter);
     hm_free(node->trust->nodes);
 }

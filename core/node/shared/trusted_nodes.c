@@ -91,6 +91,9 @@ enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *
             "directory away");
         return HM_DAMAGED;
     }
+    if (node->config.root_key) {
+        trust->root = *node->config.root_key;
+    }
     if (node->config.token) {
         message = HM_MSG(signed_letter, {.kind = HM_LETTER_JOINS, .key = trust->key.id});
         hm_letter_sign(node->config.token, &message.signed_letter.letter, &arena);

@@ -10,6 +10,7 @@
 
 struct hm_trust {
     struct hm_node_key key;
+    struct hm_root_key root;        /* the private root key; all zero except on control nodes */
     struct hm_buf letter;           /* message signed_letter, which goes with joins; may be empty */
     struct hm_node_with_key *nodes; /* the list; none: the cluster is open, or none was told yet */
     uint32_t count;
