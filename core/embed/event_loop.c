@@ -111,13 +111,13 @@ int hivemind_fd(const struct hivemind_server *server)
 enum hm_status embed_loop_open(struct hivemind_server *server)
 {
     if (uv_loop_init(&server->loop) != 0) {
-        return embed_fail(server, HM_IO, "no event loop: %s", strerror(errno));
+        return embed_fail(server, HM_IO, "cannot create the event loop: %s", strerror(errno));
     }
     server->alarm = timerfd_create(CLOCK_MONOTONIC, TFD_NONBLOCK | TFD_CLOEXEC);
     if (server->alarm < 0) {
         int why = errno;
         uv_loop_close(&server->loop);
-        return embed_fail(server, HM_IO, "no timer: %s", strerror(why));
+        return embed_fail(server, HM_IO, "cannot create a timer: %s", strerror(why));
     }
     server->alarm_watch =
         hm_watch_open(&server->loop, server->alarm, HM_WATCH_READ, on_alarm, server);
@@ -190,7 +190,7 @@ static void tick(struct hivemind_server *server)
 enum hm_status hivemind_step(struct hivemind_server *server)
 {
     if (server->stepping) {
-        return embed_fail(server, HM_BUSY, "a step cannot be run within a step");
+        return embed_fail(server, HM_BUSY, "hivemind_step cannot be called from within a step");
     }
     if (!server->started) {
         return embed_fail(server, HM_NOT_STARTED, "the server is not started");

@@ -183,11 +183,11 @@ static bool begin_change(struct hivemind_participant *participant)
         participant->changes_at = embed_now(participant->server) + LOOK_MS;
         return false;
     } else if (status == HM_EXISTS || (status == HM_NOT_FOUND && removes)) {
-        pop_change(participant, HM_OK, "this is the case already");
+        pop_change(participant, HM_OK, "no change was needed");
     } else {
         pop_change(participant, status,
                    status == HM_BAD_ARGUMENT ? "the last voting member cannot be removed"
-                   : status == HM_FULL       ? "the log has the most members that are possible"
+                   : status == HM_FULL       ? "the log has reached its member limit"
                    : status == HM_NOT_FOUND  ? "this server is not a voting member of the log"
                                              : "");
     }

@@ -183,8 +183,8 @@ static enum hm_status check_text(struct hivemind_names *names, const char *what,
     if (size == 0 || size > NAMES_TEXT_BYTES_MAX ||
         !hm_utf8_is_plain((struct hm_bytes){(const uint8_t *)text, size})) {
         return embed_fail(names->participant->server, HM_BAD_ARGUMENT,
-                          "%s is no text of 1 to %u bytes of UTF-8 without control characters",
-                          what, NAMES_TEXT_BYTES_MAX);
+                          "%s must be 1 to %u bytes of UTF-8 without control characters", what,
+                          NAMES_TEXT_BYTES_MAX);
     }
     return HM_OK;
 }

@@ -54,7 +54,7 @@ static void repeat(void *, const struct hm_log_entry *entry, struct hm_outcome *
     if (session && session->last_seq != entry->seq) {
         out->status = HM_COMPACTED;
         snprintf(out->reason, sizeof out->reason,
-                 "it was applied; what the state machine said is not known any more");
+                 "the request was applied, but its result is no longer available");
     }
 }
 
@@ -200,7 +200,7 @@ enum hm_status hivemind_snapshot(struct hivemind_participant *participant, const
     }
     if (participant->in_machine) {
         return embed_fail(participant->server, HM_BUSY,
-                          "the state machine of log %s cannot ask for a snapshot while it works",
+                          "cannot take a snapshot of log %s from within its state machine",
                           participant->name.text);
     }
     status = participant->broken ? HM_DAMAGED : may_shorten(participant);
@@ -211,7 +211,7 @@ enum hm_status hivemind_snapshot(struct hivemind_participant *participant, const
     }
     if (status != HM_OK) {
         status = status == HM_BAD_ARGUMENT || status == HM_STALE ? HM_NOT_READY : status;
-        return embed_fail(participant->server, status, "no snapshot can be taken of log %s: %s",
+        return embed_fail(participant->server, status, "cannot take a snapshot of log %s: %s",
                           participant->name.text, hm_status_text(status));
     }
     hm_put_u32(&participant->taken, hm_crc32c(0, hm_buf_view(&participant->taken)));
@@ -230,18 +230,18 @@ static enum hm_status take_peers(struct hivemind_server *server, const struct hi
     for (size_t i = 0; i < count; i++) {
         struct hm_peer peer;
         if (end == HIVEMIND_MEMBERS_MAX) {
-            return embed_fail(server, HM_FULL, "a log has at most %u members",
+            return embed_fail(server, HM_FULL, "a log can have at most %u members",
                               HIVEMIND_MEMBERS_MAX);
         }
         memcpy(&peer.id, &peers[i].id, sizeof peer.id);
         if (hm_id_is_none(&peer.id) || !peers[i].address ||
             !hm_addr_parse(peers[i].address, 0, &peer.addr) || peer.addr.port == 0) {
             return embed_fail(server, HM_BAD_ARGUMENT,
-                              "peer %zu: an id that is not zero and an address IP:PORT are wanted",
+                              "peer %zu requires a nonzero ID and an address of the form IP:PORT",
                               i);
         }
         if (HM_FIND(known, end, one, hm_id_equal(&one->id, &peer.id))) {
-            return embed_fail(server, HM_BAD_ARGUMENT, "peer %zu is there twice", i);
+            return embed_fail(server, HM_BAD_ARGUMENT, "peer %zu is a duplicate", i);
         }
         known[end++] = peer;
     }
@@ -256,7 +256,7 @@ enum hm_status hivemind_add_peers(struct hivemind_participant *participant,
     size_t known_count = participant->peer_count;
     if (participant->log_end) {
         return embed_fail(participant->server, HM_EXISTS,
-                          "log %s runs: members are added with hivemind_add",
+                          "log %s is already running; add members with hivemind_add",
                           participant->name.text);
     }
     memcpy(known, participant->peers, sizeof known);
@@ -306,12 +306,13 @@ static enum hm_status check_config(struct hivemind_server *server,
     if (other) {
         bool same = hm_name_equal(&other->name, name);
         return embed_fail(server, same ? HM_EXISTS : HM_CONFLICT,
-                          same ? "log %s is open already"
-                               : "log %s cannot be told from one that is open: rename it",
+                          same ? "log %s is already open"
+                               : "the name of log %s has the same hash as the name of an open log; "
+                                 "use a different name",
                           config->name);
     }
     if (server->participant_count == HIVEMIND_LOGS_MAX) {
-        return embed_fail(server, HM_FULL, "a server has at most %u logs", HIVEMIND_LOGS_MAX);
+        return embed_fail(server, HM_FULL, "a server can have at most %u logs", HIVEMIND_LOGS_MAX);
     }
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
@@ -321,8 +322,7 @@ static enum hm_status check_config(struct hivemind_server *server,
                                         log, &arena, &message));
     return good ? HM_OK
                 : embed_fail(server, config->joins ? HM_BAD_BYTES : HM_BAD_ARGUMENT,
-                             "this is not a snapshot from which a participant can join log %s",
-                             config->name);
+                             "the snapshot is not valid for joining log %s", config->name);
 }
 
 enum hm_status hivemind_open(struct hivemind_server *server,
@@ -403,13 +403,13 @@ static enum hm_status begin_anew(struct hivemind_participant *participant)
     }
     if (!participant->joins && !self) {
         return embed_fail(server, HM_BAD_ARGUMENT,
-                          "log %s is founded by its peers, but this server is not among them",
+                          "cannot bootstrap log %s: this server is not in the list of peers",
                           participant->name.text);
     }
     if (hm_logs_is_forgotten(server->logs, participant->log)) {
         return embed_fail(server, HM_CONFLICT,
-                          "log %s was forgotten, and the directory is not rid of it yet: use "
-                          "another name, or open it after a later start",
+                          "log %s was deleted, but its data is still in the directory; use a "
+                          "different name, or open the log after a later restart",
                           participant->name.text);
     }
     embed_participant_config(participant, &config);
@@ -427,7 +427,7 @@ static enum hm_status begin_anew(struct hivemind_participant *participant)
         status = hm_logs_begin(server->logs, now, participant->log, &message);
     }
     return status == HM_OK ? status
-                           : embed_fail(server, status, "log %s cannot be begun: %s",
+                           : embed_fail(server, status, "cannot create log %s: %s",
                                         participant->name.text, hm_status_text(status));
 }
 
@@ -440,7 +440,7 @@ static enum hm_status resume(struct hivemind_participant *participant)
     enum hm_status status = hm_logs_resume(server->logs, embed_now(server), &config);
     return status == HM_OK || status == HM_NOT_FOUND
                ? status
-               : embed_fail(server, status, "log %s cannot go on: %s", participant->name.text,
+               : embed_fail(server, status, "cannot resume log %s: %s", participant->name.text,
                             hm_status_text(status));
 }
 
@@ -490,7 +490,7 @@ static enum hm_status check_outside(const struct hivemind_participant *participa
 {
     return !participant->server->stepping
                ? HM_OK
-               : embed_fail(participant->server, HM_BUSY, "log %s is closed within a step",
+               : embed_fail(participant->server, HM_BUSY, "cannot close log %s from within a step",
                             participant->name.text);
 }
 
@@ -505,7 +505,8 @@ enum hm_status hivemind_close(struct hivemind_participant *participant)
         status = hm_logs_close(server->logs, embed_now(server), participant->log);
     }
     if (status != HM_OK) {
-        return embed_fail(server, status, "log %s cannot be closed, its state cannot be kept: %s",
+        return embed_fail(server, status,
+                          "cannot close log %s because its state cannot be saved: %s",
                           participant->name.text, hm_status_text(status));
     }
     end_participant(participant);
@@ -521,9 +522,10 @@ enum hm_status hivemind_forget(struct hivemind_participant *participant)
         return status;
     }
     if (!is_free_to_go(participant)) {
-        return embed_fail(server, HM_DENIED,
-                          "this server is a member of log %s: it is to be removed first",
-                          participant->name.text);
+        return embed_fail(
+            server, HM_DENIED,
+            "this server is still a member of log %s; remove the server from the log first",
+            participant->name.text);
     }
     hm_logs_forget(server->logs, participant->log);
     end_participant(participant);

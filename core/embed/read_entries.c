@@ -34,13 +34,14 @@ static enum hm_status check_from(const struct hivemind_participant *participant,
         return HM_NOT_STARTED;
     }
     if (from == 0) {
-        return embed_fail(server, HM_BAD_ARGUMENT, "entries count from 1");
+        return embed_fail(server, HM_BAD_ARGUMENT, "entry indexes start at 1");
     }
     uint64_t oldest = oldest_of(participant);
     if (from < oldest) {
-        return embed_fail(
-            server, HM_COMPACTED, "entry %llu of log %s is not kept any more; the oldest is %llu",
-            (unsigned long long)from, participant->name.text, (unsigned long long)oldest);
+        return embed_fail(server, HM_COMPACTED,
+                          "entry %llu of log %s is no longer retained; the oldest entry is %llu",
+                          (unsigned long long)from, participant->name.text,
+                          (unsigned long long)oldest);
     }
     return HM_OK;
 }

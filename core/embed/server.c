@@ -99,7 +99,7 @@ static enum hm_status open_tcp(struct hivemind_server *server, struct hm_buf *er
             hm_buf_clear(error); /* only a warning */
         }
     } else {
-        hm_buf_append_text(error, "a key, a key file or a transport of the program is needed");
+        hm_buf_append_text(error, "a key, a key file or a custom transport is required");
         status = HM_BAD_ARGUMENT;
     }
     if (status == HM_OK) {
@@ -136,22 +136,22 @@ static enum hm_status read_config(struct hivemind_server *server, struct hm_buf 
     const struct hivemind_server_config *config = &server->config;
     memcpy(&server->self.id, &config->id, sizeof server->self.id);
     if (hm_id_is_none(&server->self.id)) {
-        hm_buf_append_text(error, "the id of the server is zero");
+        hm_buf_append_text(error, "the server ID must not be zero");
         return HM_BAD_ARGUMENT;
     }
     if (!parse_own(config->address, &server->self.addr)) {
-        hm_buf_printf(error, "no address IP:PORT: %s",
+        hm_buf_printf(error, "invalid address, expected IP:PORT: %s",
                       config->address ? config->address : "(null)");
         return HM_BAD_ARGUMENT;
     }
     if (config->transport &&
         (!config->transport->connect || !config->transport->send || !config->transport->receive)) {
-        hm_buf_append_text(error, "a transport has connect, send and receive");
+        hm_buf_append_text(error, "a transport must implement connect, send and receive");
         return HM_BAD_ARGUMENT;
     }
     uint64_t seed = config->seed;
     if (seed == 0 && getrandom(&seed, sizeof seed, 0) != (ssize_t)sizeof seed) {
-        hm_buf_append_text(error, "the system gives no random bytes");
+        hm_buf_append_text(error, "cannot get random bytes from the operating system");
         return HM_IO;
     }
     hm_random_init(&server->random, seed);
@@ -236,7 +236,7 @@ enum hm_status hivemind_server_free(struct hivemind_server *server)
         return HM_OK;
     }
     if (server->stepping) {
-        return embed_fail(server, HM_BUSY, "the server cannot be freed within its step");
+        return embed_fail(server, HM_BUSY, "cannot free the server from within a step");
     }
     free_parts(server);
     return HM_OK;
@@ -277,7 +277,7 @@ static enum hm_status recover(struct hivemind_server *server)
 enum hm_status hivemind_start(struct hivemind_server *server)
 {
     if (server->started) {
-        return embed_fail(server, HM_EXISTS, "the server is started already");
+        return embed_fail(server, HM_EXISTS, "the server is already started");
     }
     uv_update_time(&server->loop);
     if (server->directory && !server->source) {

@@ -55,7 +55,7 @@ static enum hm_status open_call(struct hivemind_participant *participant, enum e
         return HM_NOT_STARTED;
     }
     if (count >= HIVEMIND_CALLS_MAX || participant->queued_bytes + data.size > QUEUE_BYTES_MAX) {
-        return embed_fail(server, HM_FULL, "%zu calls with %llu bytes wait for their answers",
+        return embed_fail(server, HM_FULL, "the queue is full: %zu calls (%llu bytes) are pending",
                           count, (unsigned long long)participant->queued_bytes);
     }
     struct hm_calls *calls = calls_of(participant, kind);
@@ -144,7 +144,7 @@ static enum hm_status submit(struct hivemind_participant *participant, struct hm
     struct embed_call *call = NULL;
     if (size > HIVEMIND_ENTRY_BYTES_MAX) {
         return embed_fail(participant->server, HM_TOO_LARGE,
-                          "an entry of %zu bytes; at most %u are taken", size,
+                          "the entry has %zu bytes, but the limit is %u", size,
                           HIVEMIND_ENTRY_BYTES_MAX);
     }
     enum hm_status status =
@@ -188,7 +188,7 @@ enum hm_status hivemind_submit_once(struct hivemind_participant *participant,
     memcpy(&id, &session, sizeof id);
     if (participant->log_end && (hm_id_is_none(&id) || seq == 0)) {
         return embed_fail(participant->server, HM_BAD_ARGUMENT,
-                          "a session is not zero, and its requests count from 1");
+                          "the session ID must not be zero, and sequence numbers start at 1");
     }
     return submit(participant, id, seq, data, size, done, context);
 }
@@ -212,7 +212,7 @@ static enum hm_status ask_change(struct hivemind_participant *participant,
          (kind == EMBED_CHANGE_ADD &&
           (!address || !hm_addr_parse(address, 0, &peer.addr) || peer.addr.port == 0)))) {
         return embed_fail(participant->server, HM_BAD_ARGUMENT,
-                          "a member has an id that is not zero and an address IP:PORT");
+                          "a member requires a nonzero ID and an address of the form IP:PORT");
     }
     enum hm_status status =
         open_call(participant, kind, (struct hm_bytes){0}, done, context, &call);
@@ -372,7 +372,7 @@ static bool ask_what_is_due(struct hivemind_participant *participant, struct hm_
     while ((call = hm_calls_output(calls, now))) {
         if (now >= call->deadline) {
             end_call(participant, (struct embed_call *)call, HM_TIMEOUT, 0,
-                     hm_bytes_of_text("nobody answered"));
+                     hm_bytes_of_text("no server responded"));
             continue;
         }
         if (!hm_id_is_none(&call->peer.id)) {

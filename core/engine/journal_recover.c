@@ -37,11 +37,10 @@ struct recovery {
 
 static enum hm_status refuse_format(struct recovery *recovery, const char *file, uint32_t format)
 {
-    hm_buf_printf(
-        recovery->error,
-        "%s is of format %" PRIu32
-        " and this release reads %u: a newer release wrote it; run that one, or a later one",
-        file, format, JOURNAL_FORMAT);
+    hm_buf_printf(recovery->error,
+                  "%s has format %" PRIu32 ", but this release reads format %u; run the newer "
+                  "release that wrote the file, or a later release",
+                  file, format, JOURNAL_FORMAT);
     return HM_WRONG_FEATURE;
 }
 
@@ -176,9 +175,10 @@ static enum hm_status check_owner(struct recovery *recovery, const char *file,
     if (hm_id_equal(owner, &recovery->journal->config.owner)) {
         return HM_OK;
     }
-    hm_buf_printf(recovery->error, "%s belongs to node %s, this is node %s: another node's data",
-                  file, hm_id_format(owner, theirs),
-                  hm_id_format(&recovery->journal->config.owner, ours));
+    hm_buf_printf(
+        recovery->error,
+        "%s belongs to node %s, but this is node %s: the directory contains another node's data",
+        file, hm_id_format(owner, theirs), hm_id_format(&recovery->journal->config.owner, ours));
     return HM_DENIED;
 }
 
@@ -196,8 +196,7 @@ static enum hm_status read_snapshot(struct recovery *recovery, const struct hm_d
     hm_get_bytes(&in, JOURNAL_HEADER_BYTES - 40);
     if (in.bad || magic != JOURNAL_SNAPSHOT_MAGIC || length != hm_reader_left(&in) ||
         crc != hm_crc32c(0, (struct hm_bytes){all.data + 4, all.size - 4})) {
-        return DAMAGED(recovery,
-                       "%s is damaged: its %zu bytes from byte 0 do not match its checksum",
+        return DAMAGED(recovery, "%s is corrupt: checksum mismatch in the %zu bytes from byte 0",
                        file->name, all.size);
     }
     if (format != JOURNAL_FORMAT) {
@@ -302,11 +301,10 @@ static enum hm_status find_files(struct recovery *recovery, const struct hm_disk
         }
     }
     if (recovery->segment_count == 0) {
-        return recovery->replay_count == 0 ? HM_OK
-                                           : DAMAGED(recovery,
-                                                     "there is a snapshot of log %" PRIu32
-                                                     " but no journal segment beside it",
-                                                     recovery->replays[0].log);
+        return recovery->replay_count == 0
+                   ? HM_OK
+                   : DAMAGED(recovery, "found a snapshot of log %" PRIu32 " but no journal segment",
+                             recovery->replays[0].log);
     }
     HM_SORT(recovery->segments, recovery->segment_count, by_number);
     enum hm_status status = find_first(recovery);
@@ -315,7 +313,7 @@ static enum hm_status find_files(struct recovery *recovery, const struct hm_disk
         if (segment->number != segment[-1].number + 1) {
             char missing[HM_DISK_FILE_BYTES_MAX];
             journal_segment_name(missing, segment[-1].number + 1);
-            status = DAMAGED(recovery, "%s is missing: %s and %s are there", missing,
+            status = DAMAGED(recovery, "%s is missing between %s and %s", missing,
                              segment[-1].file->name, segment->file->name);
         }
     }
@@ -429,8 +427,7 @@ static enum hm_status replay_record(struct recovery *recovery, const struct foun
             struct journal_replay *replay = replay_of(recovery, message.log_forget.log);
             replay->forgotten = true;
         } else {
-            return DAMAGED(recovery,
-                           "%s at byte %" PRIu64 ": a record that this release cannot read",
+            return DAMAGED(recovery, "%s at byte %" PRIu64 ": this release cannot read the record",
                            segment->file->name, offset);
         }
         if (status != HM_OK) {
@@ -462,7 +459,8 @@ static enum hm_status read_header(struct recovery *recovery, struct found *segme
         return refuse_format(recovery, segment->file->name, header->format);
     }
     if (header->number != segment->number) {
-        return DAMAGED(recovery, "%s was journal-%016" PRIx64 " when it was written (byte 32)",
+        return DAMAGED(recovery,
+                       "%s was renamed: its header (byte 32) identifies it as journal-%016" PRIx64,
                        segment->file->name, header->number);
     }
     segment->salt = header->salt;
@@ -507,7 +505,8 @@ static enum hm_status cut_tail(struct recovery *recovery, const struct found *se
     }
     struct hm_bytes tail = {all.data + offset, (size_t)(all.size - offset)};
     if (is_torn(segment, tail)) {
-        hm_buf_printf(recovery->report, "%s: a torn tail from byte %" PRIu64 " on was cut",
+        hm_buf_printf(recovery->report,
+                      "%s: discarded a torn tail (incomplete write) from byte %" PRIu64,
                       segment->file->name, offset);
     }
     return HM_OK;
@@ -538,10 +537,11 @@ static enum hm_status headless(struct recovery *recovery, size_t at)
     bool may_be_torn = is_last(recovery, at) && (at > 0 || segment->number == 1);
     if (!may_be_torn || has_record(recovery, segment, 0) ||
         has_record(recovery, segment, recovery->journal->salt | JOURNAL_REUSED)) {
-        return DAMAGED(recovery, "%s is damaged at byte 0: its header does not match its checksum",
+        return DAMAGED(recovery, "%s is corrupt at byte 0: header checksum mismatch",
                        segment->file->name);
     }
-    hm_buf_printf(recovery->report, "%s: a torn tail from byte 0 on was cut", segment->file->name);
+    hm_buf_printf(recovery->report, "%s: discarded a torn tail (incomplete write) from byte 0",
+                  segment->file->name);
     return HM_OK;
 }
 
@@ -551,7 +551,7 @@ static enum hm_status headless(struct recovery *recovery, size_t at)
 static enum hm_status renamed(struct recovery *recovery, const struct found *segment)
 {
     if (has_record(recovery, segment, recovery->journal->salt | JOURNAL_REUSED)) {
-        return DAMAGED(recovery, "%s is damaged at byte 0: its header is an older one",
+        return DAMAGED(recovery, "%s is corrupt at byte 0: the header is older than the records",
                        segment->file->name);
     }
     return HM_OK;
@@ -564,7 +564,7 @@ static enum hm_status forget_segment(struct recovery *recovery, size_t at, uint6
     struct hm_journal *journal = recovery->journal;
     const struct found *segment = &recovery->segments[at];
     if (at == 0 && segment->number != 1) {
-        return DAMAGED(recovery, "%s is damaged at byte %u: its first record is bad",
+        return DAMAGED(recovery, "%s is corrupt at byte %u: the first record is invalid",
                        segment->file->name, JOURNAL_HEADER_BYTES);
     }
     hm_free(journal->segments[--journal->segment_count].covers);
@@ -579,7 +579,7 @@ static enum hm_status read_segment(struct recovery *recovery, size_t at)
     uint64_t size = segment->content.size;
     struct header header;
     if (segment->blank && at + 1 < recovery->segment_count) {
-        return DAMAGED(recovery, "%s is damaged at byte 0: zeros where its header was",
+        return DAMAGED(recovery, "%s is corrupt at byte 0: the header contains only zeros",
                        segment->file->name);
     }
     if (segment->blank && (at > 0 || segment->number == 1)) {
@@ -596,11 +596,10 @@ static enum hm_status read_segment(struct recovery *recovery, size_t at)
         return status;
     }
     if (at > recovery->first && header.first_sequence != journal->sequence) {
-        return DAMAGED(recovery,
-                       "%s is damaged at byte %" PRIu64 ": records %" PRIu64 " to %" PRIu64
-                       " are missing there",
-                       segment[-1].file->name, recovery->offset, journal->sequence,
-                       header.first_sequence - 1);
+        return DAMAGED(
+            recovery,
+            "%s is corrupt at byte %" PRIu64 ": records %" PRIu64 " to %" PRIu64 " are missing",
+            segment[-1].file->name, recovery->offset, journal->sequence, header.first_sequence - 1);
     }
     uint64_t offset_before = recovery->offset;
     journal->sequence = header.first_sequence;
@@ -610,7 +609,7 @@ static enum hm_status read_segment(struct recovery *recovery, size_t at)
         return status; /* the next segment's first sequence tells whether this one is whole */
     }
     if (size < header.bytes) {
-        hm_buf_printf(recovery->report, "%s: cut off at byte %" PRIu64 " of %" PRIu64 "; ",
+        hm_buf_printf(recovery->report, "%s: truncated at byte %" PRIu64 " of %" PRIu64 "; ",
                       segment->file->name, size, header.bytes);
     }
     status = cut_tail(recovery, segment, recovery->offset, journal->sequence);

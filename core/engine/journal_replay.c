@@ -49,7 +49,7 @@ enum hm_status journal_replay_append(struct journal_replay *replay,
     uint64_t covered = covered_by(replay);
     uint64_t next = replay->base + replay->count + 1;
     if (append->first_index == 0 || append->first_index > UINT64_MAX / 2) {
-        hm_buf_printf(place->error, "%s at byte %" PRIu64 ": entries without a possible index",
+        hm_buf_printf(place->error, "%s at byte %" PRIu64 ": entries have an invalid index",
                       place->file, place->offset);
         return HM_DAMAGED;
     }
@@ -59,8 +59,8 @@ enum hm_status journal_replay_append(struct journal_replay *replay,
     /* Entries may be missing if they were in a removed segment and the snapshot covers them. */
     if (append->first_index > next && append->first_index > covered + 1) {
         LACKS(replay,
-              "%s at byte %" PRIu64 ": entries %" PRIu64 " to %" PRIu64 " of log %" PRIu32
-              " are missing before it",
+              "%s at byte %" PRIu64 ": the preceding entries %" PRIu64 " to %" PRIu64
+              " of log %" PRIu32 " are missing",
               place->file, place->offset, next, append->first_index - 1, append->log);
         return HM_OK;
     }
@@ -84,9 +84,8 @@ enum hm_status journal_replay_moved(struct journal_replay *replay,
 {
     uint64_t covered = covered_by(replay);
     if (moved->first_index == 0 || moved->first_index > UINT64_MAX / 2) {
-        hm_buf_printf(place->error,
-                      "%s at byte %" PRIu64 ": moved entries without a possible index", place->file,
-                      place->offset);
+        hm_buf_printf(place->error, "%s at byte %" PRIu64 ": moved entries have an invalid index",
+                      place->file, place->offset);
         return HM_DAMAGED;
     }
     if (moved->first_index <= covered + 1) {
@@ -122,7 +121,8 @@ void journal_replay_mark(struct journal_replay *replay, const struct journal_pos
     if (!replay->has_snapshot || replay->snapshot.last_index < mark->last_index) {
         char name[HM_DISK_FILE_BYTES_MAX];
         journal_snapshot_name(name, mark->log);
-        LACKS(replay, "%s at byte %" PRIu64 " names a snapshot up to %" PRIu64 ", but %s is %s",
+        LACKS(replay,
+              "%s at byte %" PRIu64 " refers to a snapshot at log index %" PRIu64 ", but %s is %s",
               place->file, place->offset, mark->last_index, name,
               replay->has_snapshot ? "older" : "missing");
         return;

@@ -16,16 +16,16 @@ static bool is_vhost(struct hm_bytes name)
 static const char *problem_of_service(const struct hm_service *service)
 {
     if (!hm_name_is_service(&service->name)) {
-        return "a service is named by a DNS label, which may have underscores inside";
+        return "a service name must be a DNS label; inner underscores are allowed";
     }
     if (service->port == 0 || service->weight == 0) {
         return "a service needs a port and a weight";
     }
     if (HM_FIND(service->vhosts, service->vhosts_count, vhost, !is_vhost(vhost->name))) {
-        return "a virtual host is a domain name in lower case";
+        return "a virtual host must be a lowercase domain name";
     }
     if (service->checked) {
-        return "nobody checks the services of a lite host";
+        return "lite clients do not support health checks";
     }
     return hm_tags_renamed_error(service->tags, service->tags_count);
 }
@@ -38,18 +38,18 @@ const char *hm_lite_keepalive_read(const struct hm_keepalive *alive, const struc
     struct hm_address own = {.addr = *from};
     const char *problem = NULL;
     if (!hm_name_is_label(&alive->name)) {
-        problem = "a host is named by a DNS label";
+        problem = "a host name must be a DNS label";
     } else if (alive->lease_ms < LEASE_MS_MIN || alive->lease_ms > HM_LEASE_MS_MAX) {
-        problem = "a lease lasts from 1 s to 24 h";
+        problem = "a lease must be between 1 s and 24 h";
     } else if (alive->config.size > HM_WIRE_DATAGRAM_BYTES_MAX) {
-        problem = "the config of a lite host fits a datagram";
+        problem = "the configuration of a lite client must fit in one datagram";
     } else if (hm_version_is_end(&alive->version) || alive->version.boot == 0) {
-        problem = "the version of a living host is even";
+        problem = "the keepalive has an invalid version number";
     } else if (hm_message_decode_only(alive->config, HM_MSG_host_config, &arena, &message) !=
                HM_OK) {
-        problem = "the config does not decode";
+        problem = "cannot decode the configuration";
     } else if (!hm_message_is_plain(&message)) {
-        problem = "the config has control characters";
+        problem = "the configuration contains control characters";
     } else {
         struct hm_host_config *said = &message.host_config;
         for (uint32_t i = 0; i < said->services_count && !problem; i++) {
@@ -58,7 +58,7 @@ const char *hm_lite_keepalive_read(const struct hm_keepalive *alive, const struc
         for (uint32_t i = 0; i < said->addresses_count && !problem; i++) {
             problem = hm_addr_reach(&said->addresses[i].addr) >= hm_addr_reach(from)
                           ? NULL
-                          : "others cannot reach it at one of its addresses";
+                          : "one of the addresses is not reachable from other machines";
         }
         if (said->addresses_count == 0) {
             own.addr.port = 0;

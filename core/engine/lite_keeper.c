@@ -410,8 +410,9 @@ static void refuse_second(struct hm_lite_keeper *keeper, const struct hm_peer *s
 {
     char reason[256];
     snprintf(reason, sizeof reason,
-             "name %s is in use by another hivemind-lite of this device, at %s; if this one has "
-             "moved from there, wait; else give it another --name, or one of them every --service",
+             "name %s is in use by another hivemind-lite with the same identity at %s; if this "
+             "client moved from there, wait; otherwise use a different --name, or pass every "
+             "--service to one process",
              name->text, HM_ADDR_TEXT(first));
     tell_lite_host(
         keeper, &second->id, &second->addr,
@@ -447,8 +448,7 @@ static const char *what_it_lacks(const struct hm_lite_keeper_entry *entry,
     bool again = lease && lease->call && alive->call > lease->call &&
                  hm_version_is_same(&lease->version, &alive->version);
     return again && !entry->recorded && lease->committed.boot == 0
-               ? "it is not served until the control plane, which admits new ones, has its quorum "
-                 "again"
+               ? "a new lite client is not served until the control plane regains quorum"
                : "";
 }
 
@@ -461,7 +461,7 @@ static enum hm_status keep_lite_host(struct hm_lite_keeper *keeper, hm_ms now,
                                              : find_entry(keeper, &from->id);
     struct told told = {.call = alive->call, .status = HM_FULL};
     if (!entry) {
-        told.reason = hm_bytes_of_text("this member knows as many lite hosts as it can");
+        told.reason = hm_bytes_of_text("this node has reached its limit of lite clients");
         tell_lite_host(keeper, &from->id, &from->addr, &told);
         return HM_FULL;
     }
@@ -566,7 +566,8 @@ enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
         told.reason = hm_bytes_of_text(problem);
     } else if (alive->cluster && alive->cluster != keeper->cluster) {
         told.status = HM_WRONG_CLUSTER;
-        snprintf(reason, sizeof reason, "it was kept in cluster %016llx, this is cluster %016llx",
+        snprintf(reason, sizeof reason,
+                 "the lite client belongs to cluster %016llx, but this is cluster %016llx",
                  (unsigned long long)alive->cluster, (unsigned long long)keeper->cluster);
         told.reason = hm_bytes_of_text(reason);
     } else if (!hm_lite_candidate(keeper, &keeper->self)) {
@@ -584,7 +585,7 @@ enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
         return HM_NAME_TAKEN;
     } else if (hm_lite_id_has_key(&from->id)) {
         told.status = check_signature(keeper, now, &from->id, message, letter);
-        told.reason = hm_bytes_of_text("the keepalive is not signed by the key of this device");
+        told.reason = hm_bytes_of_text("the keepalive is not signed with this lite client's key");
     }
     enum hm_status status = told.status;
     if (status == HM_OK) {

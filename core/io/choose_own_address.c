@@ -135,17 +135,19 @@ void hm_own_address_explain(const struct hm_own_facts *facts, struct hm_buf *out
 {
     if (!hm_addr_is_none(&facts->advertise)) {
         hm_buf_printf(out,
-                      "waits for %s, its address by `advertise`: no interface of this machine has "
-                      "this address; write one that it has, or take the line out",
+                      "waiting for the `advertise` address %s, which no interface of this machine "
+                      "has; set `advertise` to a local address, or remove the setting",
                       HM_IP_TEXT(&facts->advertise));
     } else if (was_somewhere(facts)) {
         hm_buf_printf(out,
-                      "waits for %s, where it was reached before, or for a route to others; "
-                      "`advertise` with an address of this machine ends that",
+                      "waiting for the previous address %s or for a route to other nodes; to start "
+                      "now, set `advertise` to an address of this machine",
                       HM_IP_TEXT(&facts->last));
     } else {
-        hm_buf_printf(out, "waits for an address%s; `advertise` with one of this machine ends that",
-                      facts->peer_count ? " with a route to those under `join`"
-                                        : ": this machine has none yet");
+        hm_buf_printf(
+            out,
+            "waiting for an address%s; to start now, set `advertise` to an address of this machine",
+            facts->peer_count ? " with a route to the nodes in `join`"
+                              : ": this machine has none yet");
     }
 }

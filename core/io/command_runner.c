@@ -200,7 +200,7 @@ static void begin_waiting(struct hm_module_runner *runner)
             runner->running++;
         } else {
             runner->failed++;
-            hm_module_log(runner->ctx, HM_LOG_WARN, "command not run", "command=%s why=\"%s\"",
+            hm_module_log(runner->ctx, HM_LOG_WARN, "cannot run command", "command=%s why=\"%s\"",
                           (const char *)job->texts.data, strerror(why));
             free_job(job);
         }

@@ -22,7 +22,7 @@ enum hm_status hm_control_connect(const char *path, struct hm_control_client *ou
     const struct timeval patience = {.tv_sec = SEND_TIMEOUT_S};
     if (strlen(path) >= sizeof name.sun_path) {
         hm_buf_printf(error,
-                      "no node answers on %s: the path is too long for a socket, at most %zu bytes",
+                      "cannot connect to a node at %s: the socket path is longer than %zu bytes",
                       path, sizeof name.sun_path - 1);
         return HM_UNREACHABLE;
     }
@@ -35,12 +35,12 @@ enum hm_status hm_control_connect(const char *path, struct hm_control_client *ou
         hm_close(fd);
         if (why == EACCES || why == EPERM) {
             hm_buf_printf(error,
-                          "%s: not allowed; it is for its user and the group " HM_GROUP
-                          ": become one of them (usermod -a -G " HM_GROUP " USER), or use sudo",
+                          "%s: permission denied; use sudo, or join the group " HM_GROUP
+                          " (usermod -a -G " HM_GROUP " USER)",
                           path);
             return HM_DENIED;
         }
-        hm_buf_printf(error, "no node answers on %s: %s", path, strerror(why));
+        hm_buf_printf(error, "cannot connect to a node at %s: %s", path, strerror(why));
         return HM_UNREACHABLE;
     }
     *out = (struct hm_control_client){.fd = fd};

@@ -75,17 +75,17 @@ int hm_control_listen(const char *path, struct hm_buf *error)
 {
     struct sockaddr_un name = {.sun_family = AF_UNIX};
     if (strlen(path) >= sizeof name.sun_path) {
-        hm_buf_printf(error,
-                      "the path of the control socket is longer than %zu bytes: %s; `socket` names "
-                      "a shorter one",
-                      sizeof name.sun_path - 1, path);
+        hm_buf_printf(
+            error,
+            "the control socket path is longer than %zu bytes: %s; set `socket` to a shorter path",
+            sizeof name.sun_path - 1, path);
         return -1;
     }
     memcpy(name.sun_path, path, strlen(path));
     if (is_answered(&name)) {
         hm_buf_printf(error,
-                      "another node answers on the control socket %s; stop it, or give this one "
-                      "another `name` or `socket`",
+                      "the control socket %s is in use by another node; stop that node, or set a "
+                      "different `name` or `socket`",
                       path);
         return -1;
     }
@@ -107,7 +107,8 @@ int hm_control_listen(const char *path, struct hm_buf *error)
         why = errno;
     }
     hm_close(fd);
-    hm_buf_printf(error, "cannot make the control socket %s: %s; `socket` names another place",
-                  path, strerror(why));
+    hm_buf_printf(error,
+                  "cannot create the control socket %s: %s; set `socket` to a different path", path,
+                  strerror(why));
     return -1;
 }

@@ -250,7 +250,8 @@ static void on_prepare(uv_prepare_t *prepare)
     daemon->longest_busy_us = hm_max(daemon->longest_busy_us, busy_us);
     if (busy_us >= BUSY_MS * 1000) {
         log_line(daemon, HM_LOG_WARN,
-                 "msg=\"node was busy\" ms=%llu reason=\"it read no messages meanwhile\"",
+                 "msg=\"event loop stalled\" ms=%llu reason=\"the node was busy and processed no "
+                 "messages\"",
                  (unsigned long long)busy_us / 1000);
     }
 }
@@ -308,16 +309,16 @@ static void tell_unanswered(struct hm_daemon *daemon, const struct hm_addr *addr
     const char *text = HM_ADDR_TEXT(addr);
     if (why == HM_BUSY) {
         log_line(daemon, HM_LOG_WARN,
-                 "msg=\"too few descriptors are left for a stream: raise `LimitNOFILE=` or `ulimit "
-                 "-n`\" addr=%s",
+                 "msg=\"not enough file descriptors for a connection: raise `LimitNOFILE=` or "
+                 "`ulimit -n`\" addr=%s",
                  text);
     } else if (why == HM_UNSEALED) {
         log_line(daemon, HM_LOG_WARN,
-                 "msg=\"connected but unanswered: another key? ours is %08x; or the node there "
-                 "hangs or is flooded\" addr=%s",
+                 "msg=\"connected but no response: the peer has a different cluster key (local key "
+                 "ID %08x), is hung, or is overloaded\" addr=%s",
                  daemon->key_id, text);
     } else {
-        log_line(daemon, HM_LOG_WARN, "msg=\"not reached\" addr=%s why=\"%s\"", text,
+        log_line(daemon, HM_LOG_WARN, "msg=\"peer unreachable\" addr=%s why=\"%s\"", text,
                  hm_status_text(why));
     }
 }
@@ -425,15 +426,15 @@ static void on_resolved(void *context, const struct hm_addr *join, size_t count)
         hm_node_set_join(daemon->node, join, entries, count, missing);
         settle_acts(daemon);
     } else {
-        log_line(daemon, HM_LOG_WARN, "msg=\"no name under join: can be resolved\"");
+        log_line(daemon, HM_LOG_WARN, "msg=\"cannot resolve any join address\"");
     }
 }
 
 /* Called for each attempt until the node is ready. The log counts repeated lines. */
 static void on_unresolved(void *context, const char *host, const char *why)
 {
-    log_line(context, HM_LOG_WARN, "msg=\"a name under join: does not resolve\" name=%s why=\"%s\"",
-             host, why);
+    log_line(context, HM_LOG_WARN, "msg=\"cannot resolve join address\" name=%s why=\"%s\"", host,
+             why);
 }
 
 /* The entries of `join` that are addresses. A host name gives an empty address until it is
@@ -532,8 +533,8 @@ static enum hm_status federate(void *context, const char *key_file, struct hm_bu
     enum hm_status status = hm_keyfile_read(key_file, &key, error);
     if (status == HM_OK && hm_key_id(&key) == daemon->key_id) {
         hm_buf_printf(error,
-                      "%s has the cluster key, which no other cluster may know: make another "
-                      "one with `hivemind keygen`",
+                      "%s contains the cluster key, which must not be shared with other clusters; "
+                      "generate a separate key with `hivemind keygen`",
                       key_file);
         status = HM_BAD_CONFIG;
     }
@@ -613,7 +614,7 @@ static enum hm_status start_node(struct hm_daemon *daemon, const struct hm_daemo
     if (getrandom(&node.seed, sizeof node.seed, 0) != (ssize_t)sizeof node.seed ||
         getrandom(&node.secret, sizeof node.secret, 0) != (ssize_t)sizeof node.secret ||
         getrandom(node.key_seed, sizeof node.key_seed, 0) != (ssize_t)sizeof node.key_seed) {
-        hm_buf_printf(error, "the system gives no random bytes");
+        hm_buf_printf(error, "cannot get random bytes from the operating system");
         return HM_IO;
     }
     if (config->data) {

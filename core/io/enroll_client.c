@@ -95,7 +95,7 @@ static void resolve(struct asking *asking, const char *text, struct hm_buf *erro
                 (!colon ||
                  (sscanf(colon + 1, "%5u%c", &port, &end) == 1 && port > 0 && port <= UINT16_MAX));
     if (!good) {
-        hm_buf_printf(error, "%s'%s' is no address of a node: write HOST or HOST:PORT",
+        hm_buf_printf(error, "%s'%s' is not a valid node address: use HOST or HOST:PORT",
                       error->size ? "; " : "", text);
         return;
     }
@@ -103,7 +103,7 @@ static void resolve(struct asking *asking, const char *text, struct hm_buf *erro
     host[size] = 0;
     int why = getaddrinfo(host, NULL, &hints, &found);
     if (why != 0) {
-        hm_buf_printf(error, "%s%s does not resolve: %s", error->size ? "; " : "", host,
+        hm_buf_printf(error, "%scannot resolve %s: %s", error->size ? "; " : "", host,
                       gai_strerror(why));
         return;
     }
@@ -128,10 +128,11 @@ static enum hm_status find_peers(struct asking *asking, struct hm_buf *error)
         }
     }
     if (asking->count == 0) {
-        hm_buf_printf(error, "no member of the cluster can be asked: %.*s", (int)unresolved.size,
+        hm_buf_printf(error, "no cluster member to contact: %.*s", (int)unresolved.size,
                       unresolved.size ? (const char *)unresolved.data : "");
         if (unresolved.size == 0) {
-            hm_buf_append_text(error, "name one behind the token, as in hm1-...@10.0.0.1");
+            hm_buf_append_text(
+                error, "append a member's address to the token, for example hm1-...@10.0.0.1");
         }
     }
     return asking->count > 0 ? HM_OK : HM_BAD_ARGUMENT;
@@ -205,15 +206,15 @@ static enum hm_status judge_answer(struct asking *asking, struct peer *peer,
     peer->said = (enum hm_status)answer->status;
     /* Whoever has seen a token can give this answer, so the commands are written here. */
     struct hm_bytes reason = hm_text_before_commands(answer->reason);
-    snprintf(peer->reason, sizeof peer->reason, "%s says: %.*s%s", HM_ADDR_TEXT(&peer->addr),
-             HM_TEXT(reason.size ? reason : hm_bytes_of_text(hm_status_text(peer->said))),
-             peer->said == HM_NO_QUORUM
-                 ? ": `hivemind control status` on a member tells which control nodes are missing"
-             : peer->said == HM_CONFLICT
-                 ? ": if you have revoked it, `hivemind help joining` has the ways back"
-             : peer->said == HM_NOT_FOUND || peer->said == HM_DENIED
-                 ? ": `hivemind token create` on a member makes another token"
-                 : "");
+    snprintf(
+        peer->reason, sizeof peer->reason, "%s replied: %.*s%s", HM_ADDR_TEXT(&peer->addr),
+        HM_TEXT(reason.size ? reason : hm_bytes_of_text(hm_status_text(peer->said))),
+        peer->said == HM_NO_QUORUM
+            ? ". To see which control nodes are down, run `hivemind control status` on a member"
+        : peer->said == HM_CONFLICT ? ". To rejoin a revoked node, see `hivemind help joining`"
+        : peer->said == HM_NOT_FOUND || peer->said == HM_DENIED
+            ? ". To get a new token, run `hivemind token create` on a member"
+            : "");
     switch (peer->said) {
     case HM_NOT_READY: /* another member may answer, or this one when it has started */
     case HM_NO_QUORUM:
@@ -276,7 +277,7 @@ static enum hm_status exchange_messages(struct asking *asking, struct hm_enrolle
         fds[i] = (struct pollfd){.fd = peer->fd, .events = POLLIN};
     }
     if (poll(fds, asking->count, next > now ? (int)(next - now) : 0) < 0 && errno != EINTR) {
-        hm_buf_printf(error, "cannot wait for an answer: %s", strerror(errno));
+        hm_buf_printf(error, "cannot wait for a response: %s", strerror(errno));
         return HM_IO;
     }
     enum hm_status status = NO_ANSWER_YET;
@@ -338,22 +339,22 @@ static void explain_peer(const struct peer *peer, struct hm_buf *error)
         hm_buf_append_text(error, peer->reason);
     } else if (peer->why == ECONNREFUSED) {
         hm_buf_printf(error,
-                      "no node listens at %s: none runs there, or it has another address of that "
-                      "machine, which `hivemind status` there shows as `addr`",
+                      "no node is listening at %s: start the node, or use the address that "
+                      "`hivemind status` shows as `addr` on that machine",
                       text);
     } else if (peer->why != 0) {
-        hm_buf_printf(error, "%s is not reached: %s", text, strerror(peer->why));
+        hm_buf_printf(error, "cannot reach %s: %s", text, strerror(peer->why));
     } else if (peer->takes_tcp) {
         hm_buf_printf(error,
-                      "%s takes connections but does not answer the token: the node there is of "
-                      "another cluster, or has too many such questions (try again, or name another "
-                      "member behind the @), or port %u/udp is closed on the way",
+                      "%s accepts connections but does not respond to the token: the node belongs "
+                      "to another cluster, is overloaded (try again, or put another member's "
+                      "address after the @), or a firewall blocks port %u/udp",
                       text, peer->addr.port);
     } else {
-        hm_buf_printf(
-            error,
-            "%s is silent: its machine is off, or a firewall holds back port %u/udp and %u/tcp",
-            text, peer->addr.port, peer->addr.port);
+        hm_buf_printf(error,
+                      "%s does not respond: the machine is down, or a firewall blocks ports %u/udp "
+                      "and %u/tcp",
+                      text, peer->addr.port, peer->addr.port);
     }
 }
 
@@ -383,13 +384,13 @@ enum hm_status hm_enroll(const struct hm_enroll_ask *ask, struct hm_enrolled *ou
 {
     struct asking asking = {.ask = ask};
     if (sodium_init() < 0) {
-        hm_buf_append_text(error, "the system gives no random bytes");
+        hm_buf_append_text(error, "cannot get random bytes from the operating system");
         return HM_IO;
     }
     if (!hm_name_is_label(&ask->name)) {
         hm_buf_printf(error,
-                      "'%s' is no name for a node: it has letters, digits and inner hyphens, as a "
-                      "label of DNS",
+                      "'%s' is not a valid node name: use letters, digits and inner hyphens, as in "
+                      "a DNS label",
                       ask->name.text);
         return HM_BAD_ARGUMENT;
     }

@@ -173,7 +173,7 @@ static enum hm_status open_sockets(struct hm_roaming *roaming, const struct hm_a
     }
     enum hm_status status = hm_sockets_open(addr, out, error);
     if (status == HM_EXISTS) {
-        hm_buf_append_text(error, "; a line `advertise: IP:PORT` chooses another port");
+        hm_buf_append_text(error, "; to use another port, set `advertise: IP:PORT`");
     }
     return status;
 }
@@ -293,12 +293,12 @@ static void tell_lost(struct hm_roaming *roaming, bool here)
     const char *text = HM_IP_TEXT(&roaming->own.addr);
     if (here && roaming->lost_at) {
         roaming->lost_at = 0;
-        log_line(roaming, HM_LOG_INFO, "msg=\"address is back\" addr=%s", text);
+        log_line(roaming, HM_LOG_INFO, "msg=\"address restored\" addr=%s", text);
         set_why(roaming, "");
     } else if (!here && !roaming->lost_at) {
         roaming->lost_at = uv_now(roaming->loop);
-        log_line(roaming, HM_LOG_WARN, "msg=\"address is gone\" addr=%s next=\"waits for one\"",
-                 text);
+        log_line(roaming, HM_LOG_WARN,
+                 "msg=\"address lost\" addr=%s next=\"waiting for an address\"", text);
     }
 }
 
@@ -319,7 +319,7 @@ static void look_for_better(struct hm_roaming *roaming)
     bool soon = !here && uv_now(roaming->loop) - roaming->lost_at < LOST_MS;
     if (!soon && hm_own_address_moves(&roaming->own, here, has_company(roaming), &best)) {
         log_line(roaming, HM_LOG_WARN,
-                 "msg=\"address has changed\" before=%s now=%s next=\"starts again\"",
+                 "msg=\"address changed\" before=%s now=%s next=\"restarting\"",
                  HM_IP_TEXT(&roaming->own.addr), HM_IP_TEXT(&best.addr));
         roaming->moving = true;
         roaming->last = best.addr; /* the address that the node keeps from now on */

@@ -24,7 +24,7 @@ static bool is_our_group(gid_t gid)
 static void add_chmod_command(const char *path, const struct stat *about, struct hm_buf *out)
 {
     if (strncmp(path, "/run/secrets/", 13) == 0) {
-        hm_buf_printf(out, "give the container's secret `uid: %u` and `mode: 0400`",
+        hm_buf_printf(out, "set `uid: %u` and `mode: 0400` on the container's secret",
                       (unsigned)geteuid());
         return;
     }
@@ -42,18 +42,19 @@ static enum hm_status check_mode(const char *path, const struct stat *about, str
     unsigned allowed = is_our_group(about->st_gid) ? 0640 : 0600;
     if (!S_ISREG(about->st_mode)) {
         hm_buf_printf(
-            error, "the key file %s is no plain file: name one that `hivemind keygen` made", path);
+            error, "the key file %s is not a regular file; use a file created by `hivemind keygen`",
+            path);
         return HM_DENIED;
     }
     if (mode & 0777 & ~allowed) {
-        hm_buf_printf(error, "others can read the key file %s (mode %04o): ", path, mode);
+        hm_buf_printf(error, "other users can read the key file %s (mode %04o): ", path, mode);
         add_chmod_command(path, about, error);
         return HM_DENIED;
     }
     if (mode & 0040) {
-        hm_buf_printf(error,
-                      "the group " HM_GROUP
-                      ", which may use the control socket, can read the cluster key as well: ");
+        hm_buf_printf(
+            error, "the group " HM_GROUP
+                   ", which is meant for control socket access, can also read the cluster key: ");
         add_chmod_command(path, about, error);
     }
     return HM_OK;
@@ -64,20 +65,21 @@ static enum hm_status explain(struct hm_buf *error, const char *what, const char
 {
     hm_buf_printf(error, "cannot %s the key file %s: %s", what, path, strerror(why));
     if (why == EACCES || why == EPERM) {
-        hm_buf_printf(error, "; it must be possible for this user (uid %u)", (unsigned)geteuid());
+        hm_buf_printf(error, "; grant access to this user (uid %u)", (unsigned)geteuid());
         if (strcmp(what, "read") == 0) {
             hm_buf_printf(error, ": chown %u %s", (unsigned)geteuid(), path);
         }
     } else if (why == EEXIST) {
-        hm_buf_append_text(error,
-                           "; it is never overwritten: name another file, or remove it first");
+        hm_buf_append_text(
+            error,
+            "; key files are never overwritten, so choose another path or remove the file first");
     } else if (why == ENOENT && strcmp(what, "read") == 0) {
         hm_buf_printf(error,
-                      "; `hivemind keygen -o %s` makes one for a new cluster, a member of an old "
-                      "one has its key",
+                      "; copy the key from a cluster member, or run `hivemind keygen -o %s` for a "
+                      "new cluster",
                       path);
     } else if (why == ENOENT) {
-        hm_buf_append_text(error, "; make its directory first");
+        hm_buf_append_text(error, "; create its directory first");
     }
     return why == ENOENT   ? HM_NOT_FOUND
            : why == EEXIST ? HM_EXISTS
@@ -105,12 +107,13 @@ enum hm_status hm_keyfile_read(const char *path, struct hm_key *out, struct hm_b
     hm_wipe(text, sizeof text);
     if (status != HM_OK) {
         hm_buf_printf(error,
-                      "%s holds no key: 64 hex digits are wanted, as `hivemind keygen` writes them",
+                      "%s does not contain a valid key: expected 64 hex digits, as written by "
+                      "`hivemind keygen`",
                       path);
     } else if (!sodium_is_zero(out->second, sizeof out->second) && error->size == 0) {
         hm_buf_printf(error,
-                      "%s has two keys: who has the second is believed, too, until its line "
-                      "is removed everywhere",
+                      "%s contains two keys; the second key is also accepted until you remove it "
+                      "on every node",
                       path);
     }
     return status;

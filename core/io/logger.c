@@ -61,7 +61,7 @@ static bool tell_lost(struct hm_log *log, const char *time)
     HM_LOCAL(hm_buf, line);
     put_priority(log, HM_LOG_WARN, &line);
     hm_buf_printf(&line, "ts=%s level=warn msg=\"log lines lost\" lines=%" PRIu64, time, log->lost);
-    hm_buf_append_text(&line, " reason=\"they were not read as fast\"\n");
+    hm_buf_append_text(&line, " reason=\"the log reader was too slow\"\n");
     return log->write(log->context, hm_buf_view(&line));
 }
 

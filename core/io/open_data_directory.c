@@ -19,20 +19,20 @@
 /* Links that are followed on the way to a directory, each below the last one. */
 #define LINKS_MAX     8
 #define OWN_BYTES_MAX (64 << 20)
-#define ANOTHER       "name another data directory (`data_dir`, in nginx `state`)"
+#define ANOTHER       "use a different data directory (`data_dir`, or `state` in nginx)"
 
 static enum hm_status explain(struct hm_buf *error, const char *what, const char *path, int why)
 {
     hm_buf_printf(error, "cannot %s %s: %s; ", what, path, strerror(why));
     if (why == EACCES || why == EPERM) {
-        hm_buf_printf(error, "let this user (uid %u) do so, or ", (unsigned)geteuid());
+        hm_buf_printf(error, "grant access to this user (uid %u), or ", (unsigned)geteuid());
     } else if (why == ENOSPC || why == EDQUOT) {
-        hm_buf_append_text(error, "make room there, or ");
+        hm_buf_append_text(error, "free up disk space, or ");
     } else if (why == EROFS && getenv("INVOCATION_ID")) {
         const char *missing = access(path, F_OK) == 0 ? NULL : strrchr(path, '/');
         hm_buf_printf(error,
-                      "unless the disk itself is read-only, the systemd unit forbids it: "
-                      "`systemctl edit hivemind` with [Service] ReadWritePaths=%.*s allows it; or ",
+                      "if the disk is writable, the systemd unit blocks the path: run `systemctl "
+                      "edit hivemind` and add [Service] ReadWritePaths=%.*s, or ",
                       (int)(missing ? (size_t)(missing - path) : strlen(path)), path);
     }
     hm_buf_append_text(error, ANOTHER);
@@ -55,7 +55,7 @@ enum hm_status hm_disk_make(const char *directory, struct hm_buf *error)
         hm_buf_clear(&path);
         hm_buf_append(&path, directory, i);
         if (mkdir(hm_buf_text(&path), directory[i] ? 0755 : 0700) != 0 && errno != EEXIST) {
-            status = explain(error, "make the directory", hm_buf_text(&path), errno);
+            status = explain(error, "create the directory", hm_buf_text(&path), errno);
         }
     }
     return status;
@@ -164,7 +164,7 @@ enum hm_status hm_disk_give(const char *directory, uid_t uid, gid_t gid, struct 
         given = !inside || change_owner(at, entry->d_name, own.st_uid, uid, gid);
     }
     given = given && change_owner(at, ".", own.st_uid, uid, gid);
-    status = given ? HM_OK : explain(error, "give to another user", directory, errno);
+    status = given ? HM_OK : explain(error, "change the owner of", directory, errno);
     if (listing) {
         closedir(listing);
     } else {
@@ -214,7 +214,7 @@ enum hm_status hm_disk_lock(const char *directory, int *lock, struct hm_buf *err
     int why = errno;
     if (fd < 0) {
         close(at);
-        return explain(error, "write in the data directory", directory, why);
+        return explain(error, "write to the data directory", directory, why);
     }
     char text[32] = {0};
     if (flock(fd, LOCK_EX | LOCK_NB) != 0) {
@@ -222,17 +222,17 @@ enum hm_status hm_disk_lock(const char *directory, int *lock, struct hm_buf *err
         close(at);
         if (why != EWOULDBLOCK) {
             close(fd);
-            hm_buf_printf(
-                error,
-                "cannot lock %s: %s; its file system has no locks, as some network file systems: "
-                "write a directory of a local disk under `data_dir` (in nginx `state`)",
-                directory, strerror(why));
+            hm_buf_printf(error,
+                          "cannot lock %s: %s; the file system does not support locks, so set "
+                          "`data_dir` (`state` in nginx) to a directory on a local disk",
+                          directory, strerror(why));
             return HM_IO;
         }
         ssize_t size = pread(fd, text, sizeof text - 1, 0);
         text[size > 0 ? strspn(text, "0123456789") : 0] = 0;
-        hm_buf_printf(error, "another hivemind (pid %s) uses %s; stop it, or " ANOTHER,
-                      text[0] ? text : "unknown", directory);
+        hm_buf_printf(
+            error, "another hivemind process (pid %s) is using %s; stop that process, or " ANOTHER,
+            text[0] ? text : "unknown", directory);
         close(fd);
         return HM_BUSY;
     }
@@ -476,7 +476,7 @@ enum hm_status hm_disk_put_aside(const char *directory, struct hm_buf *where, st
     HM_AUTO_CLOSE int from = open(directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     int to = from >= 0 ? make_aside(from, name) : -1;
     if (to < 0) {
-        status = explain(error, "make a directory in", directory, errno);
+        status = explain(error, "create a directory in", directory, errno);
     } else {
         struct stat above;
         if (geteuid() == 0 && fstat(from, &above) == 0) {
@@ -487,7 +487,7 @@ enum hm_status hm_disk_put_aside(const char *directory, struct hm_buf *where, st
             unlinkat(from, HM_NODE_REJOIN_FILE, 0);
         }
         if (!move_all(from, to)) {
-            status = explain(error, "put the control data aside in", directory, errno);
+            status = explain(error, "quarantine the control data in", directory, errno);
         }
         hm_buf_printf(where, "%s/%s", directory, name);
         close(to);

@@ -61,7 +61,7 @@ enum hm_status hm_process_find_user(const char *name, uid_t *uid, gid_t *gid, st
 {
     const struct passwd *user = getpwnam(name);
     if (user == NULL) {
-        hm_buf_printf(error, "there is no user %s on this machine; make it, or name another one",
+        hm_buf_printf(error, "user %s does not exist; create the user, or specify a different user",
                       name);
         return HM_NOT_FOUND;
     }
@@ -85,7 +85,7 @@ enum hm_status hm_process_become(const char *name, uid_t uid, gid_t gid, struct 
         why = errno;
     }
     if (!done) {
-        hm_buf_printf(error, "cannot become user %s: %s", name, strerror(why));
+        hm_buf_printf(error, "cannot switch to user %s: %s", name, strerror(why));
         return HM_DENIED;
     }
     hm_process_hide_memory(); /* again: the change of user has reset this */

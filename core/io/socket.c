@@ -77,7 +77,7 @@ static enum hm_status explain(const struct hm_addr *addr, bool tcp, int error, s
     if (error == EADDRINUSE) {
         hm_buf_printf(out, "%s %s is in use by ", kind, HM_ADDR_TEXT(addr));
         if (!hm_module_port_holder(addr, tcp, out)) {
-            hm_buf_append_text(out, "a process of another user");
+            hm_buf_append_text(out, "another user's process");
         }
         return HM_EXISTS;
     }
@@ -123,13 +123,13 @@ enum hm_status hm_sockets_adopt(int udp, int tcp, struct hm_sockets *out, struct
     socklen_t size = sizeof listening;
     if (!is_of_type(udp, SOCK_DGRAM) || !is_of_type(tcp, SOCK_STREAM) ||
         getsockopt(tcp, SOL_SOCKET, SO_ACCEPTCONN, &listening, &size) != 0 || !listening) {
-        hm_buf_append_text(error, "what was handed over is not a UDP socket and a TCP listener");
+        hm_buf_append_text(error, "the inherited sockets are not a UDP socket and a TCP listener");
         return HM_BAD_ARGUMENT;
     }
     struct hm_addr a = hm_socket_name(udp);
     struct hm_addr b = hm_socket_name(tcp);
     if (hm_addr_is_none(&a) || !hm_addr_equal(&a, &b)) {
-        hm_buf_append_text(error, "the sockets handed over are not of one address and port");
+        hm_buf_append_text(error, "the inherited sockets have different addresses or ports");
         return HM_BAD_ARGUMENT;
     }
     const int fds[] = {udp, tcp};

@@ -122,7 +122,7 @@ static void put_place(const struct hm_backup_reader *reader)
         hm_buf_printf(reader->error, "in section %u of %u (%s %s)", reader->log_count + 1,
                       reader->head.logs_count, log->log ? "log" : "the event log,", log->name.text);
     } else {
-        hm_buf_printf(reader->error, "behind its last section");
+        hm_buf_printf(reader->error, "after its last section");
     }
 }
 
@@ -132,7 +132,7 @@ static void put_place(const struct hm_backup_reader *reader)
 
 static enum hm_status misplaced(const struct hm_backup_reader *reader)
 {
-    return DAMAGED(reader, "the block at byte %" PRIu64 " is out of place", reader->offset);
+    return DAMAGED(reader, "unexpected block at byte %" PRIu64, reader->offset);
 }
 
 /* Reads bytes of the file, and appends them to the block. */
@@ -168,8 +168,7 @@ static enum hm_status read_block(struct hm_backup_reader *reader, enum hm_messag
     struct hm_reader in = hm_reader_of(hm_buf_view(&reader->block));
     uint32_t size = hm_get_u32(&in);
     if (size == 0 || size > BLOCK_BYTES_MAX) {
-        return DAMAGED(reader, "the size at byte %" PRIu64 " is not one that a block has",
-                       reader->offset);
+        return DAMAGED(reader, "invalid block size at byte %" PRIu64, reader->offset);
     }
     status = read_bytes(reader, size + sizeof sum);
     if (status != HM_OK) {
@@ -197,7 +196,7 @@ static enum hm_status read_start(struct hm_backup_reader *reader)
     struct hm_bytes first = hm_get_bytes(&in, sizeof magic);
     uint32_t format = hm_get_u32(&in);
     if (!hm_bytes_equal(first, (struct hm_bytes){(const uint8_t *)magic, sizeof magic})) {
-        hm_buf_append_text(reader->error, "it is no backup: it does not begin like one");
+        hm_buf_append_text(reader->error, "the file is not a Hivemind backup");
         return HM_DAMAGED;
     }
     if (format == FORMAT_OBSOLETE) {
@@ -207,13 +206,13 @@ static enum hm_status read_start(struct hm_backup_reader *reader)
     }
     if (format != FORMAT) {
         hm_buf_printf(reader->error,
-                      "it is of format %" PRIu32 "; this release reads format %u, a newer one may "
-                      "read it",
+                      "the backup has format %" PRIu32
+                      ", but this release reads format %u; try a newer release",
                       format, FORMAT);
         return HM_WRONG_FEATURE;
     }
     if (hm_get_u32(&in) != 0) {
-        return DAMAGED(reader, "byte 12 to 15 are not what was written");
+        return DAMAGED(reader, "bytes 12 to 15 are corrupt");
     }
     add_up(NULL, hm_buf_view(&reader->block), reader->sum);
     return HM_OK;
@@ -285,7 +284,7 @@ static enum hm_status read_end(struct hm_backup_reader *reader)
         status = reader->source(reader->context, &more, &size);
     }
     if (status == HM_OK && size > 0) {
-        status = DAMAGED(reader, "there is more from byte %" PRIu64 " on, where it should end",
+        status = DAMAGED(reader, "unexpected trailing data at byte %" PRIu64,
                          reader->offset + reader->block.size);
     }
     return status;

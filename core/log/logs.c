@@ -295,7 +295,7 @@ enum hm_status hm_logs_recover(struct hm_logs *logs, hm_ms now, const struct hm_
         hm_journal_recover(logs->journal, files, count, restore, &recovery, error, report);
     if (status == HM_OK && recovery.damaged) {
         status = HM_DAMAGED;
-        hm_buf_printf(error, "the journal's pieces do not fit together");
+        hm_buf_printf(error, "the journal and its snapshots are inconsistent");
     }
     let_snapshots_go(logs);
     return status;

@@ -56,8 +56,9 @@ static bool is_new(struct hm_replica *replica, const struct hm_log_entry *entry,
             bool ahead = made_ms > entry->time_ms;
             snprintf(
                 out->reason, sizeof out->reason,
-                "the session is not known (any more): it may have made this request before; look, "
-                "then go on in a new one (the clock that made this one was %llu min %s log time)",
+                "the session is unknown or expired, and this request may already have been "
+                "applied; check the result, then continue in a new session (the clock that created "
+                "the session was %llu min %s log time)",
                 (unsigned long long)(ahead ? made_ms - entry->time_ms : entry->time_ms - made_ms) /
                     60000,
                 ahead ? "ahead of" : "behind");
@@ -70,11 +71,12 @@ static bool is_new(struct hm_replica *replica, const struct hm_log_entry *entry,
         recall(replica, entry, out);
     } else if (status == HM_SESSION_EXPIRED) {
         snprintf(out->reason, sizeof out->reason,
-                 "request %llu is too old to tell if it was made; look, and go on above it",
+                 "request %llu is too old to determine whether it was applied; check the result, "
+                 "then continue with a higher sequence number",
                  (unsigned long long)entry->seq);
         out->status = status;
     } else if (status == HM_FULL) {
-        snprintf(out->reason, sizeof out->reason, "the log has %u sessions already",
+        snprintf(out->reason, sizeof out->reason, "the log has reached the limit of %u sessions",
                  HM_SESSIONS_MAX);
         out->status = status;
     }

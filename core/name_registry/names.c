@@ -28,7 +28,7 @@ static void refuse_text(struct hm_outcome *out, const char *what)
 {
     out->status = HM_BAD_ARGUMENT;
     snprintf(out->reason, sizeof out->reason,
-             "%s is no text of 1 to %u bytes of UTF-8 without control characters", what,
+             "%s must be 1 to %u bytes of UTF-8 without control characters", what,
              NAMES_TEXT_BYTES_MAX);
 }
 
@@ -76,7 +76,7 @@ static void register_name(struct names *names, const struct hm_log_entry *entry,
             say_holder(names, known, HM_NAME_TAKEN, out);
         }
     } else if (bytes > (names->bytes_max ? names->bytes_max : NAMES_BYTES_MAX)) {
-        refuse_request(out, HM_FULL, "there is no room for more names; release some");
+        refuse_request(out, HM_FULL, "the name registry is full; release unused names");
     } else {
         names_map_add(map, request->name, request->owner, entry->index, entry->time_ms);
     }
@@ -87,7 +87,7 @@ static void release_name(struct names *names, const struct hm_names_release *req
 {
     const struct names_entry *known = names_map_find(&names->map, request->name);
     if (!known) {
-        refuse_request(out, HM_NOT_FOUND, "nobody has registered this name");
+        refuse_request(out, HM_NOT_FOUND, "the name is not registered");
     } else if (!hm_bytes_equal(names_owner(known), request->owner)) {
         say_holder(names, known, HM_DENIED, out);
     } else {
@@ -104,8 +104,7 @@ static bool decode(struct names *names, struct hm_bytes bytes, struct hm_message
 
 static void refuse_kind(struct hm_outcome *out)
 {
-    refuse_request(out, HM_BAD_ARGUMENT,
-                   "role names does not understand this; use `hivemind names`");
+    refuse_request(out, HM_BAD_ARGUMENT, "invalid request for role names; use `hivemind names`");
 }
 
 static void apply_entry(void *context, const struct hm_log_entry *entry, struct hm_outcome *out)
@@ -214,7 +213,7 @@ static void query(void *context, struct hm_bytes question, struct hm_outcome *ou
         if (known) {
             say_holder(names, known, HM_OK, out);
         } else {
-            refuse_request(out, HM_NOT_FOUND, "nobody has registered this name");
+            refuse_request(out, HM_NOT_FOUND, "the name is not registered");
         }
     } else {
         refuse_kind(out);

@@ -77,8 +77,8 @@ bool hm_clock_answered(struct hm_clock_check *clock, struct hm_module_ctx *ctx, 
     clock->at = hm_module_now(ctx);
     clock->own_ms = hm_wall_ms();
     if (clock->verdict < HM_CLOCK_AGREES && clock->off_ms && !was_told) {
-        hm_module_log(ctx, HM_LOG_WARN, "clock differs",
-                      "off_s=%llu next=\"other nodes do what is due by the clock\"",
+        hm_module_log(ctx, HM_LOG_WARN, "clock skew detected",
+                      "off_s=%llu next=\"scheduled tasks are left to other nodes\"",
                       (unsigned long long)clock->off_ms / 1000);
     }
     return true;
@@ -88,7 +88,7 @@ void hm_clock_fact(const struct hm_clock_check *clock, struct hm_module_ctx *ctx
                    const char *left_out)
 {
     if (clock->verdict < HM_CLOCK_AGREES && clock->off_ms) {
-        hm_module_fact(ctx, key, "differs by %llu s from that of other nodes: %s",
+        hm_module_fact(ctx, key, "differs by %llu s from the clocks of other nodes: %s",
                        (unsigned long long)clock->off_ms / 1000, left_out);
     }
 }

@@ -189,18 +189,17 @@ void hm_shared_secret_status(const struct hm_shared_secret *secret, struct hm_mo
         count += hm_role_is_of(consumer, role);
     }
     if (secret->missing_at && hm_shared_secret_is_exposed(secret, find_fingerprint(secret, ctx))) {
-        hm_module_fact(
-            ctx, "failing secret",
-            "a revoked machine knows the secret of role %s, and no node answers that has "
-            "it and could replace it; hivemind help keys # start such a node; if there is "
-            "none, see there under \"Putting a machine out\"",
-            role);
+        hm_module_fact(ctx, "failing secret",
+                       "a revoked machine has the secret of role %s, and no node that can rotate "
+                       "the secret is reachable; hivemind help keys # start a node that has the "
+                       "secret, or follow this guide if none is left",
+                       role);
     }
     if (count < 2 && secret->is_ready &&
         secret->kind->misses(&(struct hm_shared_secret){.count = 0}, ctx)) {
         hm_module_fact(ctx, HM_FACT_ONLY_HERE,
-                       "the secret of role %s is on no other machine, and what it has sealed would "
-                       "be lost: another machine that gets role %s takes a copy",
+                       "only this machine has the secret of role %s, and the keys that it encrypts "
+                       "would be lost; add role %s to another machine to replicate the secret",
                        role, role);
     }
 }
@@ -236,7 +235,7 @@ bool hm_shared_secret_asked(const struct hm_shared_secret *secret, struct hm_mod
     HM_LOCAL(hm_buf, why);
     struct hm_reply reply = {.status = HM_OK, .body = {sealed, size + crypto_box_SEALBYTES}};
     if (!member || !hm_module_member_has(member, secret->kind->role)) {
-        hm_buf_printf(&why, "the secret that seals keys is for nodes with role %s",
+        hm_buf_printf(&why, "only nodes with role %s can request the key encryption secret",
                       secret->kind->role);
         reply = (struct hm_reply){.status = HM_DENIED, .reason = hm_buf_view(&why)};
     } else if (!has_committed(secret, find_fingerprint(secret, ctx))) {

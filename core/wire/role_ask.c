@@ -45,7 +45,7 @@ struct hm_answer hm_role_answer_bounded(struct hm_answer answer)
     return answer.data.size <= HM_ROLE_ASK_BYTES_MAX
                ? answer
                : (struct hm_answer){.status = HM_TOO_LARGE,
-                                    .reason = hm_bytes_of_text("the role's answer is too large")};
+                                    .reason = hm_bytes_of_text("the role's response is too large")};
 }
 
 void hm_role_answer_wrap(enum hm_message_kind asked, const struct hm_answer *answer,

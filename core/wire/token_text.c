@@ -49,15 +49,15 @@ static enum hm_status explain_character(uint8_t c, size_t at, struct hm_buf *err
                         : c == '8' ? "the letter B"
                         : c == '9' ? "the letter G"
                                    : NULL;
-    hm_buf_printf(error, "this is no join token: its character %zu ", PREFIX_CHARS + at + 1);
+    hm_buf_printf(error, "invalid join token: character %zu ", PREFIX_CHARS + at + 1);
     if (c > ' ' && c < 0x7f) {
         hm_buf_printf(error, "is '%c'", c);
     } else {
         hm_buf_append_text(error, "is not printable");
     }
-    hm_buf_append_text(error, ", which tokens do not have");
+    hm_buf_append_text(error, ", and tokens never contain this character");
     if (meant) {
-        hm_buf_printf(error, "; is it %s?", meant);
+        hm_buf_printf(error, "; did you mean %s?", meant);
     }
     return HM_BAD_BYTES;
 }
@@ -98,11 +98,11 @@ static enum hm_status read_code(struct hm_bytes code, struct hm_token *out, stru
     enum hm_status status = HM_BAD_BYTES;
     if (code.size != CODE_CHARS) {
         hm_buf_printf(error,
-                      "this is no whole join token: behind " PREFIX " are %zu characters, not %u; "
-                      "copy it again",
+                      "invalid join token: found %zu characters after " PREFIX
+                      " instead of %u; copy the token again",
                       code.size, CODE_CHARS);
     } else if (checksum(bytes) != sum) {
-        hm_buf_append_text(error, "the join token has a typing error: its checksum does not fit");
+        hm_buf_append_text(error, "invalid join token: checksum mismatch; check for typing errors");
     } else {
         memcpy(out->key_hash, bytes, HM_TOKEN_HASH_BYTES);
         memcpy(out->seed, bytes + HM_TOKEN_HASH_BYTES, HM_TOKEN_SEED_BYTES);
@@ -119,8 +119,8 @@ enum hm_status hm_token_parse(struct hm_bytes text, struct hm_token *out,
     const uint8_t *at = text.size > 0 ? memchr(text.data, '@', text.size) : NULL;
     struct hm_bytes code = {text.data, at ? (size_t)(at - text.data) : text.size};
     if (!has_prefix(code)) {
-        hm_buf_append_text(error, "this is no join token: one begins with " PREFIX
-                                  ", as `hivemind token create` on a member prints it");
+        hm_buf_append_text(error, "invalid join token: a token begins with " PREFIX
+                                  "; create a token with `hivemind token create` on a member");
         return HM_BAD_BYTES;
     }
     code.data += PREFIX_CHARS;

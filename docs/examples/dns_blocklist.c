@@ -19,11 +19,11 @@ static const struct hm_conf_key keys[] = {
      .type = HM_CONF_DOMAIN,
      .shape = HM_CONF_LIST,
      .required = true,
-     .help = "names that are blocked, with all below them"},
+     .help = "domain names to block, including their subdomains"},
     {.name = "address",
      .type = HM_CONF_IP,
-     .absent = "none: there is no such name",
-     .help = "the IPv4 address that they have instead"},
+     .absent = "blocked names return NXDOMAIN",
+     .help = "IPv4 address to return for blocked names"},
 };
 static const struct hm_conf_schema schema = {keys, sizeof keys / sizeof *keys, "Blocks names."};
 
@@ -47,7 +47,7 @@ static void read_settings(void *state, const struct hm_conf_node *settings,
     list->address = hm_conf_address(settings, "address", 0);
     if (list->address.family == 6) {
         hm_conf_error(errors, &hm_conf_get(settings, "address")->origin,
-                      "address is an IPv6 one: write an IPv4 address");
+                      "address must be an IPv4 address");
     }
     list->names = calloc(names->count, sizeof *list->names);
     for (const struct hm_conf_node *at = names->first; at && list->names; at = at->next) {

@@ -69,7 +69,7 @@ static void set(struct hivemind_participant *log, const char *key, const char *v
     snprintf(pair.key, sizeof pair.key, "%s", key);
     snprintf(pair.value, sizeof pair.value, "%s", value);
     if (hivemind_submit(log, &pair, sizeof pair, on_set, NULL) != HM_OK) {
-        puts("too much is on its way");
+        puts("too many pending requests");
     }
 }
 

@@ -62,7 +62,7 @@ static void ask_other(struct hm_module_ctx *ctx, const struct hm_module_member *
             return;
         }
     }
-    refuse(ctx, token, HM_BUSY, "too many ask for other nodes: try again");
+    refuse(ctx, token, HM_BUSY, "too many pending requests to other nodes; try again");
 }
 
 static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
@@ -87,7 +87,7 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
         }
     }
     refuse(ctx, question->token, HM_NOT_FOUND,
-           "no member has this name; `hivemind members` lists all");
+           "node not found; list the nodes with `hivemind members`");
 }
 
 /* What the other node says, or why it says nothing, is the answer. */
@@ -128,7 +128,9 @@ static int run_show(struct hm_cli *cli)
     }
     snprintf(text, sizeof text, "%.*s", (int)answer.size, (const char *)answer.body);
     if (sscanf(text, "%63s %31s", name, load) != 2) {
-        return hm_cli_failed(cli, HM_BAD_BYTES, "role load of another release answered");
+        return hm_cli_failed(
+            cli, HM_BAD_BYTES,
+            "cannot parse the response; the node may run a different release of role load");
     }
     hm_cli_table(cli, headings);
     hm_cli_cell(cli, "%s", name);
@@ -142,13 +144,13 @@ static int run_show(struct hm_cli *cli)
 
 static const struct hm_cli_command show = {.name = "show",
                                            .words = "[NODE]",
-                                           .help = "the load of a node",
+                                           .help = "show the load average of a node",
                                            .example = "web2",
                                            .run = run_show};
 static const struct hm_cli_command *const list[] = {&show, NULL};
 
 const struct hm_commands hm_commands = {
-    .abi = HM_COMMANDS_ABI, .help = "how busy the machines are", .list = list};
+    .abi = HM_COMMANDS_ABI, .help = "show the load of machines", .list = list};
 
 /* ---- over HTTP ---- */
 
@@ -160,8 +162,8 @@ static const struct hm_http_path paths[] = {
      .path = "/load/{node}",
      .number = SHOW_JSON,
      .right = HM_HTTP_READ,
-     .help = "how busy a machine is",
-     .parameters = {parameters, 1, "Which machine."},
+     .help = "get the load average of a node",
+     .parameters = {parameters, 1, "The node."},
      .example = "$URL/load/web2",
      .answer = "{\"node\": \"web2\", \"load\": 0.42}"},
     {0},

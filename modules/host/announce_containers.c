@@ -69,8 +69,8 @@ static bool take_service(struct hm_host *host, const struct hm_container_service
     if (service.name.size == 0 || service.port == 0) {
         hm_buf_append_text(why, service.name.size == 0
                                     ? text
-                                    : "its port is published where no other machine reaches it; "
-                                      "write ports: [\"80\"]");
+                                    : "its port is not published on an address that other machines "
+                                      "can reach; use ports: [\"80\"]");
         return false;
     }
     /* The container that ran before is gone, so a site that is not allowed must not end its other
@@ -148,7 +148,7 @@ bool hm_host_take_containers(struct hm_host *host, const struct hm_message *mess
         changed = changed || is_taken;
         if (!is_taken || why.size) {
             hm_buf_printf(&host->container_problems, "%s%s%s\n", text, hm_buf_text(&why),
-                          strstr(hm_buf_text(&why), "; ") ? "" : "; change its label");
+                          strstr(hm_buf_text(&why), "; ") ? "" : "; change the container's label");
         }
     }
     HM_EACH(all->services, all->services_count, item) {

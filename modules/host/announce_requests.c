@@ -53,9 +53,9 @@ static void explain_holder(const struct hm_host_service *own, const char *instea
 {
     const char *container = hm_host_container(own);
     hm_buf_printf(why, "service '%s' on port %u is %s %s; %s", own->service.name.text,
-                  own->service.port, container ? "that of" : "declared in",
+                  own->service.port, container ? "managed by" : "declared in",
                   container ? container : own->place,
-                  container ? "stop it, or change its label" : instead);
+                  container ? "stop the container, or change its label" : instead);
 }
 
 /* May the service have the address that it is announced with? Else `why` has a sentence. */
@@ -70,8 +70,8 @@ static enum hm_status check_address(const struct hm_host *host, const struct hm_
     if (status != HM_OK) {
         hm_buf_printf(
             why, "service '%s' at %s: %s", own->service.name.text, HM_IP_TEXT(&own->address),
-            !is_owners ? "an address of its own takes root, or `address:` in the configuration"
-                       : "other machines do not reach it there");
+            !is_owners ? "a custom address requires root, or `address:` in the configuration file"
+                       : "other machines cannot reach this address");
     }
     return status;
 }
@@ -93,7 +93,7 @@ struct hm_host_service *hm_host_announce(struct hm_host *host, const struct hm_s
         ; /* `why` has the reason */
     } else if (before &&
                (before->place || (holder && !(container && strcmp(holder, container) == 0)))) {
-        explain_holder(before, "change it there and reload", why);
+        explain_holder(before, "edit that file and reload", why);
         *status = HM_EXISTS;
 
     } else if (HM_FIND(own->service.vhosts, own->service.vhosts_count, vhost,
@@ -192,8 +192,9 @@ static enum hm_status refuse_unknown(struct hm_host *host, const struct hm_host_
     for (size_t i = 0; i < host->settings.services.count && all.size < 250; i++) {
         hm_host_service_list(host->settings.services.items[i], &all);
     }
-    return refuse(host, request, HM_NOT_FOUND, "no service '%s'%s on this host%s%s",
-                  asked->service.text, port, all.size ? "; it has " : ", which has none",
+    return refuse(host, request, HM_NOT_FOUND, "service '%s'%s is not registered on this host%s%s",
+                  asked->service.text, port,
+                  all.size ? "; registered services: " : ", which has no services",
                   hm_buf_text(&all));
 }
 
@@ -239,7 +240,7 @@ static enum hm_status withdraw(struct hm_host *host, const struct hm_host_reques
     }
     if (announced == 0) {
         HM_LOCAL(hm_buf, why);
-        explain_holder(declared, "remove it there and reload, or drain it", &why);
+        explain_holder(declared, "remove it from that file and reload, or drain it", &why);
         return refuse(host, request, HM_DENIED, "%s", hm_buf_text(&why));
     }
     bool kept = false;
@@ -269,7 +270,9 @@ static enum hm_status wait_for_checks(struct hm_host *host, const struct hm_host
 {
     hm_ms timeout = hm_min(asked->timeout_ms, UNDRAIN_MS_MAX);
     if (host->undrain_count == UNDRAINS_MAX) {
-        return refuse(host, request, HM_FULL, "%u commands wait for checks already", UNDRAINS_MAX);
+        return refuse(host, request, HM_FULL,
+                      "%u undrain commands are already waiting for health checks; try again later",
+                      UNDRAINS_MAX);
     }
     HM_APPEND(host->undrains, host->undrain_count) =
         (struct hm_undrain){request->token, *asked, hm_module_now(host->ctx) + timeout};
@@ -293,7 +296,7 @@ void hm_host_tick_undrains(struct hm_host *host)
         if (waiting) {
             const char *why = hm_check_why(waiting->check);
             refuse(host, &request, HM_TIMEOUT,
-                   "service %s on port %u gets no traffic before its check passes%s%s",
+                   "service %s on port %u receives no traffic until its health check passes%s%s",
                    waiting->service.name.text, waiting->service.port, *why ? ": " : "", why);
         } else {
             report(host, &request, &wait.asked.service, &(struct hm_addr){0}, REPORT_MS);
@@ -361,10 +364,10 @@ static enum hm_status take_check(struct hm_host *host, const struct hm_host_requ
     enum hm_health before = check ? hm_check_health(check) : HM_HEALTH_UNKNOWN;
     bool passes = told->what == HM_PASSES;
     if (!hm_check_tell(check, id, passes ? HM_HEALTH_PASSING : HM_HEALTH_FAILING, why)) {
-        return refuse(host, request, HM_NOT_FOUND,
-                      "service '%s' on port %u has no check '%s' that it is told: announce it with "
-                      "one",
-                      told->service.text, told->port, id);
+        return refuse(
+            host, request, HM_NOT_FOUND,
+            "service '%s' on port %u has no TTL check '%s'; register the service with such a check",
+            told->service.text, told->port, id);
     }
     if (hm_check_health(check) != before) {
         hm_host_keep_passed(host);

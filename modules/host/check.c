@@ -38,37 +38,37 @@ struct hm_check {
 
 static const struct hm_conf_key check_keys[] = {
     {"tcp", HM_CONF_FLAG, .one_of = "kind", .required = true,
-     .help =
-         "pass if a TCP connection to the host's first address and the service's port can be made"},
+     .help = "pass if a TCP connection to the service's port on the host's first address succeeds"},
     {"http", HM_CONF_PATH, .one_of = "kind", .required = true,
-     .help = "pass if a GET request for this path succeeds there, without TLS"},
+     .help = "pass if an HTTP GET request for this path succeeds"},
     {"https", HM_CONF_PATH, .one_of = "kind", .required = true,
-     .help = "pass if a GET request for this path succeeds there, with TLS; the certificate is not "
-             "verified"},
+     .help =
+         "pass if an HTTPS GET request for this path succeeds; the certificate is not verified"},
     {"command", HM_CONF_TEXT, .one_of = "kind", .required = true, .min = 1, .max = 4096,
-     .help = "pass if this command ends with exit status 0; /bin/sh runs it as the user of the "
-             "node, with HIVEMIND_SERVICE, HIVEMIND_ADDRESS and HIVEMIND_PORT in its environment"},
+     .help =
+         "pass if this command exits with status 0; /bin/sh runs the command as the node's user, "
+         "with the environment variables HIVEMIND_SERVICE, HIVEMIND_ADDRESS and HIVEMIND_PORT"},
     {"none", HM_CONF_FLAG, .one_of = "kind", .required = true,
-     .help = "the service always counts as healthy, and lists show its health as unknown"},
-    {"host", HM_CONF_DOMAIN, .absent = "the first of `vhosts`, else the address and port",
-     .help = "Host header of the HTTP request, because many applications answer only for their own "
-             "names"},
-    {"port", HM_CONF_INTEGER, .absent = "that of the service", .min = 1, .max = 65535,
-     .help = "port of the check"},
-    {"status", HM_CONF_INTEGER, .absent = "any of 2xx and 3xx", .min = 100, .max = 599,
-     .help = "the expected HTTP status of the answer"},
+     .help = "disable health checks; the instance always receives traffic, and its health is shown "
+             "as unknown"},
+    {"host", HM_CONF_DOMAIN, .absent = "the first entry of `vhosts`, or else the address and port",
+     .help = "Host header of the HTTP request"},
+    {"port", HM_CONF_INTEGER, .absent = "the service's port", .min = 1, .max = 65535,
+     .help = "port to check"},
+    {"status", HM_CONF_INTEGER, .absent = "any 2xx or 3xx status", .min = 100, .max = 599,
+     .help = "expected HTTP status code"},
     {"interval", HM_CONF_DURATION, .fallback = "2s", .min = 100, .max = 3600000,
-     .help = "time from the start of one check to the next"},
+     .help = "time between the starts of two checks"},
     {"timeout", HM_CONF_DURATION, .fallback = "1s", .min = 10, .max = 3600000,
-     .help = "time after which a check that has not ended counts as failed"},
+     .help = "time after which an unfinished check fails"},
     {"fall", HM_CONF_INTEGER, .fallback = "3", .min = 1, .max = 100,
-     .help = "failures in a row after which the instance is taken out of service"},
+     .help = "number of consecutive failures after which the instance stops receiving traffic"},
     {"rise", HM_CONF_INTEGER, .fallback = "1", .min = 1, .max = 100,
-     .help = "passes in a row after which it is put back into service"},
+     .help = "number of consecutive successes after which the instance receives traffic again"},
 };
 const struct hm_conf_schema hm_check_schema = {
     check_keys, HM_COUNT(check_keys),
-    "How the health of the service is checked. The service is used after its first pass."};
+    "Health check of the service. The instance receives traffic once the check has passed."};
 
 /* The plan of services for which nobody chose one: a port that was open and is not has failed. */
 static struct hm_check_plan default_plan(void)
@@ -153,19 +153,19 @@ void hm_check_plan_read(const struct hm_conf_node *service, struct hm_check_plan
     if (!path && !command && !hm_conf_flag(check, "tcp")) {
         hm_conf_error(
             errors, &check->origin,
-            "a check that is neither tcp nor http: write tcp: true, or leave the check out");
+            "the check has no type; set tcp: true, http, https or command, or remove the check");
         return;
     }
     if (path && path[strcspn(path, not_in_a_path)]) {
         hm_conf_error(errors, &hm_conf_get(check, tls_path ? "https" : "http")->origin,
-                      "the path of a request has no spaces and no control characters: write them "
-                      "as %%20 and the like");
+                      "the check path must not contain spaces or control characters; "
+                      "percent-encode them, for example as %%20");
         return;
     }
     if (!path && (hm_conf_is_set(check, "host") || hm_conf_is_set(check, "status"))) {
         hm_conf_error(errors, &check->origin,
-                      "host and status are of an HTTP check: write http: /PATH or https: /PATH, or "
-                      "remove them");
+                      "host and status apply only to HTTP checks; add http: /PATH or https: /PATH, "
+                      "or remove them");
         return;
     }
     const char *host = hm_conf_text(check, "host");
@@ -441,11 +441,11 @@ static void take_result(struct hm_check *check, bool passed, const char *why)
         bool is_news = !check->plan.listens || check->health == HM_HEALTH_FAILING;
         set_health(check, HM_HEALTH_PASSING);
         if (is_news) {
-            log_check(check, HM_LOG_INFO, "check passes", "");
+            log_check(check, HM_LOG_INFO, "check passed", "");
         }
     } else if (!passed && check->health == HM_HEALTH_PASSING && check->fails >= check->plan.fall) {
         set_health(check, HM_HEALTH_FAILING);
-        log_check(check, HM_LOG_WARN, "check fails", why);
+        log_check(check, HM_LOG_WARN, "check failed", why);
     } else if (check->health == HM_HEALTH_UNKNOWN && check->fails == check->plan.fall) {
         /* A container that starts says so first. */
         log_check(check, check->plan.told ? HM_LOG_INFO : HM_LOG_WARN, "check has never passed",
@@ -502,7 +502,7 @@ static void start_check(struct hm_check *check, hm_ms now)
     const struct hm_module_io *io = hm_module_io(check->checks->ctx);
     if (check->plan.told) {
         check->next_at = told_until(check);
-        take_result(check, false, "nothing was said of it in time");
+        take_result(check, false, "TTL expired without a status update");
         return;
     }
     if (check->plan.listens && (check->listening || check->health == HM_HEALTH_UNKNOWN)) {
@@ -515,7 +515,7 @@ static void start_check(struct hm_check *check, hm_ms now)
         if (now < check->deadline + check->plan.timeout_ms) { /* it was killed just now */
             check->next_at = now + DYING_MS;
         } else {
-            take_result(check, false, "the command does not end, even when it is killed");
+            take_result(check, false, "the command did not exit after SIGKILL");
         }
         return;
     }

@@ -112,7 +112,7 @@ static void on_output(void *user, int)
 /* Takes the result from hivemind-checks, or that this unit was stopped meanwhile. */
 static int receive_end(struct hm_command_run *run)
 {
-    struct hm_check_end end = {.status = -1, .said = "hivemind-checks.service has ended"};
+    struct hm_check_end end = {.status = -1, .said = "hivemind-checks.service has stopped"};
     (void)recv(run->process, &end, sizeof end, MSG_DONTWAIT);
     keep_line(run, end.said, strnlen(end.said, sizeof end.said));
     return end.status;
@@ -137,7 +137,7 @@ static void on_ended(void *user, int)
     } else if (WIFEXITED(status)) {
         snprintf(why, sizeof why, "exit status %d", WEXITSTATUS(status));
     } else {
-        snprintf(why, sizeof why, "ended by signal %d", WTERMSIG(status));
+        snprintf(why, sizeof why, "terminated by signal %d", WTERMSIG(status));
     }
     close(free_run(run));
     done(whose, status == 0, why);
@@ -211,7 +211,7 @@ struct hm_command_run *hm_command_start(const struct hm_module_io *io, const str
     }
     run->process_watch = io->watch(io->context, run->process, HM_WATCH_READ, on_ended, run);
     if (!run->process_watch || (run->pid && !run->output_watch)) {
-        *why = "the command cannot be watched";
+        *why = "cannot monitor the command's process";
         (void)hm_command_has_ended(hm_command_cancel(run), -1);
         return NULL;
     }

@@ -92,7 +92,8 @@ static void send_request(struct hm_probe *probe)
             return;
         }
         if (done <= 0) {
-            end_probe(probe, false, done < 0 ? why : "the connection ended before the request");
+            end_probe(probe, false,
+                      done < 0 ? why : "connection closed before the request was sent");
             return;
         }
         probe->sent += (size_t)done;
@@ -117,7 +118,7 @@ static void read_answer(struct hm_probe *probe)
         return;
     }
     if (size == 0) {
-        end_probe(probe, false, "the connection ended before the answer");
+        end_probe(probe, false, "connection closed before a response was received");
         return;
     }
     switch (hm_http_read(&probe->answer, (struct hm_bytes){piece, (size_t)size})) {
@@ -128,9 +129,8 @@ static void read_answer(struct hm_probe *probe)
         break;
     case HM_HTTP_BAD:
         end_probe(probe, false,
-                  probe->answer.bytes == HM_HTTP_HEADER_BYTES_MAX
-                      ? "the HTTP header is too long"
-                      : "what answers speaks no HTTP/1");
+                  probe->answer.bytes == HM_HTTP_HEADER_BYTES_MAX ? "the HTTP header is too long"
+                                                                  : "the response is not HTTP/1");
         break;
     }
 }
@@ -202,7 +202,7 @@ struct hm_probe *hm_probe_start(const struct hm_module_io *io, const struct hm_a
                                .user = user};
     probe->watch = io->watch(io->context, fd, HM_WATCH_WRITE, ready, probe);
     if (!probe->watch) {
-        *why = "its socket cannot be watched";
+        *why = "cannot monitor the check's socket";
         hm_tls_close(tls);
         close(fd);
         hm_free(probe);

@@ -45,15 +45,16 @@ struct hm_tls *hm_tls_open(int fd, const char *host, const char **why)
     const struct library *library = &tls->library;
     static const char *const names[] = {FUNCTIONS(HM_LIBRARY_NAME)};
     if (!hm_load_library(LIBRARY, names, HM_COUNT(names), &tls->library)) {
-        *why = "an HTTPS check needs OpenSSL 3 (" LIBRARY "): install it (Debian: libssl3); the "
-               "static program of the tarball cannot use it";
+        *why = "HTTPS checks require OpenSSL 3 (" LIBRARY
+               "): install it (Debian: libssl3); the static binary from the tarball cannot load "
+               "OpenSSL";
         hm_free(tls);
         return NULL;
     }
     tls->context = library->SSL_CTX_new(library->TLS_client_method());
     tls->ssl = tls->context ? library->SSL_new(tls->context) : NULL;
     if (!tls->ssl || library->SSL_set_fd(tls->ssl, fd) != 1) {
-        *why = "OpenSSL begins no session";
+        *why = "cannot create an OpenSSL session";
         hm_tls_close(tls);
         return NULL;
     }
@@ -83,7 +84,7 @@ static ssize_t explain(struct hm_tls *tls, int result, int *events, const char *
         snprintf(tls->why, sizeof tls->why, "TLS: %s",
                  reason      ? reason
                  : by_system ? strerror(system)
-                             : "the connection ended");
+                             : "connection closed");
         *why = tls->why;
     }
     return -1;

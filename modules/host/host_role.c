@@ -115,9 +115,9 @@ static void warn_of_addresses(const struct hm_host *host)
     for (uint32_t i = 0; i < host->settings.addresses_count; i++) {
         const struct hm_addr *addr = &host->settings.addresses[i].addr;
         if (hm_addr_reach(addr) < own) {
-            hm_module_log(host->ctx, HM_LOG_WARN, "address not used",
-                          "addr=%s reason=\"other machines do not reach this one there\" "
-                          "next=\"write another under addresses, or none\"",
+            hm_module_log(host->ctx, HM_LOG_WARN, "address ignored",
+                          "addr=%s reason=\"other machines cannot reach this address\" "
+                          "next=\"change or remove the entry in addresses\"",
                           HM_IP_TEXT(addr));
         }
     }
@@ -286,17 +286,16 @@ static void tell_refusal(struct hm_module_ctx *ctx, const char *key,
     bool is_own = HM_FIND(service->vhosts, service->vhosts_count, one,
                           hm_bytes_equal(one->name, site)) != NULL;
     if (is_own && memmem(refusal.data, refusal.size, "--take-over", strlen("--take-over"))) {
-        hm_module_fact(
-            ctx, key,
-            "%.*s; hivemind announce %s 0 --vhost '%.*s' --take-over  # on a control node or DNS "
-            "server, if the other one is gone for good",
-            HM_TEXT(why), service->name.text, HM_TEXT(site));
+        hm_module_fact(ctx, key,
+                       "%.*s; hivemind announce %s 0 --vhost '%.*s' --take-over  # run on a "
+                       "control node or DNS server, if the current owner is permanently gone",
+                       HM_TEXT(why), service->name.text, HM_TEXT(site));
     } else {
         hm_module_fact(ctx, key, "%.*s; # %s", HM_TEXT(why),
-                       in_container ? "change its label"
+                       in_container ? "change the container's label"
                        : memmem(why.data, why.size, "--public", strlen("--public"))
-                           ? "announce it with one of these"
-                           : "announce it with another --vhost");
+                           ? "announce the service with one of these options"
+                           : "announce the service with a different --vhost");
     }
 }
 
@@ -327,7 +326,8 @@ static void tell_refusals(const struct hm_host *host)
             hm_module_fact(host->ctx, "failing rules", "%.*s", HM_TEXT(refusal->reason));
         } else if (refusal->service.size == 0) { /* of the whole host */
             hm_module_fact(host->ctx, "failing virtual hosts",
-                           "a host is granted %u; # announce the others on another machine",
+                           "this host has reached the limit of %u virtual hosts; # announce the "
+                           "others on another machine",
                            HM_STATE_CLAIMS_MAX);
         }
     }
@@ -356,15 +356,15 @@ static void status(struct hm_module_ctx *ctx)
         const char *fact;
         bool (*chosen)(const struct hm_host_service *);
     } lists[] = {
-        {"draining until undrain", is_draining},
-        {"undrained after their next pass", is_to_pass},
-        {"failing their check", is_failing},
-        {"waiting for their first pass", is_waiting},
+        {"drained services", is_draining},
+        {"undrain pending", is_to_pass},
+        {"failing health check", is_failing},
+        {"awaiting first check", is_waiting},
     };
     struct hm_host *host = hm_module_state(ctx);
     size_t announced =
         HM_SUM(host->settings.services.items, host->settings.services.count, one, !(*one)->place);
-    hm_module_fact(ctx, "services", "%zu, %zu of them announced by command",
+    hm_module_fact(ctx, "services", "%zu (%zu registered at runtime)",
                    host->settings.services.count, announced);
     for (size_t i = 0; i < HM_COUNT(lists); i++) {
         HM_LOCAL(hm_buf, names);

@@ -33,7 +33,7 @@ bool hm_host_go_on(struct hm_host *host, struct hm_host_service *own)
     const struct hm_host_service *same = hm_host_services_find(services, &own->service);
     HM_LOCAL(hm_buf, why);
     if (same) {
-        hm_buf_printf(&why, "%s has it", same->place ? same->place : "a command");
+        hm_buf_printf(&why, "already registered by %s", same->place ? same->place : "a command");
     } else if (hm_host_services_have_room(services, &own->service, &why)) {
         const char *renamed = hm_tags_renamed_error(own->service.tags, own->service.tags_count);
         if (renamed) { /* the service stays registered, and nginx denies all clients */
@@ -61,8 +61,8 @@ enum hm_status hm_host_recall_announcements(struct hm_host *host, struct hm_buf 
         return HM_OK;
     }
     if (hm_message_decode_only(bytes, HM_MSG_node_announcements, &arena, &message) != HM_OK) {
-        hm_buf_append_text(error, "the kept announcements (file host-" KEPT
-                                  ") are damaged: remove the file and announce anew");
+        hm_buf_append_text(error, "the saved service registrations (file host-" KEPT
+                                  ") are corrupt; remove the file and announce the services again");
         return HM_DAMAGED;
     }
     HM_EACH(message.node_announcements.services, message.node_announcements.services_count,

@@ -162,7 +162,7 @@ bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *w
         return false;
     }
     if (service->port == 0) {
-        hm_buf_append_text(why, "the port is 0: write one of 1 to 65535");
+        hm_buf_append_text(why, "invalid port 0: use a port from 1 to 65535");
         return false;
     }
     struct hm_addr address = hm_tags_address(service->tags, service->tags_count);
@@ -173,17 +173,19 @@ bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *w
         bool is_tag = tag->size > 0 && hm_utf8_is_plain(hm_name_bytes(tag));
         if (!is_tag || (is_address && (addresses++ || hm_addr_is_none(&address)))) {
             quote(why, tag->text, tag->size);
-            hm_buf_append_text(why,
-                               is_tag ? " is not the one IP address that others reach" : HM_NO_TAG);
+            hm_buf_append_text(why, is_tag
+                                        ? " is invalid: a service can have only one address, which "
+                                          "must be an IP address that other machines can reach"
+                                        : HM_NO_TAG);
             return false;
         }
     }
     for (uint32_t i = 0; i < service->vhosts_count; i++) {
         if (!hm_name_is_vhost(service->vhosts[i].name)) {
             quote(why, service->vhosts[i].name.data, service->vhosts[i].name.size);
-            hm_buf_append_text(why, " is not a virtual host: write a domain name without its last "
-                                    "dot, as in shop.corp.internal; other letters than a to z "
-                                    "need the form xn--..");
+            hm_buf_append_text(
+                why, " is not a valid virtual host: use a domain name without a trailing dot, such "
+                     "as shop.corp.internal, and Punycode (xn--) for non-ASCII names");
             return false;
         }
     }
@@ -199,8 +201,9 @@ bool hm_host_service_is_valid(const struct hm_service *service, struct hm_buf *w
             hm_networks_find(hm_bytes_of_text(hm_buf_text(&list)), NULL) != HM_LISTED_INVALID;
         if (is_list != (service->vhosts_count > 0)) {
             hm_buf_printf(why, "the tag " HM_ALLOW_TAG "%.100s%s", hm_buf_text(&list),
-                          is_list ? " needs a virtual host: it closes sites at nginx"
-                                  : HM_NO_NETWORKS);
+                          is_list
+                              ? " needs a virtual host, because nginx enforces it per virtual host"
+                              : HM_NO_NETWORKS);
             return false;
         }
     }
@@ -224,17 +227,17 @@ bool hm_host_services_have_room(const struct hm_host_services *services,
     size_t bytes = bytes_of(more);
     bytes += HM_SUM(services->items, services->count, one, bytes_of(&(*one)->service));
     if (bytes > BYTES_MAX) {
-        hm_buf_append_text(why, "the services of this host would have more tags and virtual hosts "
-                                "than fit into one write: shorten some");
+        hm_buf_append_text(why, "the tags and virtual hosts of this host's services exceed the "
+                                "total size limit; shorten or remove some");
         return false;
     }
     if (services->count >= HM_HOST_SERVICES_MAX) {
-        hm_buf_printf(why, "this host has %u services already, which is the most", //
+        hm_buf_printf(why, "this host has reached the limit of %u services", //
                       HM_HOST_SERVICES_MAX);
         return false;
     }
     if (vhosts > VHOSTS_MAX) {
-        hm_buf_printf(why, "this host would have %zu virtual hosts; %u is the most", vhosts,
+        hm_buf_printf(why, "this host would have %zu virtual hosts, but the limit is %u", vhosts,
                       VHOSTS_MAX);
         return false;
     }

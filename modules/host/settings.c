@@ -6,31 +6,33 @@
 
 static const struct hm_conf_key service_keys[] = {
     {"name", HM_CONF_SERVICE, .required = true,
-     .help = "name of the service; machines with the same service use the same name"},
+     .help = "service name; all instances of a service use the same name"},
     {"port", HM_CONF_INTEGER, .required = true, .min = 1, .max = 65535,
      .help = "port on which the service listens"},
-    {"address", HM_CONF_IP, .absent = "those of the host",
-     .help = "the only address at which others reach the service"},
+    {"address", HM_CONF_IP, .absent = "the host's addresses",
+     .help = "IP address of the instance, used instead of the host's addresses"},
     {"weight", HM_CONF_INTEGER, .fallback = "1", .min = 1, .max = 65535,
-     .help = "share of the traffic, relative to other instances; more than 655 counts as 655"},
-    {"tags", HM_CONF_TEXT, HM_CONF_LIST, .help = "free text, such as v1.2.3, at most 32"},
+     .help =
+         "share of the traffic, relative to other instances; values above 655 are treated as 655"},
+    {"tags", HM_CONF_TEXT, HM_CONF_LIST, .help = "free-form tags, such as v1.2.3; at most 32"},
     {"vhosts", HM_CONF_DOMAIN, HM_CONF_LIST, .unit = "or wildcard",
-     .help = "virtual hosts of the service, at most 64; a virtual host belongs to the service that "
-             "had it first"},
+     .help = "virtual hosts of the service, at most 64; a virtual host belongs to the first "
+             "service that registers it"},
     {"check", HM_CONF_MAP, .child = &hm_check_schema,
-     .help = "how the health is checked; without it the node looks whether something listens on "
-             "the port: if it was open and is closed for a second, the service has failed"},
+     .help = "health check; by default, the node checks that the port is listening, and the "
+             "instance fails if a previously open port stays closed for one second"},
 };
 static const struct hm_conf_schema service_schema = {service_keys, HM_COUNT(service_keys),
                                                      "A service of this host."};
 
 static const struct hm_conf_key root_keys[] = {
     {"services", HM_CONF_MAP, HM_CONF_LIST, .child = &service_schema, .live = true,
-     .help = "the services of this host; `hivemind announce` adds to them"},
+     .help =
+         "services of this host, in addition to the services registered with `hivemind announce`"},
     {"tags", HM_CONF_TEXT, HM_CONF_LIST, .live = true,
-     .help = "free text about the host, at most 32"},
-    {"addresses", HM_CONF_IP, HM_CONF_LIST, .live = true, .absent = "the address of `advertise`",
-     .help = "addresses at which the services are reached, at most 32"},
+     .help = "free-form tags of the host, at most 32"},
+    {"addresses", HM_CONF_IP, HM_CONF_LIST, .live = true, .absent = "the `advertise` address",
+     .help = "IP addresses at which clients reach the services, at most 32"},
 };
 const struct hm_conf_schema hm_host_schema = {root_keys, HM_COUNT(root_keys),
                                               "A machine with services."};
@@ -42,8 +44,8 @@ static void read_tags(const struct hm_conf_node *map, struct hm_label out[HM_TAG
         if (!hm_tag_is_valid(hm_bytes_of_text(item->text))) {
             hm_conf_error(errors, &item->origin, "tags: %s" HM_NO_TAG, HM_QUOTED(item->text));
         } else if (!hm_tags_add(out, count, item->text)) {
-            hm_conf_error(errors, &item->origin, HM_TOO_MANY_TAGS ": remove what follows",
-                          HM_TAGS_MAX);
+            hm_conf_error(errors, &item->origin,
+                          HM_TOO_MANY_TAGS ": remove this tag and the following tags", HM_TAGS_MAX);
             return;
         }
     }
@@ -54,8 +56,10 @@ static void read_vhosts(const struct hm_conf_node *node, struct hm_domain *out, 
 {
     for (const struct hm_conf_node *item = hm_conf_first(node, "vhosts"); item; item = item->next) {
         if (*count == most) {
-            hm_conf_error(errors, &item->origin,
-                          "more than %u vhosts of one service: remove what follows", most);
+            hm_conf_error(
+                errors, &item->origin,
+                "a service can have at most %u vhosts; remove this entry and the following entries",
+                most);
             return;
         }
         out[(*count)++].name = hm_bytes_of_text(item->text);
@@ -94,9 +98,10 @@ static void read_service(const struct hm_conf_node *node, struct hm_host_service
     read_vhosts(node, vhosts, HM_COUNT(vhosts), &service.vhosts_count, errors);
     const struct hm_host_service *other = hm_host_services_find(services, &service);
     if (other) {
-        hm_conf_error(errors, &node->origin,
-                      "service '%s' on port %u is declared in %s already: remove one",
-                      service.name.text, service.port, other->place);
+        hm_conf_error(
+            errors, &node->origin,
+            "service '%s' on port %u is already declared in %s; remove one of the declarations",
+            service.name.text, service.port, other->place);
     } else if (!hm_host_service_is_valid(&service, &why) ||
                !hm_host_services_have_room(services, &service, &why)) {
         hm_conf_error(errors, &node->origin, "%s", hm_buf_text(&why));
@@ -117,14 +122,16 @@ void hm_host_settings_read(const struct hm_conf_node *root, struct hm_host_setti
     for (const struct hm_conf_node *item = hm_conf_first(root, "addresses"); item;
          item = item->next) {
         if (out->addresses_count == HM_HOST_ADDRESSES_MAX) {
-            hm_conf_error(errors, &item->origin, "more than %u addresses: remove what follows",
-                          HM_HOST_ADDRESSES_MAX);
+            hm_conf_error(
+                errors, &item->origin,
+                "a host can have at most %u addresses; remove this entry and the following entries",
+                HM_HOST_ADDRESSES_MAX);
             break;
         }
         if (!hm_addr_is_unicast(&item->addr)) {
             hm_conf_error(errors, &item->origin,
-                          "addresses: nobody can be reached at %s: write an address of this "
-                          "machine, or remove it",
+                          "addresses: %s is not a unicast address; use an address of this machine, "
+                          "or remove the entry",
                           HM_IP_TEXT(&item->addr));
             continue;
         }

@@ -58,7 +58,7 @@ static bool read_right(struct hm_bytes word, enum hm_http_right *out, struct hm_
         near = hm_conf_nearer(text, near, names[i]);
     }
     /* The message does not quote the word, which may be the token. */
-    hm_buf_append_text(error, "the second word is none of read, announce, write, admin");
+    hm_buf_append_text(error, "the second field must be read, announce, write or admin");
     if (near) {
         hm_buf_printf(error, ": did you mean %s?", near);
     }
@@ -81,8 +81,8 @@ static bool read_line(struct hm_http_rights *rights, unsigned line, struct hm_by
         token = HM_HTTP_NO_TOKEN;
     } else if (token.size < TOKEN_BYTES_MIN || token.size > TOKEN_BYTES_MAX || !is_token(token)) {
         hm_buf_printf(error,
-                      "a token has %u to %u letters, digits and -._~+/=, and is not to be guessed: "
-                      "`openssl rand -hex 32` makes one",
+                      "a token must consist of %u to %u letters, digits or -._~+/=; generate a "
+                      "random token with `openssl rand -hex 32`",
                       TOKEN_BYTES_MIN, TOKEN_BYTES_MAX);
         return false;
     }
@@ -93,19 +93,19 @@ static bool read_line(struct hm_http_rights *rights, unsigned line, struct hm_by
         hm_buf_printf(&scopes, "%s%.*s", scopes.size ? " " : "", HM_TEXT(scope));
     }
     if (!hm_text_copy(hm_buf_view(&scopes), new.grant.scope, sizeof new.grant.scope)) {
-        hm_buf_printf(error, "the scopes of a token have at most %u bytes together",
+        hm_buf_printf(error, "the scopes of a token exceed the limit of %u bytes in total",
                       HM_HTTP_SCOPE_BYTES_MAX);
         return false;
     }
     if (hm_http_rights_find(rights, token, &before)) {
         hm_buf_printf(error,
-                      "line %u has the same token: a token has one line, so make another one for "
-                      "another right or scope",
+                      "duplicate token, already on line %u; use a separate token for each "
+                      "permission or scope",
                       before.line);
         return false;
     }
     if (rights->count == HM_HTTP_TOKENS_MAX) {
-        hm_buf_printf(error, "there are more than %u tokens", HM_HTTP_TOKENS_MAX);
+        hm_buf_printf(error, "the file exceeds the limit of %u tokens", HM_HTTP_TOKENS_MAX);
         return false;
     }
     crypto_generichash(new.hash, sizeof new.hash, token.data, token.size, rights->key,
@@ -128,9 +128,9 @@ struct hm_http_rights *hm_http_rights_read(struct hm_bytes text, struct hm_buf *
         }
     }
     if (rights->count == 0) {
-        hm_buf_append_text(error,
-                           "it has no token, so a node that runs keeps its former tokens: write a "
-                           "line `TOKEN admin`, where `openssl rand -hex 32` makes a new TOKEN");
+        hm_buf_append_text(
+            error, "the file contains no token (a running node keeps its previous tokens); add a "
+                   "line `TOKEN admin`, and generate TOKEN with `openssl rand -hex 32`");
         hm_http_rights_free(rights);
         return NULL;
     }
@@ -146,16 +146,19 @@ struct hm_http_rights *hm_http_rights_load(const char *path, struct hm_buf *erro
     hm_buf_reserve(&text, FILE_BYTES_MAX + 1); /* so that it leaves no copy in the heap */
     const char *unread = hm_plain_file_read(path, FILE_BYTES_MAX, &text, &what);
     if (unread) {
-        hm_buf_printf(&why, "%s%s", unread,
-                      errno == ENOENT
-                          ? "; make it with mode 0600, a line `TOKEN RIGHT` for each token"
-                      : errno == EACCES ? "; it has to belong to the user of the node"
-                                        : "");
+        hm_buf_printf(
+            &why, "%s%s", unread,
+            errno == ENOENT
+                ? "; create the file with mode 0600 and one line `TOKEN PERMISSION` per token"
+            : errno == EACCES ? "; the file must be owned by the user that runs the node"
+                              : "");
     } else if (what.st_mode & 077) {
-        hm_buf_printf(&why, "others than its owner may read or write it (mode %04o): chmod 600 %s",
-                      what.st_mode & 07777, path);
+        hm_buf_printf(
+            &why,
+            "the file is accessible to users other than its owner (mode %04o); run: chmod 600 %s",
+            what.st_mode & 07777, path);
     } else if (text.size > FILE_BYTES_MAX) {
-        hm_buf_append_text(&why, "has more than 4 MiB");
+        hm_buf_append_text(&why, "the file is larger than 4 MiB");
     } else {
         rights = hm_http_rights_read(hm_buf_view(&text), &why);
     }

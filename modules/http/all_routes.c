@@ -68,7 +68,7 @@ static void ask_role(struct hm_http_call *call, const struct hm_message *reply)
         if (json) {
             hm_http_tell(call, 200, json);
         } else {
-            hm_http_refuse(call, 502, "what role %s said is no JSON", own->role.text);
+            hm_http_refuse(call, 502, "role %s returned invalid JSON", own->role.text);
         }
     }
 }

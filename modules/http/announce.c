@@ -44,7 +44,7 @@ static void post_service(struct hm_http_call *call, const struct hm_message *rep
     announce->tags_count = read_tags(call, &announce->tags);
     announce->vhosts_count = read_vhosts(call, &announce->vhosts);
     if (announce->tags_count > HM_TAGS_MAX || announce->vhosts_count > HM_VHOSTS_MAX) {
-        hm_http_refuse(call, 400, "a service has at most %u tags and %u vhosts", HM_TAGS_MAX,
+        hm_http_refuse(call, 400, "a service can have at most %u tags and %u vhosts", HM_TAGS_MAX,
                        HM_VHOSTS_MAX);
         return;
     }
@@ -62,19 +62,20 @@ static void post_service(struct hm_http_call *call, const struct hm_message *rep
 
 static const struct hm_conf_key announce_keys[] = {
     {"name", HM_CONF_SERVICE, .required = true,
-     .help = "what it is called; machines that serve the same use the same name"},
-    {"port", HM_CONF_INTEGER, .required = true, .min = 1, .max = 65535, .help = "where it listens"},
+     .help = "service name; all instances of a service use the same name"},
+    {"port", HM_CONF_INTEGER, .required = true, .min = 1, .max = 65535,
+     .help = "port on which the instance listens"},
     {"ttl", HM_CONF_INTEGER, .min = 1, .max = 7 * 24 * 3600, .unit = "seconds",
-     .absent = "it stays until it is withdrawn, also over restarts",
-     .help = "it ends by itself unless it is announced again within this time"},
+     .absent = "no expiry; the instance stays registered across restarts",
+     .help = "deregister the instance unless it is registered again within this time"},
     {"weight", HM_CONF_INTEGER, .min = 1, .max = 655, .absent = "1",
-     .help = "its share of the traffic, relative to other instances"},
+     .help = "share of the traffic, relative to other instances"},
     {"tags", HM_CONF_TEXT, HM_CONF_LIST, .min = 1, .max = HM_TAG_BYTES_MAX,
-     .help = "free words, at most 32"},
+     .help = "free-form tags, at most 32"},
     {"vhosts", HM_CONF_DOMAIN, HM_CONF_LIST, .unit = "or wildcard",
-     .help = "virtual hosts that it answers for, at most 64"},
+     .help = "virtual hosts of the service, at most 64"},
     {"wait", HM_CONF_DURATION, .fallback = "5s", .min = 1, .max = 50000,
-     .help = "how long to wait for those who serve it"},
+     .help = "how long to wait until DNS servers and nginx serve the change"},
 };
 
 const struct hm_http_route hm_http_post_service = {
@@ -82,8 +83,9 @@ const struct hm_http_route hm_http_post_service = {
     .path = "/services",
     .right = HM_HTTP_ANNOUNCE,
     .subject = "name",
-    .help = "announce a service of this host. Announcing it again, as before its `ttl` is over, "
-            "replaces all that was said of it: send `weight`, `tags` and `vhosts` each time",
+    .help =
+        "register a service on this host. Registering the service again, for example to renew its "
+        "`ttl`, replaces the whole registration, so send `weight`, `tags` and `vhosts` each time",
     .parameters = {announce_keys, HM_COUNT(announce_keys), "The service."},
     .handle = post_service,
     .reply = HM_MSG_change_report,

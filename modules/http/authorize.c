@@ -38,13 +38,13 @@ static const char *find_stranger(const struct hm_http_request *request)
     const char *site = hm_http_header(request, "Sec-Fetch-Site");
     bool is_page = strcspn(request->target, "?") == strlen("/"); /* links to it are fine */
     if (!is_own_name(hm_http_header(request, "Host"))) {
-        return "without a token this node answers to its address and to localhost alone, or pages "
-               "of other sites could read it: let a proxy send such a Host, or name a file with "
-               "tokens under http.tokens";
+        return "without tokens, the Host header must be an IP address or localhost, to prevent DNS "
+               "rebinding; make your proxy send such a Host header, or configure a token file in "
+               "http.tokens";
     }
     if (site && !is_page && strcmp(site, "same-origin") != 0 && strcmp(site, "none") != 0) {
-        return "without a token this node answers no page of another site, which could keep it "
-               "busy: open the address itself, or name a file with tokens under http.tokens";
+        return "without tokens, requests from another site are rejected; open the address "
+               "directly, or configure a token file in http.tokens";
     }
     return NULL;
 }
@@ -104,17 +104,18 @@ bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_right right)
     if (right > call->grant->right) {
         if (!has_tokens(call->api)) {
             hm_http_refuse(call, 403,
-                           "without tokens this node lets everybody read and nobody change "
-                           "anything: name a file with tokens under http.tokens "
-                           "(docs/how-to/web-ui-and-http-api.md)");
+                           "the API is read-only because no tokens are configured; configure a "
+                           "token file in http.tokens (see `hivemind help http-api`)");
         } else if (call->grant->right == HM_HTTP_NOTHING) {
             call->challenge = "Bearer realm=\"hivemind\"";
             hm_http_refuse(call, 401,
-                           "this takes a token that is in this node's file: send the header "
-                           "Authorization: Bearer TOKEN");
+                           "missing or invalid token; send a token from this node's token file in "
+                           "the header Authorization: Bearer TOKEN");
         } else {
-            hm_http_refuse(call, 403, "this takes a token with the right %s, and yours is %s",
-                           hm_http_right_name(right), hm_http_right_name(call->grant->right));
+            hm_http_refuse(
+                call, 403,
+                "this request requires the %s permission, but the token has the %s permission",
+                hm_http_right_name(right), hm_http_right_name(call->grant->right));
         }
         return false;
     }
@@ -122,8 +123,8 @@ bool hm_http_is_allowed(struct hm_http_call *call, enum hm_http_right right)
     if (call->by_cookie && changes && !is_same_origin(call->request)) {
         hm_http_refuse(
             call, 403,
-            "a change by cookie comes from a page of this host alone: its Origin must be "
-            "the Host, which a proxy has to pass on");
+            "cross-origin request rejected: with cookie authentication, the Origin header must "
+            "match the Host header. If you use a proxy, make it forward the Host header");
         return false;
     }
     return true;
@@ -135,7 +136,7 @@ bool hm_http_covers(struct hm_http_call *call, const char *subject)
         call->subject = subject ? hm_arena_text(&call->arena, subject, strlen(subject)) : NULL;
         return true;
     }
-    hm_http_refuse(call, 403, "this token may change %s alone, not %s", call->grant->scope,
+    hm_http_refuse(call, 403, "this token can modify only %s, not %s", call->grant->scope,
                    subject ? subject : "all");
     return false;
 }
@@ -152,17 +153,17 @@ static const char *find_foreign_tag(const struct hm_announce *announce)
     struct hm_check_tag check;
     struct hm_addr own = hm_tags_address(announce->tags, announce->tags_count);
     bool is_here = hm_addr_is_none(&own) || hm_http_is_here(HM_IP_TEXT(&own));
-    const char *why = is_here ? NULL : "let its address be one of this machine";
+    const char *why = is_here ? NULL : "the service address must be an address of this machine";
     bool has_id = false;
     for (uint32_t at = 0; hm_tags_next(announce->tags, announce->tags_count, &at, tag) && !why;) {
         if (strncmp(tag, HM_HTTP_CONSUL_ID, id) == 0) {
             why = has_id || strncmp(tag + id, name, strlen(name)) == 0
                       ? NULL
-                      : "let the ID begin with its name";
+                      : "the ID must begin with the service name";
             has_id = true;
         } else if (strncmp(tag, HM_CHECK_TAG, prefix) == 0 &&
                    hm_check_tag_read(tag + prefix, &check) && check.here) {
-            why = "let the check ask the port of the service";
+            why = "the check must use the port of the service";
         }
     }
     return why;
@@ -190,8 +191,8 @@ bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce
     const char *scope = call->grant->scope;
     if (has_container_check(announce)) {
         hm_http_refuse(call, 400,
-                       "IDs that begin with '" HM_CHECK_CONTAINER
-                       "' are for the checks of containers: give the check another ID");
+                       "check IDs that begin with '" HM_CHECK_CONTAINER
+                       "' are reserved for containers; use a different ID");
         return false;
     }
     if (!hm_http_covers(call, name) || !*scope) {
@@ -199,7 +200,7 @@ bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce
     }
     const char *why = find_foreign_tag(announce);
     if (why) {
-        hm_http_refuse(call, 403, "this token may change %s alone: %s", scope, why);
+        hm_http_refuse(call, 403, "this token can modify only %s: %s", scope, why);
         return false;
     }
     if (!hm_http_grant_covers(call->grant, "")) { /* a scope `*` is for all services */
@@ -219,8 +220,8 @@ bool hm_http_covers_announce(struct hm_http_call *call, const struct hm_announce
         }
         if (strncasecmp(site, name, own) != 0 || site[own] != '.') {
             hm_http_refuse(call, 403,
-                           "this token may change %s alone, not the virtual host %s, which takes a "
-                           "scope of its own",
+                           "this token can modify only %s, not the virtual host %s; add the "
+                           "virtual host to the token's scopes",
                            scope, site);
             return false;
         }

@@ -103,16 +103,15 @@ static void get_checks(struct hm_http_call *call, const struct hm_message *reply
 }
 
 static const struct hm_conf_key keys[] = {
-    {"name", HM_CONF_SERVICE, .required = true, .help = "the service"},
+    {"name", HM_CONF_SERVICE, .required = true, .help = "service name"},
 };
 
 const struct hm_http_route hm_http_get_checks = {
     .method = "GET",
     .path = "/services/{name}/checks",
     .right = HM_HTTP_READ,
-    .help =
-        "what the checks of a service found last where they do not pass, asked of up to 16 hosts",
-    .parameters = {keys, 1, "Which."},
+    .help = "get the latest error of each failing health check of a service, from up to 16 hosts",
+    .parameters = {keys, 1, "Request parameters."},
     .handle = get_checks,
     .example = "$URL/services/web/checks",
     .answer = "[{\"host\": \"a\", \"port\": 8080, \"why\": \"connection refused\"}]",

@@ -55,7 +55,7 @@ static void drop_service(struct hm_http_call *call, const struct hm_message *rep
         return;
     }
     if (!hm_http_consul_find(reply, id, &found)) {
-        hm_http_refuse(call, 404, "no service of this host has the ID %.255s", id);
+        hm_http_refuse(call, 404, "no service with ID %.255s is registered on this host", id);
     } else if (hm_http_covers(call, found.instance->service.text)) {
         hm_http_consul_add_step(call, hm_http_consul_step(found.instance, HM_WITHDRAW));
         hm_http_consul_change(call, NULL);
@@ -94,7 +94,7 @@ static void get_one(struct hm_http_call *call, const struct hm_message *reply)
     if (hm_http_consul_find(reply, id, &service)) {
         hm_http_tell(call, 200, hm_http_consul_service_json(&service));
     } else {
-        hm_http_refuse(call, 404, "no service of this host has the ID %.255s", id);
+        hm_http_refuse(call, 404, "no service with ID %.255s is registered on this host", id);
     }
 }
 
@@ -109,7 +109,7 @@ static void set_maintenance(struct hm_http_call *call, const struct hm_message *
         return;
     }
     if (id && !hm_http_consul_find(reply, id, &service)) {
-        hm_http_refuse(call, 404, "no service of this host has the ID %.255s", id);
+        hm_http_refuse(call, 404, "no service with ID %.255s is registered on this host", id);
     } else if (hm_http_covers(call, id ? service.instance->service.text : NULL)) {
         hm_http_consul_add_step(call, hm_http_consul_step(id ? service.instance : &all, what));
         hm_http_consul_change(call, NULL);
@@ -119,15 +119,15 @@ static void set_maintenance(struct hm_http_call *call, const struct hm_message *
 /* ---- the table ---- */
 
 /* clang-format off */
-#define ENABLE_KEY {"enable", HM_CONF_CHOICE, .required = true, .choices = yes_or_no, .help = "false ends it"}
+#define ENABLE_KEY {"enable", HM_CONF_CHOICE, .required = true, .choices = yes_or_no, .help = "true enables maintenance mode, false disables it"}
 /* clang-format on */
 static const char *const yes_or_no[] = {"true", "false", "True", "False", "TRUE", "FALSE", "t",
                                         "f",    "T",     "F",    "1",     "0",    NULL};
 static const struct hm_conf_key own_keys[] = {HM_HTTP_CONSUL_IGNORED("pretty")};
 static const struct hm_conf_key register_keys[] = {
     HM_HTTP_CONSUL_IGNORED("replace-existing-checks")};
-static const struct hm_conf_key id_keys[] = {HM_HTTP_CONSUL_ID_KEY,
-                                             {"note", HM_CONF_TEXT, .help = "why, for people"}};
+static const struct hm_conf_key id_keys[] = {
+    HM_HTTP_CONSUL_ID_KEY, {"note", HM_CONF_TEXT, .help = "human-readable reason"}};
 static const struct hm_conf_key node_keys[] = {ENABLE_KEY, HM_HTTP_CONSUL_IGNORED("reason")};
 static const struct hm_conf_key service_keys[] = {HM_HTTP_CONSUL_ID_KEY, ENABLE_KEY,
                                                   HM_HTTP_CONSUL_IGNORED("reason")};
@@ -135,20 +135,21 @@ static const struct hm_conf_key service_keys[] = {HM_HTTP_CONSUL_ID_KEY, ENABLE_
 #define READ(what, keys, does, says)                                                     \
     {                                                                                    \
         .method = "GET", .path = "/v1/agent/" what, .right = HM_HTTP_READ, .help = says, \
-        .parameters = {keys, HM_COUNT(keys), "None that matter."}, .handle = does,       \
+        .parameters = {keys, HM_COUNT(keys), "Optional parameters."}, .handle = does,    \
         .example = "$URL/v1/agent/" what, .answer = "{}"                                 \
     }
 
 const struct hm_http_route hm_http_consul_agent[] = {
-    READ("services", own_keys, get_own, "what this host announces, by ID"),
-    READ("checks", own_keys, get_own, "the checks of its services, by ID"),
-    READ("service/{id}", id_keys, get_one, "one service of this host"),
+    READ("services", own_keys, get_own, "list the services of this host by ID"),
+    READ("checks", own_keys, get_own, "list the health checks of this host by ID"),
+    READ("service/{id}", id_keys, get_one, "get a service of this host"),
     HM_HTTP_CONSUL_CHANGE("PUT", "service/register", register_keys, put_service,
-                          "announce a service"),
+                          "register a service"),
     HM_HTTP_CONSUL_CHANGE("PUT", "service/maintenance/{id}", service_keys, set_maintenance,
-                          "send nothing new to a service of this host"),
+                          "set maintenance mode for a service of this host"),
     HM_HTTP_CONSUL_CHANGE("PUT", "maintenance", node_keys, set_maintenance,
-                          "send nothing new to this host"),
-    HM_HTTP_CONSUL_CHANGES("service/deregister/{id}", id_keys, drop_service, "take a service back"),
+                          "set maintenance mode for this host"),
+    HM_HTTP_CONSUL_CHANGES("service/deregister/{id}", id_keys, drop_service,
+                           "deregister a service"),
     {0},
 };

@@ -351,7 +351,7 @@ static void get_self(struct hm_http_call *call, const struct hm_message *reply)
         if (self) {
             hm_http_tell(call, 200, self_json(&self->member));
         } else {
-            hm_http_refuse(call, 503, "this node is no member of a cluster yet");
+            hm_http_refuse(call, 503, "this node has not joined a cluster yet");
         }
     }
 }
@@ -379,13 +379,13 @@ static const char *const states[] = {"any", "passing", "warning", "critical", NU
 /* Parameters for how old an answer may be. They have no effect, because answers come from this
  * node's memory, which follows every change. */
 /* clang-format off */
-#define HINT(word) {word, HM_CONF_TEXT, .help = "makes no difference here"}
+#define HINT(word) {word, HM_CONF_TEXT, .help = "accepted and ignored"}
 #define COMMON_KEYS                                                                                  \
-    {"index", HM_CONF_INTEGER, .help = "X-Consul-Index of the answer before"},       \
-    {"wait", HM_CONF_DURATION, .help = "how long to wait for another one"},          \
+    {"index", HM_CONF_INTEGER, .help = "X-Consul-Index of the previous response"},       \
+    {"wait", HM_CONF_DURATION, .help = "how long to wait for a change"},          \
     HM_HTTP_CONSUL_DC, HINT("stale"), HINT("consistent"), HINT("cached"), HINT("near"), HINT("pretty")
-#define SERVICE_KEY {"service", HM_CONF_TEXT, .min = 1, .max = HM_NAME_MAX, .help = "its name"}
-#define TAG_KEY {"tag", HM_CONF_TEXT, HM_CONF_LIST, .help = "only with all of these"}
+#define SERVICE_KEY {"service", HM_CONF_TEXT, .min = 1, .max = HM_NAME_MAX, .help = "name to look up"}
+#define TAG_KEY {"tag", HM_CONF_TEXT, HM_CONF_LIST, .help = "return only instances that have all of these tags"}
 /* clang-format on */
 
 static const struct hm_conf_key common_keys[] = {COMMON_KEYS};
@@ -393,40 +393,41 @@ static const struct hm_conf_key members_keys[] = {HINT("segment"), HINT("wan"), 
 static const struct hm_conf_key health_keys[] = {
     SERVICE_KEY,
     TAG_KEY,
-    {"passing", HM_CONF_TEXT, .help = "only those that are served"},
+    {"passing", HM_CONF_TEXT, .help = "return only instances that receive traffic"},
     COMMON_KEYS};
 static const struct hm_conf_key service_keys[] = {SERVICE_KEY, TAG_KEY, COMMON_KEYS};
 static const struct hm_conf_key node_keys[] = {
-    {"node", HM_CONF_TEXT, .min = 1, .max = HM_NAME_MAX, .help = "its name"}, COMMON_KEYS};
+    {"node", HM_CONF_TEXT, .min = 1, .max = HM_NAME_MAX, .help = "name to look up"}, COMMON_KEYS};
 static const struct hm_conf_key checks_keys[] = {SERVICE_KEY, COMMON_KEYS};
 static const struct hm_conf_key state_keys[] = {
-    {"state", HM_CONF_CHOICE, .choices = states, .help = "of their checks"}, COMMON_KEYS};
+    {"state", HM_CONF_CHOICE, .choices = states, .help = "health check state"}, COMMON_KEYS};
 
 #define READ(what, keys, does, same, says, shown)                                                  \
     {                                                                                              \
         .method = "GET", .path = "/v1/" what, .right = HM_HTTP_READ, .shared = same, .help = says, \
-        .parameters = {keys, HM_COUNT(keys), "Which."}, .handle = does,                            \
+        .parameters = {keys, HM_COUNT(keys), "Request parameters."}, .handle = does,               \
         .example = "$URL/v1/" what, .answer = shown                                                \
     }
 
 const struct hm_http_route hm_http_consul_reads[] = {
     READ("health/service/{service}", health_keys, get_instances, true,
-         "a service's instances, with the node and the health of each", "[]"),
+         "list the instances of a service with their node and health", "[]"),
     READ("health/checks/{service}", checks_keys, get_instances, true,
-         "the health of a service's instances", "[]"),
-    READ("health/node/{node}", node_keys, get_instances, true, "the health of a node's services",
+         "list the health checks of a service", "[]"),
+    READ("health/node/{node}", node_keys, get_instances, true, "list the health checks of a node",
          "[]"),
-    READ("health/state/{state}", state_keys, get_instances, true, "all checks that are so", "[]"),
-    READ("catalog/services", common_keys, get_services, true, "names of services with their tags",
-         "{}"),
-    READ("catalog/service/{service}", service_keys, get_instances, true, "a service's instances",
-         "[]"),
-    READ("catalog/nodes", common_keys, get_nodes, false, "the members", "[]"),
-    READ("catalog/datacenters", common_keys, get_datacenters, false, "one", "[\"dc1\"]"),
-    READ("catalog/node/{node}", node_keys, get_node, false, "a member with its services", "{}"),
-    READ("agent/members", members_keys, get_nodes, false, "the members", "[]"),
-    READ("agent/self", common_keys, get_self, false, "this node", "{}"),
-    READ("status/leader", common_keys, get_leader, false, "where the leader is",
+    READ("health/state/{state}", state_keys, get_instances, true,
+         "list the health checks in a given state", "[]"),
+    READ("catalog/services", common_keys, get_services, true, "list services and their tags", "{}"),
+    READ("catalog/service/{service}", service_keys, get_instances, true,
+         "list the instances of a service", "[]"),
+    READ("catalog/nodes", common_keys, get_nodes, false, "list the cluster members", "[]"),
+    READ("catalog/datacenters", common_keys, get_datacenters, false, "list the data centers",
+         "[\"dc1\"]"),
+    READ("catalog/node/{node}", node_keys, get_node, false, "get a node and its services", "{}"),
+    READ("agent/members", members_keys, get_nodes, false, "list the cluster members", "[]"),
+    READ("agent/self", common_keys, get_self, false, "get information about this node", "{}"),
+    READ("status/leader", common_keys, get_leader, false, "get the address of the leader",
          "\"10.0.0.5:9610\""),
     {0},
 };

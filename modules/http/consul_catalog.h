@@ -10,7 +10,7 @@
 /* The parameter `dc`. A request that is meant for another data centre is refused. */
 extern const char *const hm_http_consul_datacenters[];
 /* clang-format off */
-#define HM_HTTP_CONSUL_DC {"dc", HM_CONF_CHOICE, .choices = hm_http_consul_datacenters, .help = "there is one"}
+#define HM_HTTP_CONSUL_DC {"dc", HM_CONF_CHOICE, .choices = hm_http_consul_datacenters, .help = "data center; only the local data center is supported"}
 /* clang-format on */
 
 /* Tables of routes; each ends with a route without a method. */

@@ -30,8 +30,8 @@ void hm_http_consul_change(struct hm_http_call *call, const struct hm_message *r
 
 /* Keys and rows for tables of such routes. */
 /* clang-format off */
-#define HM_HTTP_CONSUL_IGNORED(word) {word, HM_CONF_TEXT, .help = "makes no difference here"}
-#define HM_HTTP_CONSUL_ID_KEY {"id", HM_CONF_TEXT, .min = 1, .max = HM_HTTP_CHECK_ID_MAX, .help = "which"}
+#define HM_HTTP_CONSUL_IGNORED(word) {word, HM_CONF_TEXT, .help = "accepted and ignored"}
+#define HM_HTTP_CONSUL_ID_KEY {"id", HM_CONF_TEXT, .min = 1, .max = HM_HTTP_CHECK_ID_MAX, .help = "ID"}
 /* clang-format on */
 #define HM_HTTP_CONSUL_CHANGE(verb, what, keys, does, says)                                \
     {                                                                                      \

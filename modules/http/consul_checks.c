@@ -104,7 +104,8 @@ static struct hm_bytes output_of(const struct hm_http_call *call,
         found = cut_id(service, id, &why) ? why : found;
     }
     if (!is_told) {
-        found = instance->reason.size ? instance->reason : hm_bytes_of_text("not served");
+        found =
+            instance->reason.size ? instance->reason : hm_bytes_of_text("not receiving traffic");
     }
     return found;
 }
@@ -198,9 +199,9 @@ static void set_check(struct hm_http_call *call, const struct hm_message *reply,
         }
 
     } else if (!call->request->replied) {
-        hm_http_refuse(call, 404,
-                       "no service registered here has the check %.255s with a TTL: register it",
-                       id);
+        hm_http_refuse(
+            call, 404,
+            "no TTL check with ID %.255s is registered on this host; register the check first", id);
     }
 }
 
@@ -212,7 +213,7 @@ static void pass_check(struct hm_http_call *call, const struct hm_message *reply
 static void fail_check(struct hm_http_call *call, const struct hm_message *reply)
 {
     const char *note = hm_conf_text(call->values, "note");
-    set_check(call, reply, false, note && *note ? note : "said to be critical");
+    set_check(call, reply, false, note && *note ? note : "reported as critical");
 }
 
 /* PUT /v1/agent/check/update/ID: takes a body such as {"Status": "passing"}. */
@@ -224,10 +225,11 @@ static void update_check(struct hm_http_call *call, const struct hm_message *rep
     const char *output = hm_http_consul_text(body, "Output", &refusal);
     bool passes = strcmp(status, "passing") == 0 || strcmp(status, "warning") == 0;
     if (body && !passes && strcmp(status, "critical") != 0) {
-        hm_http_refuse(call, 400,
-                       "the body is {\"Status\": \"..\"}, with passing, warning or critical");
+        hm_http_refuse(
+            call, 400,
+            "the request body must be {\"Status\": \"..\"} with passing, warning or critical");
     } else if (body) {
-        set_check(call, reply, passes, *output ? output : "said to be critical");
+        set_check(call, reply, passes, *output ? output : "reported as critical");
     }
 }
 
@@ -250,7 +252,8 @@ static bool change_checks(struct hm_http_call *call, const struct hm_http_consul
     }
     fits = fits && hm_tags_add(set->tags, &set->tags_count, more);
     if (!fits) {
-        hm_http_refuse(call, 400, HM_TOO_MANY_TAGS ", and each check is one", HM_TAGS_MAX);
+        hm_http_refuse(call, 400, HM_TOO_MANY_TAGS "; each check also counts as a tag",
+                       HM_TAGS_MAX);
     } else {
         hm_http_consul_add_step(call, step);
     }
@@ -278,15 +281,15 @@ static void add_check(struct hm_http_call *call, const struct hm_http_consul_ser
     hm_check_tag_write(&check.tag, &text);
     if (!hm_tag_is_valid(hm_buf_view(&text)) ||
         !hm_tags_add(tags, &only.tags_count, hm_buf_text(&text))) {
-        hm_http_refuse(call, 400, "the ID of a check is text without control characters");
+        hm_http_refuse(call, 400, "a check ID must not contain control characters");
         return;
     }
     struct hm_addr at = hm_tags_address(instance->tags, instance->tags_count);
     if (*call->grant->scope && check.tag.port && !hm_addr_is_none(&at) &&
         !hm_http_is_here(HM_IP_TEXT(&at))) {
         hm_http_refuse(call, 403,
-                       "this token has a scope, and the service is at another machine: let the "
-                       "check ask the port of the service");
+                       "this token has a scope and the service is on another machine, so the check "
+                       "must use the port of the service");
         return;
     }
     if (!hm_http_covers_announce(call, &only) ||
@@ -295,7 +298,7 @@ static void add_check(struct hm_http_call *call, const struct hm_http_consul_ser
     }
     if (check.tag.what == HM_CHECK_TOLD) {
         hm_http_consul_tell_check(call, instance, &check.tag, check.says == HM_HTTP_SAYS_PASSES,
-                                  "nothing was said of it yet");
+                                  "no status reported yet");
     }
     hm_http_consul_change(call, NULL);
 }
@@ -312,8 +315,8 @@ static void put_check(struct hm_http_call *call, const struct hm_message *reply)
         add_check(call, &service, body);
     } else if (body) {
         hm_http_refuse(call, 404,
-                       "ServiceID '%.255s' is no service registered here, and a check is one of a "
-                       "service",
+                       "ServiceID '%.255s' is not registered on this host; every check must belong "
+                       "to a service",
                        id);
     }
 }
@@ -336,7 +339,7 @@ static void drop_check(struct hm_http_call *call, const struct hm_message *reply
         subject = covered || !subject ? service.instance->service.text : subject;
     }
     if (!subject) {
-        hm_http_refuse(call, 404, "no service registered here has the check %.255s", id);
+        hm_http_refuse(call, 404, "no check with ID %.255s is registered on this host", id);
     } else if (hm_http_covers(call, subject)) {
         hm_http_consul_change(call, NULL);
     }
@@ -345,19 +348,19 @@ static void drop_check(struct hm_http_call *call, const struct hm_message *reply
 /* ---- the table ---- */
 
 static const struct hm_conf_key register_keys[] = {HM_HTTP_CONSUL_IGNORED("pretty")};
-static const struct hm_conf_key id_keys[] = {HM_HTTP_CONSUL_ID_KEY,
-                                             {"note", HM_CONF_TEXT, .help = "why, for people"}};
+static const struct hm_conf_key id_keys[] = {
+    HM_HTTP_CONSUL_ID_KEY, {"note", HM_CONF_TEXT, .help = "human-readable reason"}};
 
 const struct hm_http_route hm_http_consul_checks[] = {
     HM_HTTP_CONSUL_CHANGE("PUT", "check/register", register_keys, put_check,
                           "add a check to a service"),
     HM_HTTP_CONSUL_CHANGES("check/deregister/{id}", id_keys, drop_check,
-                           "remove a check of a service"),
-    HM_HTTP_CONSUL_CHANGES("check/pass/{id}", id_keys, pass_check,
-                           "a service is well, for its TTL"),
-    HM_HTTP_CONSUL_CHANGES("check/warn/{id}", id_keys, pass_check, "the same"),
-    HM_HTTP_CONSUL_CHANGES("check/fail/{id}", id_keys, fail_check, "a service is not to be used"),
+                           "remove a check from a service"),
+    HM_HTTP_CONSUL_CHANGES("check/pass/{id}", id_keys, pass_check, "mark a TTL check as passing"),
+    HM_HTTP_CONSUL_CHANGES("check/warn/{id}", id_keys, pass_check,
+                           "mark a TTL check as passing; warnings count as passing"),
+    HM_HTTP_CONSUL_CHANGES("check/fail/{id}", id_keys, fail_check, "mark a TTL check as critical"),
     HM_HTTP_CONSUL_CHANGE("PUT", "check/update/{id}", id_keys, update_check,
-                          "what its body says of a service"),
+                          "set the status of a TTL check from the request body"),
     {0},
 };

@@ -163,8 +163,8 @@ static enum hm_status put_key(struct run *run)
     }
     if (status == HM_OK && !has_room(run, old, value->value.size)) {
         return refuse(run, HM_FULL,
-                      "there are as many keys as a cluster, or a token with a scope, can have, or "
-                      "bytes in them (docs/reference/limits.md): delete some");
+                      "limit reached for the number or total size of keys in the cluster or in "
+                      "this token's scope; delete unused keys (see `hivemind help limits`)");
     }
     hm_keys_change(run->records, HM_SCOPE_KEYS, request->key, &request->value, &run->arena,
                    &run->write);
@@ -195,7 +195,8 @@ static enum hm_status create_session(struct hm_module_ctx *ctx, struct run *run)
     struct hm_key_session *session = &request->value.key_session;
     struct hm_range all = hm_records_range(run->records, HM_SCOPE_KEY_SESSIONS);
     if (session->host.size && !hm_name_equal_nocase(&session->host, hm_module_name(ctx))) {
-        return refuse(run, HM_BAD_ARGUMENT, "a session is one of the node that creates it");
+        return refuse(run, HM_BAD_ARGUMENT,
+                      "a session can be created only for the node that receives the request");
     }
     size_t count = all.end - all.first;
     if (!hm_http_grant_covers(run->grant, "")) { /* as for keys */
@@ -203,7 +204,7 @@ static enum hm_status create_session(struct hm_module_ctx *ctx, struct run *run)
                         memcmp((*one)->key.data, request->key.data, HM_KEYS_OWNER_DIGITS) == 0);
     }
     if (count >= HM_KEY_SESSIONS_MAX) {
-        return refuse(run, HM_FULL, "there are as many sessions as there can be: end some");
+        return refuse(run, HM_FULL, "session limit reached; destroy unused sessions");
     }
     session->host = *hm_module_name(ctx);
     session->node = hm_id_is_none(&session->node) ? session->node : hm_module_node_id(ctx);
@@ -233,7 +234,7 @@ static enum hm_status run_operation(struct run *run)
     struct hm_message found = HM_MSG(key_value);
     if (HM_FIND(run->write.changes, run->write.changes_count, change,
                 hm_bytes_equal(change->key, request->key))) {
-        return refuse(run, HM_EXISTS, "this transaction has changed the key before");
+        return refuse(run, HM_EXISTS, "the key was already modified in this transaction");
     }
     if (request->what != HM_KEYS_READ) {
         return request->what == HM_KEYS_PUT ? put_key(run) : delete_keys(run);
@@ -274,7 +275,7 @@ static bool may_write(struct run *run)
         HM_FIND(run->write.changes, run->write.changes_count, change,
                 hm_name_is(&change->scope, HM_SCOPE_KEYS) && !covers(run, change->key));
     if (other) {
-        hm_buf_printf(run->said, "this token may change %s alone, not %.*s", run->grant->scope,
+        hm_buf_printf(run->said, "this token can modify only %s, not %.*s", run->grant->scope,
                       HM_TEXT(other->key));
     }
     return !other;

@@ -50,7 +50,8 @@ static void take_clock(struct hm_http_call *call, const struct hm_message *reply
     if (hm_message_decode_only(reply->answer.data, HM_MSG_key_clock, &call->arena, &clock) !=
         HM_OK) {
         hm_http_refuse(call, 503,
-                       "keys and sessions wait until all control nodes have this release");
+                       "keys and sessions are unavailable until all control nodes are upgraded to "
+                       "this release");
     } else {
         request->version = clock.key_clock.version;
         request->time_ms = clock.key_clock.time_ms;
@@ -73,9 +74,9 @@ static void wait_for_change(struct hm_http_call *call)
         request->index = 0; /* the client gets what there is */
         ask_leader(call);
     } else if (now >= request->until) {
-        hm_http_refuse(call, 503, "this node lacks the latest changes: try again");
+        hm_http_refuse(call, 503, "this node has not received the latest changes yet; try again");
     } else if (request->index && hm_http_is_crowded(call->request)) {
-        hm_http_refuse(call, 429, "as many clients wait for changes here as this node can have");
+        hm_http_refuse(call, 429, "too many blocking queries on this node; try again later");
     } else {
         request->step = HM_KEYS_WAITS;
         hm_http_await(call, &call->api->keys_version, request->seen,
@@ -151,7 +152,7 @@ static void tell_keys(struct hm_http_call *call, const struct hm_key_list *list)
     }
     if (list->records_count == 0) {
         json_decref(names);
-        hm_http_refuse(call, 404, "there is no such key");
+        hm_http_refuse(call, 404, "key not found");
     } else if (names) {
         hm_http_tell(call, 200, names);
     } else {
@@ -222,7 +223,7 @@ static void tell_sessions(struct hm_http_call *call, const struct hm_key_list *l
     }
     if (json_array_size(sessions) == 0 && !hm_id_is_none(&request->session)) {
         json_decref(sessions);
-        hm_http_refuse(call, 404, "there is no such session (any more): create another one");
+        hm_http_refuse(call, 404, "session not found or expired; create a new session");
     } else {
         hm_http_tell(call, 200, sessions);
     }
@@ -261,7 +262,7 @@ static void tell_result(struct hm_http_call *call, const struct hm_message *repl
         if (hm_now_ms() < request->until) {
             ask_leader(call);
         } else {
-            hm_http_refuse(call, 503, "others change the same all the time: try again");
+            hm_http_refuse(call, 503, "too many concurrent updates to the same key; try again");
         }
     } else if (hm_http_refused(call, reply, HM_MSG_answer)) {
         return;
@@ -304,7 +305,8 @@ static struct hm_key_request *begin_request(struct hm_http_call *call, const cha
     request->scope = scope;
     if (!hm_http_blocking_read(hm_http_consul_argument(call, "index"),
                                hm_http_consul_argument(call, "wait"), &blocking)) {
-        hm_http_refuse(call, 400, "index is a number, and wait a duration, as \"30s\"");
+        hm_http_refuse(call, 400,
+                       "index must be a number, and wait must be a duration such as \"30s\"");
         return NULL;
     }
     request->index = blocking.index;
@@ -339,7 +341,9 @@ static bool may_use(struct hm_http_call *call, const struct hm_id *session)
     struct hm_id own = *session;
     put_owner(call->grant, &own);
     if (!hm_http_grant_covers(call->grant, "") && !hm_id_equal(&own, session)) {
-        hm_http_refuse(call, 403, "a token with another scope made this session: create your own");
+        hm_http_refuse(
+            call, 403,
+            "this session was created by a token with a different scope; create a new session");
     }
     return !call->request->replied;
 }
@@ -352,7 +356,7 @@ static bool read_number(struct hm_http_call *call, const char *name, bool *is_gi
     *is_given = text != NULL;
     *out = text ? strtoull(text, &end, 10) : 0;
     if (text && (*end || end == text || *text == '-')) {
-        hm_http_refuse(call, 400, "%s is a number", name);
+        hm_http_refuse(call, 400, "%s must be a number", name);
         return false;
     }
     return true;
@@ -365,7 +369,7 @@ static bool read_lock(struct hm_http_call *call, struct hm_key_request *request)
     const char *release = hm_http_consul_argument(call, "release");
     request->lock = acquire ? HM_KEYS_ACQUIRE : release ? HM_KEYS_RELEASE : HM_KEYS_PLAIN;
     if (acquire && release) {
-        hm_http_refuse(call, 400, "a request has `acquire` or `release`");
+        hm_http_refuse(call, 400, "`acquire` and `release` cannot be combined");
         return false;
     }
     if (request->lock != HM_KEYS_PLAIN &&
@@ -381,13 +385,13 @@ static bool fits(struct hm_http_call *call, const struct hm_key_request *request
 {
     size_t size = request->value.key_value.value.size;
     if (request->key.size > HM_KEY_BYTES_MAX || (!request->key.size && !request->recurse)) {
-        hm_http_refuse(call, 400, "a key has 1 to %u bytes", HM_KEY_BYTES_MAX);
+        hm_http_refuse(call, 400, "a key must be 1 to %u bytes long", HM_KEY_BYTES_MAX);
     } else if (request->what == HM_KEYS_PUT && size > HM_KEY_VALUE_BYTES_MAX) {
-        hm_http_refuse(call, 413, /* in the words that Vault looks for */
-                       "Value exceeds %u bytes, so it is too large: all control nodes and DNS "
-                       "servers keep it, and this one has %zu; store it elsewhere, and here where "
-                       "it is",
-                       HM_KEY_VALUE_BYTES_MAX, size);
+        hm_http_refuse(
+            call, 413, /* in the words that Vault looks for */
+            "Value exceeds %u bytes and is too large (%zu bytes). Every control node and DNS "
+            "server stores each value, so store large data elsewhere and save a reference here",
+            HM_KEY_VALUE_BYTES_MAX, size);
     }
     return !call->request->replied;
 }
@@ -449,9 +453,9 @@ static void read_operation(struct hm_http_call *call, const json_t *json,
                           sodium_base64_VARIANT_ORIGINAL) != 0 ||
         (out->lock != HM_KEYS_PLAIN && !read_session(call, session, &out->session))) {
         hm_http_refuse(call, 400,
-                       "an operation is {\"KV\": {\"Verb\": .., \"Key\": .., \"Value\": BASE64, "
-                       "\"Session\": UUID, \"Index\": NUMBER}}, with a verb that "
-                       "docs/reference/consul-api.md names");
+                       "each operation must be {\"KV\": {\"Verb\": .., \"Key\": .., \"Value\": "
+                       "BASE64, \"Session\": UUID, \"Index\": NUMBER}} with a supported verb (see "
+                       "`hivemind help consul`)");
         return;
     }
     out->scope = HM_SCOPE_KEYS;
@@ -475,8 +479,10 @@ static void serve_transaction(struct hm_http_call *call, const struct hm_message
     }
     if (!json_is_array(body) || count > HM_KEY_OPERATIONS_MAX ||
         call->request->body.size > HM_KEY_TRANSACTION_BYTES_MAX) {
-        hm_http_refuse(call, 413, "more than a list of %u operations, or %u KiB, is too large",
-                       HM_KEY_OPERATIONS_MAX, HM_KEY_TRANSACTION_BYTES_MAX >> 10);
+        hm_http_refuse(
+            call, 413,
+            "transaction is invalid or too large: send a list of at most %u operations and %u KiB",
+            HM_KEY_OPERATIONS_MAX, HM_KEY_TRANSACTION_BYTES_MAX >> 10);
     }
     request->what = HM_KEYS_TRANSACT;
     request->operations = hm_arena_alloc(&call->arena, HM_KEY_OPERATIONS_MAX, sizeof *request);
@@ -515,19 +521,21 @@ static void create_session(struct hm_http_call *call, const struct hm_message *r
     if (refusal.http_status) {
         hm_http_refuse(call, refusal.http_status, "%s", refusal.text);
     } else if (!json_is_object(body) || (checks && !json_is_array(checks))) {
-        hm_http_refuse(call, 400, "the body is one JSON object, in which Checks is a list");
+        hm_http_refuse(call, 400,
+                       "the request body must be a JSON object, and Checks must be a list");
     } else if (json_array_size(hm_http_consul_field(body, "ServiceChecks")) ||
                json_array_size(checks) != (check ? 1 : 0) ||
                (check && strcmp(check, HEALTH) != 0)) {
-        hm_http_refuse(call, 501, "the only check of a session is " HEALTH ", that of its node");
+        hm_http_refuse(call, 501, "sessions support only the node check " HEALTH);
     } else if ((ttl_ms && (ttl_ms < TTL_MS_MIN || ttl_ms > TTL_MS_MAX)) ||
                delay_ms > DELAY_MS_MAX) {
-        hm_http_refuse(call, 400, "TTL is 1s to 24h, and LockDelay at most 60s");
+        hm_http_refuse(call, 400,
+                       "TTL must be between 1s and 24h, and LockDelay must be at most 60s");
     } else if (*behavior && strcmp(behavior, "release") != 0 && strcmp(behavior, "delete") != 0) {
-        hm_http_refuse(call, 400, "Behavior is release or delete");
+        hm_http_refuse(call, 400, "Behavior must be release or delete");
     } else if (strlen(name) > HM_TAG_BYTES_MAX || !hm_utf8_is_plain(hm_bytes_of_text(name)) ||
                !hm_name_set(&node, host, strlen(host))) {
-        hm_http_refuse(call, 400, "Name is text of at most %u bytes", HM_TAG_BYTES_MAX);
+        hm_http_refuse(call, 400, "Name must be text of at most %u bytes", HM_TAG_BYTES_MAX);
     } else {
         randombytes_buf(request->session.bytes, sizeof request->session.bytes);
         put_owner(call->grant, &request->session);
@@ -553,7 +561,7 @@ static void serve_sessions(struct hm_http_call *call, const struct hm_message *r
     request->what = strstr(call->route->path, "/destroy/") ? HM_KEYS_DESTROY : HM_KEYS_READ;
     request->recurse = !id;
     if (id && !read_session(call, id, &request->session)) {
-        hm_http_refuse(call, 400, "the ID of a session is a UUID");
+        hm_http_refuse(call, 400, "a session ID must be a UUID");
         return;
     }
     if (call->route->right > HM_HTTP_READ && !may_use(call, &request->session)) {
@@ -570,53 +578,57 @@ static void serve_sessions(struct hm_http_call *call, const struct hm_message *r
 /* ---- the table ---- */
 
 /* clang-format off */
-#define HINT(word) {word, HM_CONF_TEXT, .help = "makes no difference here"}
+#define HINT(word) {word, HM_CONF_TEXT, .help = "accepted and ignored"}
 #define HINTS HM_HTTP_CONSUL_DC, HINT("stale"), HINT("consistent"), HINT("cached"), HINT("pretty")
 #define BLOCKS                                                           \
-    {"index", HM_CONF_TEXT, .help = "X-Consul-Index of the answer before"}, \
-    {"wait", HM_CONF_TEXT, .help = "how long to wait for another one"}
-#define KEY_KEY {"key", HM_CONF_TEXT, .help = "its name, in which / has no meaning"}
-#define RECURSE_KEY {"recurse", HM_CONF_TEXT, .help = "all that begin so"}
-#define CAS_KEY {"cas", HM_CONF_TEXT, .help = "only if this is its ModifyIndex; 0: if it is not there"}
+    {"index", HM_CONF_TEXT, .help = "X-Consul-Index of the previous response"}, \
+    {"wait", HM_CONF_TEXT, .help = "how long to wait for a change"}
+#define KEY_KEY {"key", HM_CONF_TEXT, .help = "key name; / has no special meaning"}
+#define RECURSE_KEY {"recurse", HM_CONF_TEXT, .help = "apply to all keys with this prefix"}
+#define CAS_KEY {"cas", HM_CONF_TEXT, .help = "apply only if the key has this ModifyIndex; 0 means only if the key does not exist"}
 static const struct hm_conf_key read_keys[] = {
     KEY_KEY, RECURSE_KEY, BLOCKS, HINTS,
-    {"keys", HM_CONF_TEXT, .help = "the names alone"},
-    {"separator", HM_CONF_TEXT, .help = "of the names, only up to this"},
-    {"raw", HM_CONF_TEXT, .help = "the value alone"}};
+    {"keys", HM_CONF_TEXT, .help = "return only key names"},
+    {"separator", HM_CONF_TEXT, .help = "list key names only up to this separator"},
+    {"raw", HM_CONF_TEXT, .help = "return only the value"}};
 static const struct hm_conf_key put_keys[] = {
     KEY_KEY, CAS_KEY, HINTS,
-    {"flags", HM_CONF_TEXT, .help = "a number of yours"},
-    {"acquire", HM_CONF_TEXT, .help = "the session that takes its lock"},
-    {"release", HM_CONF_TEXT, .help = "the session that gives it back"}};
+    {"flags", HM_CONF_TEXT, .help = "an opaque number to store with the key"},
+    {"acquire", HM_CONF_TEXT, .help = "session that acquires the lock"},
+    {"release", HM_CONF_TEXT, .help = "session that releases the lock"}};
 static const struct hm_conf_key delete_keys[] = {KEY_KEY, CAS_KEY, RECURSE_KEY, HINTS};
 static const struct hm_conf_key id_keys[] = {
-    {"id", HM_CONF_TEXT, .min = 1, .help = "of the session"}, HINTS};
+    {"id", HM_CONF_TEXT, .min = 1, .help = "session ID"}, HINTS};
 static const struct hm_conf_key node_keys[] = {
-    {"node", HM_CONF_TEXT, .min = 1, .max = HM_NAME_MAX, .help = "its name"}, BLOCKS, HINTS};
+    {"node", HM_CONF_TEXT, .min = 1, .max = HM_NAME_MAX, .help = "node name"}, BLOCKS, HINTS};
 static const struct hm_conf_key list_keys[] = {BLOCKS, HINTS};
 static const struct hm_conf_key hints[] = {HINTS};
 /* clang-format on */
 
-#define ROUTE(verb, what, level, keys, does, says, shown)                                 \
-    {                                                                                     \
-        .method = verb, .path = "/v1/" what, .right = level, .raw = level > HM_HTTP_READ, \
-        .help = says, .parameters = {keys, HM_COUNT(keys), "Which."}, .handle = does,     \
-        .example = "-X " verb " $URL/v1/" what, .answer = shown                           \
+#define ROUTE(verb, what, level, keys, does, says, shown)                                          \
+    {                                                                                              \
+        .method = verb, .path = "/v1/" what, .right = level, .raw = level > HM_HTTP_READ,          \
+        .help = says, .parameters = {keys, HM_COUNT(keys), "Request parameters."}, .handle = does, \
+        .example = "-X " verb " $URL/v1/" what, .answer = shown                                    \
     }
 
 const struct hm_http_route hm_http_consul_keys[] = {
-    ROUTE("GET", "kv/{key}", HM_HTTP_READ, read_keys, serve_key, "a key, or all below it", "[]"),
-    ROUTE("PUT", "kv/{key}", HM_HTTP_WRITE, put_keys, serve_key, "set a key to the body", "true"),
+    ROUTE("GET", "kv/{key}", HM_HTTP_READ, read_keys, serve_key,
+          "read a key, or all keys with a prefix", "[]"),
+    ROUTE("PUT", "kv/{key}", HM_HTTP_WRITE, put_keys, serve_key, "set a key to the request body",
+          "true"),
     ROUTE("DELETE", "kv/{key}", HM_HTTP_WRITE, delete_keys, serve_key, "delete a key", "true"),
-    ROUTE("PUT", "txn", HM_HTTP_WRITE, hints, serve_transaction, "change keys together", "{}"),
-    ROUTE("PUT", "session/create", HM_HTTP_WRITE, hints, create_session, "begin a session", "{}"),
+    ROUTE("PUT", "txn", HM_HTTP_WRITE, hints, serve_transaction, "modify several keys atomically",
+          "{}"),
+    ROUTE("PUT", "session/create", HM_HTTP_WRITE, hints, create_session, "create a session", "{}"),
     ROUTE("PUT", "session/renew/{id}", HM_HTTP_WRITE, id_keys, serve_sessions,
-          "let it live for its TTL", "[]"),
+          "renew the TTL of a session", "[]"),
     ROUTE("PUT", "session/destroy/{id}", HM_HTTP_WRITE, id_keys, serve_sessions,
-          "end it, which frees its locks", "true"),
-    ROUTE("GET", "session/info/{id}", HM_HTTP_READ, id_keys, serve_sessions, "a session", "[]"),
+          "destroy a session and release its locks", "true"),
+    ROUTE("GET", "session/info/{id}", HM_HTTP_READ, id_keys, serve_sessions, "get a session", "[]"),
     ROUTE("GET", "session/node/{node}", HM_HTTP_READ, node_keys, serve_sessions,
-          "the sessions of a node", "[]"),
-    ROUTE("GET", "session/list", HM_HTTP_READ, list_keys, serve_sessions, "all sessions", "[]"),
+          "list the sessions of a node", "[]"),
+    ROUTE("GET", "session/list", HM_HTTP_READ, list_keys, serve_sessions, "list all sessions",
+          "[]"),
     {0},
 };

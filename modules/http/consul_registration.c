@@ -23,8 +23,8 @@ json_t *hm_http_consul_body(struct hm_http_call *call)
     json_error_t error;
     json_t *body = json_loadb(hm_buf_text(text), text->size, JSON_REJECT_DUPLICATES, &error);
     if (!body) {
-        hm_http_refuse(call, 400, "the body is no JSON: line %d, column %d: %s", error.line,
-                       error.column, error.text);
+        hm_http_refuse(call, 400, "invalid JSON in the request body: line %d, column %d: %s",
+                       error.line, error.column, error.text);
     }
     return body;
 }
@@ -65,7 +65,7 @@ const char *hm_http_consul_text(const json_t *object, const char *name,
 {
     const json_t *value = hm_http_consul_field(object, name);
     if (value && !json_is_string(value)) {
-        refuse(refusal, 400, "%s is no text", name);
+        refuse(refusal, 400, "%s must be a string", name);
     }
     return json_is_string(value) ? json_string_value(value) : "";
 }
@@ -76,7 +76,7 @@ static json_t *typed_field(const json_t *object, const char *name, json_type typ
 {
     json_t *value = hm_http_consul_field(object, name);
     if (value && json_typeof(value) != type) {
-        refuse(refusal, 400, "%s is %s", name, type == JSON_ARRAY ? "a list" : "an object");
+        refuse(refusal, 400, "%s must be %s", name, type == JSON_ARRAY ? "a list" : "an object");
         return NULL;
     }
     return value;
@@ -90,9 +90,11 @@ static void add_tag(struct hm_http_registration *out, const char *text,
     if (renamed) {
         refuse(refusal, 400, "%s", renamed);
     } else if (!hm_tag_is_valid(hm_bytes_of_text(text))) {
-        refuse(refusal, 400, "'%.80s'" HM_NO_TAG ", as is KEY=VALUE of Meta, behind 'meta.'", text);
+        refuse(refusal, 400,
+               "'%.80s'" HM_NO_TAG "; each Meta entry is stored as the tag meta.KEY=VALUE", text);
     } else if (!hm_tags_add(announce->tags, &announce->tags_count, text)) {
-        refuse(refusal, 400, HM_TOO_MANY_TAGS "; the ID, checks and entries of Meta are tags, too",
+        refuse(refusal, 400,
+               HM_TOO_MANY_TAGS "; the ID, checks and Meta entries also count as tags",
                HM_TAGS_MAX);
     }
 }
@@ -120,7 +122,7 @@ static void read_tags(const json_t *body, struct hm_http_registration *out,
     for (size_t i = 0; i < json_array_size(tags); i++) {
         const char *text = json_string_value(json_array_get(tags, i));
         if (!text) {
-            refuse(refusal, 400, "Tags is a list of texts");
+            refuse(refusal, 400, "Tags must be a list of strings");
         } else if (*text) {
             add_tag(out, text, refusal);
         }
@@ -136,8 +138,8 @@ static void read_tags(const json_t *body, struct hm_http_registration *out,
     if (hm_tags_only(out->announce.tags, out->announce.tags_count, &list) == HM_FOR_LISTED &&
         hm_networks_find(hm_buf_view(&list), NULL) != HM_LISTED_INVALID) {
         refuse(refusal, 400,
-               "the tag " HM_ALLOW_TAG " needs a virtual host, and Consul's API gives none: "
-               "announce the site by `hivemind announce --internal`");
+               "the tag " HM_ALLOW_TAG " needs a virtual host, which the Consul API cannot set; "
+               "register the service with `hivemind announce --internal`");
     }
 }
 
@@ -189,14 +191,13 @@ static void read_target(const char *text, struct hm_http_api *api, const struct 
     }
     if (strlen(path) > 150 || strpbrk(path, " \t\r\n") || !tag->port || tag->port > UINT16_MAX) {
         refuse(refusal, 400,
-               "%.80s is no address for a check: write http://127.0.0.1:8080/health, "
-               "with a path of at most 150 bytes, or 127.0.0.1:8080",
+               "invalid check address %.80s: use the form http://127.0.0.1:8080/health, with a "
+               "path of at most 150 bytes, or 127.0.0.1:8080",
                text);
     } else if (!tag->here && !(hm_addr_parse(host, 0, &to) && hm_addr_same_ip(&to, service)) &&
                !is_this_machine(api, host)) {
         refuse(refusal, 400,
-               "a check connects to this machine alone, and %.60s is none of its "
-               "addresses",
+               "a check can connect only to this machine, and %.60s is not one of its addresses",
                host);
     }
 }
@@ -209,7 +210,7 @@ uint32_t hm_http_consul_time(const json_t *object, const char *name,
     double number = json_number_value(value); /* nanoseconds; below 1,000 seconds, as in Consul */
     uint64_t ms = (uint64_t)fmin(fmax(number < 1000 ? number * 1e3 : number / 1e6, 0), UINT32_MAX);
     if ((*text && !hm_duration_read(text, false, &ms)) || ms > TIME_MS_MAX) {
-        refuse(refusal, 400, "%s is a duration of at most a week, as \"30s\"", name);
+        refuse(refusal, 400, "%s must be a duration of at most one week, such as \"30s\"", name);
     }
     return (uint32_t)ms;
 }
@@ -232,8 +233,7 @@ bool hm_http_check_read(const json_t *body, struct hm_http_api *api, const struc
         const json_t *field = hm_http_consul_field(body, others[i]);
         if (json_string_length(field) || json_array_size(field) || json_object_size(field)) {
             refuse(refusal, 501,
-                   "a check has a TTL, or HTTP or TCP with an Interval; there is no "
-                   "%s here",
+                   "%s is not supported in checks; use TTL, or HTTP or TCP with an Interval",
                    others[i]);
         }
     }
@@ -253,13 +253,14 @@ bool hm_http_check_read(const json_t *body, struct hm_http_api *api, const struc
         tag->every_ms = hm_http_consul_time(body, "TTL", refusal);
     }
     if (!tag->every_ms) {
-        refuse(refusal, 400, "a check has a TTL, or HTTP or TCP with an Interval, as \"10s\"");
+        refuse(refusal, 400,
+               "a check requires a TTL, or HTTP or TCP with an Interval such as \"10s\"");
     } else if (*method && strcasecmp(method, "GET") != 0) {
-        refuse(refusal, 501, "a check sends GET, not %.20s", method);
+        refuse(refusal, 501, "HTTP checks support only GET, not %.20s", method);
     } else if (strlen(id) > CHECK_ID_MAX) {
-        refuse(refusal, 400, "the ID of a check has at most %u bytes", CHECK_ID_MAX);
+        refuse(refusal, 400, "a check ID must be at most %u bytes long", CHECK_ID_MAX);
     } else if (strstr(id, HM_CHECK_NAME)) {
-        refuse(refusal, 400, "the ID of a check cannot have \"" HM_CHECK_NAME "\" in it");
+        refuse(refusal, 400, "a check ID must not contain \"" HM_CHECK_NAME "\"");
     }
     tag->gone_ms = hm_http_consul_time(body, "DeregisterCriticalServiceAfter", refusal);
     snprintf(tag->id, sizeof tag->id, "%s", id);
@@ -276,7 +277,7 @@ static void add_check(const json_t *body, struct hm_http_api *api, struct hm_htt
     struct hm_http_check *check = &out->checks[out->checks_count];
     HM_LOCAL(hm_buf, tag);
     if (out->checks_count == HM_HTTP_CHECKS_MAX) {
-        refuse(refusal, 400, "a service has at most %u checks", HM_HTTP_CHECKS_MAX);
+        refuse(refusal, 400, "a service can have at most %u checks", HM_HTTP_CHECKS_MAX);
         return;
     }
     if (hm_http_check_read(body, api, &out->instance.addr, check, refusal)) {
@@ -299,7 +300,7 @@ static void read_numbers(const json_t *body, struct hm_http_registration *out,
         json_integer_value(hm_http_consul_field(hm_http_consul_field(body, "Weights"), "Passing"));
     if (!json_is_integer(port) || json_integer_value(port) < 1 ||
         json_integer_value(port) > UINT16_MAX) {
-        refuse(refusal, 400, "Port is a number from 1 to 65535, where the service listens");
+        refuse(refusal, 400, "Port must be a number from 1 to 65535");
         return;
     }
     out->announce.port = (uint16_t)json_integer_value(port);
@@ -316,7 +317,8 @@ static void read_address(const json_t *body, struct hm_http_api *api,
     char tag[sizeof HM_ADDRESS_TAG + HM_ADDR_TEXT_BYTES] = HM_ADDRESS_TAG;
     struct hm_addr addr = {0};
     if (*text && !hm_addr_parse(text, 0, &addr) && !is_this_machine(api, text)) {
-        refuse(refusal, 501, "Address %.60s is no IP address, and no name of this machine", text);
+        refuse(refusal, 501, "Address %.60s is neither an IP address nor a name of this machine",
+               text);
     }
     if (!hm_addr_is_wildcard(&addr) && !hm_addr_is_loopback(&addr) &&
         !hm_addr_same_ip(&addr, &api->address)) {
@@ -338,16 +340,19 @@ bool hm_http_registration_read(const json_t *body, struct hm_http_api *api, stru
     *out = (struct hm_http_registration){.announce = {.timeout_ms = HM_HTTP_WAIT_MS}};
     out->announce.tags = hm_arena_alloc(arena, HM_TAGS_MAX, sizeof *out->announce.tags);
     if (!json_is_object(body)) {
-        refuse(refusal, 400, "the body is one JSON object, as {\"Name\": \"web\", \"Port\": 8080}");
+        refuse(
+            refusal, 400,
+            "the request body must be a JSON object, such as {\"Name\": \"web\", \"Port\": 8080}");
     } else if (!*name || !hm_name_set(&out->announce.service, name, strlen(name)) ||
                !hm_name_is_service(&out->announce.service)) {
         refuse(refusal, 400,
-               "Name is missing, or no service name: letters, digits, inner hyphens and "
-               "underscores, at most 63");
+               "Name is missing or invalid: use at most 63 letters, digits, inner hyphens and "
+               "underscores");
     }
     if (*hm_http_consul_text(body, "Kind", refusal) || hm_http_consul_field(body, "Connect") ||
         hm_http_consul_field(body, "Proxy")) {
-        refuse(refusal, 501, "there is no service mesh here: leave out Kind, Connect and Proxy");
+        refuse(refusal, 501,
+               "service mesh features are not supported; remove Kind, Connect and Proxy");
     }
     read_numbers(body, out, refusal);
     read_address(body, api, out, refusal);

@@ -151,13 +151,14 @@ static json_t *describe_route(const struct hm_http_route *route)
     json_auto_t *error = json_pack("{s:s}", "error", "");
     json_t *json = json_loads(route->answer, 0, NULL);
     json_t *example = json ? json : json_string(route->answer);
-    json_t *one = json_pack(
-        "{s:o, s:s, s:o, s:{s:{s:s, s:{s:{s:o, s:o}}}, s:{s:s, s:{s:{s:o}}}}}", "operationId",
-        operation_id(route), "summary", route->help, "parameters", list_parameters(route, schema),
-        "responses", "200", "description", "done", "content",
-        json ? "application/json" : "text/plain", "schema", answer_schema(route, example),
-        "example", example, "default", "description", "an error, as a sentence with the way out",
-        "content", "application/json", "schema", schema_of_example(error, NULL));
+    json_t *one =
+        json_pack("{s:o, s:s, s:o, s:{s:{s:s, s:{s:{s:o, s:o}}}, s:{s:s, s:{s:{s:o}}}}}",
+                  "operationId", operation_id(route), "summary", route->help, "parameters",
+                  list_parameters(route, schema), "responses", "200", "description", "success",
+                  "content", json ? "application/json" : "text/plain", "schema",
+                  answer_schema(route, example), "example", example, "default", "description",
+                  "an error message that gives the cause and the remedy", "content",
+                  "application/json", "schema", schema_of_example(error, NULL));
     if (has_body(route)) {
         json_object_set_new(one, "requestBody", body_schema(route, schema));
     }
@@ -199,7 +200,7 @@ const struct hm_http_route hm_http_get_openapi = {
     .path = "/openapi.json",
     .right = HM_HTTP_READ,
     .shared = true,
-    .help = "all of this, for programs: OpenAPI 3.1",
+    .help = "get the OpenAPI 3.1 description of this API",
     .handle = get_openapi,
     .example = "$URL/openapi.json",
     .answer =
@@ -215,7 +216,10 @@ static void put_parameters(const struct hm_http_route *route, struct hm_buf *out
     for (size_t i = 0; i < route->parameters.count; i++) {
         const struct hm_conf_key *key = &route->parameters.keys[i];
         hm_buf_printf(out, "%s| `%s` | ",
-                      i ? "" : "| parameter | value | meaning |\n|---|---|---|\n", key->name);
+                      i ? ""
+                        : "| Parameter | Value | Description |\n"
+                          "|---|---|---|\n",
+                      key->name);
         hm_conf_describe_value(key, out);
         hm_buf_printf(out, " | %c%s", toupper((unsigned char)key->help[0]), key->help + 1);
         if (!key->required && (key->fallback || key->absent)) {
@@ -234,9 +238,13 @@ void hm_http_document(const struct hm_http_route *const *routes, struct hm_buf *
         hm_buf_printf(out, "### `%s %s`\n\n%c%s.", route->method, route->path,
                       toupper((unsigned char)route->help[0]), route->help + 1);
         if (route->right == HM_HTTP_NOTHING) {
-            hm_buf_append_text(out, " Needs no token.\n\n");
+            hm_buf_append_text(out, " No token is required.\n"
+                                    "\n");
         } else {
-            hm_buf_printf(out, " Right: %s.\n\n", hm_http_right_name(route->right));
+            hm_buf_printf(out,
+                          " Required permission: `%s`.\n"
+                          "\n",
+                          hm_http_right_name(route->right));
         }
         put_parameters(route, out);
         hm_buf_printf(out, "    $ curl %s\n    %s\n%s", route->example, route->answer,

@@ -383,8 +383,7 @@ void hm_http_feed_stream(struct hm_http_feed *feed, struct hm_http_call *call, u
     const char *last = hm_http_header(call->request, "Last-Event-ID");
     if (hm_http_is_crowded(call->request)) {
         hm_http_refuse(call, 429,
-                       "this node has as many event streams as it can have: ask another one, or "
-                       "read /events page by page");
+                       "too many event streams on this node; use another node, or poll /events");
         return;
     }
     struct hm_http_event_stream *stream = hm_alloc(1, sizeof *stream);

@@ -141,24 +141,26 @@ static void get_events(struct hm_http_call *call, const struct hm_message *reply
 }
 
 static const struct hm_conf_key keys[] = {
-    {"from", HM_CONF_INTEGER, .max = INT64_MAX, .absent = "the oldest that is held",
-     .help = "begin at this index: `next` of the answer before"},
+    {"from", HM_CONF_INTEGER, .max = INT64_MAX, .absent = "the oldest retained event",
+     .help = "log index to start from; use `next` from the previous response"},
     {"max", HM_CONF_INTEGER, .fallback = "256", .min = 1, .max = PAGE_EVENTS_MAX,
-     .help = "at most so many"},
-    {"host", HM_CONF_LABEL, .absent = "all", .help = "about this host alone, or asked for by it"},
+     .help = "maximum number of events to return"},
+    {"host", HM_CONF_LABEL, .absent = "all",
+     .help = "return only events about this host or requested by this host"},
     {"service", HM_CONF_SERVICE, .absent = "all",
-     .help = "about those alone who serve this, and how"},
+     .help = "return only events about this service and its hosts"},
     {"wait", HM_CONF_DURATION, .fallback = "0s", .max = WAIT_MS_MAX,
-     .help = "when there is none yet, wait so long for one"},
+     .help = "how long to wait if no event is available yet"},
 };
 
 const struct hm_http_route hm_http_get_events = {
     .method = "GET",
     .path = "/events",
     .right = HM_HTTP_READ,
-    .help = "what the cluster agreed on, in order; `gap` tells that older events were asked for "
-            "than are held. With `Accept: text/event-stream` every new event, as it comes",
-    .parameters = {keys, HM_COUNT(keys), "Which."},
+    .help = "list committed events in order. `gap` is true if some of the requested events are no "
+            "longer retained. With `Accept: text/event-stream`, new events are streamed as they "
+            "are committed",
+    .parameters = {keys, HM_COUNT(keys), "Request parameters."},
     .handle = get_events,
     .varying = "host name data",
     .example = "\"$URL/events?from=12&max=1\"",

@@ -57,9 +57,10 @@ static void drop_body(struct hm_http_api *api, struct hm_buf *body)
 static void take_reply(void *user, const struct hm_reply *reply)
 {
     struct hm_http_call *call = user;
-    struct hm_reply busy = {.status = HM_BUSY,
-                            .reason = hm_bytes_of_text("this node makes as many answers as it can: "
-                                                       "try again, or ask another one")};
+    struct hm_reply busy = {
+        .status = HM_BUSY,
+        .reason = hm_bytes_of_text(
+            "this node is sending too many responses; try again, or use another node")};
     if (atomic_load(&call->api->replies_bytes) + reply->body.size > HM_HTTP_ANSWERS_BYTES_MAX &&
         reply->body.size && (!call->route || !(is_change(call->route) || is_probe(call->route)))) {
         reply = &busy;
@@ -434,12 +435,11 @@ static bool find_route(struct hm_http_call *call, const struct hm_http_target *t
     } else if (http_status == 404 && target->segment_count &&
                strcmp(target->segments[0], "v1") == 0) {
         bool consul = call->api->consul;
-        hm_http_refuse(
-            call, consul ? 501 : 404, "%s",
-            consul
-                ? "this part of Consul's API is not here: docs/reference/consul-api.md has what is"
-                : "this node does not speak Consul's API: `http: {consul: yes}` in "
-                  "its file and a restart change that");
+        hm_http_refuse(call, consul ? 501 : 404, "%s",
+                       consul
+                           ? "this Consul API endpoint is not supported; see `hivemind help consul`"
+                           : "the Consul API is disabled on this node; set `http: {consul: yes}` "
+                             "in its configuration file and restart the node");
     } else if (http_status == 405 && strcmp(method, "OPTIONS") == 0) {
         struct hm_buf none = {0};
         call->allow = (const char *)allow.data;
@@ -559,8 +559,7 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
     call->consul_index = watched ? atomic_load(watched) : 0;
     if (blocks && hm_http_is_crowded(request)) {
         hm_http_refuse(call, 429,
-                       "as many clients wait for changes here as this node can have: ask another "
-                       "one, or without `index`");
+                       "too many blocking queries on this node; use another node, or omit `index`");
     } else if (blocks) {
         call->begins_again = true; /* it is processed from the start then */
         hm_http_await(call, watched, blocking.index, blocking.wait_ms);
@@ -569,7 +568,9 @@ static void begin_request(struct hm_http_api *api, struct hm_http_request *reque
     } else if (stranger) {
         hm_http_refuse(call, 403, "%s", stranger);
     } else if (version && !known) {
-        hm_http_refuse(call, 406, "this node speaks " HM_HTTP_MEDIA_TYPE " and application/json");
+        hm_http_refuse(call, 406,
+                       "unsupported API version; accept " HM_HTTP_MEDIA_TYPE
+                       " or application/json");
     } else {
         dispatch(call, shares);
     }
@@ -610,9 +611,10 @@ static void go_on(struct hm_http_call *call)
         reply = HM_MSG(answer, .status = (uint16_t)call->status,
                        .reason = hm_buf_view(&call->reason), .index = call->index, .data = body);
     } else if (hm_message_decode_first(body, &call->arena, &reply) != HM_OK) {
-        reply = HM_MSG(answer, .status = HM_BAD_BYTES,
-                       .reason = hm_bytes_of_text("what the node said was no answer: are all nodes "
-                                                  "of the same release?"));
+        reply = HM_MSG(
+            answer, .status = HM_BAD_BYTES,
+            .reason = hm_bytes_of_text(
+                "cannot decode the node's response; check that all nodes run the same release"));
     }
     hm_message_make_plain(&reply, &call->arena); /* escapes control characters */
     if (may_still_read(call)) {

@@ -22,7 +22,7 @@ static int run_document(struct hm_cli *cli)
 
 static const struct hm_cli_command document = {
     .name = "document",
-    .help = "every path of the HTTP API, with an example",
+    .help = "print the HTTP API reference",
     .doc = "Print every path of the HTTP API (Markdown), including those of "
            "the modules that are installed or lie in $HIVEMIND_MODULES. A node tells programs the "
            "same at /openapi.json.",
@@ -35,6 +35,6 @@ extern const struct hm_commands hm_http_commands;
 
 const struct hm_commands hm_http_commands = {
     .abi = HM_COMMANDS_ABI,
-    .help = "the HTTP API of a node",
+    .help = "describe the HTTP API",
     .list = list,
 };

@@ -150,9 +150,9 @@ static bool are_in_zones(struct hm_module_ctx *ctx, const struct hm_http_questio
             HM_LOCAL(hm_buf, why);
             bool known = own_host(ctx) != NULL; /* else this node may not know the zones yet */
             hm_buf_printf(&why,
-                          "%s is no name of the service in a zone of the cluster, so this virtual "
-                          "host takes a scope of its own in the line of the token%s",
-                          site, known ? "" : "; or this node does not know the zones yet");
+                          "virtual host %s is not the service's own name in a cluster zone, so it "
+                          "must be listed in the token's scopes%s",
+                          site, known ? "" : " (or this node has not loaded the zones yet)");
             question->take(question->user,
                            &(struct hm_reply){.status = known ? HM_DENIED : HM_NOT_READY,
                                               .reason = hm_buf_view(&why)});
@@ -198,8 +198,8 @@ static bool has_room(struct hm_module_ctx *ctx, const struct hm_http_question *q
     }
     HM_LOCAL(hm_buf, why);
     hm_buf_printf(&why,
-                  "this host has %u services that this token may change, which is the most: "
-                  "withdraw some",
+                  "this host has reached the limit of %u services for this token's scope; "
+                  "deregister unused services",
                   HM_HTTP_SCOPED_SERVICES_MAX);
     question->take(question->user,
                    &(struct hm_reply){.status = HM_FULL, .reason = hm_buf_view(&why)});
@@ -225,7 +225,7 @@ static void ask_node(struct hm_module_ctx *ctx, void *argument)
         HM_LOCAL(hm_buf, said);
         enum hm_status status = HM_FULL;
         if (http->unanswered >= most) {
-            hm_buf_append_text(&said, "too much is asked at once: try again");
+            hm_buf_append_text(&said, "too many concurrent requests; try again");
         } else if (question->run) {
             status = question->run(ctx, question->user, &said, &number);
         } else {
@@ -388,7 +388,7 @@ static enum hm_status start_server(struct hm_module_ctx *ctx, struct hm_buf *err
         return HM_IO;
     }
     http->port_is_taken = false;
-    hm_module_log(ctx, HM_LOG_INFO, "http listens", "addr=%s tokens=%s",
+    hm_module_log(ctx, HM_LOG_INFO, "http listening", "addr=%s tokens=%s",
                   HM_ADDR_TEXT(&http->listens), http->api.rights ? "yes" : "no");
     return HM_OK;
 }
@@ -431,7 +431,7 @@ static void find_routes(struct hm_module_ctx *ctx)
     http->api.routes = hm_http_role_routes(http->root, http->api.consul, &complaints);
     http->root = NULL;
     if (complaints.size) {
-        hm_module_log(ctx, HM_LOG_WARN, "paths of modules left out", "reason=\"%.*s\"",
+        hm_module_log(ctx, HM_LOG_WARN, "module routes skipped", "reason=\"%.*s\"",
                       HM_TEXT(complaints));
     }
 }
@@ -477,13 +477,13 @@ static void on_reload(struct hm_module_ctx *ctx, const struct hm_conf_node *sect
     if (status == HM_OK && !settings.rights && !hm_addr_is_loopback(&http->listens)) {
         /* The new file must also have another `listen`, which needs a restart. Until then other
          * machines can connect, so the tokens stay. */
-        hm_module_log(ctx, HM_LOG_WARN, "tokens kept until a restart",
-                      "reason=\"this node listens beyond the machine\"");
+        hm_module_log(ctx, HM_LOG_WARN, "tokens kept until restart",
+                      "reason=\"this node still listens on a non-loopback address\"");
     } else if (status == HM_OK) {
         hm_http_api_use_rights(&http->api, settings.rights);
         hm_http_feed_tell(&http->api.feed, HM_HTTP_FEED_CLOSED);
     } else { /* the file was valid when it was checked a moment ago: the old tokens stay */
-        hm_module_log(ctx, HM_LOG_ERROR, "tokens not read", "reason=\"%.*s\"", HM_TEXT(error));
+        hm_module_log(ctx, HM_LOG_ERROR, "cannot reload tokens", "reason=\"%.*s\"", HM_TEXT(error));
     }
 }
 

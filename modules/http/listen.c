@@ -16,15 +16,17 @@ static void explain(const struct hm_addr *addr, const char *key, int code, struc
     if (code == EADDRINUSE) {
         hm_buf_append_text(error, "is in use by ");
         if (!hm_module_port_holder(addr, true, error)) {
-            hm_buf_append_text(error, "a process of another user");
+            hm_buf_append_text(error, "another user's process");
         }
-        hm_buf_append_text(error, ": end that, or choose another port");
+        hm_buf_append_text(error, "; stop that process, or choose another port");
     } else if (code == EADDRNOTAVAIL) {
-        hm_buf_append_text(error, "is no address of this machine; `ip address` lists those");
+        hm_buf_append_text(
+            error, "is not an address of this machine; list the addresses with `ip address`");
     } else if (code == EACCES) {
-        hm_buf_append_text(error, "needs CAP_NET_BIND_SERVICE, root, or a port above 1023");
+        hm_buf_append_text(error, "is a privileged port; grant CAP_NET_BIND_SERVICE, run as root, "
+                                  "or use a port above 1023");
     } else {
-        hm_buf_printf(error, "cannot be listened at: %s", strerror(code));
+        hm_buf_printf(error, "cannot be opened for listening: %s", strerror(code));
     }
 }
 

@@ -87,9 +87,9 @@ static void suggest(const struct hm_http_route *const *routes, const struct hm_h
         }
     }
     if (near && strcmp(near, target->segments[0]) != 0) {
-        hm_buf_printf(why, "there is no such path: did you mean /%s?", near);
+        hm_buf_printf(why, "path not found; did you mean /%s?", near);
     } else {
-        hm_buf_append_text(why, "there is no such path; /openapi.json has those that there are");
+        hm_buf_append_text(why, "path not found; /openapi.json lists the available paths");
     }
 }
 
@@ -112,7 +112,8 @@ const struct hm_http_route *hm_http_routes_find(const struct hm_http_route *cons
     }
     if (allow->size) {
         hm_buf_append(allow, ", OPTIONS", sizeof ", OPTIONS");
-        hm_buf_printf(why, "%.16s is not for this path, but %s", method, (const char *)allow->data);
+        hm_buf_printf(why, "method %.16s is not allowed for this path; use %s", method,
+                      (const char *)allow->data);
         *http_status = 405;
     } else {
         suggest(routes, target, why);
@@ -175,12 +176,13 @@ static bool add_body(struct hm_conf *conf, struct hm_bytes body, struct hm_conf_
     json_auto_t *json =
         json_loadb((const char *)body.data, body.size, JSON_REJECT_DUPLICATES, &error);
     if (!json) {
-        hm_buf_printf(why, "the body is no JSON: line %d, column %d: %s", error.line, error.column,
-                      error.text);
+        hm_buf_printf(why, "invalid JSON in the request body: line %d, column %d: %s", error.line,
+                      error.column, error.text);
         return false;
     }
     if (!json_is_object(json)) {
-        hm_buf_append_text(why, "the body is one JSON object, as {\"name\": \"web\"}");
+        hm_buf_append_text(why,
+                           "the request body must be a JSON object, such as {\"name\": \"web\"}");
     } else {
         hm_http_add_json(conf, BODY, body, errors);
     }

@@ -66,7 +66,8 @@ static void get_targets(struct hm_http_call *call, const struct hm_message *repl
 }
 
 static const struct hm_conf_key target_keys[] = {
-    {"tag", HM_CONF_TEXT, .min = 1, .max = HM_NAME_MAX, .help = "only services with this tag"},
+    {"tag", HM_CONF_TEXT, .min = 1, .max = HM_NAME_MAX,
+     .help = "return only services with this tag"},
 };
 
 const struct hm_http_route hm_http_get_targets = {
@@ -74,9 +75,9 @@ const struct hm_http_route hm_http_get_targets = {
     .path = "/sd/prometheus",
     .right = HM_HTTP_READ,
     .shared = true,
-    .help =
-        "instances as targets for http_sd_configs of Prometheus, also those that are not served",
-    .parameters = {target_keys, 1, "Which."},
+    .help = "list all instances, including unhealthy and drained instances, as targets for the "
+            "Prometheus `http_sd_configs` setting",
+    .parameters = {target_keys, 1, "Request parameters."},
     .handle = get_targets,
     .varying = "labels",
     .example = "$URL/sd/prometheus",

@@ -5,7 +5,7 @@ const struct hm_http_route hm_http_get_status = {
     .method = "GET",
     .path = "/status",
     .right = HM_HTTP_READ,
-    .help = "how this node is: one verdict, then facts",
+    .help = "get the health summary and status details of this node",
     .handle = hm_http_tell_answer,
     .question = &HM_MSG(status_query),
     .reply = HM_MSG_status_reply,
@@ -29,7 +29,8 @@ static void get_livez(struct hm_http_call *call, const struct hm_message *reply)
 const struct hm_http_route hm_http_get_livez = {
     .method = "GET",
     .path = "/livez",
-    .help = "200 as long as the node's process answers; restart it when it does not",
+    .help = "liveness probe: returns 200 while the node process responds. Restart the node if the "
+            "probe fails",
     .handle = get_livez,
     .example = "$URL/livez",
     .answer = "ok",
@@ -59,14 +60,16 @@ static void get_readyz(struct hm_http_call *call, const struct hm_message *reply
 
 static const struct hm_conf_key readyz_keys[] = {
     {"verbose", HM_CONF_FLAG, .fallback = "false",
-     .help = "the verdict also when it is ready, and the facts for those who may read"},
+     .help = "always include the health summary, and include the status details if the client has "
+             "the read permission"},
 };
 
 const struct hm_http_route hm_http_get_readyz = {
     .method = "GET",
     .path = "/readyz",
-    .help = "200 when this node is a member and does what its roles are for; else 503 and why not",
-    .parameters = {readyz_keys, 1, "How much."},
+    .help = "readiness probe: returns 200 if this node is a cluster member and all of its roles "
+            "are working, and otherwise 503 with the reason",
+    .parameters = {readyz_keys, 1, "Level of detail."},
     .handle = get_readyz,
     .example = "$URL/readyz",
     .answer = "ok",

@@ -119,7 +119,7 @@ static void refuse_unknown(struct hm_http_call *call, const struct hm_message *r
         near = hm_conf_nearer(name, near, all->instances[i].service.text);
     }
     if (near) {
-        hm_http_refuse(call, 404, "no host announces service %s: did you mean %s?", name, near);
+        hm_http_refuse(call, 404, "service %s is not registered; did you mean %s?", name, near);
     } else {
         hm_http_refuse(call, 404, "%s", (const char *)call->own);
     }
@@ -153,8 +153,9 @@ static void tell_written(struct hm_http_call *call, const struct hm_message *rep
             HM_OK) {
         struct hm_bytes by = holder.names_holder.item.owner;
         hm_http_tell(call, 409,
-                     json_pack("{s:s+, s:s, s:s%}", "error", "the name belongs to somebody else: ",
-                               name, "name", name, "owner", (const char *)by.data, by.size));
+                     json_pack("{s:s+, s:s, s:s%}", "error",
+                               "the name is registered to another owner: ", name, "name", name,
+                               "owner", (const char *)by.data, by.size));
     } else if (!hm_http_refused(call, reply, HM_MSG_answer)) {
         hm_http_tell(call, http_status,
                      json_pack("{s:s, s:o, s:I}", "name", name, "owner", hm_json_text(owner),
@@ -207,6 +208,6 @@ static void delete_name(struct hm_http_call *call, const struct hm_message *repl
         .method = method_, .path = path_, .right = HM_HTTP_##right_, .handle = handle_,            \
         .help = help_, .example = example_, .answer = answer_, .question = &operation##_question,  \
         .reply = (enum hm_message_kind)operation##_answer,                                         \
-        .parameters = {operation##_keys, HM_COUNT(operation##_keys), "Which."}, __VA_ARGS__};
+        .parameters = {operation##_keys, HM_COUNT(operation##_keys), "Request parameters."}, __VA_ARGS__};
 #include "core/show/operations.def"
 /* clang-format on */

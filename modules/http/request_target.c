@@ -37,7 +37,7 @@ static const char *decode(const char *text, size_t size, enum part part, struct 
         hm_utf8_make_plain(out, count);
     }
     if (memchr(out, '\0', count) || !hm_utf8_is_plain((struct hm_bytes){(uint8_t *)out, count})) {
-        hm_buf_append_text(why, "the URL has text that is no UTF-8, or control characters");
+        hm_buf_append_text(why, "the URL contains invalid UTF-8 or control characters");
         return NULL;
     }
     return out;
@@ -69,7 +69,7 @@ bool hm_http_target_read(const char *target, const char *last, struct hm_arena *
     const char *at = target;
     *out = (struct hm_http_target){0};
     if (*at != '/') {
-        hm_buf_append_text(why, "the path of a URL begins with /");
+        hm_buf_append_text(why, "the URL path must begin with /");
         return false;
     }
     while (*at == '/') {
@@ -80,7 +80,7 @@ bool hm_http_target_read(const char *target, const char *last, struct hm_arena *
             break;
         }
         if (out->segment_count == HM_HTTP_SEGMENTS_MAX) {
-            hm_buf_printf(why, "the path has more than %u parts", HM_HTTP_SEGMENTS_MAX);
+            hm_buf_printf(why, "the URL path has more than %u segments", HM_HTTP_SEGMENTS_MAX);
             return false;
         }
         if (!(out->segments[out->segment_count++] = decode(at, size, PATH, arena, why))) {

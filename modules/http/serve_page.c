@@ -38,7 +38,7 @@ static void get_page(struct hm_http_call *call, const struct hm_message *)
 const struct hm_http_route hm_http_get_page = {
     .method = "GET",
     .path = "/",
-    .help = "the page for people, to open in a browser; it asks for a token when one is needed",
+    .help = "open the web UI in a browser. The web UI prompts for a token if a token is required",
     .handle = get_page,
     .example = "-o /dev/null -w '%{content_type}' $URL/",
     .answer = "text/html; charset=utf-8",

@@ -43,7 +43,7 @@
 /* The rest of a body that is too large is read up to this limit: if the connection were closed at
  * once, the client would not see the answer. */
 #define DISCARD_BYTES_MAX (16u << 20)
-#define TOO_LARGE         "a request has at most 1 MiB: send less at once"
+#define TOO_LARGE         "the request exceeds the limit of 1 MiB; split it into smaller requests"
 /* A body of this size is read even if the request is refused: the answer to a client that still
  * sends could get lost when the connection is closed. */
 #define SMALL_BYTES 4096u
@@ -349,9 +349,9 @@ static void check_head(struct hm_http_request *request)
     }
     MHD_get_connection_values(request->connection, MHD_HEADER_KIND, count_lengths, &lengths);
     if (lengths > 1 || (coding && strcasecmp(coding, "chunked") != 0)) {
-        refuse(request, MHD_HTTP_BAD_REQUEST,
-               "how long the body is must be clear: send one Content-Length, or "
-               "Transfer-Encoding: chunked");
+        refuse(
+            request, MHD_HTTP_BAD_REQUEST,
+            "ambiguous body length: send one Content-Length header, or Transfer-Encoding: chunked");
     } else if (length && hm_http_header(request, MHD_HTTP_HEADER_EXPECT) &&
                strtoull(length, NULL, 10) > BODY_BYTES_MAX) {
         /* The client has not sent the body yet. */
@@ -382,8 +382,9 @@ static void take_body(struct hm_http_request *request, const char *data, size_t 
 static void serve(struct hm_http_server *server, struct hm_http_request *request)
 {
     if (request->crowded) {
-        refuse(request, MHD_HTTP_TOO_MANY_REQUESTS,
-               "this node reads as many large requests as it can: try again, or send less at once");
+        refuse(
+            request, MHD_HTTP_TOO_MANY_REQUESTS,
+            "this node is receiving too many large requests; try again, or send a smaller request");
         return;
     }
     if (request->discarded) {
@@ -393,7 +394,7 @@ static void serve(struct hm_http_server *server, struct hm_http_request *request
     do {
         if (is_stopping(server)) { /* the request was woken because the server stops */
             refuse(request, MHD_HTTP_SERVICE_UNAVAILABLE,
-                   "this node stops: try again, or ask another one");
+                   "this node is shutting down; try again, or use another node");
             return;
         }
         server->service.serve(server->service.context, request);
@@ -637,7 +638,7 @@ struct hm_http_server *hm_http_server_start(int listener, const struct hm_http_s
         ready = errno == 0;
     }
     if (!ready) {
-        hm_buf_printf(error, "the HTTP server cannot start: %s", strerror(errno));
+        hm_buf_printf(error, "cannot start the HTTP server: %s", strerror(errno));
         if (!server->daemon) {
             close(listener);
         }

@@ -4,14 +4,14 @@
 
 static const struct hm_conf_key keys[] = {
     {"listen", HM_CONF_ADDRESS, .fallback = "127.0.0.1:" HM_AS_TEXT(HM_HTTP_PORT),
-     .help = "where it answers; the port is 8610 unless written. Beyond this machine it needs "
-             "`tokens`, and an nginx before it for TLS"},
-    {"tokens", HM_CONF_PATH, .live = true,
-     .absent = "everybody may read, and nobody change anything",
-     .help = "a file with a line `TOKEN RIGHT [SCOPE..]` for each who may ask; RIGHT is read, "
-             "announce, write or admin. It belongs to the node's user, with mode 0600"},
+     .help = "listen address of the HTTP API and web UI; the default port is 8610. A non-loopback "
+             "address requires `tokens`. For TLS, use nginx as a reverse proxy"},
+    {"tokens", HM_CONF_PATH, .live = true, .absent = "read-only access without authentication",
+     .help =
+         "file with one line `TOKEN PERMISSION [SCOPE..]` per client; PERMISSION is read, "
+         "announce, write or admin. The file must be owned by the node's user and have mode 0600"},
     {"consul", HM_CONF_FLAG, .fallback = "no",
-     .help = "also answer programs that speak Consul's API, as docs/reference/consul-api.md says"},
+     .help = "also serve the Consul-compatible API; see `hivemind help consul`"},
 };
 const struct hm_conf_schema hm_http_schema = {keys, HM_COUNT(keys), "The HTTP API of this node."};
 
@@ -29,9 +29,10 @@ void hm_http_settings_check(const struct hm_conf_node *section, const struct hm_
         }
         hm_http_rights_free(rights);
     } else if (section && !tokens && !hm_addr_is_none(&listen) && !hm_addr_is_loopback(&listen)) {
-        hm_conf_error(errors, &hm_conf_get(section, "listen")->origin,
-                      "listen: whoever reaches this address could read all of the cluster: name a "
-                      "file with tokens under `tokens`, or listen at 127.0.0.1 behind an nginx");
+        hm_conf_error(
+            errors, &hm_conf_get(section, "listen")->origin,
+            "listen: a non-loopback address would expose the cluster state without authentication; "
+            "configure a token file in `tokens`, or listen on 127.0.0.1 behind a reverse proxy");
     }
 }
 

@@ -122,17 +122,18 @@ static void post_changes(struct hm_http_call *call, const struct hm_message *rep
         good++;
     }
     if (!all) {
-        hm_http_refuse(call, 400, "line %d, column %d of the JSON: %s", error.line, error.column,
-                       error.text);
+        hm_http_refuse(call, 400, "invalid JSON at line %d, column %d: %s", error.line,
+                       error.column, error.text);
     } else if (count == 0 || count > STORE_CHANGES_MAX) {
-        hm_http_refuse(call, 400, "the body is a list of 1 to %u changes", STORE_CHANGES_MAX);
+        hm_http_refuse(call, 400, "the request body must be a list of 1 to %u changes",
+                       STORE_CHANGES_MAX);
     } else if (good < count) {
         hm_http_refuse(call, 400,
-                       "change %zu is none of {\"put\": KEY, \"row\": {..}}, {\"patch\": KEY, ..}, "
-                       "{\"append\": PREFIX, ..} and {\"delete\": KEY}",
+                       "change %zu is invalid; use {\"put\": KEY, \"row\": {..}}, {\"patch\": KEY, "
+                       "..}, {\"append\": PREFIX, ..} or {\"delete\": KEY}",
                        good + 1);
     } else if (HM_FIND(changes, count, change, change->key.size > HM_WIRE_TEXT_BYTES_MAX)) {
-        hm_http_refuse(call, 400, "a key is too long: see docs/reference/limits.md");
+        hm_http_refuse(call, 400, "a key is too long; see `hivemind help limits`");
     } else {
         ask_to_write(call, changes, (uint32_t)count);
     }
@@ -253,7 +254,7 @@ static void begin_stream(struct hm_http_call *call)
 {
     const char *last = hm_http_header(call->request, "Last-Event-ID");
     if (last && strlen(last) > HM_WIRE_TEXT_BYTES_MAX) {
-        hm_http_refuse(call, 400, "Last-Event-ID is no id of an event");
+        hm_http_refuse(call, 400, "Last-Event-ID is not a valid event ID");
         return;
     }
     const struct hm_http_feed *feed = find_feed(call);
@@ -303,10 +304,9 @@ static void go_on_streaming(struct hm_http_call *call, const struct hm_message *
         }
     }
     if (!*version || strlen(version) > HM_WIRE_TEXT_BYTES_MAX) {
-        hm_http_refuse(call, 500, "the store's answer cannot be read");
+        hm_http_refuse(call, 500, "cannot decode the response of the store");
     } else if (json_is_true(json_object_get(json, "more"))) {
-        hm_http_refuse(call, 413,
-                       "there are too many rows to follow: choose a longer prefix, or last=N");
+        hm_http_refuse(call, 413, "too many rows to stream; use a longer prefix, or last=N");
     } else {
         static const struct hm_http_feed_source source = {ask_changes, take_changes};
         struct hm_name dataset = hm_name_of(hm_conf_text(call->values, "dataset"));
@@ -357,55 +357,65 @@ static void get_datasets(struct hm_http_call *call, const struct hm_message *rep
 
 /* ---- the table ---- */
 
-#define DATASET_KEY                                                                    \
-    {                                                                                  \
-        .name = "dataset", .type = HM_CONF_LABEL, .required = true, .help = "its name" \
+#define DATASET_KEY                                                                        \
+    {                                                                                      \
+        .name = "dataset", .type = HM_CONF_LABEL, .required = true, .help = "dataset name" \
     }
 #define ROW_KEY                                                                       \
     {                                                                                 \
         .name = "key", .type = HM_CONF_TEXT, .required = true, .min = 1, .max = 1024, \
-        .help = "the key of the row"                                                  \
+        .help = "row key"                                                             \
     }
-#define VERSION_KEY                                                         \
-    {                                                                       \
-        .name = "version", .type = HM_CONF_TEXT, .absent = "none",          \
-        .help = "wait until the replica has what this earlier answer tells" \
+#define VERSION_KEY                                                                             \
+    {                                                                                           \
+        .name = "version", .type = HM_CONF_TEXT, .absent = "none",                              \
+        .help =                                                                                 \
+            "`version` of an earlier response; wait until the replica has reached this version" \
     }
 
 /* All changes have the first two, and changes of a row the third one. */
 static const struct hm_conf_key write_keys[] = {
     DATASET_KEY,
-    {"acks", HM_CONF_INTEGER, .min = 1, .max = 64, .absent = "2, or the only replica",
-     .help = "wait until so many replicas have it on disk, a second at most; else 202"},
+    {"acks", HM_CONF_INTEGER, .min = 1, .max = 64,
+     .absent = "2, or 1 if the dataset has one replica",
+     .help = "number of replicas that must write the change to disk; the status is 202 if fewer "
+             "replicas do so within one second"},
     ROW_KEY,
-    {"ttl", HM_CONF_DURATION, .min = 1, .absent = "it stays",
-     .help = "the row ends after this time"},
+    {"ttl", HM_CONF_DURATION, .min = 1, .absent = "no expiry",
+     .help = "time after which the row expires"},
     {"by", HM_CONF_TEXT, .absent = "none",
-     .help = "this field gets a text that puts the row behind the row `behind` in `?by=`"},
-    {"behind", HM_CONF_TEXT, .absent = "it becomes the first",
+     .help = "sort field; it is set to a value that places the row after the row given in `behind` "
+             "when you list rows with `?by=`"},
+    {"behind", HM_CONF_TEXT, .absent = "the row is placed first",
      .help =
-         "with `by`: the key of another row of the list, which ends at the last colon of a key"}};
-static const struct hm_conf_key row_keys[] = {
-    DATASET_KEY,
-    ROW_KEY,
-    VERSION_KEY,
-    {"field", HM_CONF_TEXT, .absent = "the row", .help = "this field alone, as it is"}};
+         "with `by`: key of the preceding row. Both keys must be equal up to their last colon"}};
+static const struct hm_conf_key row_keys[] = {DATASET_KEY,
+                                              ROW_KEY,
+                                              VERSION_KEY,
+                                              {"field", HM_CONF_TEXT, .absent = "the whole row",
+                                               .help = "return only the raw value of this field"}};
 static const struct hm_conf_key list_keys[] = {
     DATASET_KEY,
     VERSION_KEY,
     {"since", HM_CONF_TEXT, .absent = "all",
-     .help = "the version of an earlier answer: rows that were changed after it, null if deleted"},
-    {"prefix", HM_CONF_TEXT, .absent = "all", .help = "rows whose keys begin with it"},
-    {"after", HM_CONF_TEXT, .absent = "all", .help = "rows behind the one with this key"},
-    {"before", HM_CONF_TEXT, .absent = "all", .help = "rows before the one with this key"},
-    {"by", HM_CONF_TEXT, .absent = "the keys", .help = "in the order of this field"},
+     .help = "`version` of an earlier response; return only rows changed since then, with null for "
+             "deleted rows"},
+    {"prefix", HM_CONF_TEXT, .absent = "all",
+     .help = "return only rows whose keys have this prefix"},
+    {"after", HM_CONF_TEXT, .absent = "all",
+     .help = "return only rows after the row with this key"},
+    {"before", HM_CONF_TEXT, .absent = "all",
+     .help = "return only rows before the row with this key"},
+    {"by", HM_CONF_TEXT, .absent = "sort by key", .help = "field to sort by"},
     {"sql", HM_CONF_TEXT, .absent = "none",
-     .help = "instead of all else a SELECT over rows(key, row), of a second at most; the answer "
-             "has `columns` and `rows`"},
-    {"first", HM_CONF_INTEGER, .min = 1, .max = UINT32_MAX, .absent = "as many as fit",
-     .help = "at most so many, from the first on"},
-    {"last", HM_CONF_INTEGER, .min = 1, .max = UINT32_MAX, .absent = "the first ones",
-     .help = "at most so many, up to the last one"}};
+     .help = "run a SELECT over rows(key, row) for at most one second, instead of applying the "
+             "other parameters; the response has `columns` and `rows`"},
+    {"first", HM_CONF_INTEGER, .min = 1, .max = UINT32_MAX,
+     .absent = "as many rows as fit in one response",
+     .help = "return at most this many rows from the start"},
+    {"last", HM_CONF_INTEGER, .min = 1, .max = UINT32_MAX,
+     .absent = "rows are returned from the start",
+     .help = "return at most this many rows from the end"}};
 
 #define SAVED                                                                                   \
     "{\"key\": \"user:ann\", \"acks\": 2, \"acks_required\": 2, \"replicas\": 3, \"version\": " \
@@ -415,7 +425,7 @@ const struct hm_http_route hm_http_get_datasets = {
     .method = "GET",
     .path = "/store",
     .right = HM_HTTP_READ,
-    .help = "the datasets, with their replicas as this node sees them",
+    .help = "list the datasets and the state of their replicas as seen by this node",
     .handle = get_datasets,
     .example = "$URL/store",
     .answer =
@@ -430,10 +440,11 @@ const struct hm_http_route hm_http_get_rows = {
     .method = "GET",
     .path = "/store/{dataset}",
     .right = HM_HTTP_READ,
-    .help = "rows in the order of their keys; `more` tells that there are more than fit; with "
-            "`first` and `last` there is a next page until one is empty. With "
-            "`Accept: text/event-stream` the rows, `event: live`, then each change",
-    .parameters = {list_keys, HM_COUNT(list_keys), "Which rows."},
+    .help = "list rows in key order. `more` is true if the rows did not fit in one response. With "
+            "`first` or `last`, request further pages until a page is empty. With `Accept: "
+            "text/event-stream`, the response streams the current rows, then `event: live`, then "
+            "each change",
+    .parameters = {list_keys, HM_COUNT(list_keys), "Row selection."},
     .handle = get_rows,
     .varying = "row more",
     .example = "\"$URL/store/blog?prefix=user:&last=20\"",
@@ -446,8 +457,8 @@ const struct hm_http_route hm_http_post_changes = {
     .path = "/store/{dataset}",
     .right = HM_HTTP_WRITE,
     .raw = true,
-    .help = "several changes, all or none: a list of `{\"put\": KEY, \"row\": {..}}`, `patch`, "
-            "`append` and `delete`",
+    .help = "apply several changes atomically. The body is a list of `{\"put\": KEY, \"row\": "
+            "{..}}`, `patch`, `append` and `delete` operations",
     .parameters = {write_keys, 2, "The dataset."},
     .handle = post_changes,
     .example = "$URL/store/blog -d '[{\"put\": \"a\", \"row\": {\"x\": 1}}, {\"delete\": \"b\"}]'",
@@ -458,8 +469,8 @@ const struct hm_http_route hm_http_get_row = {
     .method = "GET",
     .path = "/store/{dataset}/{key}",
     .right = HM_HTTP_READ,
-    .help = "a row, or one of its fields",
-    .parameters = {row_keys, HM_COUNT(row_keys), "Which row."},
+    .help = "get a row, or one field of a row",
+    .parameters = {row_keys, HM_COUNT(row_keys), "The row."},
     .handle = get_rows,
     .varying = "row more",
     .example = "$URL/store/blog/user:ann",
@@ -474,18 +485,21 @@ const struct hm_http_route hm_http_get_row = {
         .example = curl, .answer = told                                                        \
     }
 
-const struct hm_http_route hm_http_put_row = CHANGES_ROW(
-    "PUT", HM_COUNT(write_keys), "Which row.",
-    "set the whole row, a JSON object. 202: it is saved on fewer replicas than asked for",
-    "-X PUT $URL/store/blog/user:ann -d '{\"name\": \"Ann\"}'", SAVED);
-const struct hm_http_route hm_http_patch_row = CHANGES_ROW(
-    "PATCH", HM_COUNT(write_keys), "Which row.", "set these fields alone; null removes one",
-    "-X PATCH $URL/store/blog/user:ann -d '{\"bio\": \"hi\"}'", SAVED);
+const struct hm_http_route hm_http_put_row =
+    CHANGES_ROW("PUT", HM_COUNT(write_keys), "The row.",
+                "create or replace a row. The body is a JSON object. Status 202 means that fewer "
+                "replicas than requested have saved the row",
+                "-X PUT $URL/store/blog/user:ann -d '{\"name\": \"Ann\"}'", SAVED);
+const struct hm_http_route hm_http_patch_row =
+    CHANGES_ROW("PATCH", HM_COUNT(write_keys), "The row.",
+                "update the given fields of a row; null removes a field",
+                "-X PATCH $URL/store/blog/user:ann -d '{\"bio\": \"hi\"}'", SAVED);
 const struct hm_http_route hm_http_post_row = CHANGES_ROW(
-    "POST", HM_COUNT(write_keys), "The beginning of its key.",
-    "a new row, whose key begins with the given one and sorts last",
+    "POST", HM_COUNT(write_keys), "The key prefix.",
+    "append a row. The generated key begins with the given prefix and sorts after the existing "
+    "keys",
     "$URL/store/blog/timeline: -d '{\"post\": \"x\"}'",
     "{\"key\": \"timeline:1M8M2GJRG0A31\", \"acks\": 2, \"acks_required\": 2, \"replicas\": 3, "
     "\"version\": \"hgIO..\"}");
 const struct hm_http_route hm_http_delete_row = CHANGES_ROW(
-    "DELETE", 3, "Which row.", "delete a row", "-X DELETE $URL/store/blog/user:ann", SAVED);
+    "DELETE", 3, "The row.", "delete a row", "-X DELETE $URL/store/blog/user:ann", SAVED);

@@ -62,7 +62,7 @@ static void get_zones(struct hm_http_call *call, const struct hm_message *reply)
         hm_json_append(zone, JSON_COMPACT, text);
     }
     if (text->size > LIST_BYTES_MAX) {
-        hm_http_refuse(call, 502, "role dns lists zones without an end");
+        hm_http_refuse(call, 502, "the zone list from role dns exceeds the size limit");
     } else if (list.more && list.zones_count) {
         ask_page(call, list.zones[list.zones_count - 1].zone);
     } else {
@@ -75,7 +75,7 @@ const struct hm_http_route hm_http_get_zones = {
     .method = "GET",
     .path = "/zones",
     .right = HM_HTTP_READ,
-    .help = "the DNS zones that the cluster has agreed on, and who names them",
+    .help = "list the DNS zones of the cluster and the nodes that configure them",
     .handle = get_zones,
     .example = "$URL/zones",
     .answer = "[{\"zone\": \"corp.internal\", \"index\": 5, \"configured_by\": [{\"node\": \"a\", "
