@@ -8,18 +8,18 @@ export NINJA_STATUS='  %p ' # as show_progress has it for packages
 # verb | arguments | description. The function do_VERB below runs it.
 verbs='
 build   | [KIND]               | build the product: build/bin, build/modules, build/nginx; KIND: quick, tests, san, fuzz
-demo    | [--once | WHICH]     | run a whole cluster on this machine; --once checks it without a person; WHICH: blog, federation
+demo    | [--once | WHICH]     | run a complete cluster on this machine; --once runs the failure scenarios and exits; WHICH: blog, federation
 test    | [TIER]               | run the quick tests (6 minutes); TIER: --integration (25 minutes), --full (all, hours)
 sim     | [SEED..] [--planted] | replay simulated clusters from seeds; --scenario [NAME]; find planted bugs
 fuzz    | [NAME] [SECONDS]     | run one fuzzer of tests/fuzz, or all, for SECONDS (60) each
-bench   | [NAME] [--json FILE] | measure beside the peers; without NAME: list what there is
-tidy    |                      | check the house rules
+bench   | [NAME] [--json FILE] | run a benchmark against comparable software; without NAME, list the benchmarks
+tidy    |                      | check formatting and coding rules
 docs    |                      | build the manual as a searchable website in build/site
-install | [PREFIX]             | install below PREFIX (/usr/local); $DESTDIR is put before it
-deb     | [--sign KEY]         | make packages for this release of Debian, and an apt repository of them, in build/deb
-tarball |                      | make a static program for any Linux, with its files, in build
+install | [PREFIX]             | install under PREFIX (default /usr/local); $DESTDIR is prepended
+deb     | [--sign KEY]         | build packages for this Debian release, and an apt repository, in build/deb
+tarball |                      | build a tarball with a static binary for any Linux distribution, in build
 nginx   | SRC                  | build the nginx modules against an nginx source tree
-help    |                      | this
+help    |                      | show this help
 '
 
 # Debian packages, grouped by purpose.
@@ -93,7 +93,7 @@ await_updates() {
     local second
     for second in {1..600}; do
         lslocks -uno PATH 2>/dev/null | grep -E '^/var/lib/(apt/lists|dpkg)/lock' >/dev/null || return 0
-        if [ "$second" = 1 ]; then echo "phase::0:waiting for updates that this machine installs by itself"; fi
+        if [ "$second" = 1 ]; then echo "phase::0:waiting for automatic updates to finish"; fi
         sleep 1
     done
 }
@@ -110,7 +110,7 @@ install_packages() {
     fi
     {
         await_updates >&3
-        echo "phase::0:reading the lists of packages" >&3
+        echo "phase::0:updating the package lists" >&3
         apt-get update -o APT::Status-Fd=3 &&
             echo "phase::0:downloading" >&3 &&
             apt-get install -o APT::Status-Fd=3 -o DPkg::Lock::Timeout=600 -y --no-install-recommends "$@"
@@ -118,7 +118,7 @@ install_packages() {
     if [ -n "$ours" ]; then rm -f "$policy"; fi
     if [ -n "$failed" ]; then
         tail -20 "$log" >&2
-        echo "build.sh: apt-get failed; all it said is in $log" >&2
+        echo "build.sh: apt-get failed; the output is in $log" >&2
         exit 1
     fi
     rm -f "$log"
@@ -136,7 +136,7 @@ unpack() {
     mkdir -p "$dir/packages"
     if ! (cd "$dir/packages" && { apt-get download "$@" ||
         { apt-get update && apt-get download "$@"; }; }) >"$dir/log" 2>&1 </dev/null; then
-        echo "build.sh: cannot download $*, what needs them is skipped; why is in $dir/log" >&2
+        echo "build.sh: cannot download $*, skipping the steps that need them; see $dir/log" >&2
         return 1
     fi
     for package in "$dir"/packages/*.deb; do
@@ -170,7 +170,7 @@ configure() {
     fi
     local again=
     if [ -e "$dir/build.ninja" ]; then again=--reconfigure; fi
-    echo "looking for the compiler and libraries, for $dir"
+    echo "configuring $dir"
     mkdir -p "$dir"
     if ! meson setup $again "$dir" "$@" >"$dir/configure.log" 2>&1 </dev/null; then
         tail -20 "$dir/configure.log" >&2
@@ -319,7 +319,7 @@ do_fuzz() {
 do_bench() {
     local name=${1:-} peer
     if [ -z "$name" ] || [ ! -e "tests/bench/$name.sh" ]; then
-        echo "build.sh: ${name:+no bench \"$name\"; }the benches that exist:" >&2
+        echo "build.sh: ${name:+unknown benchmark \"$name\"; }available benchmarks:" >&2
         names tests/bench/ .sh | sed 's/^/  /' >&2
         exit 2
     fi
@@ -328,7 +328,7 @@ do_bench() {
     need $(packages_of "tests/bench/$name.sh")
     # Programs to compare with. A bench goes on without one, and says so.
     for peer in $(sed -n 's/^# peers: //p' "tests/bench/$name.sh"); do
-        (need "$peer") || echo "build.sh: no package $peer here" >&2
+        (need "$peer") || echo "build.sh: package $peer is not available" >&2
     done
     configure_plain tests
     compile build product benches
@@ -372,13 +372,13 @@ do_deb() {
     export HIVEMIND_BUILD=$PWD/build HIVEMIND_DEBS=$PWD/build/deb DEB_BUILD_OPTIONS=noautodbgsym
     if ! { debian/rules binary && debian/rules clean; } >"$log" 2>&1 </dev/null; then
         tail -20 "$log" >&2
-        echo "build.sh: no packages; all that was said is in $log" >&2
+        echo "build.sh: cannot build the packages; the output is in $log" >&2
         exit 1
     fi
     debian/repository.sh build/deb "${2:-}"
     ls build/deb/*.deb
-    echo "for many machines, build/deb is an apt repository: docs/how-to/apt-repository.md"
-    echo "to install a node, and nginx as one, on this machine, as root:"
+    echo "to install on many machines, serve build/deb as an apt repository; see docs/how-to/apt-repository.md"
+    echo "to install Hivemind and its nginx module on this machine, run as root:"
     echo "  apt install$(printf ' ./%s' build/deb/hivemind_*.deb build/deb/libnginx-mod-http-*.deb)"
 }
 
@@ -415,7 +415,7 @@ do_tarball() {
     copy_static_licenses "$stage/$name/share/doc/hivemind/licenses"
     tar -C "$stage" --owner=0 --group=0 --numeric-owner -czf "build/$name.tar.gz" "$name"
     rm -rf "$stage"
-    echo "build/$name.tar.gz; to install it, as root:"
+    echo "build/$name.tar.gz; to install it, run as root:"
     echo "  tar -C /usr/local --strip-components=1 -xzf $name.tar.gz"
 }
 
@@ -429,7 +429,7 @@ do_nginx() {
 }
 
 verb=${1:-build}
-if [ $# = 0 ]; then next='built build/bin/hivemind; try it: `build/bin/hivemind dev`, or a whole cluster: `./build.sh demo`'; else shift; fi
+if [ $# = 0 ]; then next='built build/bin/hivemind; run `build/bin/hivemind dev` for a single node, or `./build.sh demo` for a complete cluster'; else shift; fi
 case "$verb" in
 help | -h | --help) help ;;
 *)

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# repository.sh DIR [KEY]: makes the packages in DIR an apt repository, signed with this key of gpg, or else with one that
-# it makes once for this user. DIR/hivemind.sources is what a machine needs, with an address in place of ADDRESS: the web server
-# writes it when it sends the file (docs/how-to/apt-repository.md), so that a new release takes no address away.
+# repository.sh DIR [KEY]: turns the packages in DIR into an apt repository, signed with the gpg key KEY or with a key that
+# is generated once per user. Clients install DIR/hivemind.sources. The web server replaces ADDRESS in that file
+# when it serves the file (docs/how-to/apt-repository.md), so publishing a release does not overwrite the address.
 set -euo pipefail
 cd "$1"
 key=${2:-}

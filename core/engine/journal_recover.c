@@ -499,8 +499,7 @@ static enum hm_status cut_tail(struct recovery *recovery, const struct found *se
     uint64_t later;
     if (has_later_record(segment, offset, sequence, &later)) {
         return DAMAGED(recovery,
-                       "%s is damaged at byte %" PRIu64
-                       ": there is a good record behind it, at byte %" PRIu64,
+                       "%s is corrupt at byte %" PRIu64 ": a valid record follows at byte %" PRIu64,
                        segment->file->name, offset, later);
     }
     struct hm_bytes tail = {all.data + offset, (size_t)(all.size - offset)};

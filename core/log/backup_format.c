@@ -143,7 +143,8 @@ static enum hm_status read_bytes(struct hm_backup_reader *reader, size_t size)
     enum hm_status status =
         reader->source(reader->context, hm_buf_extend(&reader->block, size), &got);
     if (status == HM_OK && got < size) {
-        status = DAMAGED(reader, "it is cut off after byte %" PRIu64, reader->offset + at + got);
+        status =
+            DAMAGED(reader, "the file is truncated after byte %" PRIu64, reader->offset + at + got);
     }
     return status;
 }

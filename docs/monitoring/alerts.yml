@@ -8,44 +8,44 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} is not healthy"
-          action: "`hivemind status` there says why in a sentence, `hivemind doctor` what to do"
+          action: "On that node, run `hivemind status` for the cause and `hivemind doctor` for a fix"
       - alert: HivemindNoQuorum
         expr: max by (job) (hivemind_control_quorum) == 0 or absent(hivemind_control_quorum)
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "No control node hears a majority: nothing joins, changes or is removed"
-          action: "Start the control nodes that are down; if a majority is lost for good, read docs/how-to/quorum-loss.md"
+          summary: "The control plane has no quorum, so no changes can be committed"
+          action: "Start the control nodes that are down; if a majority is permanently lost, see docs/how-to/quorum-loss.md"
       - alert: HivemindVoterDown
         expr: hivemind_control_voter_up == 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Control node {{ $labels.voter }} does not answer the leader"
-          action: "Start it, or another control node: a few more losses and there is no quorum"
-      - alert: HivemindNodeFailed  # Prometheus finds no dead machine under its targets: they are those that live
+          summary: "Control node {{ $labels.voter }} is unreachable from the leader"
+          action: "Start or replace the control node; further failures may cause a loss of quorum"
+      - alert: HivemindNodeFailed  # A failed node is removed from the Prometheus targets, so `up` cannot detect it
         expr: |
           max by (job) (increase(hivemind_events_total{kind="member_failed"}[1h]))
             > max by (job) (increase(hivemind_events_total{kind="member_joined"}[1h])) + 0.5
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "A machine has failed within the last hour, and none has joined since"
-          action: "`hivemind events` names it: start it, or let another one join. What it served may be on one machine less now"
+          summary: "A node failed within the last hour, and no node has joined since"
+          action: "Run `hivemind events` to find the node, then start or replace it. Its services may have less redundancy"
       - alert: HivemindRemovalBrake
         expr: max by (job) (hivemind_removal_brake_hosts) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} hosts failed at once; what they served is still answered, as suspect"
-          action: "Look for what they share: a switch, a rack, a hypervisor"
+          summary: "{{ $value }} hosts failed at the same time; the removal brake keeps their instances in service"
+          action: "Check for a common cause, such as a switch, rack or hypervisor"
       - alert: HivemindServiceDown
         expr: max by (job, service) (hivemind_service_down) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "No instance of service {{ $labels.service }} is healthy"
-          action: "`hivemind services {{ $labels.service }}` says what is wrong with each of its instances, or that its last host failed"
+          action: "`hivemind services {{ $labels.service }}` shows the state of each instance, or reports that the last host failed"
       - alert: HivemindEndpointErrors
         expr: |
           sum by (service, endpoint) (rate(hivemind_nginx_errors_total[5m]))
@@ -54,11 +54,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.endpoint }} of service {{ $labels.service }} fails {{ $value | humanizePercentage }} of its requests"
-          action: "`hivemind drain {{ $labels.service }}` on that host takes it out while somebody looks"
+          action: "`hivemind drain {{ $labels.service }}` on that host stops traffic to the instance while you investigate"
       - alert: HivemindZoneExpires
         expr: hivemind_dns_secondary_expires_seconds < 3 * 86400 and hivemind_dns_secondary_failures > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} reaches no primary of zone {{ $labels.zone }}, and answers it for another {{ $value | humanizeDuration }} only"
-          action: "`hivemind dns zones` says why each primary gives no zone"
+          summary: "{{ $labels.instance }} cannot reach a primary of zone {{ $labels.zone }}; the zone expires in {{ $value | humanizeDuration }}"
+          action: "`hivemind dns zones` shows why the transfer from each primary fails"

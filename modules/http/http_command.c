@@ -23,9 +23,9 @@ static int run_document(struct hm_cli *cli)
 static const struct hm_cli_command document = {
     .name = "document",
     .help = "print the HTTP API reference",
-    .doc = "Print every path of the HTTP API (Markdown), including those of "
-           "the modules that are installed or lie in $HIVEMIND_MODULES. A node tells programs the "
-           "same at /openapi.json.",
+    .doc = "Print the reference of all HTTP API endpoints as Markdown, including the endpoints of "
+           "modules that are installed or in $HIVEMIND_MODULES. A running node serves the same "
+           "information at /openapi.json.",
     .run = run_document,
 };
 

@@ -19,7 +19,8 @@ const struct hm_http_route hm_http_get_metrics = {
     .method = "GET",
     .path = "/metrics",
     .right = HM_HTTP_READ,
-    .help = "metrics of this node in Prometheus' text format (`hivemind help metrics`)",
+    .help =
+        "get the metrics of this node in the Prometheus text format (see `hivemind help metrics`)",
     .handle = get_metrics,
     .example = "$URL/metrics | grep ^hivemind_healthy",
     .answer = "hivemind_healthy 1",

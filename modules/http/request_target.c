@@ -21,9 +21,8 @@ static const char *decode(const char *text, size_t size, enum part part, struct 
         bool is_escape = text[i] == '%';
         if (is_escape && (i + 2 >= size || !isxdigit((unsigned char)text[i + 1]) ||
                           !isxdigit((unsigned char)text[i + 2]))) {
-            hm_buf_append_text(why,
-                               "in a URL, % stands before two hexadecimal digits: write %25 for "
-                               "a percent sign");
+            hm_buf_append_text(why, "invalid percent-encoding in the URL: % must precede two "
+                                    "hexadecimal digits; write %25 for a percent sign");
             return NULL;
         }
         if (is_escape) {

@@ -34,56 +34,56 @@ tests:
           - exp_labels: {severity: warning, job: hivemind, instance: c2}
             exp_annotations:
               summary: "c2 is not healthy"
-              action: "`hivemind status` there says why in a sentence, `hivemind doctor` what to do"
+              action: "On that node, run `hivemind status` for the cause and `hivemind doctor` for a fix"
       - alertname: HivemindNoQuorum
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: critical, job: hivemind}
             exp_annotations:
-              summary: "No control node hears a majority: nothing joins, changes or is removed"
-              action: "Start the control nodes that are down; if a majority is lost for good, read docs/how-to/quorum-loss.md"
+              summary: "The control plane has no quorum, so no changes can be committed"
+              action: "Start the control nodes that are down; if a majority is permanently lost, see docs/how-to/quorum-loss.md"
       - alertname: HivemindVoterDown
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: warning, job: hivemind, instance: c1, voter: c3}
             exp_annotations:
-              summary: "Control node c3 does not answer the leader"
-              action: "Start it, or another control node: a few more losses and there is no quorum"
+              summary: "Control node c3 is unreachable from the leader"
+              action: "Start or replace the control node; further failures may cause a loss of quorum"
       - alertname: HivemindNodeFailed
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: warning, job: hivemind}
             exp_annotations:
-              summary: "A machine has failed within the last hour, and none has joined since"
-              action: "`hivemind events` names it: start it, or let another one join. What it served may be on one machine less now"
+              summary: "A node failed within the last hour, and no node has joined since"
+              action: "Run `hivemind events` to find the node, then start or replace it. Its services may have less redundancy"
       - alertname: HivemindRemovalBrake
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: critical, job: hivemind}
             exp_annotations:
-              summary: "7 hosts failed at once; what they served is still answered, as suspect"
-              action: "Look for what they share: a switch, a rack, a hypervisor"
+              summary: "7 hosts failed at the same time; the removal brake keeps their instances in service"
+              action: "Check for a common cause, such as a switch, rack or hypervisor"
       - alertname: HivemindServiceDown
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: critical, job: hivemind, service: web}
             exp_annotations:
               summary: "No instance of service web is healthy"
-              action: "`hivemind services web` says what is wrong with each of its instances, or that its last host failed"
+              action: "`hivemind services web` shows the state of each instance, or reports that the last host failed"
       - alertname: HivemindEndpointErrors
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: warning, service: web, endpoint: "10.0.0.1:80"}
             exp_annotations:
               summary: "10.0.0.1:80 of service web fails 10% of its requests"
-              action: "`hivemind drain web` on that host takes it out while somebody looks"
+              action: "`hivemind drain web` on that host stops traffic to the instance while you investigate"
       - alertname: HivemindZoneExpires
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning, instance: c1, zone: example.org}
             exp_annotations:
-              summary: "c1 reaches no primary of zone example.org, and answers it for another 2d 1h 40m 0s only"
-              action: "`hivemind dns zones` says why each primary gives no zone"
+              summary: "c1 cannot reach a primary of zone example.org; the zone expires in 2d 1h 40m 0s"
+              action: "`hivemind dns zones` shows why the transfer from each primary fails"
 
   - name: a cluster that is well, and loses one of its three control nodes for a minute
     interval: 1m

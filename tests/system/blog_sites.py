@@ -98,29 +98,29 @@ def main():
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     with Cluster() as cluster, contextlib.ExitStack() as stack, contextlib.suppress(KeyboardInterrupt):
         net = Demo.free_net()
-        print("-- three sites, each with a node and the blog", flush=True)
+        print("-- starting three locations, each with a node and the blog", flush=True)
         one, two, three = start(stack, cluster, [f"{net}{i}" for i in (1, 2, 3)])
         front = start_nginx(stack, cluster, net)
         print(f"""
-The blog is up. Open two of the sites side by side, and post something:
+The blog is up. Open two of these addresses side by side, and post something:
 
   http://{net}1:8080/    http://{net}2:8080/    http://{net}3:8080/""")
         if front:
-            print(f"  http://{net}4:8080/    nginx, which goes to any of them")
+            print(f"  http://{net}4:8080/    nginx, which load-balances across all three")
         print(f"""
-Leave site 1 alone, without a quorum; post there; then let the others come back:
+Pause the other two nodes so that location 1 loses quorum, write a post there, then resume the nodes:
 
   kill -STOP {two.process.pid} {three.process.pid}
   kill -CONT {two.process.pid} {three.process.pid}
 
-What is stored, and where:
+Inspect the stored data and its replicas:
 
   export HIVEMIND_SOCKET={one.socket}
   {os.path.relpath(BUILD)}/bin/hivemind store list blog
   {os.path.relpath(BUILD)}/bin/hivemind store follow blog public:
   {os.path.relpath(BUILD)}/bin/hivemind store status blog
 
-Logs are in {cluster.dir}. Ctrl-C stops it all.""", flush=True)
+Logs are in {cluster.dir}. Press Ctrl-C to stop the demo.""", flush=True)
         signal.pause()
 
 

@@ -49,7 +49,7 @@ def until(what, check, seconds=DEADLINE_S):
         if result:
             return result, took
         if took > seconds:
-            raise Failed(f"not within {seconds} s: {what} (last: {why})")
+            raise Failed(f"timed out after {seconds} s waiting for: {what} (last result: {why})")
         time.sleep(0.002)
 
 
@@ -256,7 +256,7 @@ class Story:
 
     def table(self):
         width = max(len(what) for what, _ in self.rows)
-        print(f"\n{'what':<{width}}  seconds")
+        print(f"\n{'step':<{width}}  seconds")
         for what, seconds in self.rows:
             print(f"{what:<{width}}  {seconds:7.3f}")
 
@@ -275,7 +275,7 @@ def wait_served(cluster, story, what, hosts, has_nginx):
 
 
 def bring_up(cluster, story):
-    story.step("three control nodes, two DNS servers, nginx, two hosts")
+    story.step("starting three control nodes, two DNS servers, nginx, two hosts")
     start = time.monotonic()
     for node in CONTROLS + SERVERS:
         cluster.start(node)
@@ -285,27 +285,27 @@ def bring_up(cluster, story):
     cluster.start_nginx()
     has_nginx = cluster.nginx is not None
     if not has_nginx:
-        story.fact("without nginx: the module is not built, or nginx is not installed")
+        story.fact("skipping nginx: the module is not built, or nginx is not installed")
     until("three voters", lambda: cluster.voters() == 3)
-    story.took("three voters", time.monotonic() - start)
-    wait_served(cluster, story, "first answer", ["web-1", "web-2"], has_nginx)
+    story.took("three voters ready", time.monotonic() - start)
+    wait_served(cluster, story, "first response", ["web-1", "web-2"], has_nginx)
     if has_nginx:
         until("the virtual host is routed",
               lambda: cluster.routed("/", "shop.demo.test") == {"web-1", "web-2"})
-        until("DNS names nginx for the virtual host",
+        until("the virtual host resolves to nginx",
               lambda: cluster.dns("dns-1", "shop.demo.test") == {cluster.net + "21"})
     return has_nginx
 
 
 def a_host_comes_and_dies(cluster, story, has_nginx):
-    story.step("a new host, web-3")
+    story.step("adding host web-3")
     cluster.start_backend("web-3")
     cluster.start("web-3")
-    wait_served(cluster, story, "new host", ["web-1", "web-2", "web-3"], has_nginx)
-    story.step("kill -9 of web-3")
+    wait_served(cluster, story, "new host in service", ["web-1", "web-2", "web-3"], has_nginx)
+    story.step("killing host web-3 (SIGKILL)")
     cluster.kill("web-3")
-    wait_served(cluster, story, "killed host gone", ["web-1", "web-2"], has_nginx)
-    until("web-3 is no member", lambda: "web-3" not in cluster.names())
+    wait_served(cluster, story, "failed host removed", ["web-1", "web-2"], has_nginx)
+    until("web-3 is removed", lambda: "web-3" not in cluster.names())
 
 
 def announce(cluster, service, port, check=True):
@@ -313,14 +313,14 @@ def announce(cluster, service, port, check=True):
 
 
 def the_leader_dies(cluster, story):
-    story.step("kill -9 of the leader")
+    story.step("killing the leader (SIGKILL)")
     done = announce(cluster, "before", 7001)
     story.fact(done.stdout.strip())
     leader = cluster.leader()
     cluster.kill(leader)
     start = time.monotonic()
     announce(cluster, "after", 7002)
-    story.took("leader killed to the next committed event", time.monotonic() - start)
+    story.took("leader failover, until the next commit", time.monotonic() - start)
     alive = next(node for node in CONTROLS if node in cluster.processes)
     events = cluster.ask(alive, "events", "--format", "json").stdout
     for service in ("before", "after"):
@@ -328,17 +328,17 @@ def the_leader_dies(cluster, story):
     if "web-3" not in events:
         raise Failed("the log lost the events of web-3")
     cluster.start(leader)
-    until("it is a member again", lambda: len(cluster.names(leader) & set(CONTROLS)) == 3)
+    until("the former leader rejoins", lambda: len(cluster.names(leader) & set(CONTROLS)) == 3)
 
 
 def without_quorum(cluster, story, has_nginx):
-    story.step("two of three control nodes stopped: no quorum")
+    story.step("killing two of three control nodes: quorum is lost")
     leader = cluster.leader()
     stopped = [leader, next(node for node in CONTROLS if node != leader)]
     for node in stopped:
         cluster.kill(node)
     alive = next(node for node in CONTROLS if node in cluster.processes)
-    until("the survivor says so", lambda: cluster.ask(alive, "status", check=False).returncode == 5)
+    until("the remaining control node reports no quorum", lambda: cluster.ask(alive, "status", check=False).returncode == 5)
     story.fact(cluster.ask(alive, "status", check=False).stdout.splitlines()[0])
     before = cluster.names(alive)
     cluster.start("web-3")
@@ -351,22 +351,22 @@ def without_quorum(cluster, story, has_nginx):
     for server in SERVERS:
         until(f"{server} serves the change",
               lambda s=server: cluster.dns(s, "frozen.demo.test") == cluster.addresses("web-1"))
-    story.took("a change without quorum reaches DNS (and is reported)", time.monotonic() - start)
+    story.took("service change reaches DNS without quorum", time.monotonic() - start)
     if cluster.dns("dns-1") != cluster.addresses("web-1", "web-2"):
         raise Failed(f"without quorum an answer changed: {cluster.dns('dns-1')}")
     if has_nginx and not cluster.routed():
         raise Failed("nginx stopped routing without quorum")
     if cluster.names(alive) != before:
         raise Failed("without quorum the members changed")
-    story.step("the control plane is back: it heals")
+    story.step("restarting the control nodes: the cluster recovers")
     start = time.monotonic()
     for node in stopped:
         cluster.start(node)
-    until("web-3 got in", lambda: "web-3" in cluster.names())
-    until("web-2 is out", lambda: "web-2" not in cluster.names())
+    until("web-3 has joined", lambda: "web-3" in cluster.names())
+    until("web-2 is removed", lambda: "web-2" not in cluster.names())
     cluster.start("web-2")
-    wait_served(cluster, story, "healed", ["web-1", "web-2", "web-3"], has_nginx)
-    story.took("healed, with all hosts", time.monotonic() - start)
+    wait_served(cluster, story, "recovered", ["web-1", "web-2", "web-3"], has_nginx)
+    story.took("recovered with all hosts", time.monotonic() - start)
 
 
 class Watcher(threading.Thread):
@@ -404,7 +404,7 @@ class Watcher(threading.Thread):
 
 
 def rolling_restart(cluster, story, has_nginx):
-    story.step("a rolling restart of every node, asked all the while")
+    story.step("rolling restart of all nodes under continuous requests")
     watcher = Watcher(cluster, has_nginx)
     watcher.start()
     start = time.monotonic()
@@ -421,7 +421,7 @@ def rolling_restart(cluster, story, has_nginx):
     watcher.finished.set()
     watcher.join()
     story.took("rolling restart of all nodes", time.monotonic() - start)
-    story.fact(f"{watcher.asked} answers watched, {len(watcher.bad)} bad")
+    story.fact(f"{watcher.asked} responses checked, {len(watcher.bad)} incorrect")
     if watcher.bad:
         raise Failed(f"during the restart: {watcher.bad[:5]}")
 
@@ -436,7 +436,7 @@ def say_what_to_try(cluster, has_nginx):
         return f"{binary} dns query --socket {cluster.dir}/dns-{server - 10}.sock {name} {kind}".rstrip()
 
     print(f"""
-The cluster is up. Try, in another terminal:
+The cluster is up. Try these commands in another terminal:
 
   {query(11, "web.demo.test")}
   {query(12, "_web._tcp.demo.test", "SRV")}
@@ -450,12 +450,12 @@ The cluster is up. Try, in another terminal:
     print(f"  {binary} withdraw api\n")
     for node, process in sorted(cluster.processes.items(), reverse=True):
         if node.startswith("web") or node.startswith("control"):
-            print(f"  kill -9 {process.pid}    # {node}{', which has the page below' if node == 'control-1' else ''}")
+            print(f"  kill -9 {process.pid}    # {node}{', which serves the web UI' if node == 'control-1' else ''}")
     print(f"""
-See it in a browser: http://{net}1:8610/
-From elsewhere `ssh -L 8610:{net}1:8610 {socket.gethostname()}` first, then http://127.0.0.1:8610/
+Web UI: http://{net}1:8610/
+From another machine, run `ssh -L 8610:{net}1:8610 {socket.gethostname()}` and open http://127.0.0.1:8610/
 
-Logs are in {cluster.dir}. Ctrl-C stops it all.""", flush=True)
+Logs are in {cluster.dir}. Press Ctrl-C to stop the demo.""", flush=True)
 
 
 def play(cluster, story):
@@ -474,9 +474,9 @@ def show_logs(cluster):
 
 
 def main():
-    parser = argparse.ArgumentParser(prog="demo", description=__doc__)
-    parser.add_argument("build", help="where bin, modules and nginx are")
-    parser.add_argument("--once", action="store_true", help="play the accidents, then end")
+    parser = argparse.ArgumentParser(prog="demo", description="Runs a complete cluster on loopback addresses until you press Ctrl-C.")
+    parser.add_argument("build", help="build directory that contains bin, modules and nginx")
+    parser.add_argument("--once", action="store_true", help="run the failure scenarios, then exit")
     options = parser.parse_args()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     story = Story()
@@ -484,7 +484,7 @@ def main():
     try:
         if options.once:
             play(cluster, story)
-            print("\ndemo: every step came true")
+            print("\ndemo: all steps passed")
             return 0
         has_nginx = bring_up(cluster, story)
         say_what_to_try(cluster, has_nginx)

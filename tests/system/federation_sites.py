@@ -18,7 +18,7 @@ def main():
     places.enter()
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     with three(1, [TEXT] * 3, roles="control, dc, dns, host") as dcs:
-        print("-- three data centres: ber, sto and dc-1", flush=True)
+        print("-- starting three data centers: ber, sto and dc-1", flush=True)
         names = ("ber", "sto", "dc-1")
         for dc in dcs:
             until("it has its state", lambda dc=dc: "dc-0" in dc.rows())
@@ -30,18 +30,18 @@ def main():
             says(dc.dc("gip", "add", "shop.example", "--service", "web", "--address", f"203.0.113.{number}"), "is a GIP")
         for dc in dcs:
             until("it answers", lambda dc=dc: "203.0.113." in dc.node().ask("dns query", "shop.example", "A").stdout)
-        print("\nEach of them answers for shop.example with its own address, 203.0.113.1 to 3. In another terminal:\n")
+        print("\nEach data center resolves shop.example to its own address, 203.0.113.1 to 3. In another terminal:\n")
         print(f"  alias hivemind={os.path.abspath(BUILD)}/bin/hivemind")
         for name, dc in zip(names, dcs):
-            print(f"  {name.replace('-', '')}={dc.node().socket}    # kill -9 {dc.node().process.pid} ends {name}")
+            print(f"  {name.replace('-', '')}={dc.node().socket}    # kill -9 {dc.node().process.pid} stops {name}")
         print("""
   hivemind dc list --socket $ber
   hivemind dns query shop.example A --socket $ber
-  hivemind withdraw web --socket $ber           # the service ends in ber: ask again
-  hivemind dc drain --socket $sto               # and sto is emptied for work on it
+  hivemind withdraw web --socket $ber           # deregister web in ber, then repeat the query
+  hivemind dc drain --socket $sto               # drain sto for maintenance
   hivemind dc undrain --socket $sto
 
-Ctrl-C stops it all.""", flush=True)
+Press Ctrl-C to stop the demo.""", flush=True)
         signal.signal(signal.SIGINT, lambda *_: print("\nstopping"))
         signal.pause()
 

@@ -352,14 +352,14 @@ def test_bad_directives(nginx):
         ("hivemind { key_file /nonexistent; }", 'cannot open the key file "/nonexistent", `hivemind keygen', 4),
         ("hivemind {\nkey_file %(dir)s/open; }", "can be reached by others: chmod 0600, or for a container's secret "
          '"mode: 0440"', 5),
-        ("hivemind {\nkey_file %(dir)s/nokey; }", "as `hivemind keygen` writes them", 5),
+        ("hivemind {\nkey_file %(dir)s/nokey; }", "does not contain a valid key", 5),
         ("hivemind { listen here; }", '"listen" takes PORT', 4),
         ("hivemind { listen 1; listen 2; }", '"listen" directive is duplicate', 4),
         ("hivemind { join 10.0.0.1, 10.0.0.2; }", 'with spaces between them, not "10.0.0.1,"', 4),
         ("hivemind { join a [::1]:9610 b:9\n[::1]:99999; }", 'not "[::1]:99999"', 5),
         ("hivemind { state %(dir)s/open; }", "cannot use the directory %(dir)s/open: Not a "
-         "directory; name another data directory (`data_dir`, in nginx `state`)", 4),
-        ("hivemind { state %(dir)s/open/state; }", "cannot make the directory %(dir)s/open/state: "
+         "directory; use a different data directory (`data_dir`, or `state` in nginx)", 4),
+        ("hivemind { state %(dir)s/open/state; }", "cannot create the directory %(dir)s/open/state: "
          "Not a directory; name another", 4),
         ("hivemind { advertise moon; }", '"advertise" takes IP', 4),
         ("hivemind { advertise 0.0.0.0:9611; }", 'others reach this node, not "0.0.0.0:9611"', 4),

@@ -212,7 +212,7 @@ def test_certificates(hivemind, nginx, cluster, ports):
     expect(visit(other, "a.wiki.example"), str(ports[1]), "the last ones, before it has heard of the cluster")
     other.stop()
     command = [hivemind, "status", "--socket", nginx.dir / "node.sock"]
-    until("the other one is gone", lambda: "the secret of role nginx is on no other machine" in subprocess.run(
+    until("the other one is gone", lambda: "only this machine has the secret of role nginx" in subprocess.run(
         command, capture_output=True, text=True, check=False).stdout, 60)
     expect(subprocess.run([hivemind, "leave", *command[2:]], capture_output=True, check=False).returncode, 1)
     (nginx.dir / "conf").write_text(text)

@@ -51,10 +51,10 @@ def test_it_comes_late():
         control = add("c1", one, "control", "control: {bootstrap: true}\n").start()
         host = add("h1", other, "host", f"join: [{one.address}]\n")
         host.start({"NOTIFY_SOCKET": manager.getsockname()})
-        assert manager.recv(512).startswith(b"STATUS=waits for an address")
+        assert manager.recv(512).startswith(b"STATUS=waiting for an address")
         until("it waits", lambda: host.facts().get("phase") == "waiting for an address")
         refused = host.ask("announce", "web", "80")
-        assert refused.returncode != 0 and "waits for an address" in refused.stderr, refused
+        assert refused.returncode != 0 and "waiting for an address" in refused.stderr, refused
         until("it founds where it can", control.is_healthy)
         one.move(one.address)
         other.move(other.address)

@@ -108,7 +108,7 @@ def test_a_lost_control_plane_comes_back():
 
         survivor = nodes[1].start()
         until("it has a quorum of one", lambda: voters(survivor) == 1)
-        bad(restore(survivor, file, "--yes"), 1, f") uses {survivor.data}; stop it")
+        bad(restore(survivor, file, "--yes"), 1, f") is using {survivor.data}")
         for node in (dns, host):
             until(f"{node.name} follows", lambda node=node:
                   node.facts().get("epoch") == str(1 + EPOCH) and node.is_healthy())
@@ -208,7 +208,7 @@ def test_a_backup_misses_nothing():
         data = file.read_bytes()
         wrong = cluster.dir / "wrong"
         for content, said in ((data[:-1], "is cut off"), (data[:300], "is cut off"),
-                              (b"", "in its header"), (b"x" * 100, "it is no backup"),
+                              (b"", "in its header"), (b"x" * 100, "not a Hivemind backup"),
                               (corrupt_byte(data, -100), "do not match their checksum; the daily backup has other days beside it"),
                               (data[:8] + b"\3" + data[9:], "it is of format 3")):
             wrong.write_bytes(content)

@@ -98,7 +98,7 @@ def test_a_program_that_crashes():
         assert host.stop() == 0
         host.start()
         until("the host", host.is_healthy)
-        until("it has told its services anew", lambda: host.facts().get("failing their check"))
+        until("it has told its services anew", lambda: host.facts().get("failing health check"))
         until("it is left out still", lambda: instance(control, "web").get("health") == "failing")
         assert not instance(control, "web")["served"]
         with socket.create_server(("127.0.0.1", port)):

@@ -157,7 +157,7 @@ def test_unreachable():
         nobody = f"{directory}/nobody.sock"
         expect(4, "status", "--socket", nobody, said="hivemind init")
         expect(4, "members", said=nobody, env={"HIVEMIND_SOCKET": nobody})
-        expect(4, "status", "--socket", directory + "x" * 200, said="too long for a socket, at most "
+        expect(4, "status", "--socket", directory + "x" * 200, said="socket path is longer than "
                "107 bytes")
         with socket.socket(socket.AF_UNIX) as hangs:
             hangs.bind(f"{directory}/hangs.sock")
@@ -298,7 +298,7 @@ def test_the_daemon_is_meant_while_it_is_down():
             assert "did not answer within" in ask([])[1]
             for name, unit in ("hivemind", "hivemind"), ("host", "hivemind@host"):
                 code, said = ask([name])
-                assert code == 4 and f"no node answers on {directory}/{name}: " in said, said
+                assert code == 4 and f"cannot connect to a node at {directory}/{name}: " in said, said
                 assert f"`systemctl start {unit}`" in said, said
                 assert f"`--socket {directory}/hivemind/a.sock` asks it" in said, said
             nginx.stdin.close()
@@ -331,8 +331,8 @@ def test_keygen():
         first = key.read_text()
         assert key.stat().st_mode & 0o777 == 0o600 and len(first) == 65
         expect(1, "keygen", "-o", key, said=f"cannot make the key file {key}: File exists; it is never "
-               "overwritten: name another file, or remove it first")
-        expect(1, "keygen", "-o", f"{directory}/none/key", said="make its directory first")
+               "overwritten")
+        expect(1, "keygen", "-o", f"{directory}/none/key", said="create its directory first")
         assert key.read_text() == first
         assert expect(0, "keygen").stdout != first
 
@@ -445,7 +445,7 @@ def test_modules_are_asked():
         expect(0, "check-config", file)
         file.write_text(f"key_file: {valid_key()}\nroles: [host]\nservices:\n- {{name: a, port: 1}}\n"
                         "- {name: a, port: 1}\n")
-        expect(2, "check-config", file, said=f"{file}:5:3: service 'a' on port 1 is declared")
+        expect(2, "check-config", file, said=f"{file}:5:3: service 'a' on port 1 is already declared")
 
 
 def test_conf_d():
@@ -548,7 +548,7 @@ def test_run_refuses():
     with Cluster() as cluster:
         node = cluster.add("a", free_ports(1)[0], "host", "join: [127.0.0.1:9]\n")
         cluster.key.chmod(0o644)
-        expect(1, "run", "-c", node.file, said=f"{node.file}:1:1: others can read the key file "
+        expect(1, "run", "-c", node.file, said=f"{node.file}:1:1: other users can read the key file "
                f"{cluster.key} (mode 0644): chmod 0600 {cluster.key}")
         cluster.key.chmod(0o600)
         with socket.socket() as other:
@@ -558,8 +558,7 @@ def test_run_refuses():
             assert str(node.port) in said and "python" in said, said
         node.file.write_text(node.text.replace("advertise: 127.0.0.1", "advertise: 192.0.2.7"))
         node.start()  # it may come later
-        until("it says what it waits for", lambda: "waits for 192.0.2.7, its address by `advertise`: no interface "
-              "of this machine has this address; write one that it has, or take the line out"
+        until("it says what it waits for", lambda: "waiting for the `advertise` address 192.0.2.7"
               in node.ask("status").stdout)
         assert node.stop() == 0
         node.file.write_text(node.text.replace("127.0.0.1:9]", "192.0.2.1]"))
@@ -568,10 +567,10 @@ def test_run_refuses():
         expect(1, "run", "-c", node.file, said=f"{node.file}:1:1: cannot read the key file /nowhere/key: "
                "No such file or directory; `hivemind keygen -o /nowhere/key` makes one")
         node.file.write_text(node.text.replace(str(cluster.key), "/dev/null"))
-        expect(1, "run", "-c", node.file, said="the key file /dev/null is no plain file")
+        expect(1, "run", "-c", node.file, said="the key file /dev/null is not a regular file")
         node.file.write_text(node.text.replace(str(node.data), "/dev/null/data"))
-        expect(1, "run", "-c", node.file, said="cannot make the directory /dev/null/data: Not a "
-               "directory; name another data directory (`data_dir`, in nginx `state`)")
+        expect(1, "run", "-c", node.file, said="cannot create the directory /dev/null/data: Not a "
+               "directory; use a different data directory (`data_dir`, or `state` in nginx)")
         node.file.write_text(node.text.replace(str(node.socket), f"/tmp/{'x' * 120}"))
         for command in ("run", "-c"), ("check-config",):
             expect(2, *command, node.file, said=f"{node.file}:6:1: socket: the path has 125 bytes, and that of "
@@ -580,8 +579,7 @@ def test_run_refuses():
             other.bind(str(node.socket))
             other.listen()
             node.file.write_text(node.text)
-            expect(1, "run", "-c", node.file, said=f"another node answers on the control socket "
-                   f"{node.socket}; stop it, or give this one another `name` or `socket`")
+            expect(1, "run", "-c", node.file, said=f"{node.socket} is in use by another node")
 
 
 @contextlib.contextmanager

@@ -195,7 +195,7 @@ def test_refused():
 
         # Another key: silence, and his own log says why.
         lost = other.add("lost", stranger, "host", join).start()
-        until("it says so", lambda: lost.logged("connected but unanswered: another key? ours is "))
+        until("it says so", lambda: lost.logged("different cluster key (local key ID "))
         key_id = hivemind("keygen", "-o", other.dir / "another").stdout.split()[-1]
         assert re.search(r"ours is [0-9a-f]{8}\b", lost.log.read_text()) and len(key_id) == 8
         assert lost.ask("status").returncode == 1
@@ -245,7 +245,7 @@ def test_who_hangs_is_not_accused_of_another_key():
         late = cluster.add("b", ports[1], "host", f"join: [127.0.0.1:{ports[0]}]\n").start()
         told = until("it says why it waits", lambda: (lambda text: text if "but does not respond" in text else None)(
             late.ask("status").stdout))
-        assert "another key" in told and "hangs" in told, told
+        assert "different cluster key" in told and "hangs" in told, told
         first.signal(signal.SIGCONT)
         until("it is let in", late.is_healthy)
 
@@ -260,7 +260,7 @@ def test_few_descriptors_are_left():
         resource.prlimit(host.process.pid, resource.RLIMIT_NOFILE, (8, 8))
         first.stop()
         first.start()
-        until("its log says so", lambda: host.logged("too few descriptors"))
+        until("its log says so", lambda: host.logged("not enough file descriptors"))
 
 
 def test_started_as_root():
@@ -312,7 +312,7 @@ def test_sighup():
         node.file.write_text(twice.replace("advertise", "log_level: error\nadvertise"))
         node.signal(signal.SIGHUP)
         until("the finding is told", lambda: re.search(
-            r"node.yaml:\d+:\d+: service 'web' on port 82 is declared in ", node.log.read_text()))
+            r"node.yaml:\d+:\d+: service 'web' on port 82 is already declared in ", node.log.read_text()))
         assert [i["addr"][-3:] for i in node.json("services")] == [":81"]
         assert not node.logged("key=log_level")
         # What can change does, the rest is named.
@@ -378,18 +378,18 @@ def test_nobody_there():
         port, own, other, alone, closed, last, nobody = free_ports(7)
         began = time.monotonic()
         lost = cluster.add("lost", own, "host", f'join: ["127.0.0.1:{port}", "127.0.0.1:{nobody}"]\n').start()
-        until("it says whom it misses", lambda: lost.logged(f'"not reached" addr=127.0.0.1:{port}'))
+        until("it says whom it misses", lambda: lost.logged(f'"peer unreachable" addr=127.0.0.1:{port}'))
         with socket.create_server(("127.0.0.1", nobody)) as server:
             server.settimeout(DEADLINE_S)
             server.accept()[0].close()  # it asks both again
         nameless = cluster.add("nameless", other, "host", "join: [no-such-host.invalid]\n").start()
         until("it says what does not resolve", lambda: nameless.logged(
-            '"a name under join: does not resolve" name=no-such-host.invalid why='))
-        until("and that nothing is left", lambda: nameless.logged("can be resolved"))
+            '"cannot resolve join address" name=no-such-host.invalid why='))
+        until("and that nothing is left", lambda: nameless.logged("cannot resolve any join address"))
         one = cluster.add("c1", port, "control", "control: {bootstrap: true}\n").start()
         until("it is let in", lambda: one.is_healthy() and one.members() == ["c1", "lost"])
         assert lost.stop() == 0 and nameless.stop() == 0
-        told = lost.log.read_text().count(f'"not reached" addr=127.0.0.1:{port}')
+        told = lost.log.read_text().count(f'"peer unreachable" addr=127.0.0.1:{port}')
         assert told <= 1 + (time.monotonic() - began) / 10, "more than every ten seconds"
 
         # Nobody is named, or one who lets nobody in.

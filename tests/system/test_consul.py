@@ -118,7 +118,7 @@ def test_what_is_not_there():
     with Cluster() as cluster:
         _, api = start(cluster)
         for method, path in (("GET", "/v1"), ("GET", "/v1?pretty"), ("GET", "/v1/"), ("PUT", "/v1/acl/token"), ("GET", "/v1/connect/ca/roots")):
-            assert api.refusal(method, path) == (501, "this part of Consul's API is not here: docs/reference/consul-api.md has what is")
+            assert api.refusal(method, path) == (501, "this Consul API endpoint is not supported; see `hivemind help consul`")
         assert api.refusal("GET", "/v1/kv/app/limit")[0] == api.refusal("GET", "/v1/kv/?recurse")[0] == 404
         assert api.refusal("GET", "/v1/health/service/web?dc=dc2")[0] == 400
         assert api.refusal("GET", "/v1/health/service/web?index=many&wait=1s")[0] == 400
@@ -300,7 +300,7 @@ def test_checks():
         until("what it finds now is there", lambda: states()[f"service:{long}"][1] == "no memory")
         put(api, f"check/warn/service:{long}")
         put(api, "check/register", {"Name": "sealed", "ServiceID": long, "TTL": "15s"})
-        assert states() == {f"service:{long}": ("passing", ""), "sealed": ("critical", "nothing was said of it yet")}, states()
+        assert states() == {f"service:{long}": ("passing", ""), "sealed": ("critical", "no status reported yet")}, states()
         # Nomad looks for its checks by their names.
         assert sorted(one["Name"] for one in api.get("/v1/agent/checks").values()) == ["sealed", "service: \"web\" check"]
         put(api, "check/pass/sealed")
@@ -359,7 +359,7 @@ def test_checks():
             ("failing", True)])
         told["DeregisterCriticalServiceAfter"] = "1s"
         put(api, "service/register", {"Name": "web", "Port": 8080, "Checks": [told], "Check": {}})
-        until("it fails", lambda: states() == {"service:web": ("critical", "nothing was said of it in time")})
+        until("it fails", lambda: states() == {"service:web": ("critical", "TTL expired without a status update")})
         until("it ends", lambda: api.get("/v1/health/service/web") == [])
 
 
@@ -368,21 +368,21 @@ def test_bad_registrations():
         _, api = start(cluster, tokens=True)
         for body, status, sentence in (
                 ({"Port": 80}, 400, "Name is missing"),
-                ({"Name": "web"}, 400, "Port is a number"),
-                ({"Name": 1, "Port": 80}, 400, "Name is no text"),
+                ({"Name": "web"}, 400, "Port must be a number"),
+                ({"Name": 1, "Port": 80}, 400, "Name must be a string"),
                 ({"Name": "web", "Port": 80, "Tags": ["x" * 256]}, 400, "is not a tag"),
                 ({"Name": "web", "Port": 80, "Meta": {str(i): "" for i in range(33)}}, 400, "more than 32 tags"),
-                ({"Name": "web", "Port": 80, "Tags": "v1"}, 400, "Tags is a list"),
-                ({"Name": "web", "Port": 80, "Meta": ["v1"]}, 400, "Meta is an object"),
-                ({"Name": "web", "Port": 80, "Check": {"TTL": "soon"}}, 400, "TTL is a duration"),
+                ({"Name": "web", "Port": 80, "Tags": "v1"}, 400, "Tags must be a list"),
+                ({"Name": "web", "Port": 80, "Meta": ["v1"]}, 400, "Meta must be an object"),
+                ({"Name": "web", "Port": 80, "Check": {"TTL": "soon"}}, 400, "TTL must be a duration"),
                 ({"Name": "web", "Port": 80, "Check": {"HTTP": "http://localhost"}}, 400, "with an Interval"),
-                ({"Name": "web", "Port": 80, "Check": {"HTTP": "http://192.0.2.1/", "Interval": "1s"}}, 400, "this machine alone"),
-                ({"Name": "web", "Port": 80, "Check": {"Args": ["/bin/true"], "Interval": "1s"}}, 501, "there is no Args here"),
-                ({"Name": "web", "Port": 80, "Address": "db.example"}, 501, "no IP address"),
-                ({"Name": "web", "Port": 80, "Address": "224.0.0.1"}, 400, "is not the one IP address"),
+                ({"Name": "web", "Port": 80, "Check": {"HTTP": "http://192.0.2.1/", "Interval": "1s"}}, 400, "only to this machine"),
+                ({"Name": "web", "Port": 80, "Check": {"Args": ["/bin/true"], "Interval": "1s"}}, 501, "Args is not supported"),
+                ({"Name": "web", "Port": 80, "Address": "db.example"}, 501, "neither an IP address"),
+                ({"Name": "web", "Port": 80, "Address": "224.0.0.1"}, 400, "only one address"),
                 ({"Name": "web", "Port": 80, "Address": "198.51.100.1", "Check": {"TCP": "198.51.100.2:80", "Interval": "1s"}}, 400,
-                 "this machine alone"),
-                ({"Name": "web", "Port": 80, "Kind": "connect-proxy"}, 501, "no service mesh")):
+                 "only to this machine"),
+                ({"Name": "web", "Port": 80, "Kind": "connect-proxy"}, 501, "service mesh")):
             found = api.refusal("PUT", "/v1/agent/service/register", body)
             assert found[0] == status and sentence in found[1], (body, found)
         assert api.refusal("PUT", "/v1/agent/service/register", "{")[0] == 400
@@ -414,14 +414,14 @@ def test_tokens():
         assert stranger.refusal("GET", "/v1/catalog/services?index=99999999999999&wait=1m")[0] == 403
         assert stranger.get("/v1/catalog/services", **web) == {}
         register = ("PUT", "/v1/agent/service/register")
-        assert stranger.refusal(*register, {"Name": "db", "Port": 1}, **web) == (403, "this token may change web alone, not db")
+        assert stranger.refusal(*register, {"Name": "db", "Port": 1}, **web) == (403, "this token can modify only web, not db")
         assert stranger.send(*register, {"Name": "web", "Port": 1}, web)[0] == 200
         put(api, "service/register", {"Name": "db", "Port": 1})
         assert stranger.refusal("PUT", "/v1/agent/service/deregister/db", **web)[0] == 403
         # One that is for a service alone has the node neither check nor advertise other machines.
         for far in {"Address": "198.51.100.1"}, {"Tags": ["own-address=198.51.100.1"]}:
             status, said = stranger.refusal(*register, {"Name": "web", "Port": 1, **far}, **web)
-            assert status == 403 and said.endswith("let its address be one of this machine"), said
+            assert status == 403 and said.endswith("must be an address of this machine"), said
         # The second tag reads as the end of the first one, which would be ::1 then.
         hidden = {"name": "web", "port": 1, "tags": ["own-address=::123", "\u20261"]}
         assert stranger.refusal("POST", "/services", hidden, **web)[0] == 403
@@ -431,7 +431,7 @@ def test_tokens():
         for taken in ("pay-1", "pay-2"):
             for check in ({}, {"Check": {"TTL": "30s"}}):
                 status, said = stranger.refusal(*register, {"ID": taken, "Name": "web", "Port": 9002, **check}, **web)
-                assert status == 403 and said.startswith("this token may change web alone"), said
+                assert status == 403 and said.startswith("this token can modify only web"), said
         put(api, "check/pass/service:pay-2")
         assert [one["ServicePort"] for one in api.get("/v1/catalog/service/pay")] == [9001, 9003]
         # An ID that is the name of a service is that service's, also when another one has taken it.
@@ -513,7 +513,7 @@ def check_id_of_container(api):
         ("POST", "/services", {"name": "box", "port": 7, "tags": ["check=told id=container x"]}),
     ):
         status, said = api.refusal(method, path, body)
-        assert status == 400 and "another ID" in said, said
+        assert status == 400 and "reserved for containers" in said, said
 
 
 def check_port_of_other_machine(api, web):
@@ -529,7 +529,7 @@ def check_port_of_other_machine(api, web):
 def check_file_without_tokens(cluster, node):
     (cluster.dir / "tokens").write_text("")
     node.signal(signal.SIGHUP)
-    until("the log says that the tokens stay", lambda: node.logged("keeps its former tokens"))
+    until("the log says that the tokens stay", lambda: node.logged("keeps its previous tokens"))
 
 
 def check_removed_token_that_waits(cluster, node, api):
@@ -709,7 +709,7 @@ def test_transactions():
         assert "Session" not in do(("check-session", "b", mine), ("set", "c"))[1]
         assert do(("lock", "b", {"Session": session(api)}), status=409) and do(("unlock", "b", mine)) and do(("delete", "b")) == []
         # Bounds, bad input, and who may do it.
-        assert do(("set", "c"), ("get", "c"), status=409)[0]["What"].endswith("has changed the key before")
+        assert do(("set", "c"), ("get", "c"), status=409)[0]["What"].endswith("already modified in this transaction")
         for bad in ("get-tree", "c"), ("set", ""), ("set", "c", {"Value": "?"}), ("lock", "c"), ("set", "c", {"Key": 1}), (
                 "cas", "c", {"Index": "7"}):  # which would be 0: only if there is none
             do(bad, status=400)

@@ -50,8 +50,8 @@ def test_labels():
         told = node.json("services", "shop")[0]
         assert told["vhosts"] == ["shop.corp.internal"] and "blue" in told["tags"] and told["weight"] == 2, told
         refused = node.ask("withdraw", "shop")
-        assert refused.returncode != 0 and f"service 'shop' on port {ports[0]} is that of container shop-1" in refused.stderr
-        assert "; stop it, or change its label" in refused.stderr
+        assert refused.returncode != 0 and f"service 'shop' on port {ports[0]} is managed by container shop-1" in refused.stderr
+        assert "; stop the container, or change its label" in refused.stderr
         # The names of compose, as another project may have an `api`, too; a second service; no label at all.
         engine.run("corp-api-1", ports[1], {"hivemind": "", "com.docker.compose.project": "corp", "com.docker.compose.service": "api"})
         engine.run("db-1", ports[2], {"hivemind.admin": f"db-admin {ports[2]}"})
@@ -68,7 +68,7 @@ def test_labels():
         engine.containers["new".ljust(64, "_")]["Name"] = "/corp-web-1"
         engine.change("new", "start", Pid=process.pid, Status="running")
         until("it is served", lambda: services(node, "web") == {ports[6]: "served"})
-        assert "is that of container corp-web-1" in node.ask("withdraw", "web").stderr
+        assert "is managed by container corp-web-1" in node.ask("withdraw", "web").stderr
         # A container that runs is renamed, as when a new one takes the place of an old one.
         engine.run("wiki-new", ports[11], {"hivemind": ""})
         until("it is served", lambda: services(node, "wiki-new") == {ports[11]: "served"})
@@ -80,7 +80,7 @@ def test_labels():
         until("it is served", lambda: services(node, "turn") == {ports[9]: "served"})
         engine.run("second", ports[9], {"hivemind": "turn"}, listens=False)
         until("it is told", lambda: node.facts().get("failing container second", "").endswith("first "
-              f"{cluster.dir}/engine.sock; # stop it, or change its label"))
+              f"{cluster.dir}/engine.sock; # stop the container, or change its label"))
         engine.remove("first")
         until("it has the service", lambda: "that of container second" in node.ask("withdraw", "turn").stderr)
         engine.remove("second")
@@ -112,9 +112,9 @@ def test_labels():
         with contextlib.closing(Engine(cluster.dir / "other.sock")) as other, reader(cluster, node, cluster.dir / "other.sock"):
             other.run("nowhere-1", 80, {"hivemind": "nowhere"}, ip="", listens=False)
             until("both are told", lambda: {"failing container nowhere-1", "failing container wrong-1"} <= set(node.facts()))
-        for name, why in ("closed-1", "it has published no port"), ("local-1", "published where no other machine reaches it"):
-            assert f"{why}; # write ports: [\"80\"]" in facts[f"failing container {name}"], facts
-        assert "unrecognized option '--wieght'; # change its label" in facts["failing container wrong-1"], facts
+        for name, why in ("closed-1", "it has published no port"), ("local-1", "that other machines can reach"):
+            assert f"{why}; # use ports: [\"80\"]" in facts[f"failing container {name}"], facts
+        assert "unrecognized option '--wieght'; # change the container's label" in facts["failing container wrong-1"], facts
         for name in "open-1", "outer-1":
             assert "; # write the one in the container into the label: shop 80" in facts[f"failing container {name}"], facts
         assert "gets the visitors of all sites" in facts["failing container sites-1"], facts

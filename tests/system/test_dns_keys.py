@@ -173,7 +173,7 @@ def test_all_servers_are_replaced():
         assert done.returncode == 1 and "there is a key old" in done.stderr, done
 
         done = node.ask("leave")
-        assert done.returncode == 1 and "the secret of role dns is on no other machine" in done.stderr, done
+        assert done.returncode == 1 and "only this machine has the secret of role dns" in done.stderr, done
         key = servers.export("old")
         kept = (node.data / "dns-keys").read_bytes()
         replace(node, kept)

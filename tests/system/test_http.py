@@ -87,7 +87,7 @@ def test_reads():
         assert api.get("/services") == node.json("services")
         assert (one := api.get("/services")[0])["tags"] == ["canary"] and one["vhosts"] == ["shop.test"]
         assert api.get("/services/web") == node.json("services", "web")
-        assert api.refusal("GET", "/services/wbe") == (404, "no host announces service wbe: did you mean web?")
+        assert api.refusal("GET", "/services/wbe") == (404, "service wbe is not registered; did you mean web?")
         assert node.ask("withdraw", "web").returncode == 0
         assert api.get("/services") == []
         assert api.get("/members") == node.json("members")
@@ -140,7 +140,7 @@ def test_a_token_on_two_lines():
         node, port, tokens = start_with_tokens(cluster)
         tokens.write_text(f"{TOKENS}web-0123456789abcdefgh announce db\n")
         node.signal(signal.SIGHUP)
-        until("the file is refused", lambda: node.logged("line 7: line 4 has the same token"))
+        until("the file is refused", lambda: node.logged("line 7: duplicate token, already on line 4"))
         api = Api(port, "web-0123456789abcdefgh")
         assert api.refusal("POST", "/services", {"name": "db", "port": 80})[0] == 403
         assert api.send("POST", "/services", {"name": "web", "port": 80})[0] == 200
@@ -229,9 +229,9 @@ def test_tokens():
         assert Api(port).get("/livez") == "ok\n" and Api(port).get("/readyz?verbose") == "healthy\n"
         assert reader.get("/services", Host="hive.example.org") == []
         assert reader.refusal("POST", "/services", service) == (
-            403, "this takes a token with the right announce, and yours is read")
+            403, "this request requires the announce permission, but the token has the read permission")
         assert web.send("POST", "/services", service)[0] == 200
-        assert web.refusal("POST", "/services", {"name": "db", "port": 1}) == (403, "this token may change web alone, not db")
+        assert web.refusal("POST", "/services", {"name": "db", "port": 1}) == (403, "this token can modify only web, not db")
         assert web.refusal("POST", "/services", {**service, "tags": ["id=db"]})[0] == 403
         for site in ("login.home.arpa", "webmail.home.arpa", "web.evil.org"):
             status, said = web.refusal("POST", "/services", {**service, "vhosts": [site]})
@@ -266,7 +266,7 @@ def test_a_scope_leaves_room():
             said = list(pool.map(lambda i: web.send("POST", "/services", {"name": "web", "port": i})[0], range(1, 600)))
         assert said.count(200) >= 512 and set(said) == {200, 429}, said
         assert web.refusal("POST", "/services", {"name": "web", "port": 999}) == (
-            429, "this host has 512 services that this token may change, which is the most: withdraw some")
+            429, "this host has reached the limit of 512 services for this token's scope; deregister unused services")
         assert web.send("POST", "/services", {"name": "web", "port": 1})[0] == 200
         for name, token in ("web2", "web2-0123456789abcdefgh"), ("db", ADMIN):
             assert Api(port, token).send("POST", "/services", {"name": name, "port": 1})[0] == 200
@@ -281,8 +281,8 @@ def test_long_names_hold_up_nobody():
         def announce(number):
             vhosts = [f"{one}.{number}.{long}" for one in range(64)]
             return api.send("POST", "/services", {"name": f"s{number}", "port": 1000 + number, "vhosts": vhosts})[2]
-        refused = next(said for said in map(announce, range(64)) if "more tags and virtual hosts" in str(said))
-        assert "fit into one write" in str(refused)
+        refused = next(said for said in map(announce, range(64)) if "tags and virtual hosts" in str(said))
+        assert "total size limit" in str(refused)
         assert "committed at" in node.ask("announce", "other", "9000").stdout
 
 
@@ -318,7 +318,7 @@ def test_tokens_stay_while_others_can_ask():
         assert Api(api).refusal("GET", "/members")[0] == 401
         node.file.write_text(node.text.replace(section, f"http: {{listen: '127.0.0.1:{api}'}}\n"))
         node.signal(signal.SIGHUP)
-        until("the reload is through", lambda: node.logged("tokens kept until a restart"))
+        until("the reload is through", lambda: node.logged("tokens kept until restart"))
         assert Api(api).refusal("GET", "/members")[0] == 401
 
 
@@ -327,10 +327,10 @@ def test_bad_input():
         _, port, _ = start_with_tokens(cluster)
         api = Api(port, ADMIN)
         assert api.refusal("POST", "/services", '{"name": "web",\n "port" 80}')[1].startswith(
-            "the body is no JSON: line 2, column ")
+            "invalid JSON in the request body: line 2, column ")
         assert api.refusal("POST", "/services", {"name": "web", "prot": 80}) == (
-            400, "line 1, column 17: unknown key 'prot': did you mean 'port'?; port is missing: where it listens")
-        assert api.refusal("GET", "/servces") == (404, "there is no such path: did you mean /services?")
+            400, "line 1, column 17: unknown key 'prot': did you mean 'port'?; port is missing: port on which the instance listens")
+        assert api.refusal("GET", "/servces") == (404, "path not found; did you mean /services?")
         for path, role in ("/store", "store"), ("/store/blog", "store"), ("/zones", "dns"):
             status, why = api.refusal("GET", path)
             assert status == 503 and f"no member has the {role} role" in why, (path, status, why)
@@ -339,7 +339,7 @@ def test_bad_input():
         assert api.refusal('P"T', "/services")[0] == 405
         status, headers, _ = api.send("OPTIONS", "/services")
         assert (status, headers["Allow"]) == (204, "GET, HEAD, POST, OPTIONS")
-        assert api.refusal("POST", "/services", "x" * (2 << 20)) == (413, "a request has at most 1 MiB: send less at once")
+        assert api.refusal("POST", "/services", "x" * (2 << 20)) == (413, "the request exceeds the limit of 1 MiB; split it into smaller requests")
         assert api.refusal("GET", "/services/%00")[0] == 400
         assert api.get("/services") == []
 
@@ -420,8 +420,8 @@ def test_configuration():
         def check(http_text):
             file.write_text(f"key_file: {cluster.key}\nroles: [host, http]\nhttp: {{{http_text}}}\n")
             return hivemind("check-config", "--modules", file).stderr
-        assert f"{file}:3:8: listen: whoever reaches this address" in check("listen: 10.0.0.1")
-        assert "make it with mode 0600" in check("tokens: /nowhere/tokens")
+        assert f"{file}:3:8: listen: a non-loopback address" in check("listen: 10.0.0.1")
+        assert "create the file with mode 0600" in check("tokens: /nowhere/tokens")
         assert "chmod 600" in check("tokens: /etc/passwd")
         assert check("listen: '127.0.0.1:80'") == ""
         with socket.socket() as other:
@@ -436,7 +436,7 @@ def test_configuration():
             name.write_text("; evil #")
             said = hivemind("doctor", "-c", node.file).stdout
             name.write_text(before)
-            assert f"by , evil # (pid {os.getpid()}): end that, or choose another port\n    ss -ltnp sport = :{taken}\n" in said, said
+            assert f"by , evil # (pid {os.getpid()}); stop that process, or choose another port\n    ss -ltnp sport = :{taken}\n" in said, said
         until("the port is free", lambda: "http.listen" in node.facts())
         assert Api(taken).get("/services") == []
 

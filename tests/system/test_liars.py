@@ -51,7 +51,7 @@ def test_pages_of_zones_without_an_end():
         cluster.found()
         admit_liar(cluster, "dns")
         status, text = admit_api(cluster)("/zones")
-        assert status == 502 and "without an end" in text, (status, text[:200])
+        assert status == 502 and "exceeds the size limit" in text, (status, text[:200])
 
 
 def test_answers_of_a_store():

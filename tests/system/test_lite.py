@@ -133,7 +133,7 @@ def test_two_of_one_device():
             cluster.answers("first", HERE)
             with start("second", "second") as second:
                 until("the second is told", lambda: second.said("refused by") and second.said(
-                    "name cam is in use by another hivemind-lite of this device, at 127.0.0.1:"))
+                    "name cam is in use by another hivemind-lite with the same identity at 127.0.0.1:"))
                 cluster.answers("second", set())
                 cluster.answers("first", HERE)
                 assert second.stop() == 0
@@ -246,7 +246,7 @@ def test_without_quorum_a_new_one_waits():
         cluster.nodes["c1"].kill()
         with Lite(cluster, "cam", "--join", f"127.0.0.1:{cluster.nodes['d1'].port}", "--service",
                   "video:8080") as lite:
-            until("it says that it is not served", lambda: lite.said("but it is not served until"))
+            until("it says that it is not served", lambda: lite.said("is not served until"))
             assert cluster.answer("d1", "video") == set() and not lite.said("and served")
             cluster.nodes["c1"].start()
             until("it says that it is", lambda: lite.said("and served"))

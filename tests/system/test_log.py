@@ -213,7 +213,7 @@ def test_what_is_refused():
                 "0" * 31 + "1", "--seq", 2**63)
         refused(host, 2, "takes NAME", "append")
         old = "0" * 31 + "1"
-        refused(host, 1, "session is not known", "append", "orders", "x", "--session", old, "--seq",
+        refused(host, 1, "session is unknown", "append", "orders", "x", "--session", old, "--seq",
                 1)
         refused(host, 2, "does not have the control role", "remove", "orders", "h0")
         refused(host, 3, "member nobody not found", "add", "orders", "nobody")

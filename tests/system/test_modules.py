@@ -110,11 +110,11 @@ def test_what_the_document_shows():
         until("the other one is asked", lambda: '"node": "web2"' in
               show(nodes[0], "web2", "--format", "json").stdout)
         done = show(nodes[0], "web3")
-        assert done.returncode == 3 and "no member has this name" in done.stderr, done
+        assert done.returncode == 3 and "node not found" in done.stderr, done
         api = Api(ports[2])
         assert api.get("/load/web2")["node"] == "web2"
         assert "/load/{node}" in api.get("/openapi.json")["paths"]
-        assert api.refusal("GET", "/load/web3") == (404, "no member has this name; `hivemind members` lists all")
+        assert api.refusal("GET", "/load/web3") == (404, "node not found; list the nodes with `hivemind members`")
         assert api.refusal("GET", "/load/-")[0] == 400
         nodes[1].kill()
         assert show(nodes[0], "web2", "--timeout", "1s").returncode != 0
@@ -388,7 +388,7 @@ def test_forged_sessions_leave_the_leader_time():
         assert thief.ask("leave").returncode == 0
         first = int(node.facts()["control.commit"])
         until("sessions end", lambda: int(node.facts().get("control.commit", 0)) > first + 200, 60)
-        assert all(int(ms) < 3000 for ms in re.findall(r"node was busy.* ms=(\d+)", node.log.read_text()))
+        assert all(int(ms) < 3000 for ms in re.findall(r"event loop stalled.* ms=(\d+)", node.log.read_text()))
 
 
 def test_a_dns_filter():
@@ -410,7 +410,7 @@ def test_a_dns_filter():
         assert ask(server, "ads.example", TXT) == (NOERROR, [])
         # Its own table reads its settings.
         for settings, finding in (("name: [ads.example]", "did you mean 'names'"), ("names: [a..b]", "a..b"),
-                                  ("names: [a.b], address: '::1'", "address is an IPv6 one"), ("", "names")):
+                                  ("names: [a.b], address: '::1'", "must be an IPv4 address"), ("", "names")):
             one.rewrite(block(settings))
             line = node.text[:node.text.index("plugin:")].count("\n") + 1
             done = hivemind("check-config", node.file)

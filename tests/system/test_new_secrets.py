@@ -66,7 +66,7 @@ def test_what_nobody_reads_ends_with_the_revocation():
         allow_what_it_says(control, thief)
         until("its last record is listed", lambda: "6.6.6.6" in server.ask("dns list", ZONE).stdout)
         done(control, "revoke", "junk")
-        until("doctor says why nothing is replaced", lambda: "knows the secret of role dns" in server.ask("doctor").stdout, 60)
+        until("doctor says why nothing is replaced", lambda: "has the secret of role dns" in server.ask("doctor").stdout, 60)
         done(server, "dns key remove", "zz", "--force")
         until("the zone has another key", lambda: keys(server) - old, 60)
         assert len(secrets(server)) == 2

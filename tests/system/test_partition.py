@@ -149,14 +149,14 @@ def test_an_address_that_changes():
         other.move("10.9.0.77")
         until("it is back, elsewhere", lambda: at() == [(number, f"10.9.0.77:{PORT}")])
         until("it is well", host.is_healthy)
-        assert host.logged("address has changed")
+        assert host.logged("address changed")
         # Without any for a while it waits for its own, and does not settle on loopback.
         one.leave()
-        until("it says so", lambda: control.logged("address is gone"))
+        until("it says so", lambda: control.logged("address lost"))
         one.move(one.address)
         until("it has its host again", lambda: at() == [(number, f"10.9.0.77:{PORT}")])
         until("they are well", lambda: control.is_healthy() and host.is_healthy())
-        assert not control.logged("address has changed")
+        assert not control.logged("address changed")
 
 
 def hold(address):
@@ -228,7 +228,7 @@ def test_a_lookup_that_outlives_its_node():
         until("it starts", lambda: host.logged("msg=starting"))
         place.move("10.9.0.77")
         until("it starts again", lambda: host.logged("addr=10.9.0.77:9610 data="))
-        until("its own lookup has ended", lambda: not host.alive() or host.logged("does not resolve"))
+        until("its own lookup has ended", lambda: not host.alive() or host.logged("cannot resolve join address"))
         assert host.alive(), host.process.poll()
 
 
@@ -244,7 +244,7 @@ def test_a_lost_address_and_silent_name_servers():
         hosts.write_text("")
         place.silence_names(stack, cluster.dir, 30)
         place.leave()
-        until("it says so", lambda: control.logged("address is gone"))
+        until("it says so", lambda: control.logged("address lost"))
         told = control.ask("status", "--timeout", "10s")
         assert told.returncode == 1 and f"waits for {place.address}" in told.stdout, told
         place.move("10.9.0.77")

@@ -84,20 +84,20 @@ def test_refused():
     with place() as at:
         key = at.home / "key"
         at.expect(1, "keygen", "-o", "/etc/key", said="cannot make the key file /etc/key: Permission "
-                  "denied; it must be possible for this user (uid 65534)")
+                  "denied; grant access to this user (uid 65534)")
         at.expect(0, "keygen", "-o", key)
         text = f"key_file: {key}\nname: a\nroles: [host]\nadvertise: 127.0.0.1:{free_ports(1)[0]}\n"
         file = at.write("a.yaml", text)
-        at.expect(1, "run", "-c", file, said=": Permission denied; let this user (uid 65534) do so, or "
-                  "name another data directory (`data_dir`, in nginx `state`)")
+        at.expect(1, "run", "-c", file, said=": Permission denied; grant access to this user (uid 65534), or "
+                  "use a different data directory (`data_dir`, or `state` in nginx)")
         secret = at.write("b.yaml", text, mode=0o600, owner=0)
         at.expect(2, "check-config", secret, said=f"{secret}: Permission denied; let this user (uid "
                   "65534) read it")
         os.chown(key, 0, 0)
         at.expect(1, "run", "-c", file, said=f"{file}:1:1: cannot read the key file {key}: Permission "
-                  f"denied; it must be possible for this user (uid 65534): chown 65534 {key}")
+                  f"denied; grant access to this user (uid 65534): chown 65534 {key}")
         key.chmod(0o644)  # a copy by root; 0600 would only close it to this user
-        at.expect(1, "run", "-c", file, said=f"others can read the key file {key} (mode 0644): chown "
+        at.expect(1, "run", "-c", file, said=f"other users can read the key file {key} (mode 0644): chown "
                   f"65534 {key} && chmod 0600 {key}")
         key.chmod(0o600)
         os.chown(key, STRANGER, STRANGER)
@@ -106,7 +106,7 @@ def test_refused():
         file.write_text(text + f"data_dir: {at.home}/a\n")
         for env in {}, {"XDG_RUNTIME_DIR": "/root"}:
             at.expect(1, "run", "-c", file, env=env, said=".sock: ")
-            at.expect(1, "run", "-c", file, env=env, said="; `socket` names another place")
+            at.expect(1, "run", "-c", file, env=env, said="set `socket` to a different path")
 
 
 def test_two_nodes():
@@ -137,8 +137,7 @@ def test_two_nodes():
         # Of somebody else's node it is said whose it is.
         at.home.chmod(0o755)
         at.runtime.chmod(0o755)
-        at.expect(4, "status", user=OTHER, env=named, said=f"{sockets[0]}: not allowed; it is for its "
-                  "user and the group hivemind: become one of them")
+        at.expect(4, "status", user=OTHER, env=named, said=f"{sockets[0]}: permission denied; use sudo, or join the group hivemind")
 
 
 def test_dev():

@@ -210,12 +210,12 @@ def test_nobody_answers():
             return
         cluster, net, machine = there
         code = create(cluster.nodes["h1"]).split("@")[0]
-        assert refused(machine, f"{code}@{machine.address}", "new-1", "no node listens at") == 4
-        assert refused(machine, code, "new-1", "name one behind the token") == 2
+        assert refused(machine, f"{code}@{machine.address}", "new-1", "no node is listening at") == 4
+        assert refused(machine, code, "new-1", "append a member's address") == 2
         net.add(f"{SILENT}/24")
         with contextlib.ExitStack() as stack:
             places.cover(stack, cluster.dir, "/etc/resolv.conf", "nameserver 127.0.0.1\n")
-            assert refused(machine, f"{code}@nowhere.invalid", "new-1", "does not resolve") == 2
+            assert refused(machine, f"{code}@nowhere.invalid", "new-1", "cannot resolve") == 2
             for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM):
                 quiet = stack.enter_context(socket.socket(socket.AF_INET, kind))
                 quiet.bind((SILENT, PORT))
@@ -256,7 +256,7 @@ def test_like_tells_the_services():
         until("the successor has the same", lambda: lines[1] in control.ask("token create", "--like", "h2").stderr)
         assert "like h2 at 127.0.0.1 means --roles host" in control.ask("token create", "--like", "h2").stderr
         assert "announce" not in control.ask("token create", "--like", "c1").stderr, "it has no role host"
-        assert "another key" not in done.stderr
+        assert "different cluster key" not in done.stderr
         dead.dir.rename(cluster.dir / "former")
         for name, port in zip(("h1-nginx", "h1"), free_ports(2)):  # anybody can take these names
             dead = cluster.add(name, port, "host", join_line, data=cluster.dir / f"other-{name}").start()

@@ -239,14 +239,14 @@ TEST(test_every_cut_is_noticed)
     make_file(&source, &file);
     for (size_t size = 0; size < file.size; size++) {
         assert_int_equal(read_file((struct hm_bytes){file.data, size}, &seen, &error), HM_DAMAGED);
-        assert_true(says(&error, "cut off"));
+        assert_true(says(&error, "truncated"));
     }
-    assert_true(says(&error, "behind its last section"));
+    assert_true(says(&error, "after its last section"));
     read_file((struct hm_bytes){file.data, file.size / 2}, &seen, &error);
     assert_true(says(&error, "section 1 of 2 (the event log, events)"));
     hm_put_u8(&file, 0);
     assert_int_equal(read_file(hm_buf_view(&file), &seen, &error), HM_DAMAGED);
-    assert_true(says(&error, "there is more"));
+    assert_true(says(&error, "trailing data"));
     end_all(&source, &file, &error);
 }
 
@@ -315,7 +315,7 @@ TEST(test_blocks_out_of_place_are_refused)
         put_message(&file, sum, &(struct hm_message){.kind = HM_MSG_backup_end, .backup_end = end});
         assert_int_equal(read_file(hm_buf_view(&file), &seen, &error),
                          what == 12 ? HM_OK : HM_DAMAGED);
-        assert_int_equal(says(&error, "is out of place"), what != 12);
+        assert_int_equal(says(&error, "unexpected block"), what != 12);
         hm_buf_fini(&file);
     }
     source.names[0].log = 0;

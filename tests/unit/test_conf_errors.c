@@ -86,10 +86,10 @@ TEST(test_errors_of_keys, set_up, tear_down)
          "  - name: c\n"
          "    port: 3\n"
          "    check: {http: /x, tcp: true}\n",
-         "a.yaml:4:5: name is missing in services: name of the service; machines with the same "
-         "service use the same name\n"
+         "a.yaml:4:5: name is missing in services: service name; all instances of a service use "
+         "the same name\n"
          "a.yaml:7:5: tcp or http or https or command or none is missing in check: pass if a TCP "
-         "connection to the host's first address and the service's port can be made\n"
+         "connection to the service's port on the host's first address succeeds\n"
          "a.yaml:10:23: 'tcp' and 'http' exclude each other: write one of them\n"},
         {"key_file: /k\n"
          "roles: [host]\n"

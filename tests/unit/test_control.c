@@ -336,7 +336,7 @@ TEST(test_one_node_a_path)
     world_init(&world);
     assert_int_equal(hm_control_listen(world.path, &error), -1);
     hm_put_u8(&error, 0);
-    assert_non_null(strstr((char *)error.data, "another node answers"));
+    assert_non_null(strstr((char *)error.data, "is in use by another node"));
     /* A file that a killed node left behind is no obstacle. */
     char stale[100];
     struct sockaddr_un name = {.sun_family = AF_UNIX};

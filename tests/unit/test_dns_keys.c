@@ -190,7 +190,7 @@ TEST(test_who_gets_the_secret)
     static const uint8_t others[] = {0, 2, 9}; /* a command, a control node, no member */
     for (size_t i = 0; i < sizeof others; i++) {
         ask_secret(&running, others[i], lock);
-        expect_answer(&running, "is for nodes with role dns");
+        expect_answer(&running, "only nodes with role dns");
         assert_int_equal(running.ctx.body.size, 0);
     }
     ask_secret(&running, 3, lock);

@@ -342,7 +342,7 @@ TEST(test_what_is_not_kept_is_said)
     WAIT(&world, host->outcome_count == 10);
     assert_int_equal(world_state(host, 0).oldest, 7);
     assert_int_equal(hivemind_read(host->logs[0], 6, entries, 8, &count), HM_COMPACTED);
-    assert_non_null(strstr(hivemind_error(host->server), "oldest is 7"));
+    assert_non_null(strstr(hivemind_error(host->server), "oldest entry is 7"));
     assert_int_equal(hivemind_watch(host->logs[0], 6, on_committed, host, &watch), HM_COMPACTED);
     host->pushed = 6;
     assert_int_equal(hivemind_watch(host->logs[0], 7, on_committed, host, &watch), HM_OK);

@@ -328,7 +328,7 @@ TEST(test_what_is_forgotten_is_not_kept)
     struct hivemind_log_config again = {.name = "list", .machine = world_machine};
     assert_int_equal(hivemind_forget(host.logs[0]), HM_OK);
     assert_int_equal(hivemind_open(host.server, &again, &self, 1, &host.logs[0]), HM_CONFLICT);
-    assert_non_null(strstr(hivemind_error(host.server), "was forgotten"));
+    assert_non_null(strstr(hivemind_error(host.server), "was deleted"));
     world_submit(&host, 1, "too");
     serve_until(host.server, &host.outcome_count, 3);
     assert_int_equal(hivemind_server_free(host.server), HM_OK);

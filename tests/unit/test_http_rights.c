@@ -55,17 +55,17 @@ TEST(test_wrong_lines)
         const char *text;
         const char *said;
     } cases[] = {
-        {"", "it has no token"},
-        {"# nothing\n", "it has no token"},
-        {"* write\n", "line 1: a token has 16 to 255 letters"},
-        {"\nshort read\n", "line 2: a token has 16 to 255 letters"},
-        {"secret-0123456789\"ab read\n", "line 1: a token has"},
+        {"", "the file contains no token"},
+        {"# nothing\n", "the file contains no token"},
+        {"* write\n", "line 1: a token must consist of 16 to 255 letters"},
+        {"\nshort read\n", "line 2: a token must consist of 16 to 255 letters"},
+        {"secret-0123456789\"ab read\n", "line 1: a token must"},
         {"secret-0123456789ab\n",
-         "line 1: the second word is none of read, announce, write, admin"},
+         "line 1: the second field must be read, announce, write or admin"},
         {"secret-0123456789ab raed\n", "did you mean read?"},
-        {"read secret-0123456789ab\n", "line 1: a token has"},
+        {"read secret-0123456789ab\n", "line 1: a token must"},
         {"# two scopes\nsecret-0123456789ab write a\n\nsecret-0123456789ab write b\n",
-         "line 4: line 2 has the same token"},
+         "line 4: duplicate token, already on line 2"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct hm_buf error = {0};
@@ -135,7 +135,7 @@ TEST(test_files)
     refuse_file(path, "chmod 600");
     close(fd);
     unlink(path);
-    refuse_file(path, "make it with mode 0600");
+    refuse_file(path, "create the file with mode 0600");
     refuse_file("/tmp", "this is no plain file");
 }
 

@@ -107,14 +107,14 @@ TEST(test_wrong_targets)
         const char *target;
         const char *said;
     } cases[] = {
-        {"services", "begins with /"},
+        {"services", "must begin with /"},
         {"/%", "hexadecimal"},
         {"/%4", "hexadecimal"},
         {"/%zz", "hexadecimal"},
         {"/a%00b", "control characters"},
         {"/a%0ab", "control characters"},
-        {"/?x=%ff", "no UTF-8"},
-        {"/1/2/3/4/5/6/7/8/9/10/11/12/13/14/15/16/17", "more than 16 parts"},
+        {"/?x=%ff", "invalid UTF-8"},
+        {"/1/2/3/4/5/6/7/8/9/10/11/12/13/14/15/16/17", "more than 16 segments"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct hm_arena arena = {0};
@@ -171,7 +171,7 @@ TEST(test_find)
     assert_int_equal(http_status, 405);
     assert_string_equal((const char *)allow.data, "GET, HEAD, POST, OPTIONS");
     hm_buf_fini(&allow);
-    assert_said(&why, "DELETE is not for this path");
+    assert_said(&why, "method DELETE is not allowed");
     assert_null(find("GET", "/servces/web", &http_status, &allow, &why));
     assert_int_equal(http_status, 404);
     assert_said(&why, "did you mean /services?");
@@ -275,8 +275,8 @@ TEST(test_wrong_parameters)
     } cases[] = {
         {"/services", "", "name is missing"},
         {"/services", "{\"name\": \"web\",\n \"port\" 80}", "line 2, column "},
-        {"/services", "[1]", "one JSON object"},
-        {"/services", "name: web\nport: 80\n", "no JSON"},
+        {"/services", "[1]", "must be a JSON object"},
+        {"/services", "name: web\nport: 80\n", "invalid JSON"},
         {"/services", "{\"name\": \"web\", \"prot\": 80}", "did you mean 'port'?"},
         {"/services", "{\"name\": \"web\",\n \"port\": 80000}", "line 2, column 10: "},
         {"/services", "{\"name\": \"web\", \"port\": {\"a\": 1}}", "port takes an integer"},

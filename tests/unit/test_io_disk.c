@@ -388,9 +388,8 @@ TEST(test_lock_and_leftovers)
     assert_int_equal(hm_disk_lock(below, &second, &error), HM_BUSY);
     hm_put_u8(&error, 0);
     snprintf(wanted, sizeof wanted,
-             "another hivemind (pid %d) uses %s; stop it, or name another data directory "
-             "(`data_dir`, in "
-             "nginx `state`)",
+             "another hivemind process (pid %d) is using %s; stop that process, or use a different "
+             "data directory (`data_dir`, or `state` in nginx)",
              (int)getpid(), below);
     assert_string_equal((char *)error.data, wanted);
     close(lock);
@@ -399,7 +398,7 @@ TEST(test_lock_and_leftovers)
     assert_int_equal(hm_disk_lock(below, &second, &error), HM_IO);
     lock_fails_with = 0;
     hm_put_u8(&error, 0);
-    assert_non_null(strstr((char *)error.data, "its file system has no locks"));
+    assert_non_null(strstr((char *)error.data, "does not support locks"));
     assert_int_equal(hm_disk_lock(below, &second, &error), HM_OK);
     close(second);
     snprintf(path, sizeof path, "%s/state.new", below);

@@ -111,7 +111,7 @@ TEST(test_only_the_last_may_be_an_older_one)
         for (size_t i = 0; i < 4; i++) {
             disk_bytes(file)[sizeof header - 4 + i] = (uint8_t)(crc >> (8 * i));
         }
-        expect_damage(&disk, "when it was written (byte 32)");
+        expect_damage(&disk, "was renamed");
         memcpy(disk_bytes(file), header, sizeof header);
     }
 
@@ -129,7 +129,7 @@ TEST(test_only_the_last_may_be_an_older_one)
     for (uint64_t number = last_number(&disk, &first); number > last; number--) {
         disk_remove(&disk, segment_of(&disk, number)->name);
     }
-    expect_damage(&disk, "its header is an older one");
+    expect_damage(&disk, "the header is older");
     disk_fini(&disk);
 }
 

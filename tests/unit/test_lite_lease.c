@@ -237,7 +237,7 @@ TEST(test_a_second_process_of_a_device_is_refused)
         assert_true(device.runs[served].kept);
         assert_false(refused->kept);
         assert_int_equal(device.news[1 - served], LITE_REFUSED);
-        assert_non_null(strstr(refused->reason, "another --name"));
+        assert_non_null(strstr(refused->reason, "different --name"));
         assert_false(lite_lease_withdraw(refused, device.now)); /* that would end the other */
         /* Both are killed. One that is started anew is kept at once, even if its clock was set
          * back. */

@@ -104,7 +104,7 @@ TEST(test_what_is_not_read_is_counted)
     world.full = false;
     hm_log_event(&world.log, HM_LOG_INFO, "three", "%s", "");
     expect(&world, "ts=2023-11-14T22:13:20.123Z level=warn msg=\"log lines lost\" lines=2 "
-                   "reason=\"they were not read as fast\"\n"
+                   "reason=\"the log reader was too slow\"\n"
                    "ts=2023-11-14T22:13:20.123Z level=info msg=three\n");
     hm_log_event(&world.log, HM_LOG_INFO, "four", "%s", "");
     expect(&world, "ts=2023-11-14T22:13:20.123Z level=info msg=four\n");

@@ -365,7 +365,7 @@ TEST(test_appends_need_no_right_clock)
     tell(&cluster, HOST,
          &(struct hm_message){.kind = HM_MSG_log_write,
                               .log_write = {.name = moves, .data = hm_bytes_of_text("b")}});
-    expect_answer(&cluster, HM_SESSION_EXPIRED, "the session is not known");
+    expect_answer(&cluster, HM_SESSION_EXPIRED, "the session is unknown");
     append_on(&cluster, HOST);
     finish(&cluster);
 }

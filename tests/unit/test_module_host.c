@@ -64,18 +64,18 @@ TEST(refuses_what_cannot_be_served)
     assert_int_equal(
         fixture_start(&ctx, NEEDED "services: [{name: a, port: 1, check: {tcp: no}}]\n", &error),
         HM_BAD_CONFIG);
-    assert_non_null(strstr(fixture_text(&error), "neither tcp nor http"));
+    assert_non_null(strstr(fixture_text(&error), "has no type"));
     hm_buf_clear(&error);
     assert_int_equal(
         fixture_start(&ctx, NEEDED "addresses: [10.0.0.1, 0.0.0.0, 224.0.0.1, '::']\n", &error),
         HM_BAD_CONFIG);
     assert_string_equal(fixture_text(&error),
-                        "a.yaml:3:23: addresses: nobody can be reached at 0.0.0.0: write an "
-                        "address of this machine, or remove it\n"
-                        "a.yaml:3:32: addresses: nobody can be reached at 224.0.0.1: write an "
-                        "address of this machine, or remove it\n"
-                        "a.yaml:3:43: addresses: nobody can be reached at ::: write an address of "
-                        "this machine, or remove it\n");
+                        "a.yaml:3:23: addresses: 0.0.0.0 is not a unicast address; use an address "
+                        "of this machine, or remove the entry\n"
+                        "a.yaml:3:32: addresses: 224.0.0.1 is not a unicast address; use an "
+                        "address of this machine, or remove the entry\n"
+                        "a.yaml:3:43: addresses: :: is not a unicast address; use an address of "
+                        "this machine, or remove the entry\n");
     hm_buf_fini(&error);
     fixture_fini(&ctx);
 }
@@ -85,17 +85,17 @@ TEST(announces_with_reasons)
     struct hm_module_ctx ctx;
     start(&ctx, NEEDED "services: [{name: web, port: 80}]\n");
     announce_for(&ctx, "web", 80, 60, NULL);
-    assert_string_equal(fixture_text(&ctx.answer),
-                        "EXISTS: service 'web' on port 80 is declared in a.yaml:3; change it there "
-                        "and reload");
+    assert_string_equal(
+        fixture_text(&ctx.answer),
+        "EXISTS: service 'web' on port 80 is declared in a.yaml:3; edit that file and reload");
     announce(&ctx, "not one!", 80);
     assert_non_null(strstr(fixture_text(&ctx.answer), "BAD_ARGUMENT: 'not one!' is not"));
     announce(&ctx, "api", 0);
-    assert_non_null(strstr(fixture_text(&ctx.answer), "BAD_ARGUMENT: the port is 0"));
+    assert_non_null(strstr(fixture_text(&ctx.answer), "BAD_ARGUMENT: invalid port 0"));
     announce_for(&ctx, "api", 90, 0, "no domain");
-    assert_non_null(strstr(fixture_text(&ctx.answer), "'no domain' is not a virtual host"));
+    assert_non_null(strstr(fixture_text(&ctx.answer), "'no domain' is not a valid virtual host"));
     announce_for(&ctx, "api", 90, 0, "*.*.example");
-    assert_non_null(strstr(fixture_text(&ctx.answer), "is not a virtual host"));
+    assert_non_null(strstr(fixture_text(&ctx.answer), "is not a valid virtual host"));
     assert_int_equal(ctx.seq, 1);
     announce_for(&ctx, "api", 90, 0, "API.example");
     expect_services(&ctx, "web:80, api:90 api.example");
@@ -116,7 +116,7 @@ TEST(replaces_one_of_the_most)
         announce(&ctx, "web", port);
     }
     announce(&ctx, "web", HM_HOST_SERVICES_MAX + 1);
-    assert_non_null(strstr(fixture_text(&ctx.answer), "1024 services already"));
+    assert_non_null(strstr(fixture_text(&ctx.answer), "limit of 1024 services"));
     announce_for(&ctx, "web", 7, 0, "shop.example");
     assert_non_null(strstr(fixture_text(&ctx.answer), "report"));
     fixture_fini(&ctx);
@@ -212,8 +212,8 @@ TEST(what_the_log_lets_it_keep_is_asked_for)
     assert_int_equal(ctx.seq, seq);
     refuse(&ctx, &(struct hm_refusals){&(struct hm_claim_refusal){{0}}, 1});
     ctx.module->status(&ctx);
-    assert_non_null(
-        strstr(fixture_text(&ctx.facts), "failing virtual hosts=a host is granted 1024"));
+    assert_non_null(strstr(fixture_text(&ctx.facts),
+                           "failing virtual hosts=this host has reached the limit of 1024"));
     refusal = (struct hm_claim_refusal){.reason = hm_bytes_of_text("no room for --internal")};
     refuse(&ctx, &refusals);
     ctx.module->status(&ctx);
@@ -271,8 +271,8 @@ TEST(drains_one_or_all)
     announce(&ctx, "new", 1);
     expect_services(&ctx, "web:80 *, api:90, new:1 *");
     ctx.module->status(&ctx);
-    assert_string_equal(fixture_text(&ctx.facts), "services=3, 1 of them announced by command\n"
-                                                  "draining until undrain=web:80, new:1\n");
+    assert_string_equal(fixture_text(&ctx.facts), "services=3 (1 registered at runtime)\n"
+                                                  "drained services=web:80, new:1\n");
     drain(&ctx, "", false);
     expect_services(&ctx, "web:80, api:90, new:1");
     fixture_fini(&ctx);
@@ -345,14 +345,14 @@ TEST(only_root_gives_addresses)
     }
     assert_true(hm_addr_parse("10.0.0.5", 9610, &ctx.config.addr));
     announce_at(&ctx, "web", 80, "127.0.0.7");
-    assert_non_null(strstr(fixture_text(&ctx.answer), "other machines do not reach it there"));
+    assert_non_null(strstr(fixture_text(&ctx.answer), "other machines cannot reach"));
     expect_services(&ctx, "");
     fixture_fini(&ctx);
     fixture_init(&ctx, &hm_host_module, true);
     assert_int_equal(
         fixture_start(&ctx, NEEDED "services: [{name: web, port: 80, address: 0.0.0.0}]\n", &error),
         HM_BAD_CONFIG);
-    assert_non_null(strstr(fixture_text(&error), "is not the one IP address"));
+    assert_non_null(strstr(fixture_text(&error), "only one address"));
     hm_buf_fini(&error);
     fixture_fini(&ctx);
 }
@@ -454,8 +454,8 @@ TEST(every_finding_is_told)
     hm_conf_errors_print(&errors, &told);
     assert_string_equal(
         fixture_text(&told),
-        "a.yaml:5:22: a check that is neither tcp nor http: write tcp: true, or "
-        "leave the check out\n"
+        "a.yaml:5:22: the check has no type; set tcp: true, http, https or command, or remove the "
+        "check\n"
         "a.yaml:6:3: service 'a' on port 2 is declared in a.yaml:4 already: remove one\n"
         "a.yaml:7:3: service 'A' on port 2 is declared in a.yaml:4 already: remove one\n");
     hm_conf_errors_fini(&errors);

@@ -187,7 +187,7 @@ TEST(a_command_is_a_check)
         {"/bin/true", NULL},
         {"echo; echo lag of 3 h >&2; echo more; exit 1", "lag of 3 h"},
         {"exit 7", "exit status 7"},
-        {"kill -9 $$", "ended by signal 9"},
+        {"kill -9 $$", "terminated by signal 9"},
         {"/no/such/file 2>/dev/null", "exit status 127"},
         {"sleep 60 & sleep 60", "timed out"},
     };
@@ -290,7 +290,7 @@ TEST(undrained_is_what_passes)
     expect_services(&ctx, drained);
     assert_int_equal(ctx.answer.size, 0);
     check_once(&ctx);
-    assert_non_null(strstr(fixture_text(&ctx.answer), "gets no traffic before its check passes"));
+    assert_non_null(strstr(fixture_text(&ctx.answer), "receives no traffic until"));
     struct hm_message why = {.kind = HM_MSG_checks_query,
                              .checks_query = {.service = hm_name_of("web")}};
     char refused[64];
@@ -487,9 +487,9 @@ TEST(an_http_check_reads_the_status)
         {"HTTP/1.1 204 No Content\r\n\r\n", '+', NULL},
         {"HTTP/1.1 500 Oops\r\nContent-Length: 0\r\n\r\n", '-', "HTTP status 500"},
         {"HTTP/1.1 302 Found\r\nLocation: /\r\n\r\n", '+', NULL},
-        {"HTTP/1.1 200 OK\r\n", '-', "ended before the answer"},
+        {"HTTP/1.1 200 OK\r\n", '-', "closed before a response"},
         {"HTTP/1.0 200\n\nbody", '+', NULL},
-        {"SSH-2.0-OpenSSH\r\n", '-', "no HTTP/1"},
+        {"SSH-2.0-OpenSSH\r\n", '-', "not HTTP/1"},
         {"HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\n\r\n", '+', NULL},
     };
     struct hm_module_ctx ctx;
@@ -535,7 +535,7 @@ TEST(a_path_is_no_second_request)
                                           "    check: {http: \"/a HTTP/1.1\\r\\n\"}\n",
                                    &error),
                      HM_BAD_CONFIG);
-    assert_non_null(strstr(fixture_text(&error), "a.yaml:6:13: the path of a request has no "));
+    assert_non_null(strstr(fixture_text(&error), "a.yaml:6:13: the check path must not "));
     hm_buf_fini(&error);
     fixture_fini(&ctx);
 }

@@ -105,18 +105,18 @@ TEST(test_the_error_says_what_is_wrong)
     assert_int_equal(parse("", &token, "begins with hm1-"), HM_BAD_BYTES);
     assert_int_equal(parse("@10.0.0.1", &token, "begins with hm1-"), HM_BAD_BYTES);
     assert_int_equal(parse("hm2-AAAA", &token, "begins with hm1-"), HM_BAD_BYTES);
-    assert_int_equal(parse("hm1-", &token, "are 0 characters, not 54"), HM_BAD_BYTES);
+    assert_int_equal(parse("hm1-", &token, "found 0 characters"), HM_BAD_BYTES);
     text[57] = 0;
-    assert_int_equal(parse(text, &token, "are 53 characters"), HM_BAD_BYTES);
+    assert_int_equal(parse(text, &token, "found 53 characters"), HM_BAD_BYTES);
     text[10] = '0';
     assert_int_equal(parse(text, &token,
-                           "character 11 is '0', which tokens do not have; is it the "
-                           "letter O?"),
+                           "character 11 is '0', and tokens never contain this character; did you "
+                           "mean the letter O?"),
                      HM_BAD_BYTES);
     text[10] = '\x1b';
     assert_int_equal(parse(text, &token, "character 11 is not printable"), HM_BAD_BYTES);
     assert_int_equal(parse("hm1-AAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA",
-                           &token, "copy it again"),
+                           &token, "copy the token again"),
                      HM_BAD_BYTES);
 }
 

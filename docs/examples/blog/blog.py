@@ -92,22 +92,22 @@ def ask(method, path, body=None, last_event=None, **query):
         answer = connection.getresponse()
         told = answer if last_event and answer.status == 200 else json.load(answer)
     except (OSError, http.client.HTTPException, ValueError) as error:
-        raise Refused(503, "The store does not answer. Please try again.") from error
+        raise Refused(503, "The store is unavailable. Please try again.") from error
     if answer.status >= 400:
-        raise Refused(answer.status, f"This did not work: {told['error']}")
+        raise Refused(answer.status, f"The request failed: {told['error']}")
     return told
 
 
 def claim(name, owner):
     """Makes a name the owner's, who may ask for it again."""
     if not NAME.fullmatch(name):
-        raise Refused(400, "A name has 1 to 30 of a-z, 0-9 and hyphens, and begins with no hyphen.")
+        raise Refused(400, "A name must have 1 to 30 characters (a-z, 0-9 and hyphens) and must not begin with a hyphen.")
     try:
         ask("POST", f"/names/blog:{name}", {"owner": owner})
     except Refused as refused:
         if refused.args[0] == 409:
             raise Refused(409, f"The name {name} is taken.") from refused
-        raise Refused(503, "New names have to wait until this site reaches the others. All else works.") from refused
+        raise Refused(503, "Sign-up is unavailable until this server reconnects to the others. Existing accounts still work.") from refused
 
 
 def draw_slug(owner):
@@ -148,10 +148,10 @@ def form(action, button, fields=""):
     return f'<form method="post" action="/-/{action}">{fields}<button>{button}</button></form>'
 
 
-LOG_IN = form("login", "Log in", '<input name="name" placeholder="Name: a new one becomes yours" required>'
+LOG_IN = form("login", "Log in", '<input name="name" placeholder="Name (a new name creates an account)" required>'
               '<input name="password" type="password" placeholder="Password" required>')
 WRITE = '<input name="title" placeholder="Title" required><textarea name="text" rows="6" required></textarea>'
-SLUG = '<input name="slug" placeholder="Address, if you want to choose it">'
+SLUG = '<input name="slug" placeholder="Custom URL (optional)">'
 
 
 class Visit(http.server.BaseHTTPRequestHandler):
@@ -236,7 +236,7 @@ class Visit(http.server.BaseHTTPRequestHandler):
             whom = f'<input type="hidden" name="name" value="{place}">'
             self.timeline(place, f"by:{place}:", form("follow", button, whom))
         else:
-            raise Refused(404, "There is no such page.")
+            raise Refused(404, "Page not found.")
 
     def timeline(self, title, prefix, above=""):
         if "live" in self.query:
@@ -272,7 +272,7 @@ class Visit(http.server.BaseHTTPRequestHandler):
         acts = {"-/login": self.log_in, "-/logout": self.log_out, "-/post": self.post, "-/follow": self.follow_user}
         size = self.headers.get("Content-Length", "")
         if self.place not in acts or not size.isdecimal():
-            raise Refused(400, "This is none of the forms here.")
+            raise Refused(400, "Unknown form.")
         fields = parse_qsl(self.rfile.read(int(size)).decode(errors="replace"))
         where = acts[self.place]({name: NO_TEXT.sub("", value).strip() for name, value in fields})
         self.send(303, "text/plain", Location=f"/{quote(where)}")
@@ -285,7 +285,7 @@ class Visit(http.server.BaseHTTPRequestHandler):
         if not known:
             claim(name, checked)
         elif not hmac.compare_digest(known["password"], checked):
-            raise Refused(403, "The name is taken, and has another password.")
+            raise Refused(403, "Wrong password, or the name is already taken.")
         secret = secrets.token_urlsafe()
         self.write({"put": f"user:{name}", "row": {"password": checked}},
                    {"put": session_key(secret), "row": {"user": name, "until": int(time.time()) + SESSION_S}})
@@ -301,13 +301,13 @@ class Visit(http.server.BaseHTTPRequestHandler):
         title, text = " ".join(fields.get("title", "").split())[:200], fields.get("text", "")
         words = "-".join(re.findall(r"\w+", title.lower()))[:80]
         if self.cookies.get("session") and not self.user:
-            raise Refused(403, "This site does not know that you have logged in. Please do it again.")
+            raise Refused(403, "Your session was not found. Please log in again.")
         if not words or not text:
-            raise Refused(400, "A post has a text, and a title with a letter or a digit.")
+            raise Refused(400, "A post needs a text, and a title that contains a letter or a digit.")
         if self.user:
             path = f"{self.user}/{words}"
             if self.row(f"post:{path}"):
-                raise Refused(409, "You have a post with this title.")
+                raise Refused(409, "You already have a post with this title.")
         else:
             owner = hashlib.sha256(f"{title}\n{text}".encode()).hexdigest()  # the same post may be sent again
             path = fields.get("slug") or draw_slug(owner)
@@ -330,7 +330,7 @@ class Visit(http.server.BaseHTTPRequestHandler):
         """Who follows already does no longer."""
         name = fields.get("name", "")
         if not self.user or not NAME.fullmatch(name) or not self.row(f"user:{name}"):
-            raise Refused(400, "Users who have logged in follow other users.")
+            raise Refused(400, "Log in to follow another user.")
         key = f"follower:{name}:{self.user}"
         self.write({"put": key, "row": {}} if self.row(key) is None else {"delete": key})
         return f"{name}/"
