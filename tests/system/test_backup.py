@@ -207,7 +207,7 @@ def test_a_backup_misses_nothing():
         # What is not whole is not taken, and said where.
         data = file.read_bytes()
         wrong = cluster.dir / "wrong"
-        for content, said in ((data[:-1], "is cut off"), (data[:300], "is cut off"),
+        for content, said in ((data[:-1], "is truncated"), (data[:300], "is truncated"),
                               (b"", "in its header"), (b"x" * 100, "not a Hivemind backup"),
                               (corrupt_byte(data, -100), "do not match their checksum; the daily backup has other days beside it"),
                               (data[:8] + b"\3" + data[9:], "it is of format 3")):

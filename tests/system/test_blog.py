@@ -35,7 +35,7 @@ def check_wrong_input(site, ann):
             ("post", {"title": "x", "text": "x" * 600000}, 413, "524288"),
             ("login", {"name": "Ann<", "password": "x"}, 400, "1 to 30 of"),
             ("login", {"name": "ann", "password": "x"}, 403, "another password"),
-            ("follow", {"name": "ann"}, 400, "have logged in"), ("nothing", {}, 400, "none of the forms")):
+            ("follow", {"name": "ann"}, 400, "Log in to follow"), ("nothing", {}, 400, "Unknown form")):
         told = nobody.send(site, form, **fields)
         assert told[0] == status and says in told[1], (form, fields, told)
     assert ann.send(site, "post", title="hello script alert 1 SCRIPT", text="x")[0] == 409
@@ -79,7 +79,7 @@ def test_each_side_posts():
             chosen = pool.submit(reader.send, c, "post", title="Chosen", text="x", slug="chosen")
             drawn = pool.submit(Visitor().send, c, "post", title="Drawn", text="x")
             assert ann.send(c, "post", title="Right", text="x") == (303, "/ann/right/")
-            assert chosen.result()[0] == 503 and "have to wait" in chosen.result()[1], chosen.result()
+            assert chosen.result()[0] == 503 and "Sign-up is unavailable" in chosen.result()[1], chosen.result()
             assert drawn.result()[0] == 303 and len(drawn.result()[1]) == 34, drawn.result()
         assert reader.send(a, "post", title="Short", text="x", slug="short") == (303, "/short/")
         assert titles(bob, c, "/-/inbox/")[0] == "Right" and titles(bob, a, "/-/inbox/")[0] == "Left"
