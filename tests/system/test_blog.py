@@ -29,12 +29,12 @@ def titles(visitor, site, path):
 def check_wrong_input(site, ann):
     nobody = Visitor()
     for form, fields, status, says in (
-            ("post", {"title": "?!", "text": "x"}, 400, "with a letter"), ("post", {"title": "x"}, 400, "has a text"),
-            ("post", {"title": "x", "text": "x", "slug": "../a"}, 400, "1 to 30 of"),
+            ("post", {"title": "?!", "text": "x"}, 400, "contains a letter"), ("post", {"title": "x"}, 400, "needs a text"),
+            ("post", {"title": "x", "text": "x", "slug": "../a"}, 400, "1 to 30 characters"),
             ("post", {"title": "x", "text": "x", "slug": "ann"}, 409, "ann is taken"),
             ("post", {"title": "x", "text": "x" * 600000}, 413, "524288"),
-            ("login", {"name": "Ann<", "password": "x"}, 400, "1 to 30 of"),
-            ("login", {"name": "ann", "password": "x"}, 403, "another password"),
+            ("login", {"name": "Ann<", "password": "x"}, 400, "1 to 30 characters"),
+            ("login", {"name": "ann", "password": "x"}, 403, "Wrong password"),
             ("follow", {"name": "ann"}, 400, "Log in to follow"), ("nothing", {}, 400, "Unknown form")):
         told = nobody.send(site, form, **fields)
         assert told[0] == status and says in told[1], (form, fields, told)
