@@ -134,7 +134,7 @@ enum hm_status hm_keyfile_generate(const char *path, struct hm_key *out, struct 
     char text[HM_KEY_TEXT_BYTES];
     int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (fd < 0) {
-        return explain(error, "make", path, errno);
+        return explain(error, "create", path, errno);
     }
     hm_key_draw(&key);
     hm_key_format(&key, text);

@@ -330,8 +330,7 @@ def test_keygen():
         expect(0, "keygen", "-o", key)
         first = key.read_text()
         assert key.stat().st_mode & 0o777 == 0o600 and len(first) == 65
-        expect(1, "keygen", "-o", key, said=f"cannot make the key file {key}: File exists; it is never "
-               "overwritten")
+        expect(1, "keygen", "-o", key, said=f"cannot create the key file {key}: File exists; key files are never overwritten")
         expect(1, "keygen", "-o", f"{directory}/none/key", said="create its directory first")
         assert key.read_text() == first
         assert expect(0, "keygen").stdout != first
@@ -565,7 +564,7 @@ def test_run_refuses():
         expect(2, "run", "-c", node.file, said="advertise: IP")
         node.file.write_text(node.text.replace(str(cluster.key), "/nowhere/key"))
         expect(1, "run", "-c", node.file, said=f"{node.file}:1:1: cannot read the key file /nowhere/key: "
-               "No such file or directory; `hivemind keygen -o /nowhere/key` makes one")
+               "No such file or directory; copy the key from a cluster member, or run `hivemind keygen -o /nowhere/key`")
         node.file.write_text(node.text.replace(str(cluster.key), "/dev/null"))
         expect(1, "run", "-c", node.file, said="the key file /dev/null is not a regular file")
         node.file.write_text(node.text.replace(str(node.data), "/dev/null/data"))

@@ -169,7 +169,7 @@ def test_commands_that_fail_are_counted():
         command.unlink()
         assert node.ask("emit", "gone").returncode == 0
         counts("done=3 failed=2")
-        assert node.logged(f'"command not run" module=webhook command={command} why="No such file or directory"')
+        assert node.logged(f'"cannot run command" module=webhook command={command} why="No such file or directory"')
         assert sorted((cluster.dir / "said").read_text().split()) == ["bad", "good", "good"]
 
 

@@ -83,7 +83,7 @@ def test_refused():
     """Where it may not read or write, the error says what, who it is, and what to do."""
     with place() as at:
         key = at.home / "key"
-        at.expect(1, "keygen", "-o", "/etc/key", said="cannot make the key file /etc/key: Permission "
+        at.expect(1, "keygen", "-o", "/etc/key", said="cannot create the key file /etc/key: Permission "
                   "denied; grant access to this user (uid 65534)")
         at.expect(0, "keygen", "-o", key)
         text = f"key_file: {key}\nname: a\nroles: [host]\nadvertise: 127.0.0.1:{free_ports(1)[0]}\n"

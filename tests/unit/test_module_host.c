@@ -57,9 +57,9 @@ TEST(refuses_what_cannot_be_served)
                                           "- {name: web, port: 80}\n",
                                    &error),
                      HM_BAD_CONFIG);
-    assert_string_equal(
-        fixture_text(&error),
-        "a.yaml:5:3: service 'web' on port 80 is declared in a.yaml:4 already: remove one\n");
+    assert_string_equal(fixture_text(&error),
+                        "a.yaml:5:3: service 'web' on port 80 is already declared in a.yaml:4; "
+                        "remove one of the declarations\n");
     hm_buf_clear(&error);
     assert_int_equal(
         fixture_start(&ctx, NEEDED "services: [{name: a, port: 1, check: {tcp: no}}]\n", &error),
@@ -131,11 +131,12 @@ TEST(withdraws_what_was_announced)
     announce(&ctx, "api", 92);
     withdraw(&ctx, "web", 80);
     assert_string_equal(fixture_text(&ctx.answer),
-                        "DENIED: service 'web' on port 80 is declared in a.yaml:3; remove it there "
-                        "and reload, or drain it");
+                        "DENIED: service 'web' on port 80 is declared in a.yaml:3; remove it from "
+                        "that file and reload, or drain it");
     withdraw(&ctx, "api", 99);
     assert_string_equal(fixture_text(&ctx.answer),
-                        "NOT_FOUND: no service 'api' on port 99 on this host; it has web:80, "
+                        "NOT_FOUND: service 'api' on port 99 is not registered on this host; "
+                        "registered services: web:80, "
                         "api:90, api:91, api:92");
     withdraw(&ctx, "", 0);
     assert_non_null(strstr(fixture_text(&ctx.answer), "NOT_FOUND"));
@@ -159,8 +160,9 @@ TEST(announcements_survive_without_ttl)
     struct hm_buf error = {0};
     start(&ctx, NEEDED);
     withdraw(&ctx, "api", 0);
-    assert_string_equal(fixture_text(&ctx.answer),
-                        "NOT_FOUND: no service 'api' on this host, which has none");
+    assert_string_equal(
+        fixture_text(&ctx.answer),
+        "NOT_FOUND: service 'api' is not registered on this host, which has no services");
     announce_for(&ctx, "api", 90, 0, "api.example");
     announce(&ctx, "gone", 1);
     announce_for(&ctx, "short", 91, 60, NULL);
@@ -315,7 +317,8 @@ TEST(an_address_of_its_own_makes_another_instance)
     expect_services(&again, "web:80, web:80 at 10.0.0.7 *");
     change(&again, "10.0.0.9", HM_WITHDRAW);
     assert_string_equal(fixture_text(&again.answer),
-                        "NOT_FOUND: no service 'web' on port 80 on this host; it has web:80, "
+                        "NOT_FOUND: service 'web' on port 80 is not registered on this host; "
+                        "registered services: web:80, "
                         "web:80 at 10.0.0.7");
     /* An address alone does not mean all services. */
     struct hm_message all = HM_MSG(change_instance, .what = HM_DRAIN, .address = ctx.config.addr);
@@ -337,7 +340,7 @@ TEST(only_root_gives_addresses)
     start(&ctx, NEEDED);
     announce_at(&ctx, "web", 80, "10.0.0.7");
     assert_non_null(
-        strstr(fixture_text(&ctx.answer), "DENIED: service 'web' at 10.0.0.7: an address"));
+        strstr(fixture_text(&ctx.answer), "DENIED: service 'web' at 10.0.0.7: a custom address"));
     ctx.asked_by_owner = true;
     for (size_t i = 0; i < HM_COUNT(wrong); i++) {
         announce_at(&ctx, "web", 80, wrong[i]);
@@ -456,8 +459,10 @@ TEST(every_finding_is_told)
         fixture_text(&told),
         "a.yaml:5:22: the check has no type; set tcp: true, http, https or command, or remove the "
         "check\n"
-        "a.yaml:6:3: service 'a' on port 2 is declared in a.yaml:4 already: remove one\n"
-        "a.yaml:7:3: service 'A' on port 2 is declared in a.yaml:4 already: remove one\n");
+        "a.yaml:6:3: service 'a' on port 2 is already declared in a.yaml:4; remove one of the "
+        "declarations\n"
+        "a.yaml:7:3: service 'A' on port 2 is already declared in a.yaml:4; remove one of the "
+        "declarations\n");
     hm_conf_errors_fini(&errors);
     hm_buf_fini(&told);
     fixture_fini(&ctx);
@@ -561,8 +566,8 @@ TEST(a_list_of_containers_replaces_the_last_one)
     announce(&ctx, "shop", 81);
     withdraw(&ctx, "shop", 81);
     assert_string_equal(fixture_text(&ctx.answer),
-                        "DENIED: service 'shop' on port 81 is that of container a; stop it, or "
-                        "change its label");
+                        "DENIED: service 'shop' on port 81 is managed by container a; stop the "
+                        "container, or change its label");
     /* The list of another engine changes nothing of this one's, nor does the same list again. */
     fixture_request(&ctx, NULL, &HM_MSG(containers, .engine = hm_bytes_of_text("/podman.sock")));
     fixture_request(&ctx, NULL, &list);
