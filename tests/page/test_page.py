@@ -121,7 +121,7 @@ def test_an_operator_at_night(node, browser):
     assert "hivemind token create" in problems, problems
     assert "web: 1 of 4 instances unhealthy" in problems and "failing its health check" in problems, problems
     assert browser.run("document.querySelector('#problems a').hash") == "#service=redis"
-    assert "3 of 3 voters, 1 may fail" in browser.text("#facts")
+    assert "3 of 3 voters, tolerates 1 failure" in browser.text("#facts")
 
     browser.until("$('problems').innerText.includes('failing its health check (GET /health: 503 Service Unavailable)')")
 
@@ -135,8 +135,8 @@ def test_an_operator_at_night(node, browser):
                          "_worker._tcp.corp.internal": ["10.0.3.71:7000", "is left out: draining"],
                          "api.corp.internal": ["→ 10.0.0.21, 10.0.0.22", "virtual host of service api"],
                          "web-1.host.corp.internal": ["→ 10.0.1.11", "is a host"],
-                         "redis.corp.internal": ["has no address", "redis-1 served it until it failed"],
-                         "www.example.org": ["No zone of the cluster contains it"]}.items():
+                         "redis.corp.internal": ["has no address", "redis-1 hosted an instance but failed"],
+                         "www.example.org": ["not in any cluster zone"]}.items():
         browser.run(f"$('find').value = '{name}'; $('find').dispatchEvent(new Event('input'))")
         for part in wanted:
             browser.until(f"$('why').innerText.includes({json.dumps(part)})")
@@ -165,13 +165,13 @@ def three(node):
 @with_page(three)
 def test_a_dead_machine(node, browser):
     browser.until(READY)
-    assert browser.text("#verdict") == "Every service answers; a3 is down", browser.text("#verdict")
+    assert browser.text("#verdict") == "All services are available; a3 is down", browser.text("#verdict")
     problems = browser.text("#problems")
     assert browser.run("$('problems').children.length") == 1 and "node a3 is down" in problems, problems
     assert browser.text("#members-count") == "3"
     assert re.match("web\\s*2 of 3\\s*shop.example.org", browser.text("#services-list")), browser.text("#services-list")
     assert browser.run("document.querySelector('.site a').href") == "http://shop.example.org/"
-    assert browser.run("$('find').placeholder") == "Search, or ask: why web.corp.internal?"
+    assert browser.run("$('find').placeholder") == "Search, or look up a DNS name such as web.corp.internal"
     told = browser.text("#timeline")
     assert "a3 failed; it served web:8080" in told and "nginx" not in told and "host_places" not in told, told
     browser.run("$('events-own').click()")
@@ -182,7 +182,7 @@ def test_a_dead_machine(node, browser):
 def test_kinds_of_answers(node, browser):
     """Also one that only a later release knows."""
     browser.until(READY)
-    for kind, said in ("federation", "nearest data centre"), ("secondary", "from its primary"), ("moon", "does not know: moon"):
+    for kind, said in ("federation", "nearest data center"), ("secondary", "from its primary"), ("moon", "does not recognize: moon"):
         domain = f"{kind}.corp.internal"
         node.holder = lambda _, domain=domain, kind=kind: {"name": domain, "zone": "corp.internal", "holder": kind}
         browser.run(f"$('find').value = 'why {domain}'; $('find').dispatchEvent(new Event('input'))")
@@ -242,12 +242,12 @@ def test_live(node, browser):
     browser.until("$('members-count').innerText == '46'")
 
     node.silent = True
-    browser.until("$('link').innerText.startsWith('no answer')")
-    browser.until("$('problems').innerText.startsWith('The node does not answer')")
+    browser.until("$('link').innerText.startsWith('disconnected')")
+    browser.until("$('problems').innerText.startsWith('The node is unreachable')")
     node.fail("web-1")
     node.silent = False
     browser.until("$('timeline').innerText.includes('web-1 failed; it served web:8080')")
-    browser.until("$('link').innerText == 'live' && !$('problems').innerText.includes('not answer')")
+    browser.until("$('link').innerText == 'live' && !$('problems').innerText.includes('node is unreachable')")
 
 
 @with_page(company)
@@ -268,18 +268,18 @@ def test_many_tabs(node, browser):
 
 @with_page(company, streams=False, token="secret-of-sixteen")
 def test_token_and_no_stream(node, browser):
-    browser.until("$('verdict').innerText == 'This node asks for a token'")
+    browser.until("$('verdict').innerText == 'Authentication required'")
     assert browser.text("#link") == "waiting for a token", browser.text("#link")
     assert "alive" not in browser.text("main"), browser.text("main")
-    for text, then in (("wrong", "$('token').innerText.includes('does not know this token')"), (node.token, "$('token').hidden")):
+    for text, then in (("wrong", "$('token').innerText.includes('Invalid token')"), (node.token, "$('token').hidden")):
         browser.run(f"$('secret').value = '{text}'; $('token').requestSubmit()")
         browser.until(then)
-    browser.until("$('link').innerText == 'asked every 2 s'")
+    browser.until("$('link').innerText == 'refreshing every 2 s'")
     assert browser.run("document.cookie") == "", "browsers send it to every port of the host"
     browser.run("sessionStorage.setItem('hivemind', 'old')")
-    browser.until("$('problems').innerText.includes('This node asks for another token')")
+    browser.until("$('problems').innerText.includes('The token is no longer valid')")
     browser.run(f"$('secret').value = '{node.token}'; $('token').requestSubmit()")
-    browser.until("$('link').innerText == 'asked every 2 s'")
+    browser.until("$('link').innerText == 'refreshing every 2 s'")
     node.fail("api-1")
     browser.until("$('problems').innerText.startsWith('node api-1 is down')")
 
@@ -344,10 +344,10 @@ def test_a_real_node():
         browser.until("/sick is down[^]*waiting for its health check to pass .*refused/.test($('problems').innerText)")
         browser.until("$('timeline').innerText.includes('web:8080')")
         assert node.ask("dns add", "corp.internal", "*.dev", "1m", "CNAME", "web").returncode == 0
-        for name, why in {"web.corp.internal": "It is the service web", "x.dev.corp.internal": "The records of *.dev.corp.internal",
-                          "_web._tcp.corp.internal": "It is the service web", "corp.internal": "It is the zone itself", "shop.corp.internal": "It is a virtual host of service web",
+        for name, why in {"web.corp.internal": "The name belongs to service web", "x.dev.corp.internal": "static records of *.dev.corp.internal",
+                          "_web._tcp.corp.internal": "The name belongs to service web", "corp.internal": "The name is the zone apex", "shop.corp.internal": "The name is a virtual host of service web",
                           "node-1.host.corp.internal": "node-1 is a host", "other.corp.internal": "No host, service or virtual host",
-                          "web.example.org": "one of the tags that the zone shows: public"}.items():
+                          "web.example.org": "one of the zone's published tags: public"}.items():
             browser.run(f"$('find').value = '{name}'; $('find').dispatchEvent(new Event('input'))")
             browser.until(f"$('why').innerText.includes({json.dumps(why)})")
         browser.run("$('find').value = ''; $('find').dispatchEvent(new Event('input'))")
