@@ -390,7 +390,7 @@ copy_static_licenses() {
         if [ -e "/usr/share/doc/$package/copyright" ]; then
             cp "/usr/share/doc/$package/copyright" "$1/${package%-dev}"
         else
-            echo "warning: the licence of ${package%-dev} was not found; add it before you distribute the tarball" >&2
+            echo "warning: the license of ${package%-dev} was not found; add it before you distribute the tarball" >&2
         fi
     done
     # Debian's copyright files refer to these texts instead of containing them.

@@ -356,7 +356,7 @@ static void status(struct hm_module_ctx *ctx)
         const char *fact;
         bool (*chosen)(const struct hm_host_service *);
     } lists[] = {
-        {"drained services", is_draining},
+        {"draining services", is_draining},
         {"undrain pending", is_to_pass},
         {"failing health check", is_failing},
         {"awaiting first check", is_waiting},

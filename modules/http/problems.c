@@ -32,9 +32,10 @@ const struct hm_http_route hm_http_get_problems = {
     .method = "GET",
     .path = "/problems",
     .right = HM_HTTP_READ,
-    .help = "the problems of the cluster, most severe first, as `hivemind doctor` and the web UI "
-            "show them. `severity` is `critical`, `warning` or `info`; `node` is where to run "
-            "`command`, and empty for any node",
+    .help =
+        "list the problems of the cluster, most severe first, as `hivemind doctor` and the web UI "
+        "show them. `severity` is `critical`, `warning` or `info`; `node` is where to run "
+        "`command`, and empty for any node",
     .handle = get_problems,
     .example = "$URL/problems",
     .answer = "[{\"kind\": \"service_down\", \"severity\": \"critical\", \"title\": \"service shop "

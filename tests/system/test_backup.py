@@ -210,7 +210,7 @@ def test_a_backup_misses_nothing():
         for content, said in ((data[:-1], "is truncated"), (data[:300], "is truncated"),
                               (b"", "in its header"), (b"x" * 100, "not a Hivemind backup"),
                               (corrupt_byte(data, -100), "do not match their checksum; the daily backup has other days beside it"),
-                              (data[:8] + b"\3" + data[9:], "it is of format 3")):
+                              (data[:8] + b"\3" + data[9:], "has format 3")):
             wrong.write_bytes(content)
             bad(hivemind("control", "backup", "--check", wrong), 1, str(wrong), said)
             bad(restore(nodes[0], wrong, "--yes"), 1, str(wrong), said)

@@ -274,7 +274,7 @@ TEST(drains_one_or_all)
     expect_services(&ctx, "web:80 *, api:90, new:1 *");
     ctx.module->status(&ctx);
     assert_string_equal(fixture_text(&ctx.facts), "services=3 (1 registered at runtime)\n"
-                                                  "drained services=web:80, new:1\n");
+                                                  "draining services=web:80, new:1\n");
     drain(&ctx, "", false);
     expect_services(&ctx, "web:80, api:90, new:1");
     fixture_fini(&ctx);
