@@ -436,7 +436,7 @@ def test_configuration():
             name.write_text("; evil #")
             said = hivemind("doctor", "-c", node.file).stdout
             name.write_text(before)
-            assert f"by , evil # (pid {os.getpid()}); stop that process, or choose another port\n    ss -ltnp sport = :{taken}\n" in said, said
+            assert f"by , evil # (pid {os.getpid()}), stop that process, or choose another port\n    ss -ltnp sport = :{taken}\n" in said, said
         until("the port is free", lambda: "http.listen" in node.facts())
         assert Api(taken).get("/services") == []
 
