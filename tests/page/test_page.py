@@ -130,9 +130,9 @@ def test_an_operator_at_night(node, browser):
     browser.call("Input.insertText", text="worker-2")
     browser.until("$('members-count').innerText == '1 of 26'")
     assert browser.text("#services-list").startswith("worker"), browser.text("#services-list")
-    assert "worker-2 drains worker:7000" in browser.text("#timeline"), browser.text("#timeline")
-    for name, wanted in {"why web.corp.internal?": ["→ 10.0.1.11, 10.0.1.12, 10.0.1.14", "web-3 10.0.1.13:8080 is left out: failing its health check"],
-                         "_worker._tcp.corp.internal": ["10.0.3.71:7000", "is left out: draining"],
+    assert "worker-2 is draining worker:7000" in browser.text("#timeline"), browser.text("#timeline")
+    for name, wanted in {"why web.corp.internal?": ["→ 10.0.1.11, 10.0.1.12, 10.0.1.14", "web-3 10.0.1.13:8080 is excluded: failing its health check"],
+                         "_worker._tcp.corp.internal": ["10.0.3.71:7000", "is excluded: draining"],
                          "api.corp.internal": ["→ 10.0.0.21, 10.0.0.22", "virtual host of service api"],
                          "web-1.host.corp.internal": ["→ 10.0.1.11", "is a host"],
                          "redis.corp.internal": ["has no address", "redis-1 hosted an instance but failed"],
