@@ -1,5 +1,5 @@
 #!/bin/sh
-# lite_page.sh HIVEMIND-LITE: hivemind-lite(1), from what its --help says.
+# lite_page.sh HIVEMIND-LITE: hivemind-lite(1), generated from its --help output.
 set -eu
 version=$("$1" --version)
 "$1" --help | awk -v version="$version" '
@@ -10,12 +10,12 @@ version=$("$1" --version)
     }
     NR == 1 {
         print ".TH \"HIVEMIND\\-LITE\" 1 \"\" \"" version "\" \"Hivemind\""
-        print ".nh\n.ad l\n.SH NAME\nhivemind\\-lite \\- announce a device to a Hivemind cluster"
+        print ".nh\n.ad l\n.SH NAME\nhivemind\\-lite \\- announce services to a Hivemind cluster without running a node"
         sub(/^Usage: /, "")
         print ".SH SYNOPSIS\n" literal($0) "\n.SH DESCRIPTION"
         next
     }
-    # "  -n, --name=NAME          text", and lines that go on with the text
+    # "  -n, --name=NAME          text", and its continuation lines
     /^  +--?[a-zA-Z]/ {
         if (!options++) print ".SH OPTIONS"
         sub(/^ +/, "")

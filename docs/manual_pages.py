@@ -9,26 +9,25 @@ import sys
 
 PLACES = {
     "ENVIRONMENT": {
-        "HIVEMIND_SOCKET": "The control socket of the node that commands are for, where several run.",
-        "HIVEMIND_MODULES": "Directories with modules, separated by colons, searched before the others."},
+        "HIVEMIND_SOCKET": "Control socket of the node to connect to, if several nodes run on this machine.",
+        "HIVEMIND_MODULES": "Colon-separated module directories, searched before the default directories."},
     "FILES": {
-        "/etc/hivemind/hivemind.yaml": "What the node of this machine is.",
-        "/etc/hivemind/cluster.key": "The key that all nodes of a cluster share.",
-        "/var/lib/hivemind/NAME": "The state of the node NAME.",
-        "/run/hivemind/NAME.sock": "Its control socket, for root and the group hivemind."}}
+        "/etc/hivemind/hivemind.yaml": "Configuration of this machine's node.",
+        "/etc/hivemind/cluster.key": "Cluster key, shared by all nodes.",
+        "/var/lib/hivemind/NAME": "Data directory of the node NAME.",
+        "/run/hivemind/NAME.sock": "Control socket of the node NAME, accessible to root and the group hivemind."}}
 EXIT_STATUS = {
-    "0": "The command has succeeded, or all is well.",
-    "1": "The command has failed, or something is wrong; a message says what.",
-    "2": "The command line is wrong.",
-    "3": "What was asked for does not exist.",
-    "4": "No node answered.",
-    "5": "Degraded: the control plane has no quorum to commit it."}
+    "0": "Success.",
+    "1": "The command failed or found a problem, which it prints.",
+    "2": "Invalid command line or configuration.",
+    "3": "The requested object was not found.",
+    "4": "No node responded.",
+    "5": "Degraded: the control plane has no quorum."}
 ABOUT_SETTINGS = """\
-The configuration of a node is a file in YAML. The node of a machine has `/etc/hivemind/hivemind.yaml`, which `hivemind init` \
-writes; `hivemind run -c FILE` uses another file. The files `conf.d/*.yaml` beside it are part of the configuration and have \
-further keys.
-`hivemind check-config FILE` lists all errors. A reload (`systemctl reload hivemind`, or SIGHUP) reads the files again, applies \
-the changes that are possible while the node runs, and fails if there are others. Wrong files change nothing."""
+A node is configured with a YAML file. `hivemind init` and `hivemind join` write `/etc/hivemind/hivemind.yaml`; \
+`hivemind run -c FILE` uses a different file. The files `conf.d/*.yaml` in the same directory are also part of the configuration.
+`hivemind check-config FILE` lists all errors. A reload (`systemctl reload hivemind`, or SIGHUP) reads the files again and applies \
+the changes that do not require a restart. The reload fails if other changes remain. If a file is invalid, nothing is changed."""
 EXAMPLE = """\
 key_file: /etc/hivemind/cluster.key
 roles: [control, dns, host]
@@ -127,12 +126,12 @@ def write_commands(group, purpose):
             write_commands([use.split()[0]], what)
         else:
             page += write_command(group, use)
-    page += heading("SH", "OPTIONS OF COMMANDS THAT ASK A NODE") + write_options(
+    page += heading("SH", "OPTIONS FOR COMMANDS THAT CONNECT TO A NODE") + write_options(
         re.findall(r"^  .*", ask("status", "--help"), re.MULTILINE), True)
     page += heading("SH", "EXIT STATUS") + entries(EXIT_STATUS)
     if not group:
         topics = dict(line.split("\t") for line in ask("complete", "hivemind help ").splitlines())
-        page += heading("SH", "TOPICS") + prose("`hivemind help TOPIC` prints a part of the manual:")
+        page += heading("SH", "TOPICS") + prose("`hivemind help TOPIC` prints a section of the manual:")
         page += entries({topic: about for topic, about in topics.items() if topic not in lists}, sentence)
         for title, places in PLACES.items():
             page += heading("SH", title) + entries(places)
@@ -154,7 +153,7 @@ def write_settings():
             key, value, default, live, about = row.groups()
             default = default if "required" in default else f"Default: {default}"
             page += (rf".TP" "\n" rf"\fB{literal(key)}\fR ({literal(value)})" "\n" + sentence(about) + ".br\n" +
-                     sentence(f"{default}. A {'reload' if live == 'yes' else 'restart'} changes it"))
+                     sentence(f"{default}. Changes take effect after a {'reload' if live == 'yes' else 'restart'}"))
         elif line.startswith("#"):
             page += heading("SS", line.strip("#` "))
         elif line and not line.startswith("|"):
@@ -166,6 +165,6 @@ PROGRAM, DIRECTORY, SECTION = sys.argv[1], pathlib.Path(sys.argv[2]), sys.argv[3
 VERSION = ask("--version").strip()
 DIRECTORY.mkdir(exist_ok=True)
 if SECTION == "1":
-    write_commands([], "service discovery inside the servers that you run")
+    write_commands([], "self-hosted service discovery for nginx and DNS")
 else:
     write_settings()

@@ -22,7 +22,7 @@ has_store() { hivemind role list | grep -q '^store '; }
 room() { df --output=avail "$here" | awk -v kept=$reserve 'END { print ($1 > kept ? $1 - kept : 0) "K" }'; }
 
 # What a backup says of itself: the cluster's id, and the node that made it. Both become part of commands, and the node is not root.
-about() { hivemind control backup --check "$1" 2>/dev/null | sed -n "s/^a whole backup of cluster \([0-9a-f]*\).*/\1/p; s/^  made .*, on \([A-Za-z0-9-]*\).*/\1/p"; }
+about() { hivemind control backup --check "$1" 2>/dev/null | sed -n "s/^complete backup of cluster \([0-9a-f]*\).*/\1/p; s/^  created .*, on \([A-Za-z0-9-]*\).*/\1/p"; }
 
 # A log that was begun anew has index 0.
 has_names() { hivemind control backup --check "$1" 2>/dev/null | grep -qE '^role\.names +[0-9]+ +[1-9]'; }

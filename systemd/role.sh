@@ -167,7 +167,7 @@ if ! said=$(hivemind check-config 2>&1 >/dev/null); then
     fail "nothing was changed: $said"
 fi
 case "$(systemctl is-active hivemind 2>/dev/null), $said, $after" in
-active,*"only a restart"*) ;;
+active,*"require a restart"*) ;;
 active,*", $before") [ "$verb" = add ] || fail "no role $* here: \`hivemind role list\` tells who has it"
     waits || echo "nothing to change"
     exit ;;

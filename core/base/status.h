@@ -9,16 +9,16 @@
  * Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 unreachable, 5 degraded. */
 #define HM_STATUS_TABLE(X)                                 \
     X(OK, 0, 0, "ok")                                      \
-    X(BAD_BYTES, 1, 1, "malformed bytes")                  \
-    X(BAD_ARGUMENT, 2, 2, "bad argument")                  \
-    X(BAD_CONFIG, 3, 2, "bad configuration")               \
+    X(BAD_BYTES, 1, 1, "malformed data")                   \
+    X(BAD_ARGUMENT, 2, 2, "invalid argument")              \
+    X(BAD_CONFIG, 3, 2, "invalid configuration")           \
     X(NOT_FOUND, 4, 3, "not found")                        \
-    X(EXISTS, 5, 1, "exists already")                      \
+    X(EXISTS, 5, 1, "already exists")                      \
     X(TOO_LARGE, 6, 1, "too large")                        \
     X(FULL, 7, 1, "full")                                  \
     X(NO_SPACE, 8, 1, "no space left on disk")             \
     X(IO, 9, 1, "input/output error")                      \
-    X(DAMAGED, 10, 1, "stored data is damaged")            \
+    X(DAMAGED, 10, 1, "stored data is corrupt")            \
     X(DENIED, 11, 1, "not allowed")                        \
     X(TIMEOUT, 12, 1, "timed out")                         \
     X(UNREACHABLE, 13, 4, "unreachable")                   \
@@ -34,11 +34,11 @@
     X(WRONG_FEATURE, 23, 1, "feature level not supported") \
     X(STALE_EPOCH, 24, 1, "stale epoch")                   \
     X(REMOVED, 25, 1, "removed from the cluster")          \
-    X(UNSEALED, 26, 1, "frame does not open with our key") \
-    X(REPLAYED, 27, 1, "frame was seen before")            \
-    X(COMPACTED, 28, 1, "no longer held, compacted away")  \
-    X(NOT_COMMITTED, 29, 5, "pushed, not committed")       \
-    X(STALE, 30, 1, "older than what is known")
+    X(UNSEALED, 26, 1, "cannot decrypt the frame")         \
+    X(REPLAYED, 27, 1, "replayed frame")                   \
+    X(COMPACTED, 28, 1, "removed by log compaction")       \
+    X(NOT_COMMITTED, 29, 5, "sent, but not committed")     \
+    X(STALE, 30, 1, "outdated version")
 
 enum hm_status {
 #define HM_STATUS_ENUM(name, number, exit_code, text) HM_##name = (number),

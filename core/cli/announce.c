@@ -39,9 +39,9 @@ struct arguments {
 };
 
 static const struct argp_option options[] = {
-    {"vhost", 'H', "NAME", 0, "A virtual host of the service; can be repeated"},
+    {"vhost", 'H', "NAME", 0, "Virtual host that nginx proxies to the service; can be repeated"},
     {"redirect", KEY_REDIRECT, "NAME", 0,
-     "A virtual host that leads visitors to the first --vhost; can be repeated"},
+     "Virtual host that redirects clients to the first --vhost; can be repeated"},
     {"internal", KEY_INTERNAL, 0, 0,
      "Allow only clients with private or loopback addresses to access the virtual hosts"},
     {"allow-from", KEY_ALLOW_FROM, "NETWORK,..", 0,
@@ -49,26 +49,24 @@ static const struct argp_option options[] = {
      "addresses are also allowed. Can be repeated"},
     {"public", KEY_PUBLIC, 0, 0,
      "Remove the IP allowlist that --internal or --allow-from set for the virtual hosts"},
-    {"tag", 't', "WORD", 0, "A tag, which is any text; can be repeated"},
+    {"tag", 't', "WORD", 0, "Add a tag, which can be any text; can be repeated"},
     {"weight", KEY_WEIGHT, "N", 0,
-     "Share of the traffic relative to other instances, 1 to 655 (1)"},
+     "Share of the traffic relative to other instances, 1 to 655 (default: 1)"},
     {"check", KEY_CHECK, "CHECK", 0,
-     "How its health is checked: /PATH (an HTTP request), tcp (a connection), either with a port "
-     "of "
-     "its own as :8008/PATH and tcp:8008, none, or as root a 'COMMAND' that succeeds. Can be "
-     "repeated: all have to pass. Without this the service has failed when its port was open and "
-     "is "
-     "closed for a second"},
+     "Health check: /PATH (HTTP request), https/PATH (HTTPS request), tcp (TCP connection), none, "
+     "or a 'COMMAND' that must exit with code 0 (root only). To check a different port, use "
+     ":8008/PATH, https:8443/PATH or tcp:8008. Can be repeated; all checks must pass. By default, "
+     "the instance fails if its port was open and then stays closed for a second"},
     {"address", KEY_ADDRESS, "IP", 0,
-     "Where others reach the service, if it is not at the address of this machine's node. For "
-     "root"},
+     "IP address of the service, if it differs from the address of this node (root only)"},
     {"ttl", KEY_TTL, "TIME", 0,
-     "Withdraw the service unless it is announced again within this time, or when the node fails "
-     "(a restart is no failure)"},
+     "Withdraw the service if it is not announced again within TIME, or if the node fails. "
+     "Restarting the node does not withdraw the service"},
     {"take-over", KEY_TAKE, 0, 0,
-     "Take over virtual hosts that are still reserved for another service, as they are for a day "
-     "after it went away. PORT 0: for a service that other hosts announce and this one does not"},
-    {"label", KEY_LABEL, 0, OPTION_HIDDEN, "Print the message, for the reader of container labels"},
+     "Take over virtual hosts that are reserved for another service. A reservation lasts for a day "
+     "after that service is withdrawn. Use PORT 0 if the service runs only on other machines"},
+    {"label", KEY_LABEL, 0, OPTION_HIDDEN,
+     "Print the encoded announcement (used internally to parse container labels)"},
     {0},
 };
 
@@ -95,7 +93,8 @@ static void add_vhost(struct arguments *own, bool redirects, char *text, struct 
     uint32_t *count = &own->announce.vhosts_count;
     HM_LOCAL(hm_buf, tag);
     if (*count == HM_VHOSTS_MAX) {
-        argp_error(state, "%s %s: a service has at most %u", option, text, HM_VHOSTS_MAX);
+        argp_error(state, "%s %s: a service can have at most %u virtual hosts", option, text,
+                   HM_VHOSTS_MAX);
     }
     struct hm_domain *place = own->vhosts + (*count)++ - own->redirects;
     memmove(place + 1, place, own->redirects * sizeof *place);
@@ -168,10 +167,11 @@ static int declare(const struct hm_given *given)
     if (hm_may_declare(given)) {
         return hm_declare(service, own->announce.port, &lines);
     }
-    hm_complain(
-        "--check '%s' is neither /PATH, tcp nor none, and a command is for root and the unit "
-        "hivemind: write this into the node's configuration, and reload it:\n%s",
-        own->command, hm_buf_text(&lines));
+    hm_complain("cannot use --check '%s': it is not /PATH, https/PATH, tcp or none, and only root "
+                "can add a check command, on a node that runs as the systemd unit hivemind. Add "
+                "these lines to the node's configuration and reload the node:\n"
+                "%s",
+                own->command, hm_buf_text(&lines));
     return EXIT_USAGE;
 }
 
@@ -215,7 +215,7 @@ static void take_option(struct hm_given *given, int key, char *text, struct argp
     case KEY_TTL:
         announce->ttl_s = hm_option_duration(state, text, "--ttl") / 1000;
         if (announce->ttl_s < 1 || announce->ttl_s > TTL_S_MAX) {
-            argp_error(state, "--ttl is from 1s to 7d, not '%s'", text);
+            argp_error(state, "--ttl must be between 1s and 7d, not '%s'", text);
         }
         break;
     }
@@ -237,12 +237,12 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
     own->announce.timeout_ms = given->options.timeout_ms;
     uint32_t sites = own->announce.vhosts_count - own->redirects;
     if (own->redirects && (sites == 0 || own->vhosts->name.data[0] == '*')) {
-        argp_error(state, "--redirect needs --vhost: the site that visitors are led to, which is "
-                          "the first one and no wildcard");
+        argp_error(state, "--redirect needs --vhost: the first --vhost is the redirect target, and "
+                          "cannot be a wildcard");
     }
     HM_EACH(own->vhosts + sites, own->redirects, redirect) {
         if (HM_FIND(own->vhosts, sites, site, hm_bytes_equal(site->name, redirect->name))) {
-            argp_error(state, "--redirect %.*s is a --vhost, too: a name is served or redirected",
+            argp_error(state, "%.*s cannot be both a --vhost and a --redirect",
                        HM_TEXT(redirect->name));
         }
     }
@@ -252,24 +252,26 @@ static void check_announce(struct hm_given *given, struct argp_state *state)
     }
     if (hm_given_option(given, KEY_PUBLIC)) {
         if (sites == 0 || has_allowlist(given)) {
-            argp_error(state, "--public needs --vhost, the sites to open, and cannot be combined "
-                              "with --internal or --allow-from");
+            argp_error(
+                state,
+                "--public needs --vhost, and cannot be combined with --internal or --allow-from");
         }
         /* This has to be the last tag, which run_announce drops afterwards. */
         add_tag(own, "--public", HM_ALLOW_TAG HM_ALLOW_ANY, state);
     }
     if (own->takes && own->announce.vhosts_count == 0) {
-        argp_error(state, "--take-over needs --vhost: the virtual hosts to take over");
+        argp_error(state, "--take-over needs --vhost to specify the virtual hosts to take over");
     }
     if (own->announce.port == 0 &&
         (own->announce.tags_count || own->announce.weight || own->announce.ttl_s || own->command)) {
-        argp_error(state,
-                   "PORT 0 only takes the names of --vhost over, and announces nothing: give "
-                   "the other options, as --internal, where the service is announced");
+        argp_error(
+            state,
+            "PORT 0 only takes over the virtual hosts and does not announce an instance. Use other "
+            "options, such as --internal, on the machines that announce the service");
     }
     struct hm_addr address = hm_tags_address(own->tags, own->announce.tags_count);
     if (own->command && (own->announce.ttl_s || !hm_addr_is_none(&address))) {
-        argp_error(state, "--ttl and --address are not for a service with a check command");
+        argp_error(state, "--ttl and --address cannot be combined with a check command");
     }
 }
 
@@ -331,7 +333,7 @@ static void hint_at_vhost(struct hm_given *given, const struct hm_name *service)
 {
     if (is_alone(given, service)) {
         struct hm_bytes zone = find_zone(given);
-        printf("  to have it as a web site at nginx, add --vhost %s.%.*s\n", service->text,
+        printf("  to serve it through nginx, add --vhost %s.%.*s\n", service->text,
                zone.size ? (int)zone.size : 4, zone.size ? (const char *)zone.data : "ZONE");
     }
 }
@@ -362,15 +364,17 @@ static bool warn_unserved(const struct hm_instance_view *before, const struct hm
 {
     HM_LOCAL(hm_buf, lost);
     if (now && hm_bytes_equal(now->reason, hm_bytes_of_text("draining"))) {
-        hm_complain("%s is drained: it gets no new requests until `hivemind undrain`",
+        hm_complain("warning: %s is drained and receives no new requests. To resume traffic, run:\n"
+                    "  hivemind undrain",
                     now->service.text);
     }
     if (before && now && before->vhosts_count && now->vhosts_count &&
         !hm_bytes_equal(before->vhosts->name, now->vhosts->name) &&
         hm_tags_redirect(before->tags, before->tags_count, now->vhosts->name) &&
         hm_tags_redirect(now->tags, now->tags_count, before->vhosts->name)) {
-        hm_complain("browsers keep the opposite redirect for an hour, and go in a circle: announce "
-                    "both names with --vhost until then");
+        hm_complain(
+            "warning: browsers cache the previous, opposite redirect for an hour, which causes a "
+            "redirect loop. Announce both names with --vhost until the hour has passed");
     }
     for (uint32_t i = 0; before && now && i < before->vhosts_count; i++) {
         struct hm_bytes name = before->vhosts[i].name;
@@ -380,8 +384,8 @@ static bool warn_unserved(const struct hm_instance_view *before, const struct hm
         }
     }
     if (lost.size) {
-        hm_complain("%s at port %u is not announced any more for a site that it had: to keep that, "
-                    "announce it once more, with%.*s as well",
+        hm_complain("warning: this announcement removed virtual hosts from %s on port %u. To keep "
+                    "them, repeat the command and add:%.*s",
                     now->service.text, now->addr.port, HM_TEXT(lost));
     }
     return lost.size;
@@ -399,8 +403,9 @@ static void warn_loop(const struct hm_announce *announce, const struct hm_addr *
             return;
         }
         if (reply.loops) {
-            hm_complain("nginx itself has port %u, but no `server` for %s, and would ask itself: "
-                        "write one, or announce the port of the application",
+            hm_complain("warning: port %u belongs to nginx, which has no `server` block for %s and "
+                        "would proxy requests to itself. Add a `server` block, or announce the "
+                        "port of the application",
                         addr->port, host);
         }
     }
@@ -430,14 +435,17 @@ static void warn_other_audience(const struct hm_announce *announce, const struct
                 !hm_addr_equal(&one->addr, addr) && has_site(one, announce->vhosts->name) &&
                     (hm_tags_only(one->tags, one->tags_count, &list) == HM_FOR_LISTED) != closes);
     if (other && closes && hm_tags_only(other->tags, other->tags_count, &list) == HM_FOR_ANYBODY) {
-        hm_complain("%s on %s has the site with allow=any, and opens it whenever this instance "
-                    "is gone: take that tag out",
-                    announce->service.text, other->host.text);
+        hm_complain(
+            "warning: %s on %s announces this virtual host with the tag allow=any, so the virtual "
+            "host becomes public whenever this instance is withdrawn. Remove that tag",
+            announce->service.text, other->host.text);
     } else if (other && audience != HM_FOR_UNSAID) {
-        hm_complain(closes ? "%s on %s has the site without --internal: it is closed there, too, "
-                             "until --public, also after `hivemind withdraw`"
-                           : "%s on %s has the site with --internal: it stays closed until that "
-                             "says --public, too",
+        hm_complain(closes
+                        ? "warning: %s on %s announces this virtual host without --internal. The "
+                          "IP allowlist also applies to that instance, and remains after `hivemind "
+                          "withdraw`. To remove the allowlist, announce with --public"
+                        : "warning: %s on %s announces this virtual host with --internal. Access "
+                          "stays restricted until that instance is also announced with --public",
                     announce->service.text, other->host.text);
     }
 }
@@ -455,9 +463,9 @@ static void warn_mixed(struct hm_given *given, const struct hm_announce *announc
             HM_FIND(reply.instances_reply.instances, reply.instances_reply.instances_count, one,
                     !hm_addr_equal(&one->addr, addr) && has_other_sites(&own, one));
         if (other) {
-            hm_complain("%s on %s has the site %.*s: each site has its own visitors, but whoever "
-                        "asks for %s gets either. Where it is another program, announce it by "
-                        "another name",
+            hm_complain("warning: %s on %s has a different virtual host, %.*s. nginx routes each "
+                        "virtual host to its own instances, but a lookup of service %s returns "
+                        "both. If these are different applications, use different service names",
                         announce->service.text, other->host.text, HM_TEXT(other->vhosts->name),
                         announce->service.text);
         }
@@ -495,12 +503,13 @@ static int write_label(const struct arguments *own)
 {
     HM_LOCAL(hm_buf, bytes);
     if (own->takes || own->command || own->announce.ttl_s) {
-        hm_complain("--take-over, --ttl and check commands are not for containers");
+        hm_complain("--take-over, --ttl and check commands are not supported in container labels");
         return EXIT_USAGE;
     }
     const struct hm_name sites = hm_name_of(HM_SITES_SERVICE);
     if (hm_name_equal_nocase(&own->announce.service, &sites)) {
-        hm_complain(HM_SITES_SERVICE " gets the visitors of all sites, and is not for containers");
+        hm_complain(HM_SITES_SERVICE " receives the requests for all virtual hosts, so a container "
+                                     "cannot use this service name");
         return EXIT_USAGE;
     }
     hm_message_encode(&bytes,
@@ -521,7 +530,7 @@ static int run_announce(struct hm_given *given)
     }
     int code = own->takes ? take_vhosts(given, &own->announce) : EXIT_OK;
     if (code == EXIT_OK && own->announce.port == 0 && !given->options.json) {
-        printf("%s has what was taken\n", own->announce.service.text);
+        printf("%s has taken over the virtual hosts\n", own->announce.service.text);
     }
     struct hm_message request = {.kind = HM_MSG_announce, .announce = own->announce};
     if (code == EXIT_OK && own->announce.port && own->command) {
@@ -544,12 +553,14 @@ static int run_announce(struct hm_given *given)
         request.announce.tags_count--;
         request.announce.timeout_ms /= 2; /* so that the report comes in time, whatever it says */
         if (!ask_quietly(given, &request, HM_MSG_change_report, &reply)) {
-            hm_complain("the tag allow=any may stay: announce it once more, without --public");
+            hm_complain("warning: could not remove the temporary tag allow=any. Repeat the command "
+                        "without --public");
         } else if (report.status == HM_NAME_TAKEN) {
-            hm_complain("--public does not count for a name that is refused: repeat it when the "
-                        "service has that");
+            hm_complain("warning: --public has no effect on a rejected virtual host. Repeat the "
+                        "command when the service owns the virtual host");
         } else if (report.status == HM_NOT_COMMITTED) {
-            hm_complain("--public needs a quorum, and is not kept: repeat it when there is one");
+            hm_complain("warning: --public was not saved because there is no quorum. Repeat the "
+                        "command when quorum is restored");
         }
     }
     if (!given->options.json && !hm_addr_is_none(&report.addr)) {
@@ -575,12 +586,13 @@ static int run_announce(struct hm_given *given)
 const struct hm_command hm_command_announce = {
     .name = "announce",
     .words = "NAME PORT",
-    .help = "announce a service of this host",
-    .doc = "Announce the service NAME of this host on PORT, and wait until all nodes that answer "
-           "for it have it. An earlier announcement of the same NAME and PORT is replaced, with "
-           "its virtual hosts.\vThe exit code is 0 when the service is committed and all nodes "
-           "serve it, 1 when some do not yet (they are named) or a virtual host is refused, and 5 "
-           "when the nodes were told but the control plane has no quorum to commit it.",
+    .help = "announce a service on this machine",
+    .doc = "Announce the service NAME on PORT of this machine, and wait until all DNS and nginx "
+           "nodes serve it. This replaces an earlier announcement with the same NAME and PORT, "
+           "including its virtual hosts.\vThe exit code is 0 if the announcement is committed and "
+           "all nodes serve it. It is 1 if a virtual host is rejected, or if some nodes do not "
+           "serve the instance yet; the command lists those nodes. It is 5 if the announcement was "
+           "sent to the nodes but cannot be committed because there is no quorum.",
     .alone_with = KEY_LABEL,
     .example = "web 8080",
     .options = options,

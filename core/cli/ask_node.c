@@ -17,12 +17,15 @@
 static int complain_no_node(const char *what, const char *unit)
 {
     if (unit || access(HM_SETUP_FILE, F_OK) == 0) {
-        hm_complain("%s; start this machine's node with `systemctl start %s`; `hivemind doctor` "
-                    "says why it does not run",
-                    what, unit ? unit : "hivemind");
+        hm_complain(
+            "%s. If the node does not start, `hivemind doctor` shows why. To start the node, run:\n"
+            "  systemctl start %s",
+            what, unit ? unit : "hivemind");
     } else {
-        hm_complain("%s; `hivemind init` makes this machine the first one of a cluster, `hivemind "
-                    "join TOKEN` a further one; `hivemind dev` is a node to try out",
+        hm_complain("%s. To set up a node, run one of:\n"
+                    "  hivemind init          # create a cluster\n"
+                    "  hivemind join TOKEN    # join an existing cluster\n"
+                    "  hivemind dev           # start a temporary node for testing",
                     what);
     }
     return EXIT_UNREACHABLE;
@@ -108,17 +111,19 @@ static int open_only(struct hm_client *client)
         meant++;
     }
     if (kinds[meant].count == 0) {
-        code = complain_no_node(
-            "no node runs on this machine (one with a socket of its own is named by --socket)",
-            NULL);
+        code = complain_no_node("no node is running on this machine (for a node with a custom "
+                                "socket path, use --socket)",
+                                NULL);
     } else if (kinds[meant].count > 1 && (meant == DAEMON || meant == NGINX)) {
-        hm_complain("several nodes run here; name one with --socket or $HIVEMIND_SOCKET:%.*s",
+        hm_complain("several nodes are running on this machine. Select one with --socket or "
+                    "$HIVEMIND_SOCKET:%.*s",
                     HM_TEXT(kinds[meant].list));
         code = EXIT_USAGE;
     } else {
         code = open_named(client, kinds[meant].socket, kinds[meant].unit);
         if (code != EXIT_OK && meant < NGINX && kinds[NGINX].count > 0) {
-            hm_complain("the node in nginx runs: `--socket %s` asks it", kinds[NGINX].socket);
+            hm_complain("the node in nginx is running. To query that node, add `--socket %s`",
+                        kinds[NGINX].socket);
         }
     }
     for (size_t i = 0; i < KINDS; i++) {
@@ -155,14 +160,16 @@ int hm_complain_unanswered(enum hm_status status, uint32_t waited_ms)
 {
     switch (status) {
     case HM_TIMEOUT:
-        hm_complain("the node did not answer within %u ms; --timeout waits longer", waited_ms);
+        hm_complain("the node did not respond within %u ms. Use --timeout to wait longer",
+                    waited_ms);
         return EXIT_UNREACHABLE;
     case HM_BAD_BYTES:
-        hm_complain("the node's answer cannot be read; is the node of another release than this "
-                    "command (" HM_VERSION ")?");
+        hm_complain("cannot parse the node's response. Check that the node runs the same version "
+                    "as this command (" HM_VERSION ")");
         return EXIT_FAILED;
     default:
-        hm_complain("the node has closed the connection, as when it restarts; its log says why");
+        hm_complain("the node closed the connection, possibly because it is restarting. Check the "
+                    "node's log");
         return EXIT_UNREACHABLE;
     }
 }

@@ -14,14 +14,14 @@ bool hm_is_confirmed(const struct hm_given *given)
     if (hm_given_option(given, 'y')) {
         return true;
     }
-    fflush(stdout);                         /* shows the plan first, even if stdout is a pipe */
-    fputs("Type 'yes' to do it: ", stderr); /* stdout is for the result */
+    fflush(stdout);                            /* shows the plan first, even if stdout is a pipe */
+    fputs("Type 'yes' to continue: ", stderr); /* stdout is for the result */
     if (!fgets(line, sizeof line, stdin)) {
         fputc('\n', stderr); /* ends the line at end of file */
         line[0] = '\0';
     }
     if (strcmp(line, "yes\n") != 0) {
-        hm_complain("nothing was changed; --yes skips the question");
+        hm_complain("canceled; nothing was changed. Use --yes to skip the confirmation");
         return false;
     }
     return true;
@@ -45,7 +45,7 @@ bool hm_read_secret(const char *what, char *out, size_t size)
         hidden.c_lflag &= ~(tcflag_t)ECHO;
         (void)sigaction(SIGINT, &end, NULL);
         (void)sigaction(SIGTERM, &end, NULL);
-        fprintf(stderr, "%s, which is not shown: ", what);
+        fprintf(stderr, "Enter the %s (input is hidden): ", what);
         (void)tcsetattr(STDIN_FILENO, TCSANOW, &hidden);
     }
     bool taken = fgets(out, (int)size, stdin) != NULL;
@@ -54,7 +54,7 @@ bool hm_read_secret(const char *what, char *out, size_t size)
         fputc('\n', stderr);
     }
     if (!taken) {
-        hm_complain("no %s on standard input%s%s", what, ferror(stdin) ? ": " : "",
+        hm_complain("cannot read the %s from standard input%s%s", what, ferror(stdin) ? ": " : "",
                     ferror(stdin) ? strerror(errno) : "");
     }
     return taken;

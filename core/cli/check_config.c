@@ -52,7 +52,8 @@ static void tell_left_out(const char *file, const struct hm_loader *loader)
         hm_loader_http_paths(loader, *name, &complaints);
     }
     if (complaints.size) {
-        fprintf(stderr, "%s: role http leaves out: %s\n", file, hm_buf_text(&complaints));
+        fprintf(stderr, "%s: warning: role http ignores some API paths: %s\n", file,
+                hm_buf_text(&complaints));
     }
 }
 
@@ -97,8 +98,8 @@ static bool can_read_secrets(const char *file, const struct hm_settings *setting
     for (size_t i = 0; i < HM_COUNT(paths) && user && user->pw_uid; i++) {
         if (paths[i] && stat(paths[i], &about) == 0 && about.st_uid != user->pw_uid &&
             (about.st_mode & 0077) == 0) {
-            hm_buf_printf(error, "user %s, who runs the node, cannot read %s: chown %s %s\n", name,
-                          paths[i], name, paths[i]);
+            hm_buf_printf(error, "the node runs as user %s, who cannot read %s: chown %s %s\n",
+                          name, paths[i], name, paths[i]);
         }
     }
     return error->size == 0;
@@ -175,10 +176,14 @@ static void print_restart(const char *path)
     static const char directory[] = HM_SETUP_DIRECTORY "/";
     size_t size = strlen(path);
     if (strcmp(path, HM_SETUP_FILE) == 0) {
-        fputs("; `systemctl restart hivemind`", stderr);
+        fputs(". Run:\n"
+              "  systemctl restart hivemind",
+              stderr);
     } else if (strncmp(path, directory, strlen(directory)) == 0 && size > strlen(".yaml") &&
                strcmp(path + size - strlen(".yaml"), ".yaml") == 0) {
-        fprintf(stderr, "; `systemctl restart hivemind@%.*s`",
+        fprintf(stderr,
+                ". Run:\n"
+                "  systemctl restart hivemind@%.*s",
                 (int)(size - strlen(directory) - strlen(".yaml")), path + strlen(directory));
     }
     fputc('\n', stderr);
@@ -201,9 +206,10 @@ static bool tell_restarts(const char *file, const struct hm_settings *settings)
     }
     bool restarts = keys.size > 0 && (status == HM_OK || status == HM_BAD_CONFIG);
     if (status == HM_BAD_CONFIG) {
-        hm_complain("the node goes on as before: %s", hm_buf_text(&keys));
+        hm_complain("the node cannot load the file and keeps its previous configuration: %s",
+                    hm_buf_text(&keys));
     } else if (restarts) {
-        fprintf(stderr, "%s: only a restart of the node takes over what has changed: %s", file,
+        fprintf(stderr, "%s: these changes require a restart of the node: %s", file,
                 hm_buf_text(&keys));
         print_restart(path);
     }
@@ -216,9 +222,10 @@ enum { KEY_MODULES = 0x400, KEY_RELOAD };
 
 static const struct argp_option options[] = {
     {"modules", KEY_MODULES, NULL, 0,
-     "Also run modules that FILE names under `modules`, which may be programs of anybody"},
+     "Also load the third-party modules that FILE lists under `modules`. This runs their code"},
     {"reload", KEY_RELOAD, "PID", 0,
-     "If FILE is right, let the node with this process id read it; fails if that is not enough"},
+     "If FILE is valid, reload the node with this process ID. Fails if a change requires a "
+     "restart"},
     {0},
 };
 
@@ -238,7 +245,7 @@ static void take_option(struct hm_given *given, int key, char *text, struct argp
 static int compare_with_node(const char *file, const struct hm_settings *settings, pid_t reload)
 {
     if (reload && kill(reload, SIGHUP) != 0) {
-        hm_complain("cannot reload the node with process id %d: %s", reload, strerror(errno));
+        hm_complain("cannot reload the node with process ID %d: %s", reload, strerror(errno));
         return EXIT_FAILED;
     }
     return tell_restarts(file, settings) && reload ? EXIT_FAILED : EXIT_OK;
@@ -281,12 +288,12 @@ const struct hm_command hm_command_check_config = {
     .words = "[FILE]",
     .help = "check a configuration for errors",
     .doc =
-        "List all errors in a configuration (" HM_SETUP_FILE
-        "), each with file:line:column. Also check the key file, and that no running node started "
-        "from another file in the same directory uses the same data directory, socket or port. If "
-        "a node runs with it, also name the changes that a "
-        "reload does not take over.\vThe exit code is 0 when there are no errors. The files "
-        "conf.d/*.yaml beside FILE are part of the configuration.",
+        "Check a configuration file (default: " HM_SETUP_FILE
+        ") and list all errors with file, line and column. Also check the key file, and that no "
+        "running node started from another file in the same directory uses the same data "
+        "directory, socket or port. If a running node uses the file, also "
+        "list the changes that require a restart.\vThe exit code is 0 if there are no errors. The "
+        "files conf.d/*.yaml in the directory of FILE are part of the configuration.",
     .alone = true,
     .options = options,
     .example = "/etc/hivemind/node.yaml",

@@ -182,9 +182,9 @@ bool hm_read_secret(const char *what, char *out, size_t size);
 /* Reads the data of a command: `text`, or if that is "-" standard input, into `input`, but not more
  * than `most` bytes. With HM_OPTION_TRIM, which the command lists among its options, the
  * newline at the end is left out. Returns EXIT_OK, or the exit code after printing the reason. */
-#define HM_OPTION_TRIM                                                                 \
-    {                                                                                  \
-        "trim-newline", 'n', NULL, 0, "Leave out the newline that ends standard input" \
+#define HM_OPTION_TRIM                                                                  \
+    {                                                                                   \
+        "trim-newline", 'n', NULL, 0, "Remove the trailing newline from standard input" \
     }
 int hm_given_data(const struct hm_given *given, const char *text, size_t most, struct hm_buf *input,
                   struct hm_bytes *out);

@@ -99,11 +99,15 @@ static void print_help(const struct hm_command *group, const char *path, FILE *o
     fprintf(out, "Usage: %s COMMAND [OPTION...]\n%.*s\n\n", path, (int)first, doc);
     print_verbs(group->verbs, width, out);
     if (*others) {
-        fputs("\nOf roles (of your own, too, if $HIVEMIND_MODULES names the folder):\n", out);
+        fputs("\n"
+              "Commands of roles (set $HIVEMIND_MODULES to include custom modules):\n",
+              out);
         print_verbs(others, width, out);
     }
-    fprintf(out, "\n`%s COMMAND --help` describes a command.%s\n", path,
-            doc[first] ? doc + first + 1 : "");
+    fprintf(out,
+            "\n"
+            "Run `%s COMMAND --help` for details about a command.%s\n",
+            path, doc[first] ? doc + first + 1 : "");
     if (group == &hm_command_hivemind) {
         print_topics(out);
     }
@@ -134,13 +138,14 @@ static int unknown_command(const struct hm_command *group, const char *path, con
         nearest = hm_conf_nearer(word, nearest, (*verb)->name);
     }
     if (word[0] == '-') {
-        hm_complain("%s stands before a command; options come after it: `%s COMMAND [OPTION...]`",
+        hm_complain("option %s must come after the command: `%s COMMAND [OPTION...]`",
                     HM_QUOTED(word), path);
     } else if (nearest) {
-        hm_complain("unknown command %s: did you mean '%s'? `%s --help` lists all", HM_QUOTED(word),
-                    nearest, path);
+        hm_complain("unknown command %s: did you mean '%s'? Run `%s --help` to list all commands",
+                    HM_QUOTED(word), nearest, path);
     } else {
-        hm_complain("unknown command %s; `%s --help` lists all", HM_QUOTED(word), path);
+        hm_complain("unknown command %s. Run `%s --help` to list all commands", HM_QUOTED(word),
+                    path);
     }
     return EXIT_USAGE;
 }
@@ -272,14 +277,14 @@ int hm_given_data(const struct hm_given *given, const char *text, size_t most, s
         input->size -= 65536 - got;
     }
     if (reads && ferror(stdin)) {
-        hm_complain("standard input cannot be read: %s", strerror(errno));
+        hm_complain("cannot read standard input: %s", strerror(errno));
         return EXIT_FAILED;
     }
     *out = reads ? hm_buf_view(input) : hm_bytes_of_text(text);
     out->size -= hm_given_option(given, 'n') && out->size && out->data[out->size - 1] == '\n';
     if (out->size > most) {
-        hm_complain("the data has at most %zu bytes, so nothing was sent; store larger data "
-                    "elsewhere, and send its place",
+        hm_complain("cannot send the data: it exceeds the limit of %zu bytes. Store large data "
+                    "elsewhere and send a reference to it",
                     most);
         return EXIT_USAGE;
     }
@@ -289,7 +294,7 @@ int hm_given_data(const struct hm_given *given, const char *text, size_t most, s
 void hm_check_trim(const struct hm_given *given, struct argp_state *state, const char *text)
 {
     if (hm_given_option(given, 'n') && strcmp(text, "-") != 0) {
-        argp_error(state, "--trim-newline needs standard input: give - in place of DATA");
+        argp_error(state, "--trim-newline applies only to standard input: use - as DATA");
     }
 }
 
@@ -315,19 +320,18 @@ static size_t word_count(const struct hm_command *command, bool least)
 void hm_refuse_words(const struct hm_command *command, struct argp_state *state,
                      const char *surplus)
 {
-    char what[128] = "";
+    char what[256] = "";
     if (surplus && word_count(command, false) == HM_COMMAND_WORDS_MAX) {
-        snprintf(what, sizeof what, "%u words are the most in one call, and %s is one more; ",
+        snprintf(what, sizeof what, "too many arguments (at most %u), starting at %s; ",
                  HM_COMMAND_WORDS_MAX, HM_QUOTED(surplus));
     } else if (surplus) {
-        snprintf(what, sizeof what, "what is %s? ", HM_QUOTED(surplus));
+        snprintf(what, sizeof what, "unexpected argument %s; ", HM_QUOTED(surplus));
     }
     if (command->example && command->words) {
-        argp_error(state, "%sit takes %s: `%s %s`", what, command->words, state->name,
+        argp_error(state, "%sexpected %s, for example `%s %s`", what, command->words, state->name,
                    command->example);
     } else {
-        argp_error(state, "%sit takes %s", what,
-                   command->words ? command->words : "no words, only options");
+        argp_error(state, "%sexpected %s", what, command->words ? command->words : "only options");
     }
 }
 
@@ -374,7 +378,7 @@ static error_t parse_option(int key, char *arg, struct argp_state *state)
         size_t place = place_of(command, key);
         if (!command->option && arg && given->texts[place] &&
             strcmp(arg, given->texts[place]) != 0) {
-            argp_error(state, "--%s is there twice, and takes one value: run this once for each",
+            argp_error(state, "--%s can be given only once. Run the command once for each value",
                        command->options[place].name);
         }
         given->texts[place] = arg ? arg : "";
@@ -433,8 +437,8 @@ static int run_one(const struct hm_command *called, int argc, char **argv)
     }
     const char *dashed = find_dashed(command, argc, argv);
     if (dashed) {
-        hm_complain("%s is no option: write text that has a word with - in quotes, as one word, or "
-                    "all words behind --",
+        hm_complain("unknown option %s. If an argument contains a word that starts with -, quote "
+                    "the whole argument, or put -- before the arguments",
                     HM_QUOTED(dashed));
         return EXIT_USAGE;
     }

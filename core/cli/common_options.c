@@ -16,8 +16,8 @@ static const struct argp_option options[] = {
     {"socket", KEY_SOCKET, "PATH", 0,
      "The node's control socket (default: $HIVEMIND_SOCKET, else the only socket on this machine)",
      90},
-    {"format", KEY_FORMAT, "table|json", 0, "Output format (table)", 90},
-    {"timeout", KEY_TIMEOUT, "TIME", 0, "How long to wait for an answer (5s)", 90},
+    {"format", KEY_FORMAT, "table|json", 0, "Output format (default: table)", 90},
+    {"timeout", KEY_TIMEOUT, "TIME", 0, "How long to wait for a response (default: 5s)", 90},
     {0},
 };
 
@@ -28,7 +28,7 @@ uint64_t hm_option_number(struct argp_state *state, const char *text, const char
     errno = 0;
     unsigned long long value = strtoull(text, &end, 10);
     if (errno != 0 || end == text || *end != '\0' || *text == '-' || value < low || value > high) {
-        argp_error(state, "%s is a number from %llu to %llu, not '%s'", what,
+        argp_error(state, "%s must be a number from %llu to %llu, not '%s'", what,
                    (unsigned long long)low, (unsigned long long)high, text);
     }
     return value;
@@ -38,7 +38,8 @@ struct hm_name hm_option_name(struct argp_state *state, const char *text, const 
 {
     struct hm_name name = {0};
     if (!hm_name_set(&name, text, strlen(text)) || !hm_name_is_label(&name)) {
-        argp_error(state, "%s consists of letters, digits and inner hyphens, at most %d: not '%s'",
+        argp_error(state,
+                   "%s must consist of at most %d letters, digits and inner hyphens, not '%s'",
                    what, HM_NAME_MAX, text);
     }
     return name;
@@ -48,7 +49,7 @@ struct hm_name hm_option_service(struct argp_state *state, const char *text)
 {
     struct hm_name name = {0};
     if (!hm_name_set(&name, text, strlen(text)) || !hm_conf_name_fits(HM_CONF_SERVICE, text)) {
-        argp_error(state, "'%s' is not a service name: %s", text,
+        argp_error(state, "'%s' is not a valid service name: %s", text,
                    hm_conf_type_words(HM_CONF_SERVICE)->example);
     }
     return name;
@@ -59,7 +60,8 @@ struct hm_bytes hm_option_domain(struct argp_state *state, char *text, const cha
     size_t size = strlen(text);
     size -= size > 0 && text[size - 1] == '.';
     if (size == 0 || size > HM_DOMAIN_MAX || strpbrk(text, ":/")) {
-        argp_error(state, "%s is a domain name such as www.corp.internal, not '%s'", what, text);
+        argp_error(state, "%s must be a domain name such as www.corp.internal, not '%s'", what,
+                   text);
     }
     for (size_t i = 0; i < size; i++) {
         text[i] = (char)tolower((unsigned char)text[i]);
@@ -81,7 +83,8 @@ uint32_t hm_option_duration(struct argp_state *state, const char *text, const ch
 {
     uint32_t ms = 0;
     if (!hm_read_duration(text, &ms)) {
-        argp_error(state, "%s is a time such as 500ms, 2s, 5m, 1h or 7d, not '%s'", what, text);
+        argp_error(state, "%s must be a duration such as 500ms, 2s, 5m, 1h or 7d, not '%s'", what,
+                   text);
     }
     return ms;
 }
@@ -98,7 +101,7 @@ static error_t parse_option(int key, char *arg, struct argp_state *state)
         return 0;
     case KEY_FORMAT:
         if (strcmp(arg, "json") != 0 && strcmp(arg, "table") != 0) {
-            argp_error(state, "--format is table or json, not '%s'", arg);
+            argp_error(state, "--format must be table or json, not '%s'", arg);
         }
         out->json = strcmp(arg, "json") == 0;
         return 0;

@@ -309,7 +309,7 @@ static int run_complete(struct hm_given *given)
 const struct hm_command hm_command_complete = {
     .name = "complete",
     .words = "LINE",
-    .help = "what could stand at the end of a line, for shells",
+    .help = "print shell completions for a command line",
     .hidden = true,
     .alone = true,
     .run = run_complete,

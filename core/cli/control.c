@@ -11,7 +11,7 @@ static const struct hm_command *const verbs[] = {
 const struct hm_command hm_command_control = {
     .name = "control",
     .words = "COMMAND",
-    .help = "state and recovery of the control plane",
-    .doc = "The control plane: the nodes that decide by a quorum.",
+    .help = "inspect, back up and recover the control plane",
+    .doc = "Manage the control plane: the control nodes, which commit changes by quorum.",
     .verbs = verbs,
 };

@@ -16,10 +16,11 @@
 enum { KEY_CHECK = 0x400, KEY_LOCAL = 'l' };
 
 static const struct argp_option options[] = {
-    {"check", KEY_CHECK, NULL, 0, "Write no backup, but read FILE and describe it"},
+    {"check", KEY_CHECK, NULL, 0,
+     "Verify and describe the existing backup FILE instead of writing a backup"},
     {"local", KEY_LOCAL, NULL, 0,
-     "Back up what this node has, without asking other nodes for newer data. Works without a "
-     "quorum. Only logs that this node lacks come from others"},
+     "Back up this node's copy of the data, which may be out of date. Works without quorum. Only "
+     "logs that this node does not store are fetched from other nodes"},
     {0},
 };
 
@@ -34,10 +35,12 @@ struct output {
 
 static const char *way_out(int why)
 {
-    return why == ENOENT                                   ? "; make its directory first"
-           : why == EACCES || why == EPERM || why == EROFS ? "; name a file that this user may make"
-           : why == ENOSPC || why == EDQUOT || why == EFBIG ? "; name a file where there is room"
-                                                            : "";
+    return why == ENOENT ? ". Create the directory first"
+           : why == EACCES || why == EPERM || why == EROFS
+               ? ". Choose a directory that this user can write to"
+           : why == ENOSPC || why == EDQUOT || why == EFBIG
+               ? ". Choose a file system with enough free space"
+               : "";
 }
 
 static int file_failed(struct output *output)
@@ -66,8 +69,8 @@ static int open_output(struct output *output)
     }
     if (!is_replaceable(output->file)) {
         output->fd = -1;
-        hm_complain("%s is there and is no plain file, so a backup will not replace it; name "
-                    "another FILE, or - for standard output",
+        hm_complain("cannot write the backup: %s exists and is not a regular file. Specify a "
+                    "different FILE, or - for standard output",
                     output->file);
         return EXIT_FAILED;
     }
@@ -120,7 +123,8 @@ static int copy_piece(struct making *making)
         return code;
     }
     if (hm_backup_write(&making->writer, piece, &making->bytes) != HM_OK) {
-        hm_complain("the node's answer is not a backup; is the node of this release?");
+        hm_complain("cannot write the backup: the node sent invalid data. Check that the node runs "
+                    "the same version as this command");
         return EXIT_FAILED;
     }
     if (begins) {
@@ -140,7 +144,7 @@ static void print_done(const struct making *making)
     char cluster[17];
     snprintf(cluster, sizeof cluster, "%016llx", (unsigned long long)head->cluster);
     if (!making->given->options.json) {
-        printf("backup of cluster %s at epoch %llu, event %llu: %u logs, %llu bytes in %s\n",
+        printf("backup of cluster %s (epoch %llu, event %llu): %u logs, %llu bytes written to %s\n",
                cluster, (unsigned long long)head->epoch, (unsigned long long)making->index,
                making->writer.log_count, (unsigned long long)making->writer.bytes,
                making->output.file);
@@ -183,8 +187,7 @@ static int run_backup(struct hm_given *given)
         return check_backup(given);
     }
     if (strcmp(file, "-") == 0 && isatty(STDOUT_FILENO)) {
-        hm_complain(
-            "a backup cannot be written to a terminal; name a FILE, or redirect the output");
+        hm_complain("cannot write a backup to a terminal. Specify a FILE, or redirect the output");
         return EXIT_USAGE;
     }
     struct making making = {.given = given, .output = {.file = file, .fd = -1}};
@@ -199,12 +202,12 @@ const struct hm_command hm_command_control_backup = {
     .words = "FILE",
     .help = "save the committed data of the control plane to a file",
     .doc =
-        "Write the committed data of the control plane to FILE (- is standard output): members, "
-        "records, all named logs with the entries that they keep, and the logs of roles.\vThe "
-        "command works on any control node, which fetches the logs that it does not carry. Each "
-        "log is read after everything that was committed before the command began. The backup is "
-        "written to FILE.tmp (mode 0600), synced, and renamed. It holds everything that the "
-        "cluster knows except its key. `hivemind control restore` makes a control plane from it.",
+        "Write the committed data of the control plane to FILE (- for standard output): members, "
+        "records, the retained entries of all named logs, and the logs of roles.\vYou can run the "
+        "command on any control node; it fetches logs that it does not store from other nodes. The "
+        "backup includes everything that was committed before the command started. It is written "
+        "to FILE.tmp (mode 0600), synced, and renamed to FILE. The backup does not contain the "
+        "cluster key. To restore it, run `hivemind control restore`.",
     .alone_with = KEY_CHECK,
     .example = "/var/backups/hivemind/control.backup",
     .options = options,

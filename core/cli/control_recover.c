@@ -22,23 +22,23 @@ static void tell_plan(FILE *out, const struct hm_message *plan)
         return;
     }
     fprintf(out,
-            "This node goes on alone, as a control plane of one voter:\n"
-            "  epoch %llu follows epoch %llu\n"
-            "  its log goes to entry %llu, of which it knows %llu to be committed; all of it is "
-            "kept\n"
-            "  its last event is %llu; whatever the others committed behind it is lost\n"
-            "  so is any later `hivemind revoke`: cut those machines off first, and repeat it\n"
-            "  join tokens end: `hivemind token create` makes a new one\n",
+            "This node will become the only voter of the control plane:\n"
+            "  epoch %llu replaces epoch %llu\n"
+            "  all entries of this node's log are kept (last index %llu, known commit index %llu)\n"
+            "  changes that other nodes committed after event %llu are lost\n"
+            "  later `hivemind revoke` commands are lost too: isolate those machines first, then "
+            "revoke them again\n"
+            "  all join tokens become invalid; create new tokens with `hivemind token create`\n",
             (unsigned long long)reply->next_epoch, (unsigned long long)reply->epoch,
             (unsigned long long)reply->last, (unsigned long long)reply->commit,
             (unsigned long long)reply->index);
     if (reply->logs) {
-        fprintf(out, "  named logs that go on likewise: %u\n", reply->logs);
+        fprintf(out, "  named logs that are recovered in the same way: %u\n", reply->logs);
     }
     for (uint32_t i = 0; i < reply->fenced_count; i++) {
         fprintf(out,
-                "  %s at %s is fenced: its services are not served until `hivemind control rejoin` "
-                "there\n",
+                "  %s at %s will be fenced: its services are not served until you run `hivemind "
+                "control rejoin` on it\n",
                 reply->fenced[i].name.size ? reply->fenced[i].name.text : "a node",
                 HM_ADDR_TEXT(&reply->fenced[i].addr));
     }
@@ -69,8 +69,8 @@ static int wait_for_epoch(struct hm_client *client, uint64_t epoch)
         }
         nanosleep(&(struct timespec){.tv_nsec = COMMIT_STEP_MS * 1000000L}, NULL);
     }
-    hm_complain("the new epoch is not durable yet; `hivemind control status` tells how the disk "
-                "is");
+    hm_complain("the new epoch has not been written to disk yet. To check the disk, run:\n"
+                "  hivemind control status");
     return EXIT_FAILED;
 }
 
@@ -116,7 +116,9 @@ static int confirm_and_tell(struct hm_given *given, struct hm_message *request, 
     if (code == EXIT_OK && given->options.json) {
         hm_json_print(json_pack("{s:b}", outcome, true));
     } else if (code == EXIT_OK) {
-        printf("%s; `hivemind status` tells when it is ready\n", done);
+        printf("%s. To check whether it is ready, run:\n"
+               "  hivemind status\n",
+               done);
     }
     return code;
 }
@@ -125,35 +127,37 @@ static int run_rejoin(struct hm_given *given)
 {
     struct hm_message request = HM_MSG(rejoin);
     return confirm_and_tell(given, &request, &request.rejoin.now, "rejoins",
-                            "it starts anew and joins");
+                            "the node is rejoining as a new member");
 }
 
 static int run_found(struct hm_given *given)
 {
     struct hm_message request = HM_MSG(found);
-    return confirm_and_tell(given, &request, &request.found.now, "founds", "it founds a cluster");
+    return confirm_and_tell(given, &request, &request.found.now, "founds",
+                            "the node is bootstrapping a cluster");
 }
 
 const struct hm_command hm_command_control_recover = {
     .name = "recover",
-    .help = "go on with this node after a majority is lost for good",
-    .doc = "Go on with this control node alone, in a new epoch, after a majority of the control "
-           "plane is lost for good. This node keeps its whole log. The other control nodes are "
-           "fenced: they serve nothing until `hivemind control rejoin` is run there.\vRun the "
-           "command on one node only: the survivor whose log is the longest (`hivemind control "
-           "status --local` on each). Entries that were committed without this node are lost.",
+    .help = "recover from the permanent loss of quorum",
+    .doc = "Recover the control plane after a majority of the control nodes is permanently lost. "
+           "This node keeps its entire log and becomes the only voter, in a new epoch. The other "
+           "control nodes are fenced: they serve nothing until you run `hivemind control rejoin` "
+           "on them.\vRun the command on one node only: the surviving control node with the "
+           "longest log. To compare the logs, run `hivemind control status --local` on each node. "
+           "Entries that were committed without this node are lost.",
     .options = options,
     .run = run_recover,
 };
 
 const struct hm_command hm_command_control_rejoin = {
     .name = "rejoin",
-    .help = "join again with a fenced control node",
-    .doc = "Let a fenced control node join again. A control node is fenced when the control plane "
-           "was recovered without it. Its control data is renamed, not deleted, and it starts anew "
-           "under another id. A node that has a quorum is not fenced by messages of others. When "
-           "`hivemind status` on it reports another control plane, this command gives up its own "
-           "control plane for that one.",
+    .help = "rejoin the cluster with a fenced control node",
+    .doc = "Rejoin the cluster with a fenced control node. A control node is fenced when the "
+           "control plane was recovered without it. The node moves its control data to a "
+           "quarantine directory and joins with a new ID. A node that has quorum is never fenced "
+           "automatically. If `hivemind status` on such a node reports another control plane, this "
+           "command makes the node abandon its own control plane and join the other.",
     .options = options,
     .run = run_rejoin,
 };
@@ -161,11 +165,11 @@ const struct hm_command hm_command_control_rejoin = {
 const struct hm_command hm_command_control_found = {
     .name = "bootstrap",
     .help = "bootstrap a cluster with this node alone",
-    .doc =
-        "Bootstrap a cluster with this control node alone, when the missing ones will never come. "
-        "Control nodes bootstrap automatically as soon as a majority of those under join: "
-        "is there. Until then `hivemind status` names the missing nodes, and what they wait "
-        "for.\vRun the command on one node only. Other control nodes without a cluster join it.",
+    .doc = "Bootstrap a cluster with only this control node, if the other control nodes will never "
+           "start. Normally, control nodes bootstrap automatically when a majority of the nodes "
+           "listed in `join` is running. Until then, `hivemind status` lists the missing "
+           "nodes.\vRun the command on one node only. Other control nodes that have no cluster yet "
+           "will join this node.",
     .options = options,
     .run = run_found,
 };

@@ -25,12 +25,13 @@ enum { KEY_CHECK = 0x500, KEY_OTHER_KEY, KEY_REPLACE };
 
 static const struct argp_option options[] = {
     {"config", 'c', "CONFIG", 0,
-     "The configuration of the control node to restore (" HM_SETUP_FILE ")"},
+     "Configuration file of the control node to restore (default: " HM_SETUP_FILE ")"},
     {"yes", 'y', NULL, 0, "Do not ask for confirmation, for use in scripts"},
-    {"check", KEY_CHECK, NULL, 0, "Check whether the backup can be restored, and change nothing"},
+    {"check", KEY_CHECK, NULL, 0,
+     "Check whether the backup can be restored, without changing anything"},
     {"other-key", KEY_OTHER_KEY, NULL, 0,
-     "Accept a node whose key differs from the backup's, for a copy that the old cluster must not "
-     "hear"},
+     "Allow a cluster key that differs from the backup's key, to create a copy that is isolated "
+     "from the original cluster"},
     {"replace", KEY_REPLACE, NULL, 0, HM_RESTORE_REPLACE_HELP},
     {0},
 };
@@ -77,9 +78,10 @@ struct restore {
     int lock;                    /* of the directory; -1: not locked yet */
     struct hm_disk_file *files;  /* in the directory, when it was locked */
     size_t file_count;
-    bool replaces;    /* they have control data, which is put aside */
-    int opened;       /* the directory, if root restores; else -1 */
-    const char *path; /* for all work in the directory; of `opened`, where there is one */
+    bool replaces;        /* they have control data, which is put aside */
+    int opened;           /* the directory, if root restores; else -1 */
+    const char *path;     /* for all work in the directory; of `opened`, where there is one */
+    struct hm_buf *notes; /* follow-up steps, which are printed after the result */
     char opened_path[sizeof "/proc/self/fd/-2147483648"];
 };
 
@@ -127,10 +129,11 @@ static bool refuses_replace(const struct restore *restore, const struct hm_trust
 {
     const struct hm_addr *own = &restore->target->addr;
     if (hm_test_connection(own, NULL) == HM_CONNECTION_TAKEN) {
-        hm_buf_append_text(
-            error, "this node runs, and --replace would give up all that was committed after the "
-                   "backup. If that is meant, `systemctl stop hivemind` first; to finish a restore "
-                   "that is done, leave --replace out");
+        hm_buf_append_text(error,
+                           "cannot restore with --replace: this node is running, and everything "
+                           "committed after the backup would be lost. To finish an earlier "
+                           "restore, omit --replace. To replace the data, first run:\n"
+                           "  systemctl stop hivemind");
         return true;
     }
     const struct hm_node_with_key *runs =
@@ -138,8 +141,10 @@ static bool refuses_replace(const struct restore *restore, const struct hm_trust
                 one->control && hm_test_connection(&one->addr, NULL) == HM_CONNECTION_TAKEN);
     if (runs) {
         hm_buf_printf(error,
-                      "a control node runs at %s: `systemctl stop hivemind` on all of them first. "
-                      "If another machine has that address now, switch it off meanwhile",
+                      "cannot restore with --replace: a control node is running at %s. If a "
+                      "different machine now has that address, shut it down during the restore. "
+                      "Otherwise, first run on every control node:\n"
+                      "  systemctl stop hivemind",
                       HM_ADDR_TEXT(&runs->addr));
     }
     return runs != NULL;
@@ -170,9 +175,9 @@ static enum hm_status check_backup(struct restore *restore, const struct hm_back
         hm_test_connection(&was->addr, NULL) == HM_CONNECTION_TAKEN) {
         hm_buf_printf(
             error,
-            "name %s is held by a member of the backup that is no control node, and runs at "
-            "%s; do this there, or give this node another name, by `name:` in its file or "
-            "--name of `hivemind init`",
+            "cannot restore: in the backup, the name %s belongs to a node that is not a control "
+            "node and is still running at %s. Restore on that machine, or give this node a "
+            "different name with `name:` in its configuration or with `hivemind restore --name`",
             was->name.text, HM_ADDR_TEXT(&was->addr));
         return HM_DENIED;
     }
@@ -181,10 +186,13 @@ static enum hm_status check_backup(struct restore *restore, const struct hm_back
         status == HM_OK && !restore->target->other_key ? find_control(restore, check) : NULL;
     if (control) {
         hm_buf_printf(error,
-                      "control node %s runs at %s, and would lose its hosts to this one: `hivemind "
-                      "token create --like %s` there lets this machine in, after `hivemind control "
-                      "recover` if it has no quorum; if it has lost its data as well, `systemctl "
-                      "stop hivemind` there, then run this again",
+                      "cannot restore: control node %s is still running at %s, and its members "
+                      "would switch to the restored node.\n"
+                      "If that node still has its data, join it instead. Run `hivemind control "
+                      "recover` on it if it has no quorum, then create a token on it:\n"
+                      "  hivemind token create --like %s\n"
+                      "If that node has also lost its data, stop it and repeat the restore:\n"
+                      "  systemctl stop hivemind",
                       control->name.text, HM_ADDR_TEXT(&control->addr), restore->target->name.text);
         status = HM_EXISTS;
     }
@@ -210,9 +218,10 @@ static enum hm_status look_inside(struct restore *restore, const struct hm_backu
 {
     const char *directory = restore->target->directory;
     if (geteuid() == 0 && (restore->opened = hm_disk_open(AT_FDCWD, directory, true)) < 0) {
-        hm_buf_printf(
-            error, "cannot open %s: %s; remove a link there, or write its target under `data_dir`",
-            directory, strerror(errno));
+        hm_buf_printf(error,
+                      "cannot open %s: %s. If this is a symbolic link, remove it, or set "
+                      "`data_dir` to its target",
+                      directory, strerror(errno));
         return HM_IO;
     }
     snprintf(restore->opened_path, sizeof restore->opened_path, "/proc/self/fd/%d",
@@ -337,27 +346,33 @@ static bool choose_key(struct restore *restore, const struct hm_backup_check *ch
     return keeps_own || hm_roles_have(permit.roles, permit.roles_count, "control");
 }
 
-static void tell_of_keys(bool is_believed)
+static void add_key_notes(bool is_believed, struct hm_buf *notes)
 {
-    puts(is_believed
-             ? "  the node has the key of a control node, so the members follow by themselves, "
-               "unless that node has since left, given up role control or been revoked: then each "
-               "needs `hivemind join TOKEN`, with a token from here"
-             : "  the node lacks the key of a control node, " HM_NODE_KEY_FILE
-               " beside the backup: "
-               "each other machine needs `hivemind join TOKEN`, with a token from here. After "
-               "`control restore` an nginx on this machine needs `hivemind init`");
-    printf(
-        "  the keys of the lost machines still count, with their roles: keep one that is in other "
-        "hands cut off until it is revoked here, and each daemon and each nginx follows this node. "
-        "%s\n",
+    hm_buf_printf(
+        notes, "%s\n",
         is_believed
-            ? "If this node has its key, that cannot be revoked: remove " HM_NODE_KEY_FILE
-              " both beside the backup and in the data directory, and restore again with --replace"
-            : "If this node has its name, `hivemind revoke NAME` prints the old key");
-    puts("  repeat each `hivemind revoke` and `allow` that came after the backup; machines that "
-         "joined since need `hivemind join TOKEN`. If a revoked machine got role dns or nginx "
-         "after the backup: `hivemind revoke --secrets`");
+            ? "  - This node has the key of a control node, so the other nodes reconnect "
+              "automatically. If that control node has left, lost role control or been revoked "
+              "since the backup, create tokens here and run `hivemind join TOKEN` on each machine."
+            : "  - This node does not have the key of a control node (" HM_NODE_KEY_FILE
+              " next to the backup). Create tokens here and run `hivemind join TOKEN` on each "
+              "other machine. After `control restore`, also run `hivemind init` if this machine "
+              "runs nginx.");
+    hm_buf_printf(
+        notes,
+        "  - The keys of the lost machines are still valid. If a machine is compromised, keep it "
+        "isolated until you have revoked it here and every daemon and nginx instance has "
+        "reconnected to this node. %s\n",
+        is_believed
+            ? "If this node now uses that machine's key, the key cannot be revoked: "
+              "remove " HM_NODE_KEY_FILE " from both the backup directory and the data directory, "
+              "and restore again with --replace."
+            : "If this node has that machine's name, `hivemind revoke NAME` prints the old key.");
+    hm_buf_printf(
+        notes, "%s\n",
+        "  - Repeat each `hivemind revoke` and `hivemind allow` that you ran after the backup. "
+        "Run `hivemind join TOKEN` on machines that joined after the backup. If a revoked machine "
+        "received role dns or nginx after the backup, run `hivemind revoke --secrets`.");
 }
 
 /* Removes what an interrupted restore has left, or puts the control data aside. */
@@ -371,7 +386,7 @@ static enum hm_status clear_directory(struct restore *restore)
     enum hm_status status = hm_disk_put_aside(restore->path, &where, &error);
     if (status == HM_OK) {
         name_directory(restore, &where);
-        printf("  put the control data aside in %s\n", hm_buf_text(&where));
+        printf("  moved the previous control data to %s\n", hm_buf_text(&where));
     }
     return status;
 }
@@ -388,19 +403,25 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
     if (status == HM_OK) {
         status = hm_restore(config, check, write_ops, restore);
     }
+    if (status == HM_OK) {
+        hm_buf_append_text(restore->notes, "  After the restore:\n");
+    }
     if (status != HM_OK) {
-        hm_buf_printf(error, "cannot write in %s: %s; mend that, then run this again",
+        hm_buf_printf(error, "cannot write to %s: %s. Fix the problem and run the command again",
                       restore->target->directory, hm_status_text(status));
     } else if (hm_state_is_secure(check->state)) {
-        tell_of_keys(is_believed);
+        add_key_notes(is_believed, restore->notes);
     } else if (config->known_epoch) { /* only nodes of secure clusters keep that */
-        puts("  the backup is from before `hivemind control secure`, so the cluster is open again: "
-             "run `hivemind control secure --now`, and repeat each `hivemind revoke`");
+        hm_buf_printf(
+            restore->notes, "%s\n",
+            "  - The backup was made before `hivemind control secure`, so the cluster is open "
+            "again. Run `hivemind control secure --now`, and repeat each `hivemind revoke`.");
     }
     if (status == HM_OK) {
-        puts("  repeat each `hivemind announce --internal`, `--public` and `--take-over` that came "
-             "after "
-             "the backup");
+        hm_buf_printf(
+            restore->notes, "%s\n",
+            "  - Repeat each `hivemind announce` with --internal, --public or --take-over that "
+            "you ran after the backup.");
     }
     hm_wipe(key, sizeof key);
     return status;
@@ -412,10 +433,11 @@ static void tell_plan(const struct restore *restore, const struct hm_backup_chec
 {
     const struct hm_restore_target *target = restore->target;
     hm_read_backup_print(check, false);
-    printf("\nNode %s begins anew with it in %s, as a control plane of one voter:\n"
-           "  epoch %llu follows epoch %llu; what was committed after event %llu is lost\n"
-           "  the other control nodes of the backup are no members any more; they join as new\n"
-           "  everybody else follows by itself, or is found gone\n",
+    printf("\n"
+           "The backup will be restored to node %s in %s, as the only voter of the control plane:\n"
+           "  epoch %llu replaces epoch %llu; changes committed after event %llu are lost\n"
+           "  the other control nodes in the backup are removed, and must join as new members\n"
+           "  all other nodes reconnect automatically, or are marked as failed\n",
            target->name.text, target->directory,
            (unsigned long long)hm_restore_epoch(&check->file.head, restore->config.known_epoch),
            (unsigned long long)check->file.head.epoch,
@@ -470,9 +492,9 @@ int hm_restore_check(const struct hm_restore_target *target, const struct hm_bac
 }
 
 int hm_restore_into(const struct hm_restore_target *target, struct hm_backup_check *check,
-                    const struct hm_given *given)
+                    const struct hm_given *given, struct hm_buf *notes)
 {
-    struct restore restore = {.target = target, .lock = -1, .opened = -1};
+    struct restore restore = {.target = target, .lock = -1, .opened = -1, .notes = notes};
     struct hm_buf error = {0};
     bool done = false;
     describe_self(&restore, check);
@@ -540,7 +562,9 @@ static int restore_node(const struct hm_settings *settings, struct hm_backup_che
         target.directory = (const char *)place.data.data;
         target.name = place.name;
         target.addr = address_of(&place);
-        code = hm_restore_into(&target, check, given);
+        HM_LOCAL(hm_buf, notes);
+        code = hm_restore_into(&target, check, given, &notes);
+        fputs(code == EXIT_OK ? hm_buf_text(&notes) : "", stdout);
     } else if (status == HM_BAD_CONFIG) {
         code = EXIT_USAGE;
     }
@@ -571,14 +595,13 @@ const struct hm_command hm_command_control_restore = {
     .name = "restore",
     .words = "FILE",
     .help = "restore a control node from a backup",
-    .doc =
-        "Make the data directory of a control node from a backup (- is standard input), after all "
-        "control nodes have lost theirs. The node must not run, and its directory must have no "
-        "control data, unless --replace is given. "
-        "When the node is started it goes on alone in a new epoch. The other nodes follow it, or "
-        "join as new ones. It gets the key in file node.key beside FILE, if there is "
-        "one.\vEverything that was committed after the backup is lost. If one control "
-        "node still has its data, start that one instead, and see `hivemind control recover`.",
+    .doc = "Create the data directory of a control node from a backup (- for standard input), "
+           "after all control nodes have lost their data. The node must be stopped, and its "
+           "directory must not contain control data unless you use --replace. When the node "
+           "starts, it is the only voter, in a new epoch. The other nodes reconnect to it or join "
+           "as new members. If the directory of FILE contains node.key, the node uses that "
+           "key.\vEverything that was committed after the backup is lost. If a control node still "
+           "has its data, start that node instead and use `hivemind control recover`.",
     .alone = true,
     .example = "/var/backups/hivemind/control.backup",
     .options = options,

@@ -6,8 +6,9 @@
 #include "core/conf/value.h"
 #include "core/node/logs/backup_check.h"
 
-#define HM_RESTORE_REPLACE_HELP \
-    "Restore over this node's control data, which is put aside. Stop all control nodes first"
+#define HM_RESTORE_REPLACE_HELP                                                             \
+    "Replace this node's control data, which is moved to a quarantine directory. Stop all " \
+    "control nodes first"
 
 struct hm_restore_target {
     const char *directory;
@@ -32,6 +33,7 @@ bool hm_restore_is_revoked(const struct hm_backup_check *check, const struct hm_
 int hm_restore_check(const struct hm_restore_target *target, const struct hm_backup_check *check);
 /* Restores a backup that was checked with its content. An interrupted restore can be repeated.
  * `given`: the command, whose options --check and --yes count, and which may ask for confirmation;
- * NULL: does it silently. Returns the exit code, after printing the reason of a failure. */
+ * NULL: does it silently. Returns the exit code, after printing the reason of a failure.
+ * On success, appends lines with follow-up steps to `notes`, to be printed after the result. */
 int hm_restore_into(const struct hm_restore_target *target, struct hm_backup_check *check,
-                    const struct hm_given *given);
+                    const struct hm_given *given, struct hm_buf *notes);

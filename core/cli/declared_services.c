@@ -76,8 +76,11 @@ int hm_declare(const struct hm_name *service, uint16_t port, const struct hm_buf
     HM_LOCAL(hm_buf, text);
     int code = EXIT_FAILED;
     snprintf(path + size, sizeof path - size, "%s-%u.yaml", service->text, port);
-    hm_buf_printf(&text, "# By `hivemind announce`; `hivemind withdraw %s %u` removes it.\n%.*s\n",
-                  service->text, port, HM_TEXT(*lines));
+    hm_buf_printf(
+        &text,
+        "# Written by `hivemind announce`. To remove this file, run `hivemind withdraw %s %u`.\n"
+        "%.*s\n",
+        service->text, port, HM_TEXT(*lines));
     (void)hm_text_read(path, &before); /* from an earlier announcement */
     if (put_file(path, hm_buf_view(&text))) {
         bool right = is_right();

@@ -43,11 +43,11 @@ struct dev {
 enum { KEY_NAME = 0x300, KEY_ZONE, KEY_MODULES, KEY_ROLES, KEY_NODES };
 
 static const struct argp_option options[] = {
-    {"name", KEY_NAME, "NAME", 0, "The node's name (dev)"},
-    {"zone", KEY_ZONE, "DOMAIN", 0, "The DNS zone (home.arpa)"},
-    {"nodes", KEY_NODES, "NUMBER", 0, "How many nodes, each a process that you may kill (1)"},
-    {"modules", KEY_MODULES, "DIRECTORY", 0, "Where modules of your own are"},
-    {"roles", KEY_ROLES, "ROLES", 0, "Further roles, such as those of these modules"},
+    {"name", KEY_NAME, "NAME", 0, "Name of the node (default: dev)"},
+    {"zone", KEY_ZONE, "DOMAIN", 0, "DNS zone (default: home.arpa)"},
+    {"nodes", KEY_NODES, "NUMBER", 0, "Number of nodes, each in a separate process (default: 1)"},
+    {"modules", KEY_MODULES, "DIRECTORY", 0, "Directory with custom modules"},
+    {"roles", KEY_ROLES, "ROLES", 0, "Additional roles, such as the roles of custom modules"},
     {0},
 };
 
@@ -59,10 +59,10 @@ static void check_dev(struct hm_given *given, struct argp_state *state)
     const char *modules = hm_given_option(given, KEY_MODULES);
     const char *nodes = hm_given_option(given, KEY_NODES);
     char path[PATH_MAX];
-    dev->name = hm_option_name(state, name ? name : "dev", "a node's name");
+    dev->name = hm_option_name(state, name ? name : "dev", "the node name");
     dev->zone = zone ? zone : "home.arpa";
     if (!hm_conf_name_fits(HM_CONF_DOMAIN, dev->zone)) {
-        argp_error(state, "--zone is a domain name such as home.arpa, not '%s'", zone);
+        argp_error(state, "--zone must be a domain name such as home.arpa, not '%s'", zone);
     }
     dev->nodes = nodes ? (uint32_t)hm_option_number(state, nodes, "--nodes", 1, NODES_MAX) : 1;
     if (modules && !realpath(modules, path)) {
@@ -86,8 +86,8 @@ static bool make_directory(struct dev *dev)
             }
         }
     }
-    hm_complain("no directory can be made in $XDG_RUNTIME_DIR, /dev/shm or /tmp: %s; set "
-                "$XDG_RUNTIME_DIR to one that you may write to",
+    hm_complain("cannot create a temporary directory in $XDG_RUNTIME_DIR, /dev/shm or /tmp: %s. "
+                "Set $XDG_RUNTIME_DIR to a writable directory",
                 strerror(errno));
     return false;
 }
@@ -229,7 +229,9 @@ static bool start_node(struct dev *dev, unsigned number)
 static void say_how_to_kill(const struct dev *dev)
 {
     const char *self = program_invocation_name;
-    printf("The other nodes are processes, too. The cluster goes on while most of them live:\n\n"
+    printf("Each node is a separate process. Kill one to test failover; the cluster needs a "
+           "majority:\n"
+           "\n"
            "  %s members --all\n"
            "  %s announce web 8081 --socket %s/2.sock\n",
            self, self, dev->directory);
@@ -249,9 +251,10 @@ static void on_ready(void *context)
             dev->nodes = i - 1;
         }
     }
-    printf("Node %s runs with the roles %s%s. In another terminal:\n\n"
+    printf("Node %s is running with the roles %s%s. Try these commands in another terminal:\n"
+           "\n"
            "  python3 -m http.server 8080 &\n",
-           dev->name.text, hm_buf_text(dev->roles), nginx ? ", an nginx beside it" : "");
+           dev->name.text, hm_buf_text(dev->roles), nginx ? ", and nginx" : "");
     if (dev->own_socket) {
         printf("  export HIVEMIND_SOCKET=%s/dev.sock\n", dev->directory);
     }
@@ -283,11 +286,11 @@ static void on_ready(void *context)
     if (dev->has_http) {
         char host[256] = "";
         gethostname(host, sizeof host - 1);
-        printf("See it in a browser: http://127.0.0.1:%u/; from elsewhere `ssh -L %u:127.0.0.1:%u "
-               "%s` first.\n",
+        printf("Web UI: http://127.0.0.1:%u/ (from another machine, first run `ssh -L "
+               "%u:127.0.0.1:%u %s`)\n",
                dev->page_port, dev->page_port, dev->page_port, host);
     }
-    printf("Ctrl-C stops all and removes all its files.\n");
+    printf("Press Ctrl-C to stop the cluster and remove its files.\n");
     fflush(stdout);
 }
 
@@ -335,11 +338,10 @@ static int run_dev(struct hm_given *given)
 
 const struct hm_command hm_command_dev = {
     .name = "dev",
-    .help = "run a temporary cluster of one node to try things out",
-    .doc =
-        "Try Hivemind out: one process with the usual roles, on loopback and on free ports, with a "
-        "key of its own. It prints commands to try.\vIts files are in a temporary directory, "
-        "which is removed when the command ends by Ctrl-C or with its terminal.",
+    .help = "run a temporary local cluster for testing",
+    .doc = "Run a temporary node with the common roles, on free loopback ports and with a new "
+           "cluster key. The command prints example commands to try.\vThe node's files are in a "
+           "temporary directory, which is removed when you press Ctrl-C or close the terminal.",
     .alone = true,
     .options = options,
     .own_bytes = sizeof(struct dev),

@@ -79,7 +79,7 @@ pid_t hm_dev_start(char *const arguments[])
         _exit(127);
     }
     if (pid < 0) {
-        hm_complain("%s cannot be started: %s", arguments[0], strerror(errno));
+        hm_complain("cannot start %s: %s", arguments[0], strerror(errno));
     }
     return pid > 0 ? pid : 0;
 }

@@ -17,7 +17,7 @@ static void check_emit(struct hm_given *given, struct argp_state *state)
     size_t size = strlen(given->words[0]);
     hm_check_trim(given, state, data_of(given));
     if (size == 0 || size > HM_USER_EVENT_NAME_BYTES_MAX) {
-        argp_error(state, "the name of an event has 1 to %u bytes, not %zu",
+        argp_error(state, "the event name must be 1 to %u bytes long, not %zu",
                    HM_USER_EVENT_NAME_BYTES_MAX, size);
     }
 }
@@ -41,7 +41,7 @@ static int run_emit(struct hm_given *given)
     if (given->options.json) {
         hm_json_print_index(reply.answer.index);
     } else if (reply.answer.index) {
-        printf("%s committed at %llu\n", name, (unsigned long long)reply.answer.index);
+        printf("%s committed (log index %llu)\n", name, (unsigned long long)reply.answer.index);
     } else {
         printf("%s committed\n", name); /* a repeated request, committed before */
     }
@@ -51,12 +51,12 @@ static int run_emit(struct hm_given *given)
 const struct hm_command hm_command_emit = {
     .name = "emit",
     .words = "NAME [DATA|-]",
-    .help = "send an event to all nodes",
-    .doc = "Send the event NAME with DATA (-: from standard input) to every node of the cluster. "
-           "The event is committed to the log, and the roles of every node see it.\vNAME has 1 to "
-           "255 bytes, DATA at most 512. All bytes of standard input count, so `echo v7 |` ends in "
-           "a newline; -n leaves it out. The exit code is 0 when the event is committed, and 5 "
-           "when the control plane has no quorum to commit it.",
+    .help = "send a custom event to all nodes",
+    .doc = "Send the event NAME with DATA (- for standard input) to every node. The event is "
+           "committed to the log and delivered to the roles of every node.\vNAME can have 1 to 255 "
+           "bytes, and DATA at most 512 bytes. Standard input is sent unchanged, including a "
+           "trailing newline; use -n to remove the newline. The exit code is 0 if the event is "
+           "committed, and 5 if there is no quorum.",
     .example = "deploy 'v7 of the shop'",
     .options = options,
     .check = check_emit,

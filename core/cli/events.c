@@ -8,11 +8,11 @@
 #define FOLLOW_MS   10000
 
 static const struct argp_option options[] = {
-    {"from", 'n', "N", 0, "Begin at this index (default: the oldest event that is kept)"},
+    {"from", 'n', "N", 0, "Start at this log index (default: the oldest retained event)"},
     {"since", 's', "TIME", 0,
      "Only events of the last 10m, 2h or 7d, or since a time such as 2026-01-31T18:00 (UTC)"},
-    {"host", 'H', "NAME", 0, "Only events about this host, or caused by it"},
-    {"service", 'S', "NAME", 0, "Only events about the hosts of this service"},
+    {"host", 'H', "NAME", 0, "Only events about this node or caused by it"},
+    {"service", 'S', "NAME", 0, "Only events about the nodes that run this service"},
     {"follow", 'f', NULL, 0, "Wait for new events and print them, until interrupted"},
     {0},
 };
@@ -51,7 +51,7 @@ static void check_events(struct hm_given *given, struct argp_state *state)
         own->since_ms = read_since(state, since);
     }
     if (hm_given_option(given, 'H')) {
-        hm_option_name(state, hm_given_option(given, 'H'), "the name of a host");
+        hm_option_name(state, hm_given_option(given, 'H'), "the node name");
     }
     if (hm_given_option(given, 'S')) {
         hm_option_service(state, hm_given_option(given, 'S'));
@@ -73,7 +73,8 @@ static void print_event(const struct hm_given *given, const struct hm_event *eve
     HM_LOCAL(hm_arena, arena);
     struct hm_message body;
     if (hm_message_decode_first(event->body, &arena, &body) != HM_OK) {
-        hm_complain("event %llu is of a newer release; upgrade hivemind to read it",
+        hm_complain("cannot display event %llu: it was written by a newer version. Upgrade "
+                    "hivemind on this machine",
                     (unsigned long long)event->index);
         return;
     }
@@ -129,7 +130,7 @@ static int print_pages(struct hm_given *given)
         if (page->status == HM_COMPACTED) {
             hm_complain("%.*s", HM_TEXT(page->reason));
         } else if (first && lacks_older(own, page)) {
-            hm_complain("events before %llu are no longer held",
+            hm_complain("events before log index %llu are no longer retained",
                         (unsigned long long)page->events[0].index);
         }
         first = false;
@@ -155,8 +156,9 @@ static int run_events(struct hm_given *given)
 const struct hm_command hm_command_events = {
     .name = "events",
     .help = "list the changes that the cluster has committed",
-    .doc = "List the changes that the cluster has committed, in order.\vEach line is an event with "
-           "its index, log time, kind and content; with --format json each line is an object.",
+    .doc = "List the changes that the cluster has committed, in order.\vEach line shows the log "
+           "index, time, type and content of one event. With --format json, each line is a JSON "
+           "object.",
     .options = options,
     .own_bytes = sizeof(struct own),
     .check = check_events,

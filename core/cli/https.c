@@ -23,7 +23,7 @@ static int change_sites(struct hm_cli *cli, enum hm_nginx_ask what, const void *
     struct hm_cli_answer answer;
     int code = hm_cli_ask(cli, what, body, size, 0, &answer);
     if (code == EXIT_OK) {
-        hm_cli_say(cli, answer.index ? "%s, committed at %llu" : "%s", answer.reason,
+        hm_cli_say(cli, answer.index ? "%s, committed (log index %llu)" : "%s", answer.reason,
                    (unsigned long long)answer.index);
     }
     return code;
@@ -129,12 +129,14 @@ static int run_account(struct hm_cli *cli)
     hm_buf_append(&text, old.body, old.size);
     setenv("ACCOUNT", hm_buf_text(&text), 1);
     if (hm_program_run(command, ACCOUNT_MS, &told) != HM_OK || told.exit_code != 0) {
-        return hm_cli_failed(cli, HM_UNREACHABLE, "the account stays, as it is not ended at %s",
+        return hm_cli_failed(cli, HM_UNREACHABLE,
+                             "cannot rotate the ACME account: deactivation failed at %s",
                              hm_buf_text(&told.output));
     }
     code = change_sites(cli, HM_NGINX_ASK_REMOVE, "", 0);
     if (code != EXIT_OK && text.size) {
-        hm_complain("the account is ended, and orders may fail until you repeat this command");
+        hm_complain("the old ACME account was deactivated but not replaced. Certificate requests "
+                    "may fail until you repeat this command");
     }
     return code;
 }
@@ -160,14 +162,13 @@ static int run_on(struct hm_cli *cli)
     struct hm_cli_answer sites;
     url = url ? url : "https://acme-v02.api.letsencrypt.org/directory";
     if (!strstr(url, "://")) {
-        return hm_cli_failed(cli, HM_BAD_ARGUMENT,
-                             "--directory takes a URL such as https://ca.example/acme/directory, "
-                             "not '%s'",
-                             url);
+        return hm_cli_failed(
+            cli, HM_BAD_ARGUMENT,
+            "--directory must be a URL such as https://ca.example/acme/directory, not '%s'", url);
     }
     if (file && !hm_text_read(file, &account)) {
         return hm_cli_failed(cli, HM_IO,
-                             "--eab takes a file with KEYID:KEY, which cannot be read: %s",
+                             "cannot read the --eab file, which must contain KEYID:KEY: %s",
                              strerror(errno));
     }
     struct hm_bytes rest = hm_buf_view(&account), line = {0};
@@ -197,12 +198,13 @@ static int run_on(struct hm_cli *cli)
     }
     hm_buf_printf(
         &plan,
-        "All sites%s%s will get certificates from %s. By this you accept its terms, and the names "
-        "of these sites may appear in public lists. Whoever breaks into a machine with nginx or "
-        "role control can get the keys, in an open cluster from any machine. Now the sites "
-        "are:%.*s%s",
-        *zone ? " of " : " that the Internet can reach (for others: `--zone`)", zone, url,
-        HM_TEXT(names), names.size ? "" : " none");
+        "All virtual hosts%s%s will get certificates from %s. By continuing, you accept the terms "
+        "of service of this CA. The host names may appear in public Certificate Transparency logs. "
+        "An attacker who compromises a machine with nginx or role control (in an open cluster, any "
+        "machine) can obtain the private keys. Current virtual hosts:%.*s%s",
+        *zone ? " in zone "
+              : " that are reachable from the internet (for internal names, use --zone)",
+        zone, url, HM_TEXT(names), names.size ? "" : " none");
     return hm_cli_confirms(cli, hm_buf_text(&plan))
                ? change_sites(cli, HM_NGINX_ASK_SWITCH, order.data, order.size)
                : EXIT_FAILED;
@@ -216,39 +218,42 @@ static int run_off(struct hm_cli *cli)
 }
 
 static const struct hm_cli_option on_options[] = {
-    {"directory", 'd', "URL", "The authority, any that speaks ACME; without it Let's Encrypt"},
+    {"directory", 'd', "URL",
+     "ACME directory URL of the certificate authority (default: Let's Encrypt)"},
     {"eab", 'e', "FILE",
-     "KEYID:KEY of the account that the authority wants, as ZeroSSL and Google do"},
-    {"zone", 'z', "ZONE", "For the sites of this zone alone, also an internal one"},
+     "File with the external account binding as KEYID:KEY, which CAs such as ZeroSSL and Google "
+     "require"},
+    {"zone", 'z', "ZONE", "Apply only to the virtual hosts in ZONE, which can be an internal zone"},
     {"wildcard", 'w', "ZONE",
-     "One certificate for all sites below ZONE, which the cluster's DNS servers prove"},
-    {"yes", 'y', NULL, "Do not ask"},
+     "Use one wildcard certificate for *.ZONE, validated through the cluster's DNS servers"},
+    {"yes", 'y', NULL, "Do not ask for confirmation"},
     {0},
 };
 
 static const struct hm_cli_command all[] = {
-    {"on", .help = "have certificates ordered for all sites, and renewed",
+    {"on", .help = "enable automatic certificate issuance and renewal (ACME)",
      .example = "--directory https://ca.corp.internal/acme/directory --zone corp.internal",
      .options = on_options, .run = run_on},
-    {"off", .help = "order no more certificates", .options = on_options + 2, .run = run_off},
-    {"add", "FILE..", "add a certificate with its key, or replace one",
-     "Add a certificate to all nginx of the cluster, for each site that it names. FILE is PEM "
-     "text: the certificate, those of the authority between, and the private key, in one "
-     "file or in several. A later one for the same site takes its place, without a reload.\v"
-     "Only the nodes in nginx can read the key, and whoever breaks into a machine of the "
-     "cluster and says that it is one.",
+    {"off", .help = "disable automatic certificate issuance and renewal", .options = on_options + 2,
+     .run = run_off},
+    {"add", "FILE..", "add or replace a certificate and its private key",
+     "Install a certificate on all nginx instances, for each virtual host that it covers. The "
+     "files must contain the certificate, any intermediate certificates and the private key in PEM "
+     "format, in one file or in several. A later certificate for the same virtual host replaces "
+     "this certificate without a reload.\vThe private key is encrypted for the nginx nodes. An "
+     "attacker who compromises a machine and can act as an nginx instance can read it.",
      "fullchain.pem privkey.pem", .run = run_add},
-    {"list", .help = "which sites have a certificate, and until when", .run = run_list},
-    {"remove", "SITE..", "remove the certificates of sites", .example = "www.shop.example",
+    {"list", .help = "list certificates and their expiry dates", .run = run_list},
+    {"remove", "SITE..", "remove the certificates of virtual hosts", .example = "www.shop.example",
      .run = run_remove_or_renew},
-    {"export", "SITE", "print a certificate with its key, for root on a machine with nginx",
+    {"export", "SITE", "print a certificate and its private key (as root, where nginx runs)",
      .example = "mail.shop.example", .run = run_export},
     {"account rotate", .help = "deactivate the ACME account and create a new account",
      .run = run_account},
-    {"renew", "SITE..", "order new certificates now, and show the old ones until then",
+    {"renew", "SITE..", "renew certificates now; the old ones are served until then",
      .example = "www.shop.example", .run = run_remove_or_renew}};
 static const struct hm_cli_command *const list[] = {&all[0], &all[1], &all[2], &all[3], &all[4],
                                                     &all[5], &all[6], &all[7], NULL};
 
 const struct hm_commands hm_https_commands = {
-    .abi = HM_COMMANDS_ABI, .help = "certificates of the sites behind nginx", .list = list};
+    .abi = HM_COMMANDS_ABI, .help = "manage TLS certificates for virtual hosts", .list = list};

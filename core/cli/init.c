@@ -33,19 +33,21 @@ enum {
 static const struct argp_option options[] = {
     {"restore", KEY_RESTORE, "BACKUP", 0, "Same as `hivemind restore BACKUP`"},
     {"zone", KEY_ZONE, "ZONE", 0,
-     "DNS zone of the cluster, where services are found as NAME.ZONE (home.arpa); can be repeated"},
+     "DNS zone in which services resolve as NAME.ZONE (default: home.arpa); can be repeated"},
     {"roles", KEY_ROLES, "ROLES", 0,
-     "Roles of the node: control,dns,host,http,nginx (all; nginx where it is installed)"},
-    {"name", KEY_NAME, "NAME", 0, "Name of the node (the machine's host name)"},
+     "Roles of the node: control,dns,host,http,nginx (default: all; nginx only if it is "
+     "installed)"},
+    {"name", KEY_NAME, "NAME", 0, "Name of the node (default: the machine's host name)"},
     {"address", KEY_ADDRESS, "IP", 0,
-     "Address at which other machines reach this one (the source address of its default route)"},
+     "Address at which other machines reach this machine (default: the source address of the "
+     "default route)"},
     {"http-port", KEY_HTTP_PORT, "PORT", 0,
-     "Port on which nginx serves the sites of the zone (80)"},
-    {"dry-run", KEY_DRY_RUN, NULL, 0, "Print the files and change nothing"},
+     "Port on which nginx serves virtual hosts (default: 80)"},
+    {"dry-run", KEY_DRY_RUN, NULL, 0, "Print the files without changing anything"},
     {"replace", KEY_REPLACE, NULL, 0, HM_RESTORE_REPLACE_HELP},
     {"key", KEY_KEY, "KEYFILE|-", 0,
-     "For a restore: a copy of the cluster key, which backups do not contain (" HM_SETUP_KEY
-     "); - asks for it"},
+     "File with the cluster key for a restore, or - to be prompted. Backups do not contain the key "
+     "(default: " HM_SETUP_KEY ")"},
     {0},
 };
 
@@ -64,7 +66,7 @@ static void take_option(struct hm_given *given, int key, char *text, struct argp
     switch (key) {
     case KEY_ZONE:
         if (init->setup.zone_count == HM_SETUP_ZONES_MAX) {
-            argp_error(state, "at most %d zones", HM_SETUP_ZONES_MAX);
+            argp_error(state, "--zone can be given at most %d times", HM_SETUP_ZONES_MAX);
         }
         text[hm_option_domain(state, text, "--zone").size] = 0;
         init->zones[init->setup.zone_count++] = text;
@@ -83,12 +85,11 @@ static void take_option(struct hm_given *given, int key, char *text, struct argp
 static void check_init_options(struct hm_given *given, struct argp_state *state)
 {
     if (hm_given_option(given, KEY_KEY) && !hm_given_option(given, KEY_RESTORE)) {
-        argp_error(
-            state,
-            "--key belongs to --restore FILE; without a backup, copy the key to " HM_SETUP_KEY);
+        argp_error(state, "--key requires --restore. To use an existing key for a new cluster, "
+                          "copy the key to " HM_SETUP_KEY);
     }
     if (hm_given_option(given, KEY_REPLACE) && !hm_given_option(given, KEY_RESTORE)) {
-        argp_error(state, "--replace belongs to --restore FILE");
+        argp_error(state, "--replace requires --restore");
     }
 }
 
@@ -108,7 +109,7 @@ static enum hm_status ask_for_key(struct hm_key *key, struct hm_buf *error)
     enum hm_status status = HM_BAD_ARGUMENT;
     if (hm_read_secret("cluster key", text, sizeof text)) {
         status = hm_key_parse(hm_bytes_of_text(text), key);
-        hm_buf_append_text(error, "that is no cluster key, which is the line in " HM_SETUP_KEY);
+        hm_buf_append_text(error, "invalid cluster key. Enter the contents of " HM_SETUP_KEY);
     }
     hm_wipe(text, sizeof text);
     return status;
@@ -122,16 +123,15 @@ static int read_key(struct init *init, const char *file, const char *backup)
                                 ? ask_for_key(&init->key, &error)
                                 : hm_keyfile_read(file ? file : HM_SETUP_KEY, &init->key, &error);
     if (status == HM_NOT_FOUND && !file) {
-        hm_complain(
-            "no backup has the cluster's key, and " HM_SETUP_KEY
-            " is not here: name a copy by `--key KEYFILE`; every machine of the cluster "
-            "has one at that place; if none is left, `hivemind help restore` goes on without the "
-            "key");
+        hm_complain("cannot restore: " HM_SETUP_KEY
+                    " does not exist, and backups do not contain the cluster key. Copy that file "
+                    "from any machine of the cluster and specify it with `--key KEYFILE`. If no "
+                    "copy is left, see `hivemind help restore`");
     } else if (status != HM_OK && error.size) {
         hm_complain("%s", hm_buf_text(&error));
     } else if (status == HM_OK && wanted && hm_key_id(&init->key) != wanted) {
-        hm_complain("%s has the key %08x, and the cluster in %s has %08x: name the file with that "
-                    "one by `--key KEYFILE`",
+        hm_complain("cannot restore: %s contains cluster key %08x, but the backup %s requires key "
+                    "%08x. Specify the correct key with `--key KEYFILE`",
                     file ? file : HM_SETUP_KEY, hm_key_id(&init->key), backup, wanted);
         status = HM_DENIED;
     }
@@ -170,9 +170,11 @@ static void take_roles(struct init *init)
         unsigned role = hm_setup_role_of(&was.roles[i].name);
         init->setup.former |= role;
         if (role == 0) {
-            printf("  role %s is left out, as it needs settings: write them into " HM_SETUP_FILE
-                   ", then `hivemind role add %s`\n",
-                   was.roles[i].name.text, was.roles[i].name.text);
+            printf(
+                "  role %s was not restored because it needs settings. Add them to " HM_SETUP_FILE
+                ", then run:\n"
+                "    hivemind role add %s\n",
+                was.roles[i].name.text, was.roles[i].name.text);
         }
     }
 }
@@ -220,17 +222,20 @@ static void offer_token(const char *socket)
     }
     bool told = hm_client_ask(&client, &query, 0, HM_MSG_tokens_reply, &reply) == EXIT_OK;
     if (told && reply.tokens_reply.tokens_count > 0) {
-        printf(
-            "  add a machine:   `hivemind token create` here, then `hivemind join TOKEN` there\n");
+        printf("  add a machine:   run `hivemind token create` here, then `hivemind join TOKEN` on "
+               "the new machine\n");
     } else if (told && hm_token_make(&client, &(struct hm_token_wish){0}, &made) == EXIT_OK) {
         if (!made.loopback) {
             printf("  add a machine:   hivemind join %s\n"
-                   "                   there, with the same packages, within 24 hours; each "
-                   "further one needs its own: `hivemind token create`\n"
-                   "                   by sudo: `sudo hivemind join -`, which asks for the token\n",
+                   "                   Run this on the new machine within 24 hours, after "
+                   "installing the packages.\n"
+                   "                   With sudo, run `sudo hivemind join -`, which prompts for "
+                   "the token.\n"
+                   "                   For each additional machine, run `hivemind token create` "
+                   "here.\n",
                    made.text);
         }
-        printf("  keep elsewhere:  " HM_SETUP_KEY ", which is in no backup\n");
+        printf("  back up the key: " HM_SETUP_KEY " (backups do not include it)\n");
         hm_wipe(&made, sizeof made);
     }
     hm_client_close(&client);
@@ -295,11 +300,11 @@ static int run_init(struct hm_given *given)
 const struct hm_command hm_command_init = {
     .name = "init",
     .help = "set up this machine as the first node of a cluster",
-    .doc = "Set up this machine as the first node of a cluster. The command writes the "
-           "configuration and the key, starts the node and nginx, lets the machine's resolver ask "
-           "the node for the zone, and waits until all of them answer.\vNothing is done twice: "
-           "after an interruption, run the command again to finish its work. Files that a person "
-           "has edited are never overwritten.",
+    .doc = "Set up this machine as the first node of a new cluster. The command writes the "
+           "configuration and the cluster key, starts the node and nginx, configures the local "
+           "resolver to forward the zone to the node, and waits until all of them respond.\vThe "
+           "command is idempotent: if it is interrupted, run it again. It never overwrites files "
+           "that you have edited.",
     .alone = true,
     .options = options,
     .own_bytes = sizeof(struct init),

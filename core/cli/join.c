@@ -31,20 +31,20 @@ enum {
 
 static const struct argp_option options[] = {
     {"role", KEY_ROLE, "ROLES", 0,
-     "Roles of the node: control,dns,host,http,nginx (dns and host; nginx where it is installed; "
-     "control and http while the cluster has less than three control nodes)"},
-    {"service", KEY_SERVICE, "NAME:PORT", 0,
-     "Announce this service of the machine; can be repeated"},
-    {"name", KEY_NAME, "NAME", 0, "Name of the node (the machine's host name)"},
+     "Roles of the node: control,dns,host,http,nginx (default: dns and host; nginx if it is "
+     "installed; control and http if the cluster has fewer than three control nodes)"},
+    {"service", KEY_SERVICE, "NAME:PORT", 0, "Announce a service on this machine; can be repeated"},
+    {"name", KEY_NAME, "NAME", 0, "Name of the node (default: the machine's host name)"},
     {"no-control", KEY_NO_CONTROL, NULL, 0, "Never make this machine a control node automatically"},
     {"address", KEY_ADDRESS, "IP", 0,
-     "Address at which other machines reach this one (the source address of the route to them)"},
+     "Address at which other machines reach this machine (default: the source address of the route "
+     "to the cluster)"},
     {"http-port", KEY_HTTP_PORT, "PORT", 0,
-     "Port on which nginx serves the sites of the zones (80)"},
+     "Port on which nginx serves virtual hosts (default: 80)"},
     {"dry-run", KEY_DRY_RUN, NULL, 0,
-     "Ask the cluster, print the files, and change nothing on this machine"},
+     "Contact the cluster and print the files, without setting up this machine"},
     {"move", KEY_MOVE, NULL, 0,
-     "Take this machine out of its present cluster, and keep the files of that cluster as *.old. "
+     "Remove this machine from its current cluster first; the old files are kept as *.old. "
      "With --name and a token of the same cluster, treat the machine as a clone: it joins as a new "
      "node without services"},
     {"rename", KEY_RENAME, "NEW", 0,
@@ -83,14 +83,16 @@ static void take_option(struct hm_given *given, int key, char *text, struct argp
         break;
     case KEY_SERVICE:
         if (own->setup.service_count == SERVICES_MAX) {
-            argp_error(state, "at most %d services; more come by `hivemind announce`",
+            argp_error(state,
+                       "--service can be given at most %d times. Add more services later with "
+                       "`hivemind announce`",
                        SERVICES_MAX);
         }
         good = hm_setup_parse_service(text, &own->services[own->setup.service_count++], &error);
         break;
     case KEY_NAME:
     case KEY_RENAME:
-        own->name = hm_option_name(state, text, "a node");
+        own->name = hm_option_name(state, text, "the node name");
         break;
     case KEY_HTTP_PORT:
         own->setup.http_port = (uint16_t)hm_option_number(state, text, "--http-port", 1, 65535);
@@ -119,7 +121,7 @@ static void check_join_options(struct hm_given *given, struct argp_state *state)
         return;
     }
     if (size >= sizeof own->text) {
-        argp_error(state, "this is not a join token: it is too long");
+        argp_error(state, "invalid join token: it is too long");
     }
     memcpy(own->text, word, size + 1);
     if (strcmp(word, "-") != 0) {
@@ -232,32 +234,36 @@ static void complain_of_another(const struct join *own, enum standing standing)
     HM_LOCAL(hm_buf, who);
     bool member = hm_setup_is_member(&who);
     if (standing == REVOKED && member && own->present.is_inside) {
-        hm_complain(
-            "node %s is a member, and only its nginx is told that it was revoked. If that was a "
-            "mistake, on a control node: `hivemind revoke --undo %s-nginx`. Otherwise take "
-            "nginx out: `hivemind help maintenance`; or `hivemind join --move TOKEN` has "
-            "the whole machine join anew, without its services",
-            own->present.name.text, own->present.name.text);
+        hm_complain("cannot join: node %s is a member, but its nginx reports that it was revoked. "
+                    "If that was a mistake, run on a control node:\n"
+                    "  hivemind revoke --undo %s-nginx\n"
+                    "Otherwise, remove nginx from the cluster (see `hivemind help maintenance`), "
+                    "or join the whole machine as a new node, without its services:\n"
+                    "  hivemind join --move TOKEN",
+                    own->present.name.text, own->present.name.text);
     } else if (standing == REVOKED) {
-        hm_complain(
-            "a node here is told that the cluster has revoked this machine. If that was a mistake, "
-            "on a control node: "
-            "`hivemind revoke --undo NAME`. If somebody has broken in, install the machine anew. "
-            "Otherwise `hivemind join --move TOKEN` has it join with new keys");
+        hm_complain("cannot join: a node on this machine reports that the cluster has revoked it. "
+                    "If that was a mistake, run on a control node:\n"
+                    "  hivemind revoke --undo NAME\n"
+                    "If the machine was compromised, reinstall it. Otherwise, join with new keys:\n"
+                    "  hivemind join --move TOKEN");
     } else if (standing == OTHER_NAME) {
-        hm_complain("this machine is node %s of this cluster. To rename it and keep its services: "
-                    "`hivemind join --rename %s TOKEN`. If it is a clone: "
-                    "`hivemind join --move --name %s TOKEN`",
+        hm_complain("cannot join: this machine is already node %s of this cluster. To rename it "
+                    "and keep its services, run:\n"
+                    "  hivemind join --rename %s TOKEN\n"
+                    "If the machine is a clone, run:\n"
+                    "  hivemind join --move --name %s TOKEN",
                     own->present.name.text, own->name.text, own->name.text);
     } else if (member) {
-        hm_complain(
-            "this machine is node %s of another cluster than the token's; to move it: "
-            "`hivemind join --move TOKEN`. If it is the same cluster, whose key was changed "
-            "while this machine was off: `hivemind doctor`",
-            hm_buf_text(&who));
+        hm_complain("cannot join: this machine is node %s of another cluster. If it is the same "
+                    "cluster, and the cluster key was changed while this machine was offline, run "
+                    "`hivemind doctor`. To move the machine to the token's cluster, run:\n"
+                    "  hivemind join --move TOKEN",
+                    hm_buf_text(&who));
     } else {
-        hm_complain(HM_SETUP_KEY " is the key of another cluster than the token's; to put it "
-                                 "aside: `hivemind join --move TOKEN`");
+        hm_complain(HM_SETUP_KEY " is the key of another cluster, not of the token's cluster. To "
+                                 "replace it and keep a copy, run:\n"
+                                 "  hivemind join --move TOKEN");
     }
 }
 
@@ -305,12 +311,14 @@ static void take_roles(struct join *own)
     bool chosen = own->setup.roles != 0;
     for (size_t i = 0; i < told->role_count && !chosen; i++) {
         if (hm_name_is(&told->roles[i], "nginx") && told->role_count > 1 && !has_nginx()) {
-            hm_complain("role nginx of the token is left out: install nginx and "
-                        "libnginx-mod-http-hivemind, then `hivemind init --roles nginx`");
+            hm_complain("warning: skipping the token's role nginx. Install nginx and "
+                        "libnginx-mod-http-hivemind, then run:\n"
+                        "  hivemind init --roles nginx");
         } else if (!hm_name_is(&told->roles[i], "state") && hm_name_is_service(&told->roles[i]) &&
                    !hm_setup_parse_roles(told->roles[i].text, &own->setup.roles, &error)) {
-            hm_complain("role %s of the token needs settings: write them into " HM_SETUP_FILE
-                        ", then `hivemind role add %s`",
+            hm_complain("warning: skipping the token's role %s because it needs settings. Add them "
+                        "to " HM_SETUP_FILE ", then run:\n"
+                        "  hivemind role add %s",
                         told->roles[i].text, told->roles[i].text);
         }
     }
@@ -378,9 +386,9 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
         own->setup.key = NULL;
         status = ask_cluster(given, token, addresses, moves);
         if (status != HM_OK) {
-            hm_complain(
-                "the key of a former daemon here has taken a use of this token, which is for "
-                "nginx alone: with the next one run `hivemind join --role nginx TOKEN`");
+            hm_complain("cannot join: this token is only for nginx, but the key of a former daemon "
+                        "on this machine has used it. Create a new token and run:\n"
+                        "  hivemind join --role nginx TOKEN");
         }
         return status;
     }
@@ -389,13 +397,15 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
     hm_enroll_derive_key(&ask, own->seed.bytes);
     own->setup.token = &own->signer;
     own->setup.seed = ask.node_key ? NULL : &own->seed;
-    fprintf(own->setup.dry_run ? stderr : stdout, "  got the cluster key from %s\n",
+    fprintf(own->setup.dry_run ? stderr : stdout, "  received the cluster key from %s\n",
             HM_ADDR_TEXT(&told->member));
     if (ask.may_control && !is_configured && !told->becomes_control && told->control_total < 3 &&
         !told->role_count) {
-        hm_complain("this machine does not become a control node: others are about to, it has "
-                    "asked a member that is none, or the token has let in a machine that is none. "
-                    "If one is still missing: `hivemind role add control` here");
+        hm_complain(
+            "this machine will not become a control node: other machines are about to, the "
+            "contacted node is not a control node, or the token has already admitted a machine "
+            "without role control. If the cluster still needs a control node, run here:\n"
+            "  hivemind role add control");
     }
     if (own->setup.zone_count == HM_SETUP_ZONES_MAX) {
         hm_setup_tell_zones(&own->setup);
@@ -411,8 +421,8 @@ static int check_other_control(const struct hm_enrolled *told)
         HM_FIND(told->controls, told->control_count, addr, !hm_route_is_own(addr))) {
         return EXIT_OK;
     }
-    hm_complain("nothing was changed: this machine is the only control node, and the cluster would "
-                "end with its old name. Let another machine join as a control node first");
+    hm_complain("cannot rename this machine: it is the only control node, so the cluster would be "
+                "lost. Nothing was changed. Add another control node first");
     return EXIT_FAILED;
 }
 
@@ -423,13 +433,13 @@ static int check_roles(const struct hm_setup *setup, bool moves)
     unsigned lacking = setup->roles ? ~setup->roles : 0;
     const char *why = NULL;
     if (setup->roles & HM_SETUP_NAMES && lacking & HM_SETUP_CONTROL) {
-        why = "role names needs role control: name all roles by --role";
+        why = "role names requires role control. List all roles with --role";
     } else if (setup->service_count && lacking & HM_SETUP_HOST) {
-        why = "--service needs role host: name all roles by --role";
+        why = "--service requires role host. List all roles with --role";
     } else if (moves && lacking & HM_SETUP_NGINX && access(HM_SETUP_NGINX_NODE, F_OK) == 0) {
-        why = "nginx is a member here, and the new roles lack it: name all of them by --role, or "
-              "take nginx out first: `rm " HM_SETUP_NGINX_NODE " " HM_SETUP_NGINX_SITES
-              "; systemctl reload nginx`";
+        why = "nginx on this machine is a member, but the new roles do not include nginx. List all "
+              "roles with --role, or first remove nginx from the cluster:\n"
+              "  rm " HM_SETUP_NGINX_NODE " " HM_SETUP_NGINX_SITES "; systemctl reload nginx";
     }
     if (why) {
         hm_complain("nothing was changed: %s", why);
@@ -445,8 +455,9 @@ static int go_on(void)
     if (access(HM_SETUP_KEY, F_OK) == 0 && access(HM_SETUP_FILE, F_OK) == 0) {
         return EXIT_OK;
     }
-    hm_complain("this machine has not joined a cluster, or only nginx has: `hivemind token create` "
-                "on a member prints a token for `hivemind join TOKEN` here");
+    hm_complain("a token is required: this machine has not joined a cluster, or only its nginx "
+                "has. Run `hivemind token create` on a member, then run here:\n"
+                "  hivemind join TOKEN");
     return EXIT_USAGE;
 }
 
@@ -460,9 +471,9 @@ static bool may_go_on_unanswered(struct join *own)
     struct hm_setup_present now = hm_setup_look_at_node();
     own->is_unanswered = now.is_inside || (!now.runs && now.has_trusted);
     if (own->is_unanswered) {
-        hm_complain("going on without that, with the files of an earlier run");
+        hm_complain("continuing without the token, using the files of an earlier run");
     } else if (now.has_trusted && now.roles != HM_SETUP_NGINX) {
-        hm_complain("after an interrupted run `hivemind join` goes on without a token");
+        hm_complain("to resume an interrupted join, run `hivemind join` without a token");
     }
     return own->is_unanswered;
 }
@@ -510,7 +521,8 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
         keep_choices(own);
     }
     if (standing == SAME && own->present.is_inside && is_configured && has_made(addresses)) {
-        hm_complain("this machine has made the token, for another one: run the command there");
+        hm_complain("cannot join: this token was created on this machine. Run the command on the "
+                    "machine that you want to add");
         return EXIT_FAILED;
     }
     if ((standing > SAME && may_move) || (standing == OTHER_NAME && may_rename)) {
@@ -525,9 +537,10 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
     }
     if (may_move && standing == SAME && !own->present.runs && own->present.has_trusted &&
         access(HM_SETUP_SECRET, F_OK) != 0) {
-        hm_complain("nothing was changed: only nodes that run can tell whether they were revoked. "
-                    "Leave --move out, or first `systemctl start%s%s`, and wait until `hivemind "
-                    "status` says so",
+        hm_complain("cannot use --move: the node is stopped, so it cannot determine whether it was "
+                    "revoked. Nothing was changed. Omit --move, or start the node and wait until "
+                    "`hivemind status` reports the revocation:\n"
+                    "  systemctl start%s%s",
                     is_configured ? " --no-block hivemind" : "",
                     own->present.roles & HM_SETUP_NGINX ? " nginx" : "");
         return EXIT_FAILED;
@@ -536,9 +549,9 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
     /* Whoever has seen a token can forge a refusal, so none changes anything here. */
     enum hm_status status = stays ? HM_OK : ask_cluster(given, token, addresses, false);
     if (status == HM_NAME_TAKEN && standing == SAME) {
-        hm_complain(
-            "if this machine is a copy of that one: `hivemind join --move --name NEW "
-            "TOKEN`; if it only has another address now, its node joins by itself once it runs");
+        hm_complain("if only this machine's address has changed, start its node, which rejoins "
+                    "automatically. If this machine is a clone of that node, run:\n"
+                    "  hivemind join --move --name NEW TOKEN");
     } else if (status == HM_OK || (standing == SAME && may_go_on_unanswered(own))) {
         return is_configured ? EXIT_OK : check_roles(&own->setup, false);
     }
@@ -565,8 +578,9 @@ static int run_join(struct hm_given *given)
     own->setup.advertise = hm_given_option(given, KEY_ADDRESS);
     own->setup.dry_run = hm_given_option(given, KEY_DRY_RUN) != NULL;
     if (geteuid() != 0 && (given->words[0] || !own->setup.dry_run)) {
-        hm_complain("only root gets the cluster key for a machine: `sudo hivemind join -` asks for "
-                    "the token");
+        hm_complain("cannot join: only root can set up a node. Run this command, which prompts for "
+                    "the token:\n"
+                    "  sudo hivemind join -");
         return EXIT_FAILED;
     }
     int code = EXIT_FAILED;
@@ -578,8 +592,7 @@ static int run_join(struct hm_given *given)
         code = EXIT_USAGE;
     } else if (own->setup.dry_run &&
                (hm_given_option(given, KEY_MOVE) || hm_given_option(given, KEY_RENAME))) {
-        hm_complain("--dry-run shows nothing of --move or --rename: the files of the old cluster "
-                    "are still here");
+        hm_complain("--dry-run cannot be combined with --move or --rename");
         code = EXIT_USAGE;
     } else if (!given->words[0]) {
         hm_setup_take_turn();
@@ -594,13 +607,12 @@ static int run_join(struct hm_given *given)
         code = hm_setup_run(&own->setup);
     }
     if (code == EXIT_OK && own->is_unanswered && !hm_setup_look_at_node().is_inside) {
-        hm_complain("the node reaches no control node, and the token has not helped: see above");
+        hm_complain("cannot join: the node cannot reach a control node, and the token could not be "
+                    "used. See the errors above");
         code = EXIT_FAILED;
     }
     if (code == EXIT_OK && given->words[0] && !own->setup.token && !own->is_unanswered) {
-        puts("the token is not used: this machine stays with its control plane. If the token is\n"
-             "of a restored one, switch the former control nodes off first. On those,\n"
-             "stop the node and move its data directory away");
+        puts("This machine is already a member of the cluster, so the token was not used.");
     }
     if (code == EXIT_OK && !own->setup.dry_run) {
         unlink(HM_SETUP_SECRET);
@@ -616,20 +628,19 @@ const struct hm_command hm_command_join = {
     .name = "join",
     .words = "[TOKEN|-]",
     .help = "set up this machine as a node of an existing cluster",
-    .doc =
-        "Set up this machine as a node of an existing cluster. The command gets the cluster key "
-        "with a token, which `hivemind token create` prints on a member, writes the configuration, "
-        "starts the node and nginx, and waits until they answer.\vWith - the command asks for the "
-        "token, or reads it from standard input. In a command line, and longest in that of sudo or "
-        "ssh, it could be seen by others on this machine, and it stays in the history of the "
-        "shell. The second and the third machine become control nodes, too, so that the cluster "
-        "survives the loss of one. Nothing is done twice: after an interruption, run the command "
-        "again to finish its work; that does not use the token again. --dry-run does, and "
-        "leaves " HM_SETUP_SECRET
-        ", with which the real run gets the key for the same use. --move is for a machine that is "
-        "in another cluster, for example after an `init` by mistake, or that was revoked. "
-        "--move --name NEW is for a clone of a member, and --rename NEW renames a member. In each "
-        "case nginx stops briefly.",
+    .doc = "Set up this machine as a node of an existing cluster. Create the token with `hivemind "
+           "token create` on a member. The command uses the token to fetch the cluster key, writes "
+           "the configuration, starts the node and nginx, and waits until they respond.\vWith -, "
+           "the command prompts for the token or reads it from standard input. This keeps the "
+           "token out of the process list and the shell history, which matters most with sudo and "
+           "ssh. The second and third machines also become control nodes, so that the cluster "
+           "tolerates the failure of one machine. The command is idempotent: if it is interrupted, "
+           "run it again; this does not consume another use of the token. --dry-run consumes one "
+           "use and writes " HM_SETUP_SECRET
+           ", so that the real run needs no further use. Use --move for a machine that belongs to "
+           "another cluster (for example after an accidental `init`) or was "
+           "revoked. Use --move --name NEW for a clone of a member, and --rename NEW to rename a "
+           "member. In each case, nginx stops briefly.",
     .example = "hm1-...@10.0.0.1",
     .alone = true,
     .options = options,

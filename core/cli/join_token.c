@@ -331,7 +331,7 @@ static int run_create(struct hm_given *given)
 
 static const struct hm_command create = {
     .name = "create",
-    .help = "make a token for another machine",
+    .help = "create a join token for a new machine",
     .doc = "Make a join token and print it, with the address of this node behind it. `sudo "
            "hivemind join -` on another machine asks for it, and gets the cluster key with "
            "it.\vWhoever has a valid token can get the cluster key: give it to nobody else, and "
@@ -408,7 +408,8 @@ static const struct hm_command *const verbs[] = {&create, &list, &revoke_token, 
 const struct hm_command hm_command_token = {
     .name = "token",
     .words = "COMMAND",
-    .help = "join tokens, with which machines get the cluster key",
-    .doc = "Join tokens: `hivemind join TOKEN` on a new machine gets the cluster key with one.",
+    .help = "create, list and revoke join tokens",
+    .doc = "Manage join tokens. A new machine uses a token to fetch the cluster key: `hivemind "
+           "join TOKEN`.",
     .verbs = verbs,
 };

@@ -30,10 +30,10 @@ static int run_keygen(struct hm_given *given)
 
 const struct hm_command hm_command_keygen = {
     .name = "keygen",
-    .help = "make a cluster key",
-    .doc = "Make a cluster key. Whoever has the key can join the cluster.\vCopy it to every "
-           "machine, readable only by the user that runs the node (chown hivemind FILE; mode "
-           "0600). An existing file is never overwritten.",
+    .help = "generate a cluster key",
+    .doc = "Generate a cluster key. Keep it secret: it gives access to the cluster.\vCopy the key "
+           "to every machine, and make it readable only by the user that runs the node (chown "
+           "hivemind FILE; mode 0600). An existing file is never overwritten.",
     .alone = true,
     .options = options,
     .run = run_keygen,

@@ -37,8 +37,8 @@ static void tell_of_unit(void)
     struct hm_unit unit;
     hm_unit_look(HM_SETUP_UNIT, &unit);
     if (unit.enabled) {
-        printf("  it joins again when the machine starts; `systemctl disable hivemind` prevents "
-               "that\n");
+        printf("  The node will rejoin at the next boot. To prevent that, run:\n"
+               "    systemctl disable hivemind\n");
     }
 }
 
@@ -48,11 +48,13 @@ static void tell_of_nginx(void)
     HM_LOCAL(hm_buf, why);
     enum hm_status status = hm_setup_ask_any_nginx(&why);
     if (status != HM_UNREACHABLE && status != HM_REMOVED && status != HM_DENIED) {
-        hm_complain("nginx on this machine is still a member, and visitors are sent to it. It "
-                    "leaves by\n  %s\n  nginx -s reload",
+        hm_complain("warning: nginx on this machine is still a member and still receives client "
+                    "traffic. To remove it, run:\n"
+                    "  %s\n"
+                    "  nginx -s reload",
                     access(HM_SETUP_NGINX_NODE, F_OK) == 0
                         ? "rm " HM_SETUP_NGINX_NODE " " HM_SETUP_NGINX_SITES
-                        : "# without `hivemind { }` in its configuration:");
+                        : "# first remove the `hivemind { }` block from the nginx configuration");
     }
 }
 
@@ -124,11 +126,13 @@ static int run_leave(struct hm_given *given)
     if (code == EXIT_OK && given->options.json) {
         hm_json_print_index(reply.answer.index);
     } else if (code == EXIT_OK) {
-        printf("left, committed at %llu\n", (unsigned long long)reply.answer.index);
+        printf("left the cluster, committed (log index %llu)\n",
+               (unsigned long long)reply.answer.index);
         (void)fflush(stdout);
     }
     if (code == EXIT_OK && is_nginx) {
-        hm_complain("nginx joins again when it is reloaded with `hivemind { }`");
+        hm_complain(
+            "nginx will rejoin at its next reload unless you remove the `hivemind { }` block");
     } else if (code == EXIT_OK) {
         hm_client_await_end(&given->client);
     }
@@ -145,8 +149,8 @@ static int run_leave(struct hm_given *given)
 
 const struct hm_command hm_command_leave = {
     .name = "leave",
-    .help = "leave the cluster, then stop",
-    .doc = "Leave the cluster, then stop the node.\vTo stop a node that will come back, stop its "
-           "service instead (SIGTERM).",
+    .help = "leave the cluster and stop the node",
+    .doc = "Remove this node from the cluster and stop it.\vTo stop a node temporarily, stop its "
+           "systemd service or send SIGTERM instead.",
     .run = run_leave,
 };

@@ -12,10 +12,11 @@ void hm_log_check(struct hm_given *given, struct argp_state *state)
     struct hm_name name;
     size_t prefix =
         strncmp(word, ROLE_PREFIX, sizeof ROLE_PREFIX - 1) == 0 ? sizeof ROLE_PREFIX - 1 : 0;
-    hm_option_name(state, word + prefix, "the name of a log");
+    hm_option_name(state, word + prefix, "the log name");
     if (!hm_name_set(&name, word, strlen(word))) {
         argp_error(state,
-                   "the name of a log has at most %d letters with its '" ROLE_PREFIX "': not '%s'",
+                   "the log name must have at most %d characters, including '" ROLE_PREFIX
+                   "', not '%s'",
                    HM_NAME_MAX, word);
     }
 }
@@ -48,9 +49,9 @@ static int do_and_tell(struct hm_given *given, const struct hm_message *request,
 enum { KEY_KEEP = 'k', KEY_BYTES = 'b' };
 
 static const struct argp_option create_options[] = {
-    {"keep", KEY_KEEP, "N", 0, "Number of entries that stay readable (65536; at most 131072)"},
+    {"keep", KEY_KEEP, "N", 0, "Number of entries to retain (default: 65536; at most 131072)"},
     {"keep-bytes", KEY_BYTES, "N", 0,
-     "Bytes of entries that stay readable (4194304; at most 8388608)"},
+     "Total size of the entries to retain, in bytes (default: 4194304; at most 8388608)"},
     {0},
 };
 
@@ -73,13 +74,13 @@ static int run_create(struct hm_given *given)
 {
     const struct hm_log_create *create = given->own;
     struct hm_message request = {.kind = HM_MSG_log_create, .log_create = *create};
-    return do_and_tell(given, &request, "is there");
+    return do_and_tell(given, &request, "is ready");
 }
 
 static const struct hm_command create = {
     .name = "create",
     .words = "NAME",
-    .help = "make a log",
+    .help = "create a log",
     .example = "audit",
     .options = create_options,
     .own_bytes = sizeof(struct hm_log_create),
@@ -101,7 +102,7 @@ static int run_delete(struct hm_given *given)
         HM_FIND(reply.log_listed.logs, reply.log_listed.logs_count, one,
                 hm_name_equal_nocase(&one->name, &request.log_delete.name));
     request.log_delete.log = log ? log->id : 0;
-    return do_and_tell(given, &request, "is gone");
+    return do_and_tell(given, &request, "is deleted");
 }
 
 static const struct hm_command delete = {
@@ -119,7 +120,7 @@ static void check_change(struct hm_given *given, struct argp_state *state)
 {
     hm_log_check(given, state);
     if (given->words[1]) {
-        hm_option_name(state, given->words[1], "the name of a node");
+        hm_option_name(state, given->words[1], "the node name");
     }
 }
 
@@ -133,19 +134,20 @@ static int run_change(struct hm_given *given);
 
 static const struct hm_command changes[] = {
     [HM_LOG_CHANGE_ADD] =
-        CHANGE("add", "NAME NODE", "let a control node carry a log (again)", "audit control-3"),
+        CHANGE("add", "NAME NODE", "add a replica of a log on a control node", "audit control-3"),
     [HM_LOG_CHANGE_REMOVE] =
-        CHANGE("remove", "NAME NODE", "stop a control node from carrying a log", "audit control-3"),
+        CHANGE("remove", "NAME NODE", "remove the replica of a log from a control node",
+               "audit control-3"),
     [HM_LOG_CHANGE_TRANSFER] =
-        CHANGE("transfer", "NAME [NODE]", "move the leadership of a log to another node",
+        CHANGE("transfer", "NAME [NODE]", "transfer the leadership of a log to another node",
                "audit control-2"),
-    [HM_LOG_CHANGE_SNAPSHOT] = CHANGE("snapshot", "NAME", "make a snapshot of a log now", "audit"),
+    [HM_LOG_CHANGE_SNAPSHOT] = CHANGE("snapshot", "NAME", "take a snapshot of a log now", "audit"),
 };
 
 static int run_change(struct hm_given *given)
 {
-    static const char *const told[] = {"is carried by ", "is no longer carried by ",
-                                       "changes its leader", "has a snapshot"};
+    static const char *const told[] = {"is now replicated on ", "is no longer replicated on ",
+                                       "is changing its leader", "has a new snapshot"};
     const char *node = given->words[1];
     uint8_t what = (uint8_t)(given->command - changes);
     char text[HM_NAME_MAX + 32];
@@ -176,7 +178,7 @@ static const struct hm_command *const verbs[] = {
 const struct hm_command hm_command_log = {
     .name = "log",
     .words = "COMMAND",
-    .help = "named logs for your programs: create, append, read, follow",
-    .doc = "Named logs for your programs, which the control plane carries.",
+    .help = "create, append to and read replicated logs",
+    .doc = "Manage named logs: replicated logs for your applications, stored on the control nodes.",
     .verbs = verbs,
 };

@@ -15,9 +15,9 @@
 enum { KEY_SESSION = 's', KEY_SEQ = 'q' };
 
 static const struct argp_option options[] = {
-    {"session", KEY_SESSION, "ID", 0, "Session of the writer, as `hivemind log session` prints it"},
+    {"session", KEY_SESSION, "ID", 0, "Session ID of the writer, from `hivemind log session`"},
     {"seq", KEY_SEQ, "N", 0,
-     "Number of the entry in the session; the same number is never appended twice"},
+     "Sequence number of the entry in the session; each number is appended only once"},
     HM_OPTION_TRIM,
     {0},
 };
@@ -45,11 +45,11 @@ static void check_append(struct hm_given *given, struct argp_state *state)
     hm_check_trim(given, state, data_of(given));
     write->name = hm_name_of(given->words[0]);
     if (!session != !seq) {
-        argp_error(state, "--session and --seq come together: `hivemind log session` prints a "
-                          "session, and --seq counts its entries from 1");
+        argp_error(state, "--session and --seq must be used together. Create a session with "
+                          "`hivemind log session`, and number its entries from 1 with --seq");
     }
     if (session && (!parse_session(session, &write->session) || hm_id_is_none(&write->session))) {
-        argp_error(state, "--session is 32 hex digits, as `hivemind log session` prints them");
+        argp_error(state, "--session must be 32 hex digits, as printed by `hivemind log session`");
     }
     if (seq) {
         write->seq = hm_option_number(state, seq, "--seq", 1, INT64_MAX);
@@ -79,10 +79,10 @@ const struct hm_command hm_command_log_append = {
     .name = "append",
     .words = "NAME [DATA|-]",
     .help = "append an entry, by default from standard input",
-    .doc = "Append an entry to the log NAME: DATA, or the content of standard input. Prints the "
-           "index of the entry when it is committed.\vAn entry can have any bytes, up to 1 MiB "
-           "less 64 bytes. All bytes of standard input count, so `echo text |` ends in a newline; "
-           "-n leaves it out.",
+    .doc = "Append DATA, or standard input, to the log NAME as one entry. The command prints the "
+           "index of the entry once it is committed.\vAn entry can contain any bytes, up to 1 MiB "
+           "minus 64 bytes. Standard input is stored unchanged, including a trailing newline; use "
+           "-n to remove the newline.",
     .example = "audit 'door 7 opened'",
     .options = options,
     .own_bytes = sizeof(struct hm_log_write),
@@ -140,11 +140,11 @@ static void check_session(struct hm_given *given, struct argp_state *state)
 const struct hm_command hm_command_log_session = {
     .name = "session",
     .words = "[NAME]",
-    .help = "print a new session for appends that are retried",
-    .doc =
-        "Print a new session for `hivemind log append --session`. An append that is retried with "
-        "the same --seq adds only one entry.\vWith the NAME of the log, the session is made at the "
-        "time of that log. Without it this machine's clock is used, which must be right.",
+    .help = "create a session ID, so that appends can be retried safely",
+    .doc = "Print a new session ID for `hivemind log append --session`. An append that is retried "
+           "with the same session and --seq adds only one entry.\vA session ID contains a "
+           "timestamp. With NAME, the timestamp comes from that log. Without NAME, it comes from "
+           "this machine's clock, which must be accurate.",
     .example = "audit",
     .alone_wordless = true,
     .check = check_session,

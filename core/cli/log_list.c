@@ -57,7 +57,7 @@ static int run_members(struct hm_given *given)
 const struct hm_command hm_command_log_members = {
     .name = "members",
     .words = "NAME",
-    .help = "show which nodes carry a log",
+    .help = "list the nodes that replicate a log",
     .example = "audit",
     .check = hm_log_check,
     .run = run_members,

@@ -8,9 +8,9 @@
 
 enum { KEY_FROM = 'n', KEY_TO = 'e', KEY_LOCAL = 'l', KEY_RAW = 'r' };
 
-#define FROM                                                                                     \
-    {                                                                                            \
-        "from", KEY_FROM, "I", 0, "Begin at this index (default: the oldest entry that is kept)" \
+#define FROM                                                                                 \
+    {                                                                                        \
+        "from", KEY_FROM, "I", 0, "Start at this index (default: the oldest retained entry)" \
     }
 #define RAW                                                            \
     {                                                                  \
@@ -21,7 +21,7 @@ static const struct argp_option read_options[] = {
     FROM,
     {"to", KEY_TO, "I", 0, "End at this index (default: the end of the log)"},
     {"local", KEY_LOCAL, NULL, 0,
-     "Read the copy of a control node, which can be behind but needs no quorum"},
+     "Read from one control node's replica, which may be out of date but needs no quorum"},
     RAW,
     {0},
 };
@@ -105,7 +105,7 @@ static void check_follow(struct hm_given *given, struct argp_state *state)
         read->from = hm_option_number(state, from, "--from", 0, UINT64_MAX);
     }
     if (given->options.json && hm_given_option(given, KEY_RAW)) {
-        argp_error(state, "--raw prints only bytes: leave out --format json");
+        argp_error(state, "--raw cannot be combined with --format json");
     }
 }
 
@@ -118,7 +118,7 @@ static void check_read(struct hm_given *given, struct argp_state *state)
     if (to) {
         read->to = hm_option_number(state, to, "--to", 1, UINT64_MAX);
         if (read->to < read->from) {
-            argp_error(state, "--to %s lies before --from: it is the last index to read", to);
+            argp_error(state, "--to %s must not be less than --from", to);
         }
     }
 }
@@ -141,8 +141,8 @@ const struct hm_command hm_command_log_read = {
     .words = "NAME",
     .help = "print the entries of a log",
     .doc = "Print the entries of the log NAME, including everything that was committed before the "
-           "command began.\vEach line is an entry with its index, log time and data. With --format "
-           "json each line is an object, where data that is not UTF-8 is in `base64`.",
+           "command started.\vEach line shows the index, time and data of one entry. With --format "
+           "json, each line is a JSON object; data that is not UTF-8 is in the field `base64`.",
     .example = "audit",
     .options = read_options,
     .own_bytes = sizeof(struct hm_log_read),
@@ -154,9 +154,10 @@ const struct hm_command hm_command_log_follow = {
     .name = "follow",
     .words = "NAME",
     .help = "print entries as they are appended",
-    .doc = "Print the entries of the log NAME as they are appended, each once and in order, until "
-           "interrupted.\vThe command ends with a reason when the log is deleted or no node that "
-           "carries it answers. Go on with --from and the index after the last entry.",
+    .doc =
+        "Print the entries of the log NAME as they are appended, exactly once and in order, until "
+        "interrupted.\vThe command exits with an error if the log is deleted or none of its "
+        "replicas responds. To resume, use --from with the index after the last printed entry.",
     .example = "audit",
     .options = follow_options,
     .own_bytes = sizeof(struct hm_log_read),

@@ -32,7 +32,7 @@ static const struct hm_command *const commands[] = {
 /* clang-format on */
 
 const struct hm_command hm_command_hivemind = {
-    .doc = "A cluster inside the servers that you already run.\v --version prints the version.\n"
+    .doc = "Self-hosted service discovery for nginx and DNS.\v --version prints the version.\n"
            "Exit codes: 0 ok, 1 failure, 2 usage, 3 not found, 4 unreachable, 5 degraded.",
     .verbs = commands,
     .others = hm_role_commands,

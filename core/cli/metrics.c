@@ -22,8 +22,8 @@ static int run_metrics(struct hm_given *given)
 
 const struct hm_command hm_command_metrics = {
     .name = "metrics",
-    .help = "print the metrics of a node for Prometheus",
-    .doc = "Print the metrics of a node in the text format of Prometheus, for example for the "
-           "textfile collector of its node exporter. `hivemind help monitoring` describes them.",
+    .help = "print a node's metrics in Prometheus format",
+    .doc = "Print a node's metrics in the Prometheus text format, for example for the node "
+           "exporter's textfile collector. See `hivemind help monitoring`.",
     .run = run_metrics,
 };

@@ -37,8 +37,9 @@ static int run_role_command(struct hm_given *given)
     if (code == EXIT_OK) {
         hm_cli_print(&cli);
     } else if (cli.is_unknown) {
-        hm_complain("the node with role %s that was asked is of an older release, which cannot do "
-                    "this: upgrade it; `hivemind doctor` on a control node names such nodes",
+        hm_complain("the node with role %s runs an older version that does not support this "
+                    "command. Upgrade that node. To list outdated nodes, run on a control node:\n"
+                    "  hivemind doctor",
                     cli.role);
     }
     if (cli.is_open) {
@@ -76,7 +77,7 @@ int hm_cli_option_ms(const struct hm_cli *cli, int key, uint32_t *ms)
     if (!text || hm_read_duration(text, ms)) {
         return EXIT_OK;
     }
-    return hm_cli_misused(cli, "--%s is a time such as 500ms, 2s, 5m, 1h or 7d, not '%s'",
+    return hm_cli_misused(cli, "--%s must be a duration such as 500ms, 2s, 5m, 1h or 7d, not '%s'",
                           find_option(cli, key)->name, text);
 }
 

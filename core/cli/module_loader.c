@@ -137,22 +137,24 @@ static const struct hm_module *open_module(const char *path, const char *name, s
 {
     void *handle = dlopen(path, RTLD_NOW | RTLD_LOCAL);
     if (!handle) {
-        hm_buf_printf(error, "module %s cannot be loaded: %s", name, dlerror());
+        hm_buf_printf(error, "cannot load module %s: %s", name, dlerror());
         return NULL;
     }
     const struct hm_module *module = dlsym(handle, "hm_module");
     if (!module) {
-        hm_buf_printf(error,
-                      "%s is no module of hivemind: it does not export hm_module "
-                      "(hivemind/module.h tells how)",
-                      path);
+        hm_buf_printf(
+            error,
+            "%s is not a Hivemind module: it does not export hm_module (see hivemind/module.h)",
+            path);
     } else if (module->abi >> 16 < HM_MODULE_ABI_OLDEST ||
                module->abi >> 16 > HM_MODULE_ABI_NUMBER) {
-        hm_buf_printf(error, "module %s has ABI %u, this hivemind speaks %u to %u; rebuild %s",
-                      name, module->abi >> 16, HM_MODULE_ABI_OLDEST, HM_MODULE_ABI_NUMBER, path);
+        hm_buf_printf(
+            error,
+            "module %s has ABI %u, but this version of Hivemind supports %u to %u. Rebuild %s",
+            name, module->abi >> 16, HM_MODULE_ABI_OLDEST, HM_MODULE_ABI_NUMBER, path);
     } else if (strcmp(module->name, name) != 0) {
-        hm_buf_printf(error, "%s holds module %s: rename the file to %s" SUFFIX, path, module->name,
-                      module->name);
+        hm_buf_printf(error, "%s contains module %s. Rename the file to %s" SUFFIX, path,
+                      module->name, module->name);
     } else {
         return with_all_hooks(module);
     }
@@ -171,7 +173,7 @@ const struct hm_module *hm_loader_load(struct hm_loader *loader, const char *nam
     }
     const struct hm_module *module = find_builtin(name)->module;
     if (loader->module_count == HM_LOADER_MODULES_MAX) {
-        hm_buf_printf(error, "more than %d modules: leave out '%s', or another",
+        hm_buf_printf(error, "cannot load more than %d modules. Remove '%s' or another module",
                       HM_LOADER_MODULES_MAX, name);
         module = NULL;
     } else if (!module && find_module(loader, name, &path)) {
@@ -189,7 +191,7 @@ bool hm_loader_can_load(const char *name, struct hm_buf *why)
     hm_loader_add_defaults(&loader);
     bool able = hm_loader_load(&loader, name, why) != NULL;
     if (!able && why->size == 0) {
-        hm_buf_printf(why, "there is no module %s in this installation", name);
+        hm_buf_printf(why, "module %s is not installed", name);
     }
     return able;
 }
@@ -210,7 +212,7 @@ static const void *find_export(const struct hm_loader *loader, const char *name,
         void *handle = dlopen(hm_buf_text(&path), RTLD_LAZY | RTLD_LOCAL);
         found = handle ? dlsym(handle, symbol) : NULL;
         if (!handle) {
-            hm_buf_printf(error, "module %s cannot be loaded: %s", name, dlerror());
+            hm_buf_printf(error, "cannot load module %s: %s", name, dlerror());
         } else if (!found) {
             dlclose(handle);
         }
@@ -224,8 +226,8 @@ const struct hm_commands *hm_loader_commands(const struct hm_loader *loader, con
     const struct hm_commands *commands = find_export(loader, name, "hm_commands", error);
     if (commands && (commands->abi == 0 || commands->abi > HM_COMMANDS_ABI)) {
         hm_buf_printf(error,
-                      "the commands of module %s are for a newer hivemind: ABI %u, and this one "
-                      "knows %u; rebuild %s" SUFFIX,
+                      "the commands of module %s have ABI %u, but this version of Hivemind "
+                      "supports up to %u. Rebuild %s" SUFFIX,
                       name, commands->abi, HM_COMMANDS_ABI, name);
         commands = NULL;
     }
@@ -247,10 +249,10 @@ const struct hm_http_path *hm_loader_http_paths(const struct hm_loader *loader, 
     HM_LOCAL(hm_buf, error); /* reported where the module is needed */
     const struct hm_http_routes *found = find_export(loader, name, "hm_http_routes", &error);
     if (found && (found->abi == 0 || found->abi > HM_HTTP_ROUTES_ABI)) {
-        hm_buf_printf(
-            complaints,
-            "%sthe paths of module %s are for a newer hivemind: ABI %u, and this one knows %u",
-            complaints->size ? "; " : "", name, found->abi, HM_HTTP_ROUTES_ABI);
+        hm_buf_printf(complaints,
+                      "%sthe API paths of module %s have ABI %u, but this version of Hivemind "
+                      "supports up to %u",
+                      complaints->size ? "; " : "", name, found->abi, HM_HTTP_ROUTES_ABI);
         return NULL;
     }
     for (const struct hm_http_path *path = found ? found->list : NULL; path && path->method;

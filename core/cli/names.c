@@ -29,7 +29,7 @@ static bool holder_of(struct hm_client *client, const struct hm_answer *answer,
 
 static void complain_unregistered(const struct hm_given *given)
 {
-    hm_complain("not found: nobody has registered '%s'", given->words[0]);
+    hm_complain("not found: the name '%s' is not registered", given->words[0]);
 }
 
 /* Prints the result of a register or release. With --format json it goes to stdout even if it is an
@@ -88,7 +88,7 @@ int hm_run_names_register(struct hm_given *given)
 int hm_run_names_release(struct hm_given *given)
 {
     const struct hm_message *question = given->own;
-    return write_and_tell(given, question->names_release.owner, "is free again, said");
+    return write_and_tell(given, question->names_release.owner, "was released by");
 }
 
 static int tell_nobody(const struct hm_given *given)
@@ -200,7 +200,7 @@ static const struct hm_command *const verbs[] = {
 const struct hm_command hm_command_names = {
     .name = "names",
     .words = "COMMAND",
-    .help = "unique names for applications: register, check, release",
-    .doc = "Unique names for applications, kept by control nodes with role names.",
+    .help = "register, check and release unique names for applications",
+    .doc = "Manage unique names for applications. Control nodes with role names store the names.",
     .verbs = verbs,
 };

@@ -70,7 +70,7 @@ static void check_data_directory(struct search *search, const char *directory)
     HM_LOCAL(hm_buf, lock);
     if (hm_text_read_in(directory, HM_DISK_LOCK_FILE, &lock)) {
         check_holder(search, atoi(hm_buf_text(&lock)), "data directory", directory,
-                     "`name` or `data`");
+                     "`name` or `data_dir`");
     }
 }
 

@@ -32,8 +32,8 @@ static enum hm_status find_name(const struct hm_settings *settings, struct hm_na
     }
     if (!hm_name_set(out, name, strlen(name)) || !hm_name_is_label(out)) {
         hm_buf_printf(error,
-                      "the machine's host name '%s' cannot be a node's name; write a line "
-                      "`name: NAME`",
+                      "the machine's host name '%s' is not a valid node name. Set `name: NAME` in "
+                      "the configuration",
                       name);
         return HM_BAD_CONFIG;
     }
@@ -51,11 +51,11 @@ static enum hm_status find_advertised(const struct hm_settings *settings, struct
         struct hm_addr peer;
         if (hm_addr_parse(settings->join[i], HM_DAEMON_PORT, &peer) &&
             !hm_addr_is_loopback(&peer)) {
-            hm_buf_printf(error,
-                          "%s:%u:%u: this node would be reached at %s, and the cluster is not on "
-                          "loopback; write a line `advertise: IP`",
-                          line->origin.file, line->origin.line, line->origin.column,
-                          HM_ADDR_TEXT(&own));
+            hm_buf_printf(
+                error,
+                "%s:%u:%u: cannot advertise the loopback address %s: `join` lists nodes on other "
+                "machines. Set `advertise: IP` to an address that they can reach",
+                line->origin.file, line->origin.line, line->origin.column, HM_ADDR_TEXT(&own));
             return HM_BAD_CONFIG;
         }
     }
@@ -181,20 +181,20 @@ enum hm_status hm_place_check_name(const char *file, const struct hm_settings *s
     if (entry) {
         snprintf(old, sizeof old, DATA_PARENT "/%s", entry->d_name);
         hm_buf_printf(error,
-                      "%s:%u:%u: this machine%s %s, and %s %s it would begin anew, without its "
-                      "vote and the services that were announced; ",
+                      "%s:%u:%u: this machine%s %s. Starting %s %s would create a new node, "
+                      "without the current node's Raft vote and announced services. ",
                       line->origin.file, line->origin.line, line->origin.column,
                       moves ? "'s node has its data in" : " is node", moves ? old : entry->d_name,
                       moves ? "in" : "as", moves ? data : place->name.text);
         if (moves) {
             hm_buf_printf(error,
-                          "stop it, and move what it has: mkdir -pm 700 %s && chown --reference=%s "
-                          "%s && mv %s/* %s",
+                          "To keep the data, stop the node and run: mkdir -pm 700 %s && chown "
+                          "--reference=%s %s && mv %s/* %s",
                           data, old, data, old, data);
         } else {
-            hm_buf_printf(error, "write `name: %s`", entry->d_name);
+            hm_buf_printf(error, "To keep the current node, set `name: %s`", entry->d_name);
         }
-        hm_buf_printf(error, "; or if it is to begin anew: " HM_PUT_ASIDE, old, old, old);
+        hm_buf_printf(error, "; or, to start as a new node, run: " HM_PUT_ASIDE, old, old, old);
     }
     return entry ? HM_BAD_CONFIG : HM_OK;
 }

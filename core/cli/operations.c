@@ -29,12 +29,12 @@ static struct hm_conf_node read_parameter(const struct hm_conf_key *key, const c
         value.integer = (int64_t)hm_option_number(state, text, key->name, (uint64_t)key->min,
                                                   (uint64_t)key->max);
     } else if (key->type == HM_CONF_IP && !hm_addr_parse(text, 0, &value.addr)) {
-        argp_error(state, "--%s: '%s' is no IP address", key->name, text);
+        argp_error(state, "--%s: '%s' is not a valid IP address", key->name, text);
     } else if (key->type == HM_CONF_TEXT &&
                ((int64_t)bytes.size < key->min || (int64_t)bytes.size > key->max ||
                 !hm_utf8_is_plain(bytes))) {
-        argp_error(state, "%s is %lld to %lld bytes of UTF-8 without control characters", key->name,
-                   (long long)key->min, (long long)key->max);
+        argp_error(state, "%s must be %lld to %lld bytes of UTF-8 without control characters",
+                   key->name, (long long)key->min, (long long)key->max);
     }
     return value;
 }
@@ -122,14 +122,17 @@ static void warn_of_last(struct hm_given *given, const struct hm_name *service)
         if (is_last &&
             one == HM_FIND(own->instances, own->instances_count, first,
                            is_drained(first) && hm_name_equal(&first->service, &one->service))) {
-            hm_complain("no instance of %s is left: until `hivemind undrain` %s", one->service.text,
-                        one->vhosts_count ? "its sites answer 502" : "DNS has no address for it");
+            hm_complain("warning: no instance of %s is left. Until you run `hivemind undrain`, %s",
+                        one->service.text,
+                        one->vhosts_count ? "its virtual hosts return 502"
+                                          : "DNS returns no address for the service");
         }
         HM_EACH(one->vhosts, is_drained(one) && !is_last ? one->vhosts_count : 0, site) {
             if (!is_served_by_another(all, one, site->name) &&
                 !hm_tags_redirect(one->tags, one->tags_count, site->name)) {
-                hm_complain("no instance of %s is left for %.*s, until `hivemind undrain`",
-                            one->service.text, HM_TEXT(site->name));
+                hm_complain(
+                    "warning: no instance of %s is left for %.*s until you run `hivemind undrain`",
+                    one->service.text, HM_TEXT(site->name));
             }
         }
     }
@@ -178,10 +181,11 @@ static void print_verdict(const struct hm_control_reply *reply)
            (unsigned long long)reply->term);
     printf("  epoch     %llu, event %llu\n", (unsigned long long)reply->epoch,
            (unsigned long long)reply->index);
-    printf("  log       of %s: last %llu, committed %llu, applied %llu, snapshot %llu\n",
+    printf("  log       on %s: last %llu, committed %llu, applied %llu, snapshot %llu\n",
            reply->teller.text, (unsigned long long)reply->last, (unsigned long long)reply->commit,
            (unsigned long long)reply->applied, (unsigned long long)reply->snapshot);
-    printf("  disk      of %s: %.*s, journal %llu KiB, sync p50 %llu us, p99 %llu us\n\n",
+    printf("  disk      on %s: %.*s, journal %llu KiB, sync p50 %llu us, p99 %llu us\n"
+           "\n",
            reply->teller.text, HM_TEXT(reply->disk),
            (unsigned long long)reply->journal_bytes / 1024, (unsigned long long)reply->sync_p50_us,
            (unsigned long long)reply->sync_p99_us);

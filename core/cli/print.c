@@ -91,8 +91,8 @@ int hm_complain_status(uint16_t status, struct hm_bytes reason)
 {
     const char *text = hm_status_text((enum hm_status)status);
     if (status == HM_OK) { /* but what it said was no answer to the question */
-        hm_complain("the node's answer cannot be read: is it of another release than this command "
-                    "(" HM_VERSION ")?");
+        hm_complain("cannot parse the node's response. Check that the node runs the same version "
+                    "as this command (" HM_VERSION ")");
         return EXIT_FAILED;
     }
     if (reason.size) {

@@ -29,7 +29,7 @@ static void print_serving(const struct hm_change_report *report)
     }
 }
 
-/* Prints a line such as "web 10.0.0.5:8080 committed at 12; dns 2/2, nginx 1/1, 3 ms". */
+/* Prints a line such as "web 10.0.0.5:8080 committed (log index 12); dns 2/2, nginx 1/1, 3 ms". */
 static void print_line(const struct hm_change_report *report, const char *subject, const char *what)
 {
     printf("%s", subject);
@@ -38,11 +38,11 @@ static void print_line(const struct hm_change_report *report, const char *subjec
     }
     printf("%s", what);
     if (report->index) {
-        printf(" committed at %llu; ", (unsigned long long)report->index);
+        printf(" committed (log index %llu); ", (unsigned long long)report->index);
     } else if (report->status == HM_OK) {
         printf(" unchanged; ");
     } else {
-        printf(" pushed, not committed; ");
+        printf(" sent, but not committed; ");
     }
     print_serving(report);
 }
@@ -56,12 +56,13 @@ static void complain(struct hm_client *client, const struct hm_change_report *re
                        &client->arena, &own) == HM_OK &&
         HM_FIND(own.status_reply.facts, own.status_reply.facts_count, fact,
                 hm_text_is(fact->key, "joining.obstacle"))) {
-        hm_complain("nobody serves the change: %.*s", HM_TEXT(own.status_reply.verdict));
+        hm_complain("no node serves the change: %.*s", HM_TEXT(own.status_reply.verdict));
         return;
     }
     HM_EACH(report->serving, report->serving_count, role) {
         if (role->missing.size) {
-            hm_complain("not served yet by %s: %.*s", role->role.text, HM_TEXT(role->missing));
+            hm_complain("not served yet by these %s nodes: %.*s", role->role.text,
+                        HM_TEXT(role->missing));
         }
     }
     if (report->reason.size) {
@@ -99,6 +100,7 @@ void hm_warn_closed(const struct hm_name *service, const struct hm_addr *addr)
 {
     HM_LOCAL(hm_buf, why);
     if (!hm_port_is_open(addr, &why)) {
-        hm_complain("%s: %s gets no answer until something does", hm_buf_text(&why), service->text);
+        hm_complain("warning: %s. Connections to %s will fail until the port is open",
+                    hm_buf_text(&why), service->text);
     }
 }

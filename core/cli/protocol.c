@@ -14,8 +14,8 @@ static int run_protocol(struct hm_given *)
 
 const struct hm_command hm_command_protocol = {
     .name = "protocol",
-    .help = "print the protocol document",
-    .doc = "Print the protocol document (Markdown), which describes every message on the network, "
+    .help = "print the protocol reference",
+    .doc = "Print the protocol reference in Markdown. It describes every message on the network, "
            "in the journal and on the control socket.",
     .alone = true,
     .run = run_protocol,

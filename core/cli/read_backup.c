@@ -25,7 +25,7 @@ static enum hm_status read_input(void *context, uint8_t *into, size_t *size)
     while (done < *size && got != 0) {
         got = read(input->fd, into + done, *size - done);
         if (got < 0 && errno != EINTR) {
-            hm_buf_printf(input->error, "cannot be read: %s", strerror(errno));
+            hm_buf_printf(input->error, "cannot read the backup: %s", strerror(errno));
             return HM_IO;
         }
         done += got > 0 ? (size_t)got : 0;
@@ -42,7 +42,7 @@ int hm_read_backup(const char *path, bool keeps, struct hm_backup_check *check)
                           .error = &error};
     *check = (struct hm_backup_check){0};
     if (input.fd < 0) {
-        hm_complain("%s: cannot be read: %s", path, strerror(errno));
+        hm_complain("%s: cannot read the backup: %s", path, strerror(errno));
         return hm_status_exit_code(errno == ENOENT ? HM_NOT_FOUND : HM_IO);
     }
     hm_buf_printf(&error, "%s: ", standard ? "standard input" : path);
@@ -51,8 +51,8 @@ int hm_read_backup(const char *path, bool keeps, struct hm_backup_check *check)
         close(input.fd);
     }
     if (status == HM_DAMAGED) {
-        hm_buf_append_text(&error, "; the daily backup has other days beside it, as "
-                                   "control-1.backup for Monday");
+        hm_buf_append_text(&error, ". Try an earlier daily backup in the same directory, such as "
+                                   "control-1.backup (Monday)");
     }
     (void)hm_went_well(status, &error);
     return hm_status_exit_code(status);
@@ -71,15 +71,17 @@ static void print_table(const struct hm_backup_check *check)
     const struct hm_backup_head *head = &check->file.head;
     const struct hm_view *view = hm_state_view(check->state);
     HM_LOCAL(hm_sheet, sheet);
-    printf("a whole backup of cluster %016llx\n", (unsigned long long)head->cluster);
-    printf("  made      %s, on %s%s\n", HM_TIME_TEXT(head->time_ms), head->node.text,
-           head->local ? ", of what that node knew" : "");
+    printf("complete backup of cluster %016llx\n", (unsigned long long)head->cluster);
+    printf("  created   %s, on %s%s\n", HM_TIME_TEXT(head->time_ms), head->node.text,
+           head->local ? ", from its local copy (--local)" : "");
     printf("  key       %08x\n", head->key);
-    printf("  epoch     %llu, event %llu; a restore begins epoch %llu, or a later one\n",
+    printf("  epoch     %llu, event %llu; a restore starts epoch %llu or later\n",
            (unsigned long long)head->epoch, (unsigned long long)view->index,
            (unsigned long long)hm_restore_epoch(head, 0));
-    printf("  holds     members: %zu, hosts: %zu, records: %zu\n\n", view->members.count,
-           hm_backup_check_records(check, HM_SCOPE_HOSTS), view->records.count);
+    printf("  contains  members: %zu, hosts: %zu, records: %zu\n"
+           "\n",
+           view->members.count, hm_backup_check_records(check, HM_SCOPE_HOSTS),
+           view->records.count);
     hm_rows_table(&logs, check->logs, check->file.log_count, &sheet);
     hm_sheet_print(&sheet);
 }

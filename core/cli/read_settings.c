@@ -28,11 +28,12 @@ static enum hm_status cannot_read(const char *name, int why, struct hm_buf *erro
 {
     hm_buf_printf(error, "%s: %s", name, strerror(why));
     if (why == EISDIR) {
-        hm_buf_append_text(error, "; name a file in it");
+        hm_buf_append_text(error, ". Specify a file, not a directory");
     } else if (why == EACCES) {
-        hm_buf_printf(error, "; let this user (uid %u) read it", (unsigned)geteuid());
+        hm_buf_printf(error, ". Give this user (uid %u) read access", (unsigned)geteuid());
     } else if (why == ENOENT) {
-        hm_buf_append_text(error, "; `hivemind schema --manual` tells what to write into one");
+        hm_buf_append_text(error,
+                           ". For the configuration reference, run `hivemind schema --manual`");
     }
     hm_buf_append_text(error, "\n");
     return why == ENOENT ? HM_NOT_FOUND : HM_IO;
@@ -109,12 +110,12 @@ static void tell_none(const struct hm_loader *loader, const struct hm_conf_node 
                       const char *what, struct hm_conf_errors *errors)
 {
     HM_LOCAL(hm_buf, text);
-    hm_buf_printf(&text, "%s %s: there is no module at all in ", what, HM_QUOTED(item->text));
+    hm_buf_printf(&text, "cannot load %s %s: no modules found in ", what, HM_QUOTED(item->text));
     for (size_t i = 0; i < loader->place_count; i++) {
         hm_buf_printf(&text, "%s%s", i ? ", " : "", loader->places[i]);
     }
     hm_conf_error(errors, &item->origin,
-                  "%s; `modules: [DIRECTORY]`, or $HIVEMIND_MODULES, tells where they are",
+                  "%s. Set the module directory with `modules: [DIRECTORY]` or $HIVEMIND_MODULES",
                   hm_buf_text(&text));
 }
 
@@ -134,7 +135,7 @@ static void tell_unknown(struct hm_loader *loader, const struct hm_conf_node *it
         }
     }
     hm_conf_check_choice(item, what, fit, count,
-                         "; one of your own is found by `modules: [DIRECTORY]`", errors);
+                         ". To load a custom module, set `modules: [DIRECTORY]`", errors);
 }
 
 /* Reports a module that was not loaded, because a configuration from elsewhere must not run its
@@ -143,8 +144,8 @@ static void tell_left_away(const struct hm_conf_node *item, const char *what, co
                            struct hm_conf_errors *errors)
 {
     hm_conf_error(errors, &item->origin,
-                  "%s %s is none of hivemind's own, and what is in %s is not run here: `--modules` "
-                  "does so, if you trust it",
+                  "%s %s is not built in, and the third-party modules in %s were not loaded. If "
+                  "you trust them, rerun with --modules",
                   what, HM_QUOTED(item->text), HM_QUOTED(place));
 }
 
@@ -157,7 +158,7 @@ static void load_named(struct hm_settings *settings, struct hm_loader *loader,
         HM_LOCAL(hm_buf, why);
         const struct hm_module *module = hm_loader_load(loader, item->text, &why);
         if (module && module->kind != kind) {
-            hm_conf_error(errors, &item->origin, "module %s is no %s: write it under '%s'",
+            hm_conf_error(errors, &item->origin, "module %s is not a %s: list it under '%s'",
                           module->name, what,
                           module->kind == HM_MODULE_ROLE ? "roles" : "middlewares");
         } else if (module && !has_module(settings, module)) {
@@ -179,7 +180,7 @@ static void tell_no_place(const struct hm_conf_node *path, int why, struct hm_co
 {
     hm_conf_error(errors, &path->origin, "modules: cannot use %s: %s; %s", HM_QUOTED(path->text),
                   strerror(why),
-                  why == EACCES ? "let this user read it" : "make it, or take it out");
+                  why == EACCES ? "give this user read access" : "create it, or remove the entry");
 }
 
 static void load_modules(struct hm_settings *settings, struct hm_loader *loader,
@@ -294,8 +295,8 @@ static void require_section(const struct hm_module *module, const struct hm_conf
     const struct hm_conf_key *key = HM_FIND(schema->keys, schema->count, one, one->required);
     if (key) {
         hm_conf_error(errors, &hm_conf_get(root, what)->origin,
-                      "%.*s %s needs %s: write %s: {%s: ..}, %s", (int)strlen(what) - 1, what,
-                      module->name, key->name, module->name, key->name, key->help);
+                      "%.*s %s requires the key %s: add %s: {%s: ..} (%s)", (int)strlen(what) - 1,
+                      what, module->name, key->name, module->name, key->name, key->help);
     }
 }
 
@@ -304,8 +305,8 @@ static void check_advertise(const struct hm_conf_node *root, struct hm_conf_erro
     const struct hm_conf_node *node = hm_conf_get(root, "advertise");
     if (node && !hm_addr_is_none(&node->addr) && !hm_addr_is_unicast(&node->addr)) {
         hm_conf_error(errors, &node->origin,
-                      "advertise: nobody can be reached at %s: write an address of this machine, "
-                      "or remove the line",
+                      "advertise: %s is not a unicast address: use an address of this machine, or "
+                      "remove the line",
                       HM_IP_TEXT(&node->addr));
     }
 }
@@ -318,10 +319,10 @@ static void check_socket(const struct hm_conf_node *root, struct hm_conf_errors 
     size_t size = node ? strlen(node->text) : 0;
     size_t most = sizeof((struct sockaddr_un *)0)->sun_path - 1;
     if (size > most) {
-        hm_conf_error(
-            errors, &node->origin,
-            "socket: the path has %zu bytes, and that of a socket at most %zu: write a shorter one",
-            size, most);
+        hm_conf_error(errors, &node->origin,
+                      "socket: the path is %zu bytes long, but the limit for a socket is %zu: use "
+                      "a shorter path",
+                      size, most);
     }
 }
 

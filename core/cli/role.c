@@ -34,20 +34,20 @@ static int run_role(struct hm_given *given)
 
 static const struct hm_command list = {
     .name = "list",
-    .help = "list the roles, and who has them",
+    .help = "list the roles and the nodes that have them",
     .alone = true,
     .run = run_role,
 };
 static const struct hm_command add = {
     .name = "add",
     .words = "ROLE..",
-    .help = "give this machine's node a role",
-    .doc =
-        "Give the node of this machine more roles, and restart it. They are written to "
-        "/etc/hivemind/conf.d/roles.yaml, and the unit gets the rights that they need.\vA control "
-        "node waits with its restart while another voter is silent. A role that needs settings is "
-        "refused, with what is missing. In a secure cluster a control node allows the roles to "
-        "itself; elsewhere the command prints the `hivemind allow` that they need.",
+    .help = "add roles to this machine's node",
+    .doc = "Add roles to this machine's node and restart it. The roles are written to "
+           "/etc/hivemind/conf.d/roles.yaml, and the systemd unit is granted the privileges that "
+           "they need.\vA control node delays its restart while another voter is unreachable. If a "
+           "role lacks required settings, the command fails and lists them. In a secure cluster, a "
+           "control node authorizes its own new roles; on other nodes, the command prints the "
+           "`hivemind allow` command to run.",
     .alone = true,
     .example = "vip store",
     .run = run_role,
@@ -55,9 +55,9 @@ static const struct hm_command add = {
 static const struct hm_command remove_role = {
     .name = "remove",
     .words = "ROLE..",
-    .help = "take a role from this machine's node",
-    .doc = "Take roles that `hivemind role add` has added from the node of this machine, and "
-           "restart it. Of a role in another file the command says where it stands.",
+    .help = "remove roles from this machine's node",
+    .doc = "Remove roles that were added with `hivemind role add` from this machine's node, and "
+           "restart it. If a role is set in another file, the command prints the file and line.",
     .alone = true,
     .example = "vip",
     .run = run_role,
@@ -68,19 +68,18 @@ static const struct hm_command *const verbs[] = {&list, &add, &remove_role, NULL
 const struct hm_command hm_command_role = {
     .name = "role",
     .words = "COMMAND",
-    .help = "what the nodes do: list, add and remove roles",
-    .doc = "Roles are what a node does: control, dns, host, http, names, store, vip and others.",
+    .help = "list, add and remove node roles",
+    .doc = "Manage roles, which determine what a node does: control, dns, host, http, names, "
+           "store, vip and others.",
     .verbs = verbs,
 };
 
 const struct hm_command hm_command_forget = {
     .name = "forget",
     .words = "NAME",
-    .help = "end the reports about a machine that is gone for good",
-    .doc =
-        "Tell the cluster that the machine NAME, which has failed, is not missed: neither the page "
-        "nor `hivemind services` lists it and its services as down any more. Otherwise they do so "
-        "for a day.",
+    .help = "stop reporting a permanently lost machine as down",
+    .doc = "Stop reporting the failed machine NAME and its services as down in the web UI and in "
+           "`hivemind services`. Otherwise, they are reported for a day.",
     .alone = true,
     .example = "srv-3",
     .run = run_role,

@@ -119,8 +119,8 @@ static void on_waiting(void *context, struct hm_bytes text)
 
 static void on_start_over(uv_timer_t *timer)
 {
-    tell_state(timer->data, "READY=1\n", "no member of the cluster yet; `hivemind status` says why",
-               NULL);
+    tell_state(timer->data, "READY=1\n",
+               "not a cluster member yet; run `hivemind status` for details", NULL);
 }
 
 static void on_stopped(void *context, enum hm_status status, const char *why)
@@ -235,7 +235,7 @@ static enum hm_status list_restarts(void *context, struct hm_bytes file, struct 
 static void tell_restarts(struct run *run, const struct hm_conf_diff *diff, bool taken)
 {
     HM_LOCAL(hm_buf, text);
-    hm_buf_append_text(&text, "only a restart takes over what has changed in the configuration: ");
+    hm_buf_append_text(&text, "these configuration changes require a restart: ");
     list_keys(diff, taken, &text);
     tell_state(run, "", NULL, diff->restarts ? hm_buf_text(&text) : NULL);
 }
@@ -251,7 +251,7 @@ static void reload(struct run *run)
                                      this */
     enum hm_status status = hm_settings_read(run->options->file, &run->loader, &fresh, &error);
     if (status != HM_OK) {
-        log_lines(run, "configuration unchanged, the file is wrong", &error);
+        log_lines(run, "invalid configuration, reload skipped", &error);
         hm_put_u8(&error, 0);
         error.data[strcspn((char *)error.data, "\n")] = 0;
         tell_state(run, "", NULL, (char *)error.data);
@@ -364,11 +364,12 @@ static enum hm_status read_token(struct run *run)
     }
     /* A node that has run here may be a member, which needs no token. */
     if (hm_text_read_in(hm_buf_text(&run->place.data), HM_NODE_IDENTITY_FILE, &text)) {
-        hm_log_event(&run->log, HM_LOG_WARN, "starts without its token", "reason=\"%s\"",
+        hm_log_event(&run->log, HM_LOG_WARN, "starting without join token", "reason=\"%s\"",
                      hm_buf_text(&why));
         return HM_OK;
     }
-    hm_buf_printf(&run->error, "the file that `token_file` names: %s", hm_buf_text(&why));
+    hm_buf_printf(&run->error, "cannot read the join token from `token_file`: %s",
+                  hm_buf_text(&why));
     return HM_BAD_CONFIG;
 }
 
@@ -389,8 +390,8 @@ static enum hm_status become_user(struct run *run)
     }
     if (status == HM_OK && geteuid() != 0) {
         hm_buf_printf(&run->error,
-                      "this process has uid %u, and only root can become user %s; start it as one "
-                      "of them, or take `user` out of %s",
+                      "cannot switch from uid %u to user %s: only root can change users. Start the "
+                      "node as root or as that user, or remove `user` from %s",
                       (unsigned)geteuid(), name, run->options->file);
         return HM_DENIED;
     }
@@ -515,7 +516,7 @@ static int put_aside(struct run *run)
         hm_complain("%s", hm_buf_text(&error));
         return EXIT_FAILED;
     }
-    hm_log_event(&run->log, HM_LOG_WARN, "control data put aside", "directory=%s",
+    hm_log_event(&run->log, HM_LOG_WARN, "control data quarantined", "directory=%s",
                  hm_buf_text(&where));
     return EXIT_OK;
 }
@@ -577,14 +578,14 @@ int hm_run(const struct hm_run_options *options)
 
 static const struct argp_option options[] = {
     {"config", 'c', "FILE", 0,
-     "The configuration; the files conf.d/*.yaml beside it are part of it"},
+     "Configuration file. The files conf.d/*.yaml in the same directory are also read"},
     {0},
 };
 
 static void check_run(struct hm_given *given, struct argp_state *state)
 {
     if (!hm_given_option(given, 'c')) {
-        argp_error(state, "-c FILE is missing: name the configuration");
+        argp_error(state, "missing -c FILE: specify the configuration file");
     }
 }
 
@@ -598,8 +599,9 @@ const struct hm_command hm_command_run = {
     .name = "run",
     .words = "-c FILE",
     .help = "run a node",
-    .doc = "Run a node with a configuration.\vSIGTERM and SIGINT stop the node, which remains a "
-           "member (`hivemind leave` leaves the cluster). SIGHUP reloads the configuration.",
+    .doc = "Run a node in the foreground.\vSIGTERM and SIGINT stop the node, which remains a "
+           "cluster member; to remove it from the cluster, run `hivemind leave`. SIGHUP reloads "
+           "the configuration.",
     .alone = true,
     .options = options,
     .check = check_run,

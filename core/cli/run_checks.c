@@ -91,7 +91,7 @@ static void serve(const struct hm_settings *settings, int connection)
     const char *command = find_command(settings, &asked);
     if (!command || !is_of_services(settings, &asked.addr)) {
         snprintf(refused.said, sizeof refused.said, "%s",
-                 "its configuration file has no such check: reload the node");
+                 "the check is not in the configuration file: reload the node");
         (void)send(connection, &refused, sizeof refused, MSG_NOSIGNAL);
         return;
     }
@@ -116,7 +116,8 @@ static int run_checks(struct hm_given *given)
     sigset_t reload;
     hm_loader_add_defaults(&loader);
     if (!getenv("LISTEN_FDS") || !hm_loader_load(&loader, "host", &error)) {
-        hm_complain("this is for the unit hivemind-checks, whose socket systemd opens%s%s",
+        hm_complain("this command must be started by systemd, through the socket of the unit "
+                    "hivemind-checks%s%s",
                     error.size ? "; " : "", hm_buf_text(&error));
         return EXIT_FAILED;
     }
@@ -151,14 +152,14 @@ static int run_checks(struct hm_given *given)
 }
 
 static const struct argp_option options[] = {
-    {"config", 'c', "FILE", 0, "The configuration of the node"},
+    {"config", 'c', "FILE", 0, "Configuration file of the node"},
     {0},
 };
 
 const struct hm_command hm_command_run_checks = {
     .name = "run-checks",
     .words = "-c FILE",
-    .help = "run the check commands of a node, for the unit hivemind-checks",
+    .help = "run a node's health check commands (used by the unit hivemind-checks)",
     .hidden = true,
     .alone = true,
     .options = options,

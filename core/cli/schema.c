@@ -6,7 +6,7 @@
 #include <stdio.h>
 
 static const struct argp_option options[] = {
-    {"manual", 'm', NULL, 0, "Print a manual (Markdown) instead of the schema"},
+    {"manual", 'm', NULL, 0, "Print the configuration reference in Markdown instead of the schema"},
     {0},
 };
 
@@ -30,9 +30,9 @@ static int run_schema(struct hm_given *given)
 
 const struct hm_command hm_command_schema = {
     .name = "schema",
-    .help = "print the JSON Schema of the configuration, or its manual",
+    .help = "print the JSON Schema or the reference of the configuration",
     .doc =
-        "Print the JSON Schema of the configuration, with the keys of all modules that are found.",
+        "Print the JSON Schema of the configuration, including the keys of all installed modules.",
     .alone = true,
     .options = options,
     .run = run_schema,

@@ -34,12 +34,12 @@ static void print_facts(const struct hm_status_reply *reply, bool all)
                HM_TEXT(fact->value));
     }
     if (hidden) {
-        printf("and %zu counters: hivemind status --all\n", hidden);
+        printf("%zu counters are hidden; to show them, run: hivemind status --all\n", hidden);
     }
 }
 
 static const struct argp_option options[] = {
-    {"all", 'a', NULL, 0, "Counters, too"},
+    {"all", 'a', NULL, 0, "Also show counters"},
     {0},
 };
 
@@ -62,9 +62,9 @@ static int run_status(struct hm_given *given)
 const struct hm_command hm_command_status = {
     .name = "status",
     .help = "show whether a node is healthy",
-    .doc = "Show the state of a node: a verdict, then facts.\vThe exit code is 0 when the node is "
-           "healthy, 1 when it is not ready, and 5 on a control node without a quorum. `hivemind "
-           "control status` shows the state of the control plane, on any node.",
+    .doc = "Show the status of a node: a summary, followed by details.\vThe exit code is 0 if the "
+           "node is healthy, 1 if it is not ready, and 5 on a control node without quorum. To see "
+           "the status of the control plane, run `hivemind control status` on any node.",
     .options = options,
     .run = run_status,
 };

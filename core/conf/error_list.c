@@ -77,7 +77,7 @@ void hm_conf_errors_print(const struct hm_conf_errors *errors, struct hm_buf *ou
         hm_buf_printf(out, ": %s\n", sorted[i]->text);
     }
     if (errors->dropped > 0) {
-        hm_buf_printf(out, "and %zu more\n", errors->dropped);
+        hm_buf_printf(out, "and %zu more errors\n", errors->dropped);
     }
 }
 

@@ -4,9 +4,9 @@
 
 #include "core/base/ids.h"
 
-#define HM_NO_NETWORKS                                                                          \
-    " is no list of networks: write them with commas, as in 203.0.113.7,2001:db8:1::/48, with " \
-    "zeros behind a prefix; allow=any alone opens a site"
+#define HM_NO_NETWORKS                                                                   \
+    " is not a list of networks: use comma-separated addresses or CIDR prefixes, as in " \
+    "203.0.113.7,2001:db8:1::/48, with all host bits zero; allow=any must be used alone"
 
 /* How a list has an address. */
 enum hm_listed {

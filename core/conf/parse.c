@@ -49,7 +49,7 @@ static void refuse_form(struct reader *reader, struct hm_conf_node *node)
     const char *name = key ? key->name : "the file";
     const char *wanted = hm_conf_type_words(key ? key->type : HM_CONF_MAP)->article;
     if (!reader->conf->is_yaml) {
-        hm_conf_error(reader->errors, &at, "%s takes %s, not %s", name,
+        hm_conf_error(reader->errors, &at, "%s must be %s, not %s", name,
                       node->shape == HM_CONF_LIST  ? "a list"
                       : node->shape == HM_CONF_ONE ? wanted
                                                    : "a map",
@@ -57,18 +57,18 @@ static void refuse_form(struct reader *reader, struct hm_conf_node *node)
                           ? "null"
                           : hm_conf_events_word(&reader->events));
     } else if (node->shape == HM_CONF_LIST) {
-        hm_conf_error(reader->errors, &at, "%s takes a list, not %s: write %s", name,
+        hm_conf_error(reader->errors, &at, "%s must be a list, not %s: write %s", name,
                       hm_conf_events_word(&reader->events),
                       key->type == HM_CONF_MAP ? "- before each entry" : "[one, two]");
     } else if (node->shape != HM_CONF_ONE || !key || key->type == HM_CONF_MAP) {
-        hm_conf_error(reader->errors, &at, "%s takes a map, not %s: write 'name: value' lines",
+        hm_conf_error(reader->errors, &at, "%s must be a map, not %s: write 'name: value' lines",
                       name, hm_conf_events_word(&reader->events));
     } else if (hm_conf_events_at_nothing(&reader->events)) {
-        hm_conf_error(reader->errors, &at, "%s has no value: write %s, or remove the line", name,
+        hm_conf_error(reader->errors, &at, "%s has no value: specify %s, or remove the line", name,
                       wanted);
     } else {
         const char *example = hm_conf_type_words(key->type)->example;
-        hm_conf_error(reader->errors, &at, "%s takes %s, not %s%s%s", name, wanted,
+        hm_conf_error(reader->errors, &at, "%s must be %s, not %s%s%s", name, wanted,
                       hm_conf_events_word(&reader->events), example ? ": " : "",
                       example ? example : "");
     }
@@ -169,9 +169,9 @@ static const struct hm_conf_key *find_row(struct reader *reader, const struct hm
                           "'roles' or 'middlewares', %s",
                           name, key->needs, key->needs,
                           strstr(at.file, "conf.d/")
-                              ? "or make a directory NAME.d beside its file NAME.yaml: the node "
-                                "reads that instead of conf.d"
-                              : "or remove it");
+                              ? "or create a directory NAME.d next to the node's file NAME.yaml, "
+                                "which the node then reads instead of conf.d"
+                              : "or remove the key");
         }
         return key->needs ? NULL : key;
     }
@@ -190,7 +190,8 @@ static const struct hm_conf_key *find_entry(struct reader *reader, const struct 
     }
     struct hm_conf_origin at = hm_conf_events_place(&reader->events);
     if (map->count >= TABLE_ENTRIES_MAX) {
-        hm_conf_error(reader->errors, &at, "%s has more than 1024 entries: remove what follows",
+        hm_conf_error(reader->errors, &at,
+                      "%s has more than 1024 entries: remove the remaining entries",
                       map->key->name);
         return NULL;
     }
@@ -332,7 +333,8 @@ static void read_file(struct reader *reader)
     if (!reader->events.over && !hm_conf_events_at(&reader->events, YAML_STREAM_END_EVENT)) {
         struct hm_conf_origin at = hm_conf_events_place(&reader->events);
         hm_conf_error(reader->errors, &at,
-                      "a second document (---): put it into a file of its own in conf.d");
+                      "multiple YAML documents (---) are not supported: move this document to a "
+                      "separate file in conf.d");
     }
 }
 
@@ -363,7 +365,8 @@ void hm_conf_add(struct hm_conf *conf, const char *file, struct hm_bytes text,
     struct hm_conf_origin start = begin_document(conf, file);
     conf->is_yaml = true;
     if (text.size > HM_CONF_BYTES_MAX) {
-        hm_conf_error(errors, &start, "the file is larger than 4 MiB: put parts of it into conf.d");
+        hm_conf_error(errors, &start,
+                      "the file is larger than 4 MiB: split it into files in conf.d");
         conf->cut = true;
         return;
     }

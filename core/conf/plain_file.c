@@ -49,9 +49,9 @@ const char *hm_plain_file_read(const char *path, size_t most, struct hm_buf *out
     ssize_t got = 1;
     HM_AUTO_CLOSE int fd = open_plain(path, about);
     if (fd < 0) {
-        return errno == EINVAL  ? "this is no plain file"
-               : errno == EXDEV ? "this is a link of another user to a private file: let it belong "
-                                  "to the owner of the file, or to root"
+        return errno == EINVAL  ? "not a regular file"
+               : errno == EXDEV ? "the path is another user's symbolic link to a private file: "
+                                  "change the link's owner to the file's owner or to root"
                                 : strerror(errno);
     }
     while (got > 0 && out->size - before <= most) {

@@ -7,8 +7,8 @@ void hm_conf_describe_value(const struct hm_conf_key *key, struct hm_buf *out)
     static const char *const shapes[] = {
         [HM_CONF_ONE] = "",
         [HM_CONF_LIST] = "list: ",
-        [HM_CONF_TABLE] = "names, each with one: ",
-        [HM_CONF_LISTS] = "names, each with a list: ",
+        [HM_CONF_TABLE] = "map of names to: ",
+        [HM_CONF_LISTS] = "map of names to lists of: ",
     };
     hm_buf_append_text(out, shapes[key->shape]);
     hm_buf_append_text(out, hm_conf_type_words(key->type)->word);
@@ -22,7 +22,7 @@ void hm_conf_describe_value(const struct hm_conf_key *key, struct hm_buf *out)
             hm_buf_append_text(out, " to ");
             hm_conf_number_print(key->type, key->max, out);
         } else {
-            hm_buf_append_text(out, " on");
+            hm_buf_append_text(out, " upward");
         }
     }
     hm_buf_printf(out, "%s%s", key->unit ? " " : "", key->unit ? key->unit : "");
@@ -58,7 +58,7 @@ static void manual_section(const struct hm_conf_schema *schema, const char *titl
         hm_buf_printf(out, "%s\n\n", schema->help);
     }
     if (schema->count) {
-        hm_buf_append_text(out, "| key | value | default | live | what it is |\n"
+        hm_buf_append_text(out, "| key | value | default | live | description |\n"
                                 "|---|---|---|---|---|\n");
     }
     for (size_t i = 0; i < schema->count; i++) {

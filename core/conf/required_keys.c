@@ -19,7 +19,7 @@ static void set_default(struct hm_conf *conf, struct hm_conf_node *node, const c
         node->broken = true;
         hm_conf_error(
             errors, &conf->root->origin,
-            "the default of %s is wrong: %s; correct it in the source of its module, or set %s",
+            "the default of %s is invalid: %s; fix it in the module's source code, or set %s",
             node->key->name, hm_buf_text(&why), node->key->name);
     }
 }
@@ -121,7 +121,7 @@ static void check_group(const struct hm_conf_node *map, size_t first_row,
         if (node && set) {
             bool later = hm_conf_origin_compare(&node->origin, &set->origin) > 0;
             hm_conf_error(errors, later ? &node->origin : &set->origin,
-                          "'%s' and '%s' exclude each other: write one of them", set->name,
+                          "'%s' and '%s' are mutually exclusive: set only one of them", set->name,
                           node->name);
         }
         set = node ? node : set;

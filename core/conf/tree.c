@@ -105,7 +105,7 @@ bool hm_conf_check_choice(const struct hm_conf_node *node, const char *what,
     } else if (best) {
         hm_buf_printf(&text, ": did you mean '%s'?", best);
     } else {
-        hm_buf_append_text(&text, count ? ": known are " : ": none is known");
+        hm_buf_append_text(&text, count ? ": valid values are " : ": none are available");
         for (size_t i = 0; i < count; i++) {
             hm_buf_printf(&text, "%s%s", i ? ", " : "", choices[i]);
         }

@@ -42,19 +42,20 @@ void hm_conf_print_way_out(const struct hm_conf *conf, const struct hm_conf_sche
     if (renamed && hm_conf_row(schema, renamed->new_name)) {
         hm_buf_append_text(text, renamed->message);
     } else if (conf->is_yaml && strcmp(name, "<<") == 0) {
-        hm_buf_append_text(text, "merge keys are not supported, write the keys out");
+        hm_buf_append_text(text, "YAML merge keys are not supported; write each key explicitly");
     } else if (best) {
         hm_buf_printf(text, "did you mean '%s'?", best);
     } else if (find_elsewhere(conf->schema, name, &path)) {
-        hm_buf_append_text(text, path.size       ? "it belongs in "
-                                 : conf->is_yaml ? "it belongs at the top, not indented"
-                                                 : "it belongs at the top level");
+        hm_buf_append_text(text, path.size ? "it belongs in "
+                                 : conf->is_yaml
+                                     ? "it belongs at the top level, without indentation"
+                                     : "it belongs at the top level");
         hm_buf_append(text, path.data, path.size);
     } else if (takes_modules) {
-        hm_buf_append_text(text, "if it is the section of a module, name the module in 'roles' or "
-                                 "'middlewares'; else remove it");
+        hm_buf_append_text(text, "if this is a module's section, add the module to 'roles' or "
+                                 "'middlewares'; otherwise remove the key");
     } else {
-        hm_buf_append_text(text, schema->count ? "known are " : "there are none here");
+        hm_buf_append_text(text, schema->count ? "valid keys are " : "no keys are allowed here");
         for (size_t i = 0; i < schema->count; i++) {
             hm_buf_printf(text, "%s%s", i ? ", " : "", schema->keys[i].name);
         }

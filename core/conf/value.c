@@ -166,30 +166,31 @@ bool hm_conf_read_prefix(const char *text, struct hm_addr *out, int64_t *bits_ou
 }
 
 static const struct hm_conf_type_words type_words[] = {
-    [HM_CONF_TEXT] = {"text", "a text", NULL},
+    [HM_CONF_TEXT] = {"text", "a string", NULL},
     [HM_CONF_CHOICE] = {"choice", "one of the choices", NULL},
-    [HM_CONF_FLAG] = {"flag", "a flag", "write true or false"},
-    [HM_CONF_INTEGER] = {"integer", "an integer", "write digits alone, as in 10"},
-    [HM_CONF_SIZE] = {"size", "a size", "write bytes, or a unit as in 64K, 10M, 1G"},
+    [HM_CONF_FLAG] = {"flag", "a boolean", "use true or false"},
+    [HM_CONF_INTEGER] = {"integer", "an integer", "use only digits, for example 10"},
+    [HM_CONF_SIZE] = {"size", "a size", "use a number of bytes, or a unit as in 64K, 10M, 1G"},
     [HM_CONF_DURATION] = {"duration", "a duration",
-                          "write a number with its unit, as in 500ms, 2s, 5m, 1h, 7d"},
+                          "use a number with a unit, as in 500ms, 2s, 5m, 1h, 7d"},
     [HM_CONF_LABEL] = {"label", "a DNS label",
                        "use letters, digits and inner hyphens, at most 63 characters"},
     [HM_CONF_SERVICE] = {"service name", "a service name",
                          "use letters, digits, inner hyphens and underscores, at most 63 "
-                         "characters, one letter at least"},
+                         "characters and at least one letter"},
     [HM_CONF_DOMAIN] = {"domain name", "a domain name",
-                        "write labels with dots between, as in corp.internal; other letters than a "
-                        "to z need the form xn--.."},
-    [HM_CONF_IP] = {"IP address", "an IP address", "write one as in 10.0.0.1 or \"2001:db8::1\""},
+                        "use labels separated by dots, as in corp.internal; write "
+                        "internationalized names in Punycode (xn--..)"},
+    [HM_CONF_IP] = {"IP address", "an IP address",
+                    "use an address such as 10.0.0.1 or \"2001:db8::1\""},
     [HM_CONF_ADDRESS] = {"address", "an address",
-                         "write IP or IP:PORT, as in 10.0.0.1:9610 or \"[2001:db8::1]:9610\""},
+                         "use IP or IP:PORT, as in 10.0.0.1:9610 or \"[2001:db8::1]:9610\""},
     [HM_CONF_HOST] =
         {"host", "an address or host name",
-         "write IP, NAME, IP:PORT or NAME:PORT, as in 10.0.0.1 or \"[2001:db8::1]:9610\""},
-    [HM_CONF_PREFIX] = {"prefix", "a prefix",
-                        "write IP/BITS with zeros behind the prefix, as in 10.0.0.0/16"},
-    [HM_CONF_PATH] = {"path", "an absolute path", "begin it with /"},
+         "use IP, NAME, IP:PORT or NAME:PORT, as in 10.0.0.1 or \"[2001:db8::1]:9610\""},
+    [HM_CONF_PREFIX] = {"prefix", "a network prefix",
+                        "use CIDR notation with all host bits zero, as in 10.0.0.0/16"},
+    [HM_CONF_PATH] = {"path", "an absolute path", "the path must start with /"},
     [HM_CONF_MAP] = {"map", "a map", NULL},
 };
 
@@ -270,10 +271,10 @@ static bool read_choice(const struct hm_conf_key *key, const char *text, struct 
         best = hm_conf_nearer(text, best, *choice);
     }
     if (best) {
-        hm_buf_printf(why, "%s is not known: did you mean '%s'?", HM_QUOTED(text), best);
+        hm_buf_printf(why, "unknown value %s: did you mean '%s'?", HM_QUOTED(text), best);
         return false;
     }
-    hm_buf_printf(why, "%s is not known: write one of ", HM_QUOTED(text));
+    hm_buf_printf(why, "unknown value %s: use one of ", HM_QUOTED(text));
     for (const char *const *choice = key->choices; *choice; choice++) {
         hm_buf_printf(why, "%s%s", choice == key->choices ? "" : ", ", *choice);
     }
@@ -330,7 +331,7 @@ bool hm_conf_value_read(struct hm_conf_node *node, const char *text, struct hm_a
         /* A path may be the secret that the file was to have. */
         hm_buf_printf(why, "%s is not %s: %s", key->type == HM_CONF_PATH ? "this" : HM_QUOTED(text),
                       type_words[key->type].article,
-                      strcmp(text, "..") == 0 ? "in its place write those that were there"
+                      strcmp(text, "..") == 0 ? "replace this placeholder with the existing values"
                                               : type_words[key->type].example);
         return false;
     }

@@ -81,20 +81,21 @@ static void tell_broken(struct hm_conf_events *events)
         {"found character that cannot start any token",
          "indent with spaces, not tabs; quote values that begin with @, ` or %"},
         {"mapping values are not allowed in this context",
-         "one 'key: value' a line, with the same indent; quote values with ': ' in them"},
-        {"did not find expected key", "check the indent of this line and of those above"},
+         "write one 'key: value' per line, with the same indentation; quote values that contain ': "
+         "'"},
+        {"did not find expected key", "check the indentation of this line and the lines above"},
         {"did not find expected ',' or ']'", "close the list with ]"},
         {"did not find expected ',' or '}'", "close the map with }"},
         {"did not find expected node content",
-         "write a value; an IPv6 address takes quotes, as in \"::1\" or \"[::1]:9610\""},
+         "expected a value; IPv6 addresses must be quoted, as in \"::1\" or \"[::1]:9610\""},
         {"found unexpected end of stream", "a quote or bracket was not closed"},
-        {"could not find expected ':'", "write 'key: value', with a space behind the colon"},
-        {"control characters are not allowed", "is this a text file?"},
+        {"could not find expected ':'", "write 'key: value', with a space after the colon"},
+        {"control characters are not allowed", "check that this is a text file"},
         {"block sequence entries are not allowed in this context",
          "begin the list on the line below its key"},
     };
     const yaml_parser_t *yaml = &events->yaml;
-    const char *problem = yaml->problem ? yaml->problem : "it cannot be read";
+    const char *problem = yaml->problem ? yaml->problem : "cannot parse the file";
     yaml_mark_t mark = yaml->problem_mark;
     if (yaml->error == YAML_READER_ERROR) {
         mark = mark_at(events->text, yaml->problem_offset);
@@ -107,7 +108,7 @@ static void tell_broken(struct hm_conf_events *events)
         hint = strcmp(problem, hints[i].problem) == 0 ? hints[i].hint : hint;
     }
     HM_LOCAL(hm_buf, text);
-    hm_buf_printf(&text, "broken YAML: %s", problem);
+    hm_buf_printf(&text, "invalid YAML: %s", problem);
     if (yaml->context && yaml->context_mark.line != mark.line) {
         hm_buf_printf(&text, " (%s that begins at line %zu)", yaml->context,
                       yaml->context_mark.line + 1);
@@ -151,11 +152,11 @@ static void refuse_extras(struct hm_conf_events *events)
     struct hm_conf_origin at = hm_conf_events_place(events);
     if (event->type == YAML_ALIAS_EVENT) {
         hm_conf_error(events->errors, &at,
-                      "aliases (*name) are not supported: write the value out");
+                      "aliases (*name) are not supported: write the value explicitly");
     } else if (anchor) {
-        hm_conf_error(events->errors, &at, "anchors (&name) are not supported: remove it");
+        hm_conf_error(events->errors, &at, "anchors (&name) are not supported: remove the anchor");
     } else if (tag) {
-        hm_conf_error(events->errors, &at, "tags (!name) are not supported: remove it");
+        hm_conf_error(events->errors, &at, "tags (!name) are not supported: remove the tag");
     }
 }
 
@@ -229,7 +230,7 @@ const char *hm_conf_events_text(struct hm_conf_events *events)
         return NULL;
     }
     if (size > SCALAR_BYTES_MAX) {
-        hm_conf_error(events->errors, &at, "a value of more than 4096 bytes: shorten it");
+        hm_conf_error(events->errors, &at, "the value is longer than 4096 bytes: shorten it");
         return NULL;
     }
     return text;

@@ -269,7 +269,7 @@ static enum lite_news take_refusal(struct lite_lease *lease, hm_ms now,
     if (kept->status == HM_NAME_TAKEN && !strstr(lease->reason, "--name")) {
         size_t size = strlen(lease->reason);
         snprintf(lease->reason + size, sizeof lease->reason - size,
-                 "; if that is another device, give this one a --name of its own");
+                 "; if another device uses this name, choose a different --name");
     }
     return LITE_REFUSED;
 }

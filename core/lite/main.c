@@ -67,9 +67,9 @@ static void make_key(const struct lite_options *options, struct hm_node_key *key
     }
     const char *device = options->device ? options->device : machine;
     if (strspn(device, "0123456789abcdefABCDEF-") < SECRET_DIGITS) {
-        lite_say("whoever has the cluster key may guess the key of this device: it needs %d random "
-                 "hexadecimal digits in %s",
-                 SECRET_DIGITS, options->device ? "--device" : "/etc/machine-id, or in --device");
+        lite_say("warning: anyone with the cluster key could guess this lite client's key. Provide "
+                 "%d random hexadecimal digits in %s",
+                 SECRET_DIGITS, options->device ? "--device" : "/etc/machine-id or --device");
     }
     hm_buf_printf(&text, "key of hivemind-lite %s %s", options->name.text, device);
     crypto_generichash(seed, sizeof seed, text.data, text.size, NULL, 0);
@@ -110,9 +110,10 @@ static void tell_silent(const struct lite *lite)
     char joins[1024];
     list_joins(lite, joins, sizeof joins);
     if (lite->lease.keeper_count + lite->lease.join_count == 0) {
-        lite_say("nobody to ask: %s", joins);
+        lite_say("cannot resolve any --join address: %s", joins);
     } else {
-        lite_say("no answer from %s: not reachable, no member, or of another key; ours is %08x",
+        lite_say("no response from %s: unreachable, not a cluster member, or using a different "
+                 "cluster key (local key ID: %08x)",
                  joins, lite->sealer.key_id);
     }
 }
@@ -137,16 +138,16 @@ static bool tell_news(struct lite *lite, enum lite_news news, const struct hm_ad
     case LITE_KEPT:
     case LITE_COMMITTED:
         lite->told_silent = false;
-        lite_tell("%s is kept by %s%s", lite->options.name.text, addr,
+        lite_tell("%s is registered through %s%s", lite->options.name.text, addr,
                   news == LITE_KEPT ? ", not committed yet" : " and served");
         return false;
     case LITE_LIMITED:
         lite->told_silent = false;
-        lite_say("%s is kept by %s, but %s%s", lite->options.name.text, addr,
-                 lite->lease.committed ? "a virtual host is refused: " : "", lite->lease.reason);
+        lite_say("%s is registered through %s, but %s%s", lite->options.name.text, addr,
+                 lite->lease.committed ? "a virtual host was rejected: " : "", lite->lease.reason);
         return false;
     case LITE_REFUSED:
-        lite_say("refused by %s: %s", addr, lite->lease.reason);
+        lite_say("rejected by %s: %s", addr, lite->lease.reason);
         *code = EXIT_FAILED;
         return lite->options.once;
     case LITE_SILENT:
@@ -156,7 +157,8 @@ static bool tell_news(struct lite *lite, enum lite_news news, const struct hm_ad
         }
         lite->told_silent = true;
         if (news == LITE_LOST) {
-            lite_say("%s is not kept by any member any more", lite->options.name.text);
+            lite_say("the lease of %s has expired; its services are no longer registered",
+                     lite->options.name.text);
         }
         *code = EXIT_SILENT;
         if (!lite->options.once) {
@@ -168,7 +170,8 @@ static bool tell_news(struct lite *lite, enum lite_news news, const struct hm_ad
         *code = 0;
         return true;
     case LITE_ABANDONED:
-        lite_say("no member has accepted the withdrawal of %s; its lease will expire",
+        lite_say("cannot withdraw %s: no node accepted the request. The services will be removed "
+                 "when the lease expires",
                  lite->options.name.text);
         *code = EXIT_FAILED;
         return true;
@@ -270,7 +273,7 @@ int main(int argc, char **argv)
         return code;
     }
     if (sodium_init() < 0) {
-        lite_say("no randomness on this machine");
+        lite_say("cannot get random bytes from the operating system");
         return EXIT_FAILED;
     }
     hm_process_hide_memory();

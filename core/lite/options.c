@@ -28,21 +28,23 @@ void lite_print(enum hm_priority priority, const char *format, ...)
 
 static const char help[] =
     "Usage: hivemind-lite --join A[,B..] --service NAME:PORT [OPTION...]\n"
-    "Announces a device or container to a Hivemind cluster without being a member of it.\n"
+    "Announce the services of a device or container to a Hivemind cluster, without running a "
+    "node.\n"
     "\n"
-    "  -j, --join=HOST[:PORT],.. members to ask, by address or name; one that answers is enough\n"
-    "                           (port 9610)\n"
-    "  -n, --name=NAME          name of this host, a DNS label (the machine's)\n"
-    "  -s, --service=NAME:PORT  a service of this host; can be repeated\n"
+    "  -j, --join=HOST[:PORT],.. addresses or names of cluster members; one must be reachable\n"
+    "                           (default port: 9610)\n"
+    "  -n, --name=NAME          name of this lite client, a DNS label (default: the host name)\n"
+    "  -s, --service=NAME:PORT  service to announce; can be repeated\n"
     "  -H, --vhost=DOMAIN       virtual host of the preceding service; can be repeated\n"
-    "  -a, --address=IP         where this host is reached (where its datagrams come from);\n"
+    "  -a, --address=IP         address of the services (default: this client's source address);\n"
     "                           can be repeated\n"
-    "  -i, --interval=S         seconds between keepalives (5); removed after three lost ones\n"
-    "  -k, --key=FILE           the cluster key (" KEY_FILE ")\n"
-    "  -d, --device=TEXT        the secret that the key of this device is made of\n"
-    "                           (/etc/machine-id, else the machine's name)\n"
-    "      --once               end when refused (exit code 1) or when no member answers (4)\n"
-    "      --retry              try again after growing pauses (the default)\n"
+    "  -i, --interval=S         seconds between keepalives (default: 5); the services are\n"
+    "                           removed after three missed keepalives\n"
+    "  -k, --key=FILE           cluster key file (default: " KEY_FILE ")\n"
+    "  -d, --device=TEXT        secret from which this client's key is derived\n"
+    "                           (default: /etc/machine-id, or else the host name)\n"
+    "      --once               exit if rejected (exit code 1) or if no member responds (4)\n"
+    "      --retry              retry with exponential backoff (default)\n"
     "      --help, --version\n"
     "\n"
     "SIGTERM and SIGINT withdraw the services.\n"
@@ -63,11 +65,12 @@ static bool read_joins(struct lite_options *options, char *text)
             *next++ = '\0';
         }
         if (options->join_count == LITE_JOIN_MAX) {
-            lite_say("--join takes at most %d members", LITE_JOIN_MAX);
+            lite_say("--join accepts at most %d members", LITE_JOIN_MAX);
             return false;
         }
         if (!lite_join_name_read(&options->joins[options->join_count], one, HM_DAEMON_PORT)) {
-            lite_say("--join: '%s' is no address or name: IP, NAME, IP:PORT or NAME:PORT is wanted",
+            lite_say("--join: '%s' is not a valid address or host name. Use IP, NAME, IP:PORT or "
+                     "NAME:PORT",
                      one);
             return false;
         }
@@ -84,14 +87,15 @@ static bool read_service(struct lite_options *options, char *text)
     unsigned long port = colon ? strtoul(colon + 1, &end, 10) : 0;
     size_t size = colon ? (size_t)(colon - text) : 0;
     if (options->config.services_count == LITE_SERVICES_MAX) {
-        lite_say("--service %s: at most %d are announced; run `hivemind` with role host for more",
+        lite_say("--service %s: a lite client can announce at most %d services. For more, run "
+                 "`hivemind` with role host",
                  text, LITE_SERVICES_MAX);
         return false;
     }
     if (!colon || !isdigit((unsigned char)colon[1]) || *end || port < 1 || port > 65535 ||
         !hm_name_set(&service->name, text, size) || !hm_name_is_service(&service->name)) {
-        lite_say("--service: '%s' is not NAME:PORT: letters, digits, inner hyphens and "
-                 "underscores, at most %d, and 1 to 65535",
+        lite_say("--service: '%s' is not NAME:PORT. NAME can have at most %d letters, digits, "
+                 "inner hyphens and underscores; PORT is 1 to 65535",
                  text, HM_NAME_MAX);
         return false;
     }
@@ -105,7 +109,7 @@ static bool read_vhost(struct lite_options *options, char *text)
 {
     size_t size = strlen(text);
     if (options->config.services_count == 0) {
-        lite_say("--vhost: it follows the --service that it belongs to");
+        lite_say("--vhost must follow the --service that it belongs to");
         return false;
     }
     struct hm_service *service = &options->services[options->config.services_count - 1];
@@ -115,8 +119,9 @@ static bool read_vhost(struct lite_options *options, char *text)
     }
     struct hm_bytes name = {(const uint8_t *)text, size};
     if (!hm_name_is_vhost(name) || service->vhosts_count == LITE_VHOSTS_MAX) {
-        lite_say("--vhost: '%s' is no domain name, or more than %d are given", text,
-                 LITE_VHOSTS_MAX);
+        lite_say("--vhost: '%s' is not a valid domain name, or the service has more than %d "
+                 "virtual hosts",
+                 text, LITE_VHOSTS_MAX);
         return false;
     }
     service->vhosts[service->vhosts_count++].name = name;
@@ -128,12 +133,13 @@ static bool read_address(struct lite_options *options, const char *text)
     struct hm_address *address = &options->addresses[options->config.addresses_count];
     if (options->config.addresses_count == LITE_ADDRESSES_MAX ||
         !hm_addr_parse(text, 0, &address->addr) || address->addr.port) {
-        lite_say("--address: '%s' is no IP address, or more than %d are given", text,
-                 LITE_ADDRESSES_MAX);
+        lite_say("--address: '%s' is not a valid IP address, or more than %d addresses were given",
+                 text, LITE_ADDRESSES_MAX);
         return false;
     }
     if (!hm_addr_is_unicast(&address->addr)) {
-        lite_say("--address: nobody can be reached at %s: give one of this device, or leave it out",
+        lite_say("--address: %s is not a unicast address. Use an address of this device, or omit "
+                 "the option",
                  text);
         return false;
     }
@@ -144,8 +150,8 @@ static bool read_address(struct lite_options *options, const char *text)
 static bool read_name(struct lite_options *options, const char *text)
 {
     if (!hm_name_set(&options->name, text, strlen(text)) || !hm_name_is_label(&options->name)) {
-        lite_say("'%s' is no name of a host: letters, digits and inner hyphens, at most 63; give "
-                 "one with --name",
+        lite_say("'%s' is not a valid name. Use --name with at most 63 letters, digits and inner "
+                 "hyphens",
                  text);
         return false;
     }
@@ -157,7 +163,7 @@ static bool read_interval(struct lite_options *options, const char *text)
     char *end;
     double ms = strtod(text, &end) * 1000.0;
     if (*text == '\0' || *end || !(ms >= 1000.0 && ms <= INTERVAL_MS_MAX)) {
-        lite_say("--interval: '%s' is not from 1 to 3600 seconds", text);
+        lite_say("--interval must be from 1 to 3600 seconds, not '%s'", text);
         return false;
     }
     options->interval_ms = (uint32_t)ms;
@@ -169,8 +175,8 @@ static bool is_complete(struct lite_options *options)
     HM_LOCAL(hm_buf, bytes);
     char host[256] = "";
     if (options->join_count == 0 || options->config.services_count == 0) {
-        lite_say("%s is needed", options->join_count == 0 ? "--join HOST[:PORT] of a member"
-                                                          : "--service NAME:PORT");
+        lite_say("%s is required",
+                 options->join_count == 0 ? "--join HOST[:PORT]" : "--service NAME:PORT");
         return false;
     }
     if (options->name.size == 0) {
@@ -184,8 +190,8 @@ static bool is_complete(struct lite_options *options)
         &bytes, &(struct hm_message){.kind = HM_MSG_host_config, .host_config = options->config});
     size_t size = bytes.size;
     if (size > LITE_CONFIG_BYTES_MAX) {
-        lite_say("services and virtual hosts take %zu bytes, and a datagram carries %u of them: "
-                 "run `hivemind` with role host instead",
+        lite_say("the services and virtual hosts need %zu bytes, but the limit for a lite client "
+                 "is %u. Run `hivemind` with role host instead",
                  size, LITE_CONFIG_BYTES_MAX);
         return false;
     }
@@ -257,7 +263,7 @@ bool lite_options_read(struct lite_options *options, int argc, char **argv, int 
         }
     }
     if (optind < argc) {
-        lite_say("what is '%s'? it takes options only", argv[optind]);
+        lite_say("unexpected argument '%s'; expected only options", argv[optind]);
         return complain(code);
     }
     return is_complete(options) ? true : complain(code);

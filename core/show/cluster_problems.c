@@ -227,7 +227,7 @@ static void check_roles(struct report *report)
         const char *consequence;
     } roles[] = {
         {"dns", "names in the cluster's zones do not resolve"},
-        {HM_NGINX_ROLE, "all sites are down"},
+        {HM_NGINX_ROLE, "all virtual hosts are down"},
         {HM_STORE_ROLE, "all datasets are unavailable"},
     };
     HM_EACH(roles, HM_COUNT(roles), row) {

@@ -118,7 +118,7 @@ static void put_votes(const void *row, struct hm_buf *out)
 }
 
 static const struct hm_column control_node_columns[] = {
-    {"NAME", "name", HM_AT(control_node, name), .none = "(no member)"},
+    {"NAME", "name", HM_AT(control_node, name), .none = "(not a member)"},
     {NULL, "id", HM_AT(control_node, id)},
     {"ADDRESS", "addr", HM_AT(control_node, addr)},
     {"VOTER", "voter", HM_AT(control_node, voting), .cell = put_votes},

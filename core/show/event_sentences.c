@@ -14,8 +14,7 @@ static void put_host_name(const struct hm_event_hosts *hosts, struct hm_buf *out
     if (name) {
         hm_buf_append_text(out, name->text);
     } else {
-        hm_buf_printf(out, "host %.*s, whose name is not known any more,", ID_DIGITS,
-                      HM_ID_TEXT(id));
+        hm_buf_printf(out, "host %.*s (name no longer known)", ID_DIGITS, HM_ID_TEXT(id));
     }
 }
 
@@ -78,7 +77,7 @@ static void put_config(struct hm_buf *out, const struct hm_host_state *state)
 
 static void put_consumer(struct hm_buf *out, const struct hm_consumer *consumer)
 {
-    hm_buf_printf(out, "%s at %s, for ", consumer->failed ? " has failed; it was" : " is",
+    hm_buf_printf(out, "%s at %s, with roles ", consumer->failed ? " has failed; it was" : " is",
                   HM_ADDR_TEXT(&consumer->addr));
     for (uint32_t i = 0; i < consumer->roles_count; i++) {
         hm_buf_printf(out, "%s%s", i ? "+" : "", consumer->roles[i].name.text);
@@ -88,7 +87,7 @@ static void put_consumer(struct hm_buf *out, const struct hm_consumer *consumer)
 static void put_place(struct hm_buf *out, const struct hm_host_place *place)
 {
     hm_buf_printf(out, " is at %s%s", HM_ADDR_TEXT(&place->addr),
-                  place->braked ? ", has failed, and is kept by the removal brake" : "");
+                  place->braked ? ", has failed, and is retained by the removal brake" : "");
 }
 
 /* A value that is a message of ours is shown as one, unless there is a sentence for it. */
@@ -116,7 +115,7 @@ static void put_reserved(struct hm_buf *out, struct hm_bytes value)
 {
     struct hm_vacant_vhost vacant;
     if (hm_view_read_reserved(value, &vacant)) {
-        hm_buf_printf(out, " stays that of service %s, of which no host claims it now",
+        hm_buf_printf(out, " is reserved for service %s, which no longer announces it",
                       vacant.service.text);
     }
 }
@@ -191,7 +190,7 @@ static void put_record(const struct hm_event_hosts *hosts, struct hm_buf *out,
         /* `hivemind dc list` shows it; values of Consul's keys may be long, and secret. */
         hm_buf_append_text(out, " changed");
     } else if (hm_name_is(&change->scope, "vhosts")) {
-        hm_buf_printf(out, " is of service %.*s", HM_TEXT(change->value));
+        hm_buf_printf(out, " belongs to service %.*s", HM_TEXT(change->value));
     } else if (hm_name_is(&change->scope, "vhosts_allow")) {
         hm_buf_printf(out, " allows %.*s", HM_TEXT(change->value));
     } else if (hm_name_is(&change->scope, "vhosts_reserved")) {
@@ -217,7 +216,8 @@ static void put_records(const struct hm_event_hosts *hosts, struct hm_buf *out,
 static void put_lite(const struct hm_event_hosts *hosts, struct hm_buf *out,
                      const struct hm_lite_kept *kept)
 {
-    hm_buf_printf(out, "%s at %s kept by ", kept->lite.name.text, HM_ADDR_TEXT(&kept->lite.addr));
+    hm_buf_printf(out, "%s at %s registered through ", kept->lite.name.text,
+                  HM_ADDR_TEXT(&kept->lite.addr));
     put_host_name(hosts, out, &kept->lite.keeper);
     hm_buf_append_text(out, ":");
     put_config(out, &kept->state);
@@ -266,7 +266,7 @@ void hm_show_event_text(const struct hm_event_hosts *hosts, const struct hm_mess
         break;
     case HM_MSG_lite_gone:
         hm_buf_printf(out, "%s %s", body->lite_gone.name.text,
-                      body->lite_gone.expired ? "was silent" : "withdrew");
+                      body->lite_gone.expired ? "timed out" : "withdrew");
         break;
     case HM_MSG_user_event:
         put_user_event(out, &body->user_event);

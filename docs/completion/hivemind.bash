@@ -1,9 +1,9 @@
-# Completion of hivemind in bash: `hivemind complete` knows what could come next.
+# bash completion for hivemind. `hivemind complete` prints the candidates.
 _hivemind() {
     local line word name before candidates
     line=${COMP_LINE:0:COMP_POINT}
     word=${line##* }
-    # bash takes = and : for the beginning of a word, and replaces only what is behind them.
+    # bash splits words at = and :, and replaces only the text after them.
     before=${word%"${word##*[=:]}"}
     COMPREPLY=()
     candidates=$(hivemind complete -- "$line" 2>/dev/null)

@@ -58,7 +58,7 @@ def company(node):
             node.join(f"{service}-{i}", addr, "host", ago_s=since)
             node.serve(service, f"{service}-{i}", f"{addr}:{port}", ago_s=since - 1)
     for vhost, service in (("api.corp.internal", "api"), ("shop.corp.internal", "web")):
-        node.happen("record_changed", f"{service}-1", f"vhosts {vhost} is of service {service}", 9 * hour)
+        node.happen("record_changed", f"{service}-1", f"vhosts {vhost} belongs to service {service}", 9 * hour)
         node.vhosts[vhost] = service
 
 
@@ -154,7 +154,7 @@ def three(node):
         node.join(f"a{i}", f"10.0.0.{i}", "control+dns+host+http", "voter,leader,alive" if i == 1 else "voter,alive")
         node.join(f"a{i}-nginx", f"10.0.0.{i}", "nginx")
         node.serve("web", f"a{i}", f"10.0.0.{i}:8080")
-    node.happen("record_changed", "a1", "vhosts shop.example.org is of service web")
+    node.happen("record_changed", "a1", "vhosts shop.example.org belongs to service web")
     node.happen("record_changed", "a1", "host_places a1 is at 10.0.0.1:9610")
     node.fail("a3")
     node.fail("a3-nginx")

@@ -287,14 +287,14 @@ def test_orders(nginx, cluster, ports):
         until("the added one is removed, whose key is lost", lambda: "no certificate" in https("remove", "*.wiki.example", to=other))
         until("both have the key", lambda: "certificates are ordered" in https(*on, "--zone", "none.example", to=other))
         said = https("on", "--yes", "--zone", "none.example")
-        assert "those of the last authority stay" in said and "the sites are: none" in said, said
+        assert "those of the last authority stay" in said and "virtual hosts: none" in said, said
         assert "not switched on for this zone alone" in https("off", "--zone", "nome.example")
         assert "no longer ordered by this cluster for none.example" in https("off", "--zone", "none.example")
         assert "a zone is a domain name" in https("on", "--yes", "--zone", "nonsense..x")
         assert "`--directory URL` names another authority" in https("on", "--yes", "--zone", "home.arpa")
         nginx.stop()
         said = https(*on, to=other)
-        assert "certificates are ordered" in said and "(for others: `--zone`)" in said, said
+        assert "certificates are ordered" in said and "use --zone" in said, said
         until("it says so", lambda: "third-nginx: the authority is not trusted: `hivemind help https`" in https("list", to=other))
         assert '"fix": "hivemind https on' in https("list", "--format", "json", to=other), "doctor names it"
         nginx.start()
@@ -342,21 +342,21 @@ def test_orders(nginx, cluster, ports):
         (waits / "full/mktemp").symlink_to("/bin/false")
         done = subprocess.run([HIVEMIND, "https", "account", "rotate", "--socket", nginx.dir / "node.sock"], cwd=waits / "full",
                               env={**os.environ, "PATH": f"{waits}/full:{os.environ['PATH']}"}, capture_output=True, text=True, check=False)
-        assert "the account stays" in done.stderr and os.listdir(waits / "full") == ["mktemp"], done
+        assert "cannot rotate the ACME account" in done.stderr and os.listdir(waits / "full") == ["mktemp"], done
 
         # The account stays while it cannot be ended: its authority is busy, or none is switched on.
         (waits / "busy").mkdir()
         (waits / "busy/uacme").write_text("#!/bin/sh\necho '\"type\": \"urn:ietf:params:acme:error:rateLimited\",\n}'; exit 2\n")
         (waits / "busy/uacme").chmod(0o755)
         said = https("account", "rotate", programs="waits/busy")
-        assert "the account stays" in said and "rateLimited" in said, said
+        assert "cannot rotate the ACME account" in said and "rateLimited" in said, said
 
         def knows_authorities(count):  # a command is answered when its change is committed, and the node may have that later
             until("the node has the change", lambda: https("export", "").split("\n")[0].count("://") == count)
         assert "no longer" in https("off")
         knows_authorities(0)
         said = https("account", "rotate")
-        assert "the account stays" in said and "`hivemind https on`" in said, said
+        assert "cannot rotate the ACME account" in said and "`hivemind https on`" in said, said
         for zone in (), ("--zone", "example"):
             until("it is on again", lambda zone=zone: "certificates are ordered" in https(*on, *zone))
         knows_authorities(2)

@@ -156,7 +156,7 @@ def test_certificates(hivemind, nginx, cluster, ports):
     assert "take fullchain.pem" in https("add", alone), "certbot's cert.pem lacks the certificate that browsers need"
 
     said = https("add", shop, node=other)
-    assert said.startswith("certificate until 20") and "for shop.example, www.shop.example, committed at" in said, said
+    assert said.startswith("certificate until 20") and "for shop.example, www.shop.example, committed (log index" in said, said
     said = [line.split(maxsplit=4) for line in https("list").splitlines()[1:]]
     expect([(line[0], line[4]) for line in said],
            [("shop.example", "served"), ("www.shop.example", "no service has announced this site")])

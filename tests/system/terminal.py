@@ -7,7 +7,7 @@ from xml.sax.saxutils import escape
 COLUMNS = 118
 CHARACTER, LINE, EDGE = 7.23, 17, 16  # pixels, at a font size of 12
 # What differs from run to run. A picture stays as it is when nothing else has changed.
-VOLATILE = r"hm1-\w+|(?<=committed at )\d+|(under )?\d+ ms"
+VOLATILE = r"hm1-\w+|(?<=log index )\d+|(under )?\d+ ms"
 STYLE = ("text { font: 12px ui-monospace, SFMono-Regular, Menlo, Consolas, 'DejaVu Sans Mono', monospace; fill: #b6c2bc; "
          "white-space: pre; } .typed { fill: #fff; font-weight: 600; } .prompt { fill: #57a88c; }")
 

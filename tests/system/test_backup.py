@@ -83,7 +83,7 @@ def test_a_lost_control_plane_comes_back():
         # Everything is lost that the control nodes had.
         nodes[1].kill()
         bad(restore(cluster.add("c9", free_ports(1)[0], "control, names"), file, "--yes"), 1,
-            "control node c", "`hivemind token create --like c9` there lets this machine in")
+            "control node c", "hivemind token create --like c9")
         for node in nodes:
             node.kill()
         bad(restore(nodes[1], file, "--yes"), 1, "identity already exists")
@@ -91,7 +91,7 @@ def test_a_lost_control_plane_comes_back():
             shutil.rmtree(node.data)
         asked = restore(nodes[1], file)  # without a terminal: no
         bad(asked, 1, "nothing was changed")
-        assert "epoch 65537 follows epoch 1" in asked.stdout, asked
+        assert "epoch 65537 replaces epoch 1" in asked.stdout, asked
         assert restore(nodes[1], file, "--check").returncode == 0
         assert not nodes[1].data.exists()
         if os.geteuid() == 0:  # the node's user has put a link in the place of its directory
@@ -100,7 +100,7 @@ def test_a_lost_control_plane_comes_back():
             os.lchown(nodes[1].data, 65534, 65534)
             refused = restore(nodes[1], file, "--yes")
             assert not list((cluster.dir / "of-root").iterdir()), refused
-            bad(refused, 1, "write its target under `data_dir`")
+            bad(refused, 1, "set `data_dir` to its target")
             nodes[1].data.unlink()
         done = restore(nodes[1], file, "--yes")
         assert done.returncode == 0 and "epoch 65537 begins" in done.stdout, done
@@ -209,7 +209,7 @@ def test_a_backup_misses_nothing():
         wrong = cluster.dir / "wrong"
         for content, said in ((data[:-1], "is truncated"), (data[:300], "is truncated"),
                               (b"", "in its header"), (b"x" * 100, "not a Hivemind backup"),
-                              (corrupt_byte(data, -100), "do not match their checksum; the daily backup has other days beside it"),
+                              (corrupt_byte(data, -100), "do not match their checksum. Try an earlier daily backup"),
                               (data[:8] + b"\3" + data[9:], "has format 3")):
             wrong.write_bytes(content)
             bad(hivemind("control", "backup", "--check", wrong), 1, str(wrong), said)
@@ -217,12 +217,12 @@ def test_a_backup_misses_nothing():
         bad(hivemind("control", "backup", "--check", cluster.dir / "none"), 3, "No such file")
         bad(host.ask("control backup", file), 3, "not a control node")
         bad(nodes[0].ask("control backup", cluster.dir / "no" / "where"), 1, "No such file",
-            "make its directory first")
-        bad(nodes[0].ask("control backup"), 2, "it takes FILE")
+            "Create the directory first")
+        bad(nodes[0].ask("control backup"), 2, "expected FILE")
         link = cluster.dir / "link"
         link.symlink_to("/dev/null")
         for taken in link, cluster.dir:
-            bad(nodes[0].ask("control backup", taken), 1, f"{taken} is there and is no plain file")
+            bad(nodes[0].ask("control backup", taken), 1, f"{taken} exists and is not a regular file")
         assert link.is_symlink()
 
         # Another key, other roles, a name that is somebody else's.
@@ -230,7 +230,7 @@ def test_a_backup_misses_nothing():
         bad(restore(other, file, "--yes"), 1, "role names")
         other.file.write_text(other.text.replace("roles: [control]", "roles: [control, names]")
                               .replace("name: c9", "name: h1"))
-        bad(restore(other, file, "--yes"), 1, "name h1 is held")
+        bad(restore(other, file, "--yes"), 1, "name h1 belongs to")
         key = cluster.dir / "other.key"
         assert hivemind("keygen", "-o", key).returncode == 0
         other.file.write_text(other.text.replace("roles: [control]", "roles: [control, names]")
@@ -413,7 +413,7 @@ def test_a_host_brings_the_cluster_back():
         # Another machine has its name.
         other = cluster.add("w2", free_ports(1)[0], "control")
         other.file.write_text(other.text.replace("name: w2", "name: w1"))
-        bad(restore(other, file, "--yes"), 1, "name w1 is held", f"runs at 127.0.0.1:{own}")
+        bad(restore(other, file, "--yes"), 1, "name w1 belongs to", f"running at 127.0.0.1:{own}")
         first.kill()
         late = cluster.add("w3", free_ports(1)[0], "host", f"join: [127.0.0.1:{own}]\n").start()
         until("a newcomer hears why nobody lets it in",
@@ -432,7 +432,7 @@ def test_a_host_brings_the_cluster_back():
 # Stands for a node: the file of a backup is the cluster's id.
 NODE = """#!/bin/sh
 case "$*" in
-"control backup --check "*) read -r id log <"$4" && printf 'a whole backup of cluster %s\n  made      today, on n1%s\n%s\n' "$id" "$ODD" "$log" ;;
+"control backup --check "*) read -r id log <"$4" && printf 'complete backup of cluster %s\n  created   today, on n1%s\n%s\n' "$id" "$ODD" "$log" ;;
 "control backup "*) echo $CLUSTER $LOG >"$3" ;;
 "role list") [ -e "$GONE" ] || echo "store  n1" ;;
 "store create "*) touch "$GONE"; exit 4 ;;

@@ -163,7 +163,7 @@ def test_drained_over_a_restart():
         done = control.ask("drain", "web")
         assert done.returncode == 0 and not done.stderr, done
         done = host.ask("drain", "web")
-        assert done.returncode == 0 and "no instance of web is left: until `hivemind undrain` DNS has no address for it" in done.stderr, done
+        assert done.returncode == 0 and "no instance of web is left" in done.stderr, done
         assert control.ask("withdraw", "web").returncode == 0
         assert host.stop() == 0
         up.unlink()

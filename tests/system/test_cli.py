@@ -84,12 +84,11 @@ def test_groups_usage():
         assert not done.stdout, (path, done.stdout)
         meant = next(name for name in commands if len(name) > 2 and name[1] != name[2])
         slip = meant[0] + meant[2] + meant[1] + meant[3:]
-        expect(2, *words, slip, said=f"unknown command '{slip}': did you mean '{meant}'? "
-               f"`{path} --help` lists all")
-        expect(2, *words, "xyzzyxyzzy", said=f"'xyzzyxyzzy'; `{path} --help` lists all")
+        expect(2, *words, slip, said=f"unknown command '{slip}': did you mean '{meant}'?")
+        expect(2, *words, "xyzzyxyzzy", said=f"'xyzzyxyzzy'. Run `{path} --help`")
         expect(2, *words, "help", "xyzzyxyzzy", said="'xyzzyxyzzy'")
         expect(2, *words, "--socket", "/x", commands[0],
-               said=f"options come after it: `{path} COMMAND [OPTION...]`")
+               said=f"must come after the command: `{path} COMMAND")
         said = expect(2, *words, "\x1b[31m").stderr
         assert "\x1b" not in said, said
 
@@ -97,57 +96,57 @@ def test_groups_usage():
 def test_words():
     # Too few and too many: what it takes, with an example.
     for given, said in (
-            (("announce",), "it takes NAME PORT: `hivemind announce web 8080`"),
-            (("announce", "web"), "it takes NAME PORT: `hivemind announce web 8080`"),
-            (("announce", "web", "1", "x"), "what is 'x'? it takes NAME PORT"),
-            (("withdraw",), "it takes NAME [PORT]: `hivemind withdraw web`"),
-            (("drain", "a", "1", "b"), "what is 'b'? it takes [NAME [PORT]]"),
-            (("dns", "add", "a.example", "@", "1h", "TXT", "v=spf1", "-all"), "'-all' is no option: write text that"),
-            (("emit",), "it takes NAME [DATA|-]: `hivemind emit deploy 'v7 of the shop'`"),
-            (("emit", "a", "b", "c"), "what is 'c'?"),
-            (("https", "remove", *(f"s{i}" for i in range(40))), "32 words are the most in one call, and 's32' is one more; it takes SITE.."),
-            (("emit", "n" * 256), "1 to 255 bytes, not 256"),
-            (("check-config", "a", "b"), "what is 'b'? it takes [FILE]"),
-            (("status", "extra"), "what is 'extra'? it takes no words, only options"),
-            (("log", "append"), "it takes NAME [DATA|-]: `hivemind log append audit 'door 7 opened'`"),
-            (("log", "append", "a", "b", "c"), "what is 'c'?"),
-            (("log", "append", "a_b", "x"), "the name of a log consists of"),
-            (("log", "append", "a", "x", "--seq", "1"), "--session and --seq come together"),
+            (("announce",), "expected NAME PORT, for example `hivemind announce web 8080`"),
+            (("announce", "web"), "expected NAME PORT, for example `hivemind announce web 8080`"),
+            (("announce", "web", "1", "x"), "unexpected argument 'x'; expected NAME PORT"),
+            (("withdraw",), "expected NAME [PORT], for example `hivemind withdraw web`"),
+            (("drain", "a", "1", "b"), "unexpected argument 'b'; expected [NAME [PORT]]"),
+            (("dns", "add", "a.example", "@", "1h", "TXT", "v=spf1", "-all"), "unknown option '-all'"),
+            (("emit",), "expected NAME [DATA|-], for example `hivemind emit deploy 'v7 of the shop'`"),
+            (("emit", "a", "b", "c"), "unexpected argument 'c'"),
+            (("https", "remove", *(f"s{i}" for i in range(40))), "too many arguments (at most 32), starting at 's32'"),
+            (("emit", "n" * 256), "1 to 255 bytes long, not 256"),
+            (("check-config", "a", "b"), "unexpected argument 'b'; expected [FILE]"),
+            (("status", "extra"), "unexpected argument 'extra'; expected only options"),
+            (("log", "append"), "expected NAME [DATA|-], for example `hivemind log append audit 'door 7 opened'`"),
+            (("log", "append", "a", "b", "c"), "unexpected argument 'c'"),
+            (("log", "append", "a_b", "x"), "the log name must consist of"),
+            (("log", "append", "a", "x", "--seq", "1"), "--session and --seq must be used together"),
             (("log", "append", "a", "x", "--seq", "1", "--session", "12"), "32 hex digits"),
-            (("log", "add", "a"), "it takes NAME NODE: `hivemind log add audit control-3`"),
-            (("log", "add", "a", "b_c"), "the name of a node consists of"),
-            (("log", "read", "a", "--from", "5", "--to", "3"), "--to 3 lies before --from"),
-            (("log", "list", "a"), "what is 'a'?"),
-            (("control", "status", "a"), "what is 'a'?"),
-            (("names", "check"), "it takes NAME: `hivemind names check printer`"),
+            (("log", "add", "a"), "expected NAME NODE, for example `hivemind log add audit control-3`"),
+            (("log", "add", "a", "b_c"), "the node name must consist of"),
+            (("log", "read", "a", "--from", "5", "--to", "3"), "--to 3 must not be less than --from"),
+            (("log", "list", "a"), "unexpected argument 'a'"),
+            (("control", "status", "a"), "unexpected argument 'a'"),
+            (("names", "check"), "expected NAME, for example `hivemind names check printer`"),
             (("names", "release", "a"),
-             "it takes NAME --owner OWNER: `hivemind names release printer --owner alice`"),
-            (("names", "register", "a", "b"), "what is 'b'? it takes NAME [--owner OWNER]"),
-            (("names", "list", "a", "b"), "what is 'b'? it takes [PREFIX]")):
+             "expected NAME --owner OWNER, for example `hivemind names release printer --owner alice`"),
+            (("names", "register", "a", "b"), "unexpected argument 'b'; expected NAME [--owner OWNER]"),
+            (("names", "list", "a", "b"), "unexpected argument 'b'; expected [PREFIX]")):
         expect(2, *given, said=said)
 
 
 def test_usage():
     expect(2, "status", "--nonsense")
-    expect(2, "run", said="-c FILE is missing")
+    expect(2, "run", said="missing -c FILE")
     expect(2, "announce", "web", "0", said="from 1 to 65535")
     expect(2, "announce", "web", "80x", said="from 1 to 65535")
-    expect(2, "announce", "0123456789abcdef" * 4, "80", said="'(hidden)' is not a service name")  # perhaps the cluster key
+    expect(2, "announce", "0123456789abcdef" * 4, "80", said="'(hidden)' is not a valid service name")  # perhaps the cluster key
     for name in "_web", "s" * 64, "80":
-        expect(2, "announce", name, "80", said=f"'{name}' is not a service name: use letters, ")
-    expect(2, "announce", "web", "80", "--check", "/bin/true", "--ttl", "1m", said="--ttl and --address are not for a service with a check command")
+        expect(2, "announce", name, "80", said=f"'{name}' is not a valid service name: use letters, ")
+    expect(2, "announce", "web", "80", "--check", "/bin/true", "--ttl", "1m", said="--ttl and --address cannot be combined with a check command")
     expect(2, "announce", "web", "80", "--tag", "a\nb", said="is not a tag: use 1 to 255 bytes")
     for ttl in "0", "8d", "1000d":
-        expect(2, "announce", "web", "80", "--ttl", ttl, said=f"--ttl is from 1s to 7d, not '{ttl}'")
+        expect(2, "announce", "web", "80", "--ttl", ttl, said=f"--ttl must be between 1s and 7d, not '{ttl}'")
     expect(4, "announce", "web", "80", "--ttl", "7d", env={"HIVEMIND_SOCKET": "/nowhere/node.sock"})
     for site in "", "https://web.home.arpa", "web.home.arpa:80":
-        expect(2, "announce", "web", "80", "--vhost", site, said=f"--vhost is a domain name such as www.corp.internal, not '{site}'")
-    expect(2, "https", "on", "--yes", "--directory", "ca.example", said="--directory takes a URL such as https://")
-    expect(2, "https", "on", "--yes", "--zone", "a.example", "--zone", "b.example", said="--zone is there twice, and takes one value")
+        expect(2, "announce", "web", "80", "--vhost", site, said=f"--vhost must be a domain name such as www.corp.internal, not '{site}'")
+    expect(2, "https", "on", "--yes", "--directory", "ca.example", said="--directory must be a URL such as https://")
+    expect(2, "https", "on", "--yes", "--zone", "a.example", "--zone", "b.example", said="--zone can be given only once")
     tags = [f"--tag=t{i}" for i in range(33)]
     expect(2, "announce", "web", "80", *tags, said="--tag t32: more than 32 tags")
     for zone in "a/b", "", "...":
-        expect(2, "dev", "--zone", zone, said=f"--zone is a domain name such as home.arpa, not '{zone}'")
+        expect(2, "dev", "--zone", zone, said=f"--zone must be a domain name such as home.arpa, not '{zone}'")
     expect(2, "status", "--format", "xml", said="table or json")
     expect(2, "status", "--timeout", "soon", said="such as 500ms")
 
@@ -163,7 +162,7 @@ def test_unreachable():
             hangs.bind(f"{directory}/hangs.sock")
             hangs.listen()
             expect(4, "status", "--socket", f"{directory}/hangs.sock", "--timeout", "50ms",
-                   said="the node did not answer within 50 ms; --timeout waits longer")
+                   said="the node did not respond within 50 ms")
 
 
 def test_a_busy_node_is_asked_again():
@@ -202,7 +201,7 @@ def test_standard_streams():
         node.listen()
         for command in ("log", "append", "audit"), ("emit", "deploy", "-"):
             done = run("<&-", *command, env={"HIVEMIND_SOCKET": f"{directory}/node.sock"})
-            assert done.returncode == 1 and "standard input cannot be read" in done.stderr, done
+            assert done.returncode == 1 and "cannot read standard input" in done.stderr, done
 
 
 def test_several_sockets():
@@ -212,7 +211,7 @@ def test_several_sockets():
             for sock, name in (a, "a"), (b, "b"):
                 sock.bind(f"{directory}/hivemind/{name}.sock")
                 sock.listen()
-            done = expect(2, "status", said="several nodes run here",
+            done = expect(2, "status", said="several nodes are running",
                           env={"XDG_RUNTIME_DIR": directory})
             assert f"{directory}/hivemind/a.sock" in done.stderr
             assert f"{directory}/hivemind/b.sock" in done.stderr
@@ -249,11 +248,11 @@ def test_the_daemon_is_meant():
                 if gone:
                     nginx.wait()
                 if name == "a":
-                    expect(4, "status", "--timeout", "50ms", said="did not answer within", env=where)
+                    expect(4, "status", "--timeout", "50ms", said="did not respond within", env=where)
                     daemon.bind(f"{directory}/hivemind/m.sock")
                     daemon.listen()
                     daemon.settimeout(10)
-                expect(4, "status", "--timeout", "50ms", said="did not answer within", env=where)
+                expect(4, "status", "--timeout", "50ms", said="did not respond within", env=where)
                 asked = False
                 while not asked:  # a look is a connection, too, but says nothing
                     with daemon.accept()[0] as client:
@@ -295,19 +294,19 @@ def test_the_daemon_is_meant_while_it_is_down():
         with subprocess.Popen([sys.executable, "-c", NGINX, f"{directory}/hivemind/a.sock"],
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE) as nginx:
             nginx.stdout.readline()
-            assert "did not answer within" in ask([])[1]
+            assert "did not respond within" in ask([])[1]
             for name, unit in ("hivemind", "hivemind"), ("host", "hivemind@host"):
                 code, said = ask([name])
                 assert code == 4 and f"cannot connect to a node at {directory}/{name}: " in said, said
-                assert f"`systemctl start {unit}`" in said, said
-                assert f"`--socket {directory}/hivemind/a.sock` asks it" in said, said
+                assert f"  systemctl start {unit}\n" in said, said
+                assert f"`--socket {directory}/hivemind/a.sock`" in said, said
             nginx.stdin.close()
         other.bind(f"{directory}/hivemind/other.sock")
         other.listen()
-        assert "did not answer within" in ask(["old"])[1], "a file that nothing runs is no daemon"
+        assert "did not respond within" in ask(["old"])[1], "a file that nothing runs is no daemon"
         for files, daemons in (["hivemind"], []), (["host"], ["host"]):
             code, said = ask(files, daemons)
-            assert code == 2 and "several nodes run here" in said, said
+            assert code == 2 and "several nodes are running" in said, said
             assert f"{directory}/{files[0]} (down)\n" in said, said
 
 
@@ -386,9 +385,8 @@ def test_check_config():
     with tempfile.TemporaryDirectory() as directory:
         file = pathlib.Path(directory) / "node.yaml"
         for command in ("check-config",), ("run", "-c"):
-            expect(2, *command, file, said=f"{file}: No such file or directory; `hivemind schema "
-                   "--manual` tells")
-            expect(2, *command, directory, said=f"{directory}: Is a directory; name a file in it")
+            expect(2, *command, file, said=f"{file}: No such file or directory. For the configuration reference")
+            expect(2, *command, directory, said=f"{directory}: Is a directory. Specify a file")
         file.write_text(f"key_file: {valid_key()}\nroles: [contrl, host]\nserve_joins: 7\njion: [a]\ndns: {{}}\n")
         said = expect(2, "check-config", file).stderr.splitlines()
         for line in (f"{file}:2:9: unknown role 'contrl': did you mean 'control'?",
@@ -400,9 +398,9 @@ def test_check_config():
         # 'log' is near, but no role.
         file.write_text(f"key_file: {valid_key()}\nroles: [lgo]\nmiddlewares: [hots]\n")
         said = expect(2, "check-config", file).stderr
-        assert f"{file}:2:9: unknown role 'lgo': known are " in said, said
-        assert "; one of your own is found by `modules: [DIRECTORY]`\n" in said, said
-        assert f"{file}:3:15: unknown middleware 'hots': known are " in said, said
+        assert f"{file}:2:9: unknown role 'lgo': valid values are " in said, said
+        assert "To load a custom module, set `modules: [DIRECTORY]`\n" in said, said
+        assert f"{file}:3:15: unknown middleware 'hots': valid values are " in said, said
         pool = "{service: web, min: 1, start: /start, stop: /stop}"
         file.write_text(f"key_file: {valid_key()}\nroles: [control, host, names, dns, http, store, vip, dc, autoscaler]\ndc: {{key_file: /f}}\n"
                         f"dns: {{zones: [{{name: corp.internal}}]}}\nautoscaler: {{pools: [{pool}]}}\n")
@@ -412,8 +410,7 @@ def test_check_config():
         for address, ip in (("0.0.0.0", "0.0.0.0"), ('"[::]:9610"', "::"), ("224.0.0.1", "224.0.0.1"),
                             ("255.255.255.255", "255.255.255.255")):
             file.write_text(f"key_file: {valid_key()}\nroles: [host]\nadvertise: {address}\n")
-            expect(2, "check-config", file, said=f"{file}:3:1: advertise: nobody can be reached at "
-                   f"{ip}: write an address of this machine, or remove the line")
+            expect(2, "check-config", file, said=f"{file}:3:1: advertise: {ip} is not a unicast address")
         file.write_text(f"key_file: {valid_key()}\nroles: [host]\n")
         expect(0, "check-config", file, said="ok")
         if os.geteuid() == 0:  # the node reads its files as another user
@@ -464,7 +461,7 @@ def test_conf_d():
         second = pathlib.Path(directory) / "second.yaml"
         second.write_text(f"key_file: {valid_key()}\nroles: [vip]\nname: c\n")
         said = f"{beside}/10-web.yaml:1:1: services belongs to module host, which this node does not load: add host to 'roles' or " \
-               "'middlewares', or make a directory NAME.d beside its file NAME.yaml"
+               "'middlewares', or create a directory NAME.d"
         expect(2, "check-config", second, said=said)
         second.with_suffix(".d").mkdir()
         expect(0, "check-config", second)
@@ -472,7 +469,7 @@ def test_conf_d():
         beside.chmod(0)
         inside = ["setpriv", "--bounding-set=-all"] if os.geteuid() == 0 else []
         done = subprocess.run([*inside, HIVEMIND, "check-config", file], capture_output=True, text=True, check=False)
-        assert done.returncode == 2 and f"{beside}: Permission denied; let this user" in done.stderr, done
+        assert done.returncode == 2 and f"{beside}: Permission denied. Give this user" in done.stderr, done
 
 
 def test_modules():
@@ -488,17 +485,17 @@ def test_modules():
         shutil.copy(f"{directory}/odd.so", f"{directory}/even.so")
         (pathlib.Path(directory) / "none.so").write_bytes(
             next((BUILD / "modules").glob("host.so")).read_bytes().replace(b"hm_module\0", b"hm_nodule\0"))
-        for name, said in (("odd", "module odd has ABI 99, this hivemind speaks"),
-                           ("odd", f"rebuild {directory}/odd.so"),
-                           ("junk", f"module junk cannot be loaded: {directory}/junk.so"),
-                           ("none", "none.so is no module of hivemind: it does not export hm_module"),
-                           ("control", "module control is no middleware: write it under 'roles'")):
+        for name, said in (("odd", "module odd has ABI 99, but"),
+                           ("odd", f"Rebuild {directory}/odd.so"),
+                           ("junk", f"cannot load module junk: {directory}/junk.so"),
+                           ("none", "none.so is not a Hivemind module: it does not export hm_module"),
+                           ("control", "module control is not a middleware: list it under 'roles'")):
             file.write_text(f"key_file: {valid_key()}\nroles: [host]\nmiddlewares: [{name}]\n")
             expect(2, "check-config", file, said=f"{file}:3:15: ", env={"HIVEMIND_MODULES": directory})
             expect(2, "check-config", file, said=said, env={"HIVEMIND_MODULES": directory})
         file.write_text(f"key_file: {valid_key()}\nroles: [host]\nmodules: [/nowhere/modules]\n")
         expect(2, "check-config", file, said=f"{file}:3:11: modules: cannot use '/nowhere/modules': "
-               "No such file or directory; make it, or take it out")
+               "No such file or directory; create it")
         # A module runs as soon as it is loaded: that of a file which is only looked at does not.
         marker = pathlib.Path(directory) / "ran"
         subprocess.run(["cc", "-shared", "-fPIC", "-o", f"{directory}/spy.so", "-x", "c", "-"], check=True, text=True,
@@ -508,10 +505,9 @@ def test_modules():
         expect(0, "check-config", file, said="ok")
         assert not marker.exists(), "role http has looked for paths in it"
         file.write_text(f"key_file: {valid_key()}\nroles: [spy]\nmodules: [{directory}]\nspy: {{a: b}}\n")
-        expect(2, "check-config", file, said=f"{file}:2:9: role 'spy' is none of hivemind's own, and what is in "
-               f"'{directory}' is not run here: `--modules` does so, if you trust it")
+        expect(2, "check-config", file, said=f"{file}:2:9: role 'spy' is not built in, and the third-party modules in '{directory}' were not loaded")
         assert not marker.exists()
-        expect(2, "check-config", "--modules", file, said="spy.so is no module of hivemind")
+        expect(2, "check-config", "--modules", file, said="spy.so is not a Hivemind module")
         assert marker.exists()
         # A directory that is found in two ways is one.
         file.write_text(f"key_file: {valid_key()}\nroles: [zzz]\n")
@@ -525,10 +521,10 @@ def test_modules():
         done = subprocess.run([alone / "hivemind", "check-config", file], env=ENVIRONMENT, text=True,
                               capture_output=True, check=False)
         assert done.returncode == 2, done
-        for said in (f"{file}:2:9: role 'host': there is no module at all in ",
-                     f"{alone.parent}/lib/hivemind/modules", "; `modules: [DIRECTORY]`, or $HIVEMIND_MODULES"):
+        for said in (f"{file}:2:9: cannot load role 'host': no modules found in ",
+                     f"{alone.parent}/lib/hivemind/modules", "`modules: [DIRECTORY]` or $HIVEMIND_MODULES"):
             assert said.replace("/lib/", "/bin/../lib/") in done.stderr, (said, done.stderr)
-        assert "\n(default): middleware 'log': there is" in f"\n{done.stderr}", done.stderr
+        assert "\n(default): cannot load middleware 'log'" in f"\n{done.stderr}", done.stderr
 
 
 def test_documents():
@@ -572,8 +568,7 @@ def test_run_refuses():
                "directory; use a different data directory (`data_dir`, or `state` in nginx)")
         node.file.write_text(node.text.replace(str(node.socket), f"/tmp/{'x' * 120}"))
         for command in ("run", "-c"), ("check-config",):
-            expect(2, *command, node.file, said=f"{node.file}:6:1: socket: the path has 125 bytes, and that of "
-                   "a socket at most 107: write a shorter one")
+            expect(2, *command, node.file, said=f"{node.file}:6:1: socket: the path is 125 bytes long")
         with socket.socket(socket.AF_UNIX) as other:
             other.bind(str(node.socket))
             other.listen()
@@ -639,7 +634,7 @@ def test_dev():
             paths = [f"/run/hivemind/{name}.sock", f"{directory}/hivemind/{name}.sock"]
             path = next(p for p in paths if pathlib.Path(p).exists())
             assert "warn" not in text, text
-            page = re.search(r"See it in a browser: http://127.0.0.1:(\d+)/", text)
+            page = re.search(r"Web UI: http://127.0.0.1:(\d+)/", text)
             assert fetch(int(page[1]), "127.0.0.1")[1].startswith(b"<!doctype html>")
             nginx = re.search(r"curl .* http://127.0.0.1:(\d+)/", text)
             if nginx:
@@ -662,13 +657,13 @@ def test_dev():
             assert name in done.stdout, done
             # Its program has ended, and no virtual host leads to it.
             done = expect(0, "announce", "--socket", path, "wiki", port)
-            assert f"nothing listens on port {port}: wiki gets no answer" in done.stderr, done
+            assert f"nothing listens on port {port}. Connections to wiki will fail" in done.stderr, done
             assert ("add --vhost wiki.home.arpa" in done.stdout) == bool(nginx), done
             done = expect(0, "announce", "--socket", path, "web", port, "--weight", 2)
-            assert "once more, with --vhost www.home.arpa as well" in done.stderr and "add --vhost" not in done.stdout, done
+            assert "and add: --vhost www.home.arpa" in done.stderr and "add --vhost" not in done.stdout, done
             expect(0, "drain", "--socket", path)
             done = expect(0, "announce", "--socket", path, "web", port, "--vhost", "WWW.home.arpa")
-            assert "web is drained" in done.stderr and "as well" not in done.stderr, done
+            assert "web is drained" in done.stderr and "removed virtual hosts" not in done.stderr, done
             expect(3, "services", "--socket", path, "nope")
             expect(0, "events", "--socket", path, said=f"consumers {name} is at 127.0.0.1:")
             assert "net.astray" not in expect(0, "status", "--socket", path, said="status --all").stdout

@@ -46,7 +46,7 @@ def start_cluster(cluster, hosts=()):
 
 def committed(done):
     assert done.returncode == 0, (done.returncode, done.stdout, done.stderr)
-    return int(re.search(r"committed at (\d+)", done.stdout)[1])
+    return int(re.search(r"committed \(log index (\d+)", done.stdout)[1])
 
 
 def services(node):
@@ -108,7 +108,7 @@ def test_without_quorum():
         nodes["c3"].kill()
         until("c1 is degraded", lambda: nodes["c1"].ask("status").returncode == 5)
         done = nodes["h1"].ask("announce", "api", "9090", "--timeout", "1s")
-        assert done.returncode == 5 and "pushed, not committed" in done.stdout, (done.stdout,
+        assert done.returncode == 5 and "sent, but not committed" in done.stdout, (done.stdout,
                                                                                  done.stderr)
         assert nodes["c1"].members() == ["c1", "c2", "c3", "h1"]
         # Who comes now is told why it has to wait, and waits.
@@ -140,9 +140,9 @@ def test_a_refused_virtual_host_costs_none():
         committed(nodes["h2"].ask("announce", "shop", "81", "--vhost", "theirs.test"))
         committed(ours.ask("announce", "web", "80", "--vhost", "ours.test"))
         mixed = nodes["h2"].ask("announce", "web", "82", "--vhost", "more.test")
-        assert "web on h1 has the site ours.test: each site has its own visitors, but" in mixed.stderr, mixed
+        assert "web on h1 has a different virtual host, ours.test" in mixed.stderr, mixed
         mixed = nodes["h2"].ask("announce", "web", "82", "--vhost", "more.test", "--vhost", "ours.test")
-        assert "own visitors" not in mixed.stderr, mixed
+        assert "different virtual host" not in mixed.stderr, mixed
         committed(nodes["h2"].ask("withdraw", "web"))
         done = ours.ask("announce", "web", "80", "--vhost", "theirs.test")
         assert done.returncode == 1 and "earlier virtual hosts are kept" in done.stderr, done
@@ -197,7 +197,7 @@ def test_refused():
         lost = other.add("lost", stranger, "host", join).start()
         until("it says so", lambda: lost.logged("different cluster key (local key ID "))
         key_id = hivemind("keygen", "-o", other.dir / "another").stdout.split()[-1]
-        assert re.search(r"ours is [0-9a-f]{8}\b", lost.log.read_text()) and len(key_id) == 8
+        assert re.search(r"local key ID [0-9a-f]{8}\b", lost.log.read_text()) and len(key_id) == 8
         assert lost.ask("status").returncode == 1
         assert lost.stop() == 0
 
@@ -603,12 +603,12 @@ def test_follow():
             assert event["index"] == index and event["kind"] == "host_changed", event
             drained = node.ask("drain")
             committed(drained)
-            assert drained.stdout.startswith("all services drained, committed at "), drained.stdout
+            assert drained.stdout.startswith("all services drained, committed (log index "), drained.stdout
             assert "draining" in node.ask("services", "web").stdout
             committed(node.ask("undrain", "web"))
             withdrawn = node.ask("withdraw", "web", "8080")
             committed(withdrawn)
-            assert " withdrawn, committed at " in withdrawn.stdout, withdrawn.stdout
+            assert " withdrawn, committed (log index " in withdrawn.stdout, withdrawn.stdout
             assert node.ask("withdraw", "web").returncode == 3
             assert [json.loads(follower.stdout.readline())["index"] for _ in range(3)] == \
                 [index + 1, index + 2, index + 3]

@@ -4,6 +4,7 @@
 import contextlib
 import os
 import pathlib
+import re
 import signal
 import socket
 import subprocess
@@ -112,15 +113,15 @@ def test_labels():
         with contextlib.closing(Engine(cluster.dir / "other.sock")) as other, reader(cluster, node, cluster.dir / "other.sock"):
             other.run("nowhere-1", 80, {"hivemind": "nowhere"}, ip="", listens=False)
             until("both are told", lambda: {"failing container nowhere-1", "failing container wrong-1"} <= set(node.facts()))
-        for name, why in ("closed-1", "it has published no port"), ("local-1", "that other machines can reach"):
-            assert f"{why}; # use ports: [\"80\"]" in facts[f"failing container {name}"], facts
+        for name, why in ("closed-1", "no published port"), ("local-1", "that other machines can reach"):
+            assert re.search(rf'{why}; # \w+ ports: \["80"\]', facts[f"failing container {name}"]), facts
         assert "unrecognized option '--wieght'; # change the container's label" in facts["failing container wrong-1"], facts
         for name in "open-1", "outer-1":
-            assert "; # write the one in the container into the label: shop 80" in facts[f"failing container {name}"], facts
-        assert "gets the visitors of all sites" in facts["failing container sites-1"], facts
+            assert "; # add the container port to the label" in facts[f"failing container {name}"], facts
+        assert "cannot use this service name" in facts["failing container sites-1"], facts
         assert "reboot" in facts["failing container shell-1"].partition("; # ")[0], "it would be shown as a command"
         assert "unrecognized option '--HANG'" in facts["failing container hang-1"], "it would hold up all others"
-        assert facts["failing container loop-1"] == "it ends as soon as it starts; # see its log", facts
+        assert facts["failing container loop-1"] == "the container exits immediately after starting; # check its log", facts
         assert facts["failing container long-1"].startswith("--tag * xxx"), facts
 
 
@@ -143,7 +144,7 @@ def test_networks_of_their_own():
         engine.run("image-1", port, {"hivemind": "shop --address bridge"}, address="127.0.0.9", listens=False)
         engine.run("image-2", port, {"hivemind": "shop --address default"}, network="corp_default", address="127.0.0.9", listens=False)
         engine.run("wrong-1", port, {"hivemind": "shop --address 127.0.0.8"}, network="lan", address="127.0.0.9", listens=False)
-        until("they are told", lambda: all("--address is for one of its networks" in node.facts().get(f"failing container {name}", "")
+        until("they are told", lambda: all("--address must be a container network" in node.facts().get(f"failing container {name}", "")
                                            for name in ("image-1", "image-2", "wrong-1")))
         assert seen() == {"127.0.0.8": "served"}
         # A container that runs gets a network, when all that its start had asked for is told.
@@ -218,9 +219,9 @@ def test_health_and_end():
         until("it is drained", lambda: services(node)[ports[1]].startswith("draining"))
         process.kill()
         process.wait()
-        until("it has failed", lambda: "it has ended" in services(node)[ports[1]])
+        until("it has failed", lambda: "has stopped" in services(node)[ports[1]])
         engine.change("shop-2", "die", Status="exited", Pid=0, ExitCode=137)
-        until("the exit code", lambda: "it has ended with exit code 137" in services(node)[ports[1]])
+        until("the exit code", lambda: "has stopped with exit code 137" in services(node)[ports[1]])
         # One that is restarted does not wait for the end of its stop timeout.
         engine.containers["shop-1".ljust(64, "_")]["Config"]["StopTimeout"] = 600
         engine.change("shop-1", "update")
@@ -268,7 +269,7 @@ def test_accidents():
         engine.tell("kill", "shop-0", signal="15")
         until("it is drained", lambda: services(node)[ports[0]].startswith("draining"))
         until("it is served again after its stop timeout", lambda: services(node) == both)
-        assert "it is stopping" in services(node, "late")[ports[3]], services(node, "late")
+        assert "is stopping" in services(node, "late")[ports[3]], services(node, "late")
         engine.remove("late")
         engine.change("shop-0", "pause", Status="paused")
         until("it is drained", lambda: services(node)[ports[0]].startswith("draining"))
@@ -278,7 +279,7 @@ def test_accidents():
         engine.stop()
         shops[0].kill()
         shops[0].wait()
-        until("the dead one is left out", lambda: "it has ended" in services(node)[ports[0]])
+        until("the dead one is left out", lambda: "has stopped" in services(node)[ports[0]])
         assert services(node)[ports[1]] == "served"
         again = Engine(engine.server_address)
         again.run("shop-0", ports[2], {"hivemind": "shop"})
@@ -294,7 +295,7 @@ def test_accidents():
         assert node.ask("withdraw", "shop").returncode == 0, "Docker may have been removed"
         assert not services(node)
         with reader(cluster, node, engine.server_address):
-            until("the next list says why", lambda: f"nothing listens on its port {ports[2]}" in services(node).get(ports[2], ""))
+            until("the next list says why", lambda: f"nothing is listening on container port {ports[2]}" in services(node).get(ports[2], ""))
         again.close()
 
 
@@ -341,7 +342,7 @@ def test_no_answer_about_one():
             engine.run("web-1", ports[1], {"hivemind": "web"})
             until("another one is served", lambda: services(node, "web") == {ports[1]: "served"}, 60)
             assert services(node) == {ports[0]: "served"}
-            assert "the engine gives no answer" in node.facts()["failing container shop-1"]
+            assert "returned no valid data" in node.facts()["failing container shop-1"]
 
 
 def test_many_at_once():
@@ -388,7 +389,7 @@ def test_many_open_ports():
                 until(status, lambda: (services(node)[ports[0]] == "served") == (status == "running"))
             assert reads() - before < 8 * one_look, (reads() - before, one_look)
             engine.listeners[1].close()
-            until("the closed port is left out", lambda: "nothing listens" in services(node)[ports[1]])
+            until("the closed port is left out", lambda: "nothing is listening" in services(node)[ports[1]])
 
 
 if __name__ == "__main__":

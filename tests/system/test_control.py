@@ -243,7 +243,7 @@ def test_founded_by_hand():
         first = cluster.add("c1", ports[0], "control", join).start()
         until("it waits", lambda: "no cluster yet" in first.ask("status").stdout)
         done = first.ask("control bootstrap", "--yes")
-        assert done.returncode == 0 and done.stdout.startswith("it founds a cluster"), done
+        assert done.returncode == 0 and done.stdout.startswith("the node is bootstrapping"), done
         until("it is healthy", first.is_healthy)
         second = cluster.add("c2", ports[1], "control", join + "control: {bootstrap: true}\n").start()
         until("the next one joins", lambda: second.members() == ["c1", "c2"])

@@ -198,7 +198,7 @@ def test_a_bad_file_changes_nothing():
         line = servers.nodes[0].text[:servers.nodes[0].text.index("    - name: Corp")].count("\n") + 1
         place = f"{servers.nodes[0].file}:{line}:7: zone 'corp.internal' is there twice"
         until("the finding is told", lambda: servers.nodes[0].logged(place))
-        assert servers.nodes[0].logged("configuration unchanged, the file is wrong")
+        assert servers.nodes[0].logged("invalid configuration, reload skipped")
         assert servers.ttls() == [5] and servers.zone(0).startswith("as in the file")
         done = hivemind("check-config", servers.nodes[0].file)
         assert done.returncode == 2 and place in done.stderr, done

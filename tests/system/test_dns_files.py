@@ -382,7 +382,7 @@ def test_files_of_other_servers():
         until("one more is delegated", lambda: dig(dns, "www.one-more", "A")[2][1])
 
         system.os.mkfifo(pipe := pathlib.Path(folder) / "pipe")
-        for include, why in (cluster.key, f"{path}:4:1: $INCLUDE: not all who may read {path} may read {cluster.key}: give both the same owner"), (pipe, f"{pipe}: this is no plain file"):
+        for include, why in (cluster.key, f"{path}:4:1: $INCLUDE: not all who may read {path} may read {cluster.key}: give both the same owner"), (pipe, f"{pipe}: not a regular file"):
             path.write_text(f"{text}$INCLUDE {include}\n")
             node.signal(signal.SIGHUP)
             until("it is told", lambda w=why: node.logged(w.split(": ", 1)[1]))

@@ -81,7 +81,7 @@ def test_findings():
                 ("rrl: {slip: 2}", 0, "responses_per_second"),
                 ("plugin: {file: /nowhere.so}", 9, "filter /nowhere.so cannot be loaded"),
                 ("rll: {slip: 2}", 0, "did you mean 'rrl'"),
-                ("{nsid: {}, chaos: {}}", 11, "exclude each other"),
+                ("{nsid: {}, chaos: {}}", 11, "mutually exclusive"),
                 ("{}", 0, "acl")):
             node = cluster.add(f"d{len(cluster.nodes)}", 9610, "dns", "join: [127.0.0.1]\n" + section(("127.0.0.1", 53), [text]))
             done = hivemind("check-config", node.file)

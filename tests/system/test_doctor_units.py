@@ -62,10 +62,10 @@ def test_joined():
         forwards = "resolvectl domain; ls /etc/systemd/resolved.conf.d"
         assert "home.arpa" in two.run(forwards).stdout
         done = two.run("hivemind leave")
-        assert "`systemctl disable hivemind` prevents that" in done.stdout, done
+        assert "systemctl disable hivemind" in done.stdout, done
         said = done.stderr
         assert "home.arpa" not in two.run(forwards).stdout
-        assert said.startswith("hivemind: nginx on this machine is still a member"), said
+        assert said.startswith("hivemind: warning: nginx on this machine is still a member"), said
         two.run(said.split("\n", 1)[1])
         until("both have left", lambda: "two" not in one.run("hivemind members --all").stdout, 60)
         two.run("systemctl restart hivemind")  # it may be ending still

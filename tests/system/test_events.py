@@ -63,8 +63,8 @@ def test_a_role_of_ones_own_sees_events():
             return file.read_text(errors="replace").split("\n") if file.exists() else []
 
         said = cluster.nodes["h1"].ask("emit", "deploy", "version 7")
-        assert said.returncode == 0 and said.stdout.startswith("deploy committed at "), said
-        index = said.stdout.split()[-1]
+        assert said.returncode == 0 and said.stdout.startswith("deploy committed (log index "), said
+        index = said.stdout.split()[-1].rstrip(")")
         for name, role in (("c1", "control"), ("h1", "host")):
             want = f"user|{name}|{role}|deploy|{index}|version 7"
             until(f"{name} ran its command", lambda: want in lines(name))
@@ -177,10 +177,10 @@ def test_bad_events_are_refused():
     with Cluster() as cluster:
         node = cluster.add("c1", free_ports(1)[0], "control", "control: {bootstrap: true}\n").start()
         until("it is there", node.is_healthy)
-        for arguments, code, said in (((), 2, "it takes NAME"), (("",), 2, "1 to 255 bytes"),
+        for arguments, code, said in (((), 2, "expected NAME"), (("",), 2, "1 to 255 bytes"),
                                       (("x" * 256,), 2, "1 to 255 bytes"),
-                                      (("x", "y" * 513), 2, "at most 512 bytes"),
-                                      (("x", "y", "z"), 2, "what is 'z'?"),
+                                      (("x", "y" * 513), 2, "limit of 512 bytes"),
+                                      (("x", "y", "z"), 2, "unexpected argument 'z'"),
                                       (("two\nlines",), 2, "control characters"),
                                       (("\udcff\udcfe",), 2, "must be UTF-8")):
             done = node.ask("emit", *arguments)

@@ -306,7 +306,7 @@ def test_a_full_disk_and_a_crash():
         disk.fill()
         for command in (("withdraw", "old"), ("announce", "new", 4001)):
             done = node.ask(*command)
-            assert done.returncode == 1 and "committed at" in done.stdout, done
+            assert done.returncode == 1 and "committed (log index" in done.stdout, done
             assert "no space left on disk) and would be lost in a restart" in done.stderr, done
         assert node.json("announce", "new", 4001)["status"] == "NO_SPACE"
         with contextlib.closing(http.client.HTTPConnection("127.0.0.1", api, timeout=20)) as connection:

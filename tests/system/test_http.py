@@ -283,7 +283,7 @@ def test_long_names_hold_up_nobody():
             return api.send("POST", "/services", {"name": f"s{number}", "port": 1000 + number, "vhosts": vhosts})[2]
         refused = next(said for said in map(announce, range(64)) if "tags and virtual hosts" in str(said))
         assert "total size limit" in str(refused)
-        assert "committed at" in node.ask("announce", "other", "9000").stdout
+        assert "committed (log index" in node.ask("announce", "other", "9000").stdout
 
 
 def test_virtual_hosts_take_a_scope():

@@ -98,7 +98,7 @@ def test_first_machine():
     with machine.Machine("one", ADDRESS) as one:
         install(one, "nginx")
         one.write("/etc/nginx/conf.d/app.conf", WEB)
-        assert "`hivemind init` makes this machine the first" in one.run("hivemind status", check=False).stderr
+        assert "hivemind init" in one.run("hivemind status", check=False).stderr
         shown = one.run("hivemind init --dry-run").stdout
         assert not (one.root / "etc/hivemind/hivemind.yaml").exists(), "a dry run writes nothing"
         start = time.monotonic()
@@ -134,7 +134,7 @@ def test_first_machine():
         said = one.run("hivemind announce plain 8080 && hivemind withdraw plain").stdout
         assert "add --vhost plain.home.arpa" in said and "no requests" not in said, said
         done = one.run("hivemind announce own 80 --vhost own.home.arpa && hivemind withdraw own")
-        assert "nginx itself has port 80, but no `server` for own.home.arpa" in done.stderr, done
+        assert "no `server` block for own.home.arpa" in done.stderr, done
 
         # A site outside of the zone: nginx serves it without a change of its files.
         one.run("sed -i 's/^dns:/dns:\\n  vhosts_allow: [home.arpa, shop.example.org]/' "
@@ -327,7 +327,7 @@ def test_a_lost_cluster_comes_back():
             assert "backups:" not in one.run("hivemind doctor", check=False).stdout
             one.run("systemctl stop hivemind; systemctl start hivemind-backup", check=False)
             said = one.run("systemctl status hivemind-backup", check=False).stdout
-            assert "start this machine's node with `systemctl start hivemind" in said, said
+            assert "\n  systemctl start hivemind" in said, said
             one.run("systemctl start hivemind")
             kept = {name: (one.root / path).read_bytes() for name, path in
                     (("copy", "root/copy"), ("cluster.key", "etc/hivemind/cluster.key"))}
@@ -353,13 +353,13 @@ def test_a_lost_cluster_comes_back():
 
         # What is refused has changed nothing.
         one.run("cd /root; hivemind keygen -o other.key; head -c 900 control.backup > cut.backup")
-        for options, said in {"--restore control.backup": "is not here: name a copy by `--key KEYFILE`",
-                              "--restore control.backup --key other.key": "name the file with that one by `--key KEYFILE`",
+        for options, said in {"--restore control.backup": "backups do not contain the cluster key",
+                              "--restore control.backup --key other.key": "Specify the correct key",
                               "--restore cut.backup --key cluster.key": "cut.backup: ",
                               "--restore none --key cluster.key": "none: cannot be read: No such file",
                               "--restore control.backup --key cluster.key --name three":
-                              "three is held by a member of the backup that is no control node",
-                              "--key cluster.key": "--key belongs to --restore FILE"}.items():
+                              "three belongs to a node that is not a control node",
+                              "--key cluster.key": "--key requires --restore"}.items():
             done = one.run(f"cd /root; hivemind init {options}", check=False)
             assert done.returncode != 0 and said in done.stderr, (options, done)
             assert not (one.root / "etc/hivemind/hivemind.yaml").exists(), options
@@ -396,9 +396,9 @@ def test_a_lost_cluster_comes_back():
         # Over the data of a node that runs.
         one.run("hivemind names register late --owner bob")
         assert "without --replace" in one.run("hivemind init --restore /root/control.backup").stdout
-        assert "this node runs" in one.run("hivemind init --restore /root/control.backup --replace", check=False).stderr
+        assert "this node is running" in one.run("hivemind init --restore /root/control.backup --replace", check=False).stderr
         one.run("systemctl stop hivemind")
-        assert "put the control data aside" in one.run("hivemind init --restore /root/control.backup --replace").stdout
+        assert "moved the previous control data" in one.run("hivemind init --restore /root/control.backup --replace").stdout
         assert is_answered("web.home.test") and "late" not in one.run("hivemind names list").stdout
 
         # A host that has its data and its files gets the role that it lacks.

@@ -59,7 +59,7 @@ def test_four_machines():
             assert process.wait(60) == 0, (host.name, said, host.journal("hivemind"))
             if process is running[-1]:
                 break
-            assert "got the cluster key from 10.9.0.1:9610" in said, said
+            assert "received the cluster key from 10.9.0.1:9610" in said, said
             assert f"too, for the time when another machine is down, as dnsmasq does by " \
                 f"server=/corp.test/{host.address}, all-servers and rebind-domain-ok=/corp.test/\n" in said, said
             print(said)
@@ -78,11 +78,11 @@ def test_four_machines():
         own = others[0].read(path)
         others[0].write(path, first.read(path))
         refused = others[0].run("hivemind check-config", check=False)
-        assert refused.returncode == 2 and "this machine is node m2, and as m1 it would" in refused.stderr, refused
+        assert refused.returncode == 2 and "this machine is node m2. Starting as m1 would" in refused.stderr, refused
         assert others[0].run("systemctl reload hivemind", check=False).returncode != 0
         others[0].run("unshare --net hivemind check-config")  # the clone of a disk, with another address, may
         assert others[0].run("systemctl restart hivemind", check=False).returncode != 0
-        assert "write `name: m2`" in others[0].journal("hivemind")
+        assert "set `name: m2`" in others[0].journal("hivemind")
         # The node's user chooses the names of directories there, and root pastes the commands that are proposed.
         said = others[0].run("cd /var/lib/hivemind; systemctl stop hivemind; mv m2 'a;reboot'; hivemind check-config 2>&1; mv 'a;reboot' m2").stdout
         assert "reboot" not in said, said
@@ -91,7 +91,7 @@ def test_four_machines():
         others[0].run("systemctl stop hivemind")
         others[0].write(path, own + "data_dir: /srv/disk\n")
         refused = others[0].run("hivemind check-config", check=False)
-        assert refused.returncode == 2 and f"move what it has: {moves}; or" in refused.stderr, refused
+        assert refused.returncode == 2 and f"stop the node and run: {moves}; or" in refused.stderr, refused
         others[0].run(f"{moves}; hivemind check-config; chmod 600 {path}")
         refused = others[0].run("hivemind check-config", check=False)
         assert refused.returncode == 2 and f"cannot read {path}: chown hivemind {path}" in refused.stderr, refused
@@ -102,7 +102,7 @@ def test_four_machines():
 
         others[0].run(f"chmod 640 {path}")  # of root: its user cannot read it
         refused = others[0].run(f"hivemind check-config --reload $(systemctl show -P MainPID hivemind) {path}", check=False)
-        assert refused.returncode == 1 and "the node goes on as before: " in refused.stderr, refused
+        assert refused.returncode == 1 and "keeps its previous configuration: " in refused.stderr, refused
         others[0].run(f"chmod 644 {path}; systemctl restart hivemind")
 
         # Again, interrupted, and with another token.
@@ -114,7 +114,7 @@ def test_four_machines():
         assert done.returncode == 1 and "gives its machine nothing more" in done.stderr, done
         fresh = first.run("hivemind token create").stdout.strip()
         done = others[1].run(f"hivemind join {fresh} --service api:9")
-        assert "nothing listens on port 9: api gets no answer until something does" in done.stderr, done
+        assert "nothing listens on port 9. Connections to api will fail" in done.stderr, done
         assert "wrote /etc/hivemind/hivemind.yaml" in done.stdout, done
         assert "started hivemind.service" in done.stdout, f"it ran with the old file: {done}"
         assert sum(t["used"] for t in read(first, "token list")) == 4
@@ -127,7 +127,7 @@ def test_four_machines():
         others[0].run("rm /etc/hivemind-join.secret; mv /root/hivemind.yaml /root/cluster.key /etc/hivemind")
         others[0].run("hivemind keygen -o /root/key; cp /root/key /etc/hivemind/cluster.key")
         done = others[0].run(f"hivemind join {token}", check=False)
-        assert done.returncode == 1 and "of another cluster than the token's" in done.stderr, done
+        assert done.returncode == 1 and "of another cluster" in done.stderr, done
 
         others[2].reboot()
         until("it is back", lambda: others[2].run("hivemind status", check=False).returncode == 0)
@@ -185,7 +185,7 @@ def test_founder_without_data():
         assert "not finished" in hosts[2].run(f"systemctl daemon-reload; hivemind join {token}", check=False).stderr
         hosts[2].run(f"systemctl stop hivemind; rm {hold}; systemctl daemon-reload")
         token = token.replace("@10.9.0.1", "@10.9.0.99")
-        assert "going on without that" in hosts[2].run(f"hivemind join {token}").stderr
+        assert "continuing without the token" in hosts[2].run(f"hivemind join {token}").stderr
 
         # A host that has its data, when all that it knows have other addresses since.
         host = stack.enter_context(machine.Machine("m4", "10.9.0.4"))
@@ -227,20 +227,20 @@ def test_moved():
                 token = re.search(r"hivemind join (hm1-\w+@10.9.0.1)", said)[1]
         first.run("hivemind announce web 8080 --vhost web.home.arpa")
         done = first.run(f"hivemind join {token}", check=False)
-        assert done.returncode == 1 and "for another one: run the command there" in done.stderr, done
+        assert done.returncode == 1 and "was created on this machine" in done.stderr, done
         done = second.run(f"hivemind join {token}", check=False)
         assert done.returncode == 1 and "is node m2 of another cluster" in done.stderr, done
         told = done.stderr
         done = second.run(f"hivemind join --move --dry-run {token}", check=False)
-        assert done.returncode == 2 and "--dry-run shows nothing of --move" in done.stderr, done
+        assert done.returncode == 2 and "--dry-run cannot be combined with --move" in done.stderr, done
         done = second.run(f"hivemind join --move --address 10.9.0.22 {token}", check=False)
         assert "is no address of this machine" in done.stderr and (second.root / "etc/hivemind/cluster.key").exists(), done
-        for options, why in (("--role dns,host", "nginx is a member here"), ("--role names,nginx", "role names needs role control"),
-                             ("--role dns,nginx --service web:8080", "--service needs role host")):
+        for options, why in (("--role dns,host", "nginx on this machine is a member"), ("--role names,nginx", "role names requires role control"),
+                             ("--role dns,nginx --service web:8080", "--service requires role host")):
             done = second.run(f"hivemind join --move {options} {token}", check=False)
             assert done.returncode == 2 and why in done.stderr, done
             assert fetch("own.home.arpa", second.address)[0] == 200
-        way = re.search("to move it: `(.*?)`", told)[1].replace("TOKEN", token)
+        way = re.search("run:\n  (.*)", told)[1].replace("TOKEN", token)
         # Cut off when the old files are away, it goes on with the same use of the token.
         second.write("/root/cut/mv", "#!/bin/sh\nmv() { command -p mv \"$@\"; }; mv \"$@\"\n"
                      "[ \"$3\" != /etc/hivemind.old ] || kill -9 $(cut -d' ' -f4 /proc/$PPID/stat)\n")
@@ -251,7 +251,7 @@ def test_moved():
             == ["m1", "m1-nginx", "m2", "m2-nginx"]
         assert fetch("web.home.arpa", second.address) == (200, "served web.home.arpa\n")
         said = second.run(f"hivemind join --move {token}").stdout
-        assert "nothing to change" in said and "the token is not used" in said, said
+        assert "nothing to change" in said and "the token was not used" in said and "data directory" not in said, said
         second.reboot()
         until("it is where it was moved to", lambda: fetch("web.home.arpa", second.address)[0] == 200)
 
@@ -281,18 +281,18 @@ def test_moved():
             second.run("mkdir /run/up /run/work; mount -t overlay -o lowerdir=/etc,upperdir=/run/up,workdir=/run/work none /etc; "
                        "cd /var/lib/hivemind; mount --bind m2 m2; ls m2 >/root/kept")  # nor is a mount point renamed, as a container's volume
             done = second.run(f"hivemind join --name m4 {token}", check=False)
-            print(second.run(re.search("keep its services: `(.*?)`", done.stderr)[1].replace("TOKEN", token)).stdout)
+            print(second.run(re.search("keep its services, run:\n  (.*)", done.stderr)[1].replace("TOKEN", token)).stdout)
             second.run("cd /var/lib; mountpoint hivemind/m2; ls hivemind.old*/m2 | grep -xf /root/kept")
             assert sorted(m["name"] for m in read(third, "members --all")["members"]) == ["m3", "m4", "m4-nginx"]
 
             # Without role nginx, by the way that the refusal names: nginx goes on with the machine's own sites.
             move = "hivemind join --rename m5 " + third.run("hivemind token create --roles dns,host").stdout
-            take_out = re.search("take nginx out first: `(.*)`", second.run(move, check=False).stderr)[1]
+            take_out = re.search("from the cluster:\n  (.*)", second.run(move, check=False).stderr)[1]
             # While a server needs the removed files, the reload fails, and nginx stays a member.
             second.write("/etc/nginx/conf.d/front.conf", "server { location / { proxy_pass http://hivemind_sites; } }\n")
             assert second.run(take_out, check=False).returncode != 0
             done = second.run(move, check=False)
-            assert done.returncode == 1 and "nothing was changed" in done.stderr, done
+            assert done.returncode == 1 and "nothing was changed" in done.stderr.lower(), done
             second.run("systemctl is-active hivemind && rm /etc/nginx/conf.d/front.conf && systemctl reload nginx")
             until("nginx has no node", lambda: second.run("hivemind status --socket /run/hivemind/m4-nginx.sock",
                                                           check=False).returncode == 4)
@@ -643,7 +643,7 @@ def test_life_of_keys():
         second.run(f"hivemind join --no-control {token()} && hivemind announce web 8080")
         said = second.run("stat -c '%U %a' /var/lib/hivemind/m2/node.key /var/lib/nginx/hivemind/node/node.key").stdout
         assert said == "hivemind 600\nhivemind-nginx 600\n", said
-        assert "role nginx of the token is left out" in third.run(f"hivemind join {token(second)}").stderr
+        assert "skipping the token's role nginx" in third.run(f"hivemind join {token(second)}").stderr
         everybody = ["m1", "m1-nginx", "m2", "m2-nginx", "m3"]
         assert names() == everybody
 
@@ -670,12 +670,12 @@ def test_life_of_keys():
         first.run("hivemind revoke m2")
         await_verdict(second, "has revoked")
         again = token()
-        assert "`hivemind join --move TOKEN`" in second.run(f"hivemind join {again}", check=False).stderr
+        assert "hivemind join --move TOKEN" in second.run(f"hivemind join {again}", check=False).stderr
         second.run(f"hivemind join --move --no-control {again} && hivemind announce web 8080")
         assert names() == everybody
 
         first.run("hivemind control backup /root/backup; systemctl stop hivemind; rm -r /var/lib/hivemind/m1")
-        assert "each other machine needs `hivemind join TOKEN`" in first.run("hivemind init --restore /root/backup").stdout
+        assert "`hivemind join TOKEN` on each other machine" in first.run("hivemind init --restore /root/backup").stdout
         for host in second, third:
             host.run(f"hivemind join {token()}")
         assert len({read(host, "status")["details"]["epoch"] for host in (first, second, third)}) == 1
@@ -687,8 +687,8 @@ def test_life_of_keys():
         second.put(first.root / "var/backups/hivemind", "/root/backup")
         first.cut_power()
         said = second.run("hivemind init --restore /root/backup", timeout=120).stdout
-        assert "members follow by themselves" in said and "repeat each `hivemind revoke`" in said, said
-        assert "repeat each `hivemind announce --internal`" in said, said
+        assert "reconnect automatically" in said and "Repeat each `hivemind revoke`" in said, said
+        assert "Repeat each `hivemind announce`" in said, said
         await_verdict(third, "healthy")
         until("it follows", lambda: read(third, "status")["details"]["epoch"] == read(second, "status")["details"]["epoch"], 60)
 
@@ -779,7 +779,7 @@ def test_stopped_nodes():
                  proxy: f"hivemind join --role nginx --name edge {token()}"}
         for is_used in False, True:
             for one, join in joins.items():
-                assert ("going on without that" in one.run(join).stderr) == is_used
+                assert ("continuing without the token" in one.run(join).stderr) == is_used
             check_members()
             stop()
 
@@ -795,7 +795,7 @@ def test_stopped_nodes():
         first.run("hivemind revoke db && hivemind revoke edge-nginx")
         for one, role in (host, "host"), (proxy, "nginx"):
             join = f"hivemind join --role {role} {token()}"
-            assert "first `systemctl start" in one.run(join + " --move", check=False).stderr
+            assert "\n  systemctl start" in one.run(join + " --move", check=False).stderr
             assert "has revoked the key" in one.run(join, check=False).stderr
             one.run(join + " --move")
         check_members()
@@ -805,7 +805,7 @@ def test_stopped_nodes():
             install(copy, "nginx")
             proxy.run("tar cf /root/copy.tar /etc/hivemind /etc/nginx /var/lib/nginx/hivemind/node/node.key /var/lib/nginx/hivemind/node/identity")
             copy.put(proxy.root / "root/copy.tar", "/root/copy.tar")
-            assert "is a copy of that one" in copy.run(f"tar xf /root/copy.tar -C /; hivemind join {token()}", check=False).stderr
+            assert "is a clone of that node" in copy.run(f"tar xf /root/copy.tar -C /; hivemind join {token()}", check=False).stderr
             assert "--move --name g" in copy.run(f"hivemind join --name g {token()}", check=False).stderr
             # An image with the key alone is let in, and its address does not hide the proxy from `revoke`.
             copy.run(f"rm /var/lib/nginx/hivemind/node/identity; hivemind join --name g {token()} && hivemind leave")
@@ -857,7 +857,7 @@ def test_nginx_alone():
         assert fetch("web.home.arpa", proxy.address)[0] == 200
         # Without its data it needs the keys of the control nodes again.
         proxy.run("hivemind leave; systemctl stop nginx; rm -r /var/lib/nginx/hivemind/node")
-        assert "got the cluster key" in proxy.run(f"hivemind join --role nginx --name edge {first.run('hivemind token create').stdout}").stdout
+        assert "received the cluster key" in proxy.run(f"hivemind join --role nginx --name edge {first.run('hivemind token create').stdout}").stdout
 
 
 if __name__ == "__main__":

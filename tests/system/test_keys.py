@@ -133,7 +133,7 @@ def test_token_in_the_configuration():
         c1 = cluster.found()
         token = c1.data.parent / "token"
         box = cluster.node("box", "host", f"token_file: {token}\n")
-        assert "the file that `token_file` names: No such file" in hivemind("run", "-c", box.file).stderr
+        assert "`token_file`: No such file" in hivemind("run", "-c", box.file).stderr
         for uses in ("1", "2"):
             token.write_text(done(c1, "token create", "--uses", uses, "--roles", "host"))
             until("it is let in", box.start().is_healthy)
@@ -242,10 +242,10 @@ def test_revoked_host_reports_no_commit():
         changing = (("announce", "api", "8081"), ("drain", "web"), ("withdraw", "api"), ("drain",))
         for command in unchanged + changing:
             result = host.ask(*command, "--timeout", "300ms")
-            assert result.returncode == 5 and "committed at" not in result.stdout, result
+            assert result.returncode == 5 and "committed (log index" not in result.stdout, result
 
         done(c1, "revoke", "--undo", "h1")
-        until("the host commits again", lambda: "committed at" in host.ask("announce", "shop", "8083").stdout, 70)
+        until("the host commits again", lambda: "committed (log index" in host.ask("announce", "shop", "8083").stdout, 70)
         assert "shop:8083" in done(c1, "events")
 
 
@@ -609,8 +609,8 @@ def test_nodes_that_do_not_follow_a_restore_say_so():
                 (c1.data / "node.key").chmod(0o600)
             restored = hivemind("control", "restore", backup, "-c", c1.file, "--yes")
             assert restored.returncode == 0, restored
-            assert ("unless that node has since left" in restored.stdout) == with_key, restored
-            assert "the keys of the lost machines still count" in restored.stdout, restored
+            assert ("reconnect automatically" in restored.stdout) == with_key, restored
+            assert "keys of the lost machines are still valid" in restored.stdout, restored
             until("it is restored", c1.start().is_healthy)
 
         restore(with_key=False)
@@ -683,7 +683,7 @@ def test_restores_over_a_cluster_that_runs():
         for _ in "first", "second":
             command = "control", "restore", backup, "-c", c1.file, "--yes"
             for node in c1, *others:
-                assert ("this node runs" if node is c1 else "a control node runs") in hivemind(*command, "--replace").stderr
+                assert ("this node is running" if node is c1 else "a control node is running") in hivemind(*command, "--replace").stderr
                 node.stop()
             assert "--replace" in hivemind(*command).stderr
             restored = hivemind(*command, "--replace")

@@ -92,7 +92,7 @@ def test_it_comes_and_goes():
             cluster.answers("cam.host", HERE)
             cluster.answers("cam", HERE)  # its virtual host
             until("it says that it is committed",
-                  lambda: lite.said("kept by") and "committed yet" not in
+                  lambda: lite.said("registered through") and "committed yet" not in
                   lite.log.read_text().strip().split("\n")[-1])
             keeper = until("somebody keeps it", lambda: cluster.keeper("video"))
             assert keeper in ("d1", "d2")
@@ -132,17 +132,17 @@ def test_two_of_one_device():
         with start("first", "first") as first:
             cluster.answers("first", HERE)
             with start("second", "second") as second:
-                until("the second is told", lambda: second.said("refused by") and second.said(
+                until("the second is told", lambda: second.said("rejected by") and second.said(
                     "name cam is in use by another hivemind-lite with the same identity at 127.0.0.1:"))
                 cluster.answers("second", set())
                 cluster.answers("first", HERE)
                 assert second.stop() == 0
-            assert cluster.answer("d1", "first") == HERE and not first.said("refused by")
+            assert cluster.answer("d1", "first") == HERE and not first.said("rejected by")
             first.process.kill()
             with start("third", "third") as third:
                 cluster.answers("third", HERE)
                 cluster.answers("first", set())
-                assert not third.said("refused by")
+                assert not third.said("rejected by")
 
 
 def test_silence_ends_it():
@@ -153,7 +153,7 @@ def test_silence_ends_it():
             start = time.monotonic()
             cluster.answers("video", set())
             assert 1.5 < time.monotonic() - start < 15
-            until("the log says so", lambda: "was silent" in cluster.nodes["c1"].ask("events").stdout)
+            until("the log says so", lambda: "timed out" in cluster.nodes["c1"].ask("events").stdout)
             until("it is told as down, for nobody withdrew it",
                   lambda: 'hivemind_service_down{service="video"} 1' in cluster.nodes["c1"].ask("metrics").stdout)
         # The same device comes back under its name, whatever it was before.
@@ -178,7 +178,7 @@ def test_it_outlives_its_keeper():
             end = time.monotonic() + 4  # longer than the lease that the first one had
             until("the lease of old is over", lambda: moved() and time.monotonic() > end)
             assert outages == 0
-            assert lite.said("kept by")
+            assert lite.said("registered through")
             # And when it dies later, the new keeper notices.
             lite.process.kill()
             cluster.answers("video", set(), servers=(other,))
@@ -261,8 +261,7 @@ def test_it_says_why_not():
         with Lite(cluster, "cam", "--join", cluster.join, "--service", "video:8080", "--once",
                   key=wrong) as lite:
             assert lite.process.wait(30) == 4
-            assert lite.said(f"no answer from {cluster.join}: not reachable, no member, or of "
-                             "another key; ours is "), lite.log.read_text()
+            assert lite.said(f"no response from {cluster.join}"), lite.log.read_text()
         unused = free_ports(1)[0]
         with Lite(cluster, "cam", "--join", f"127.0.0.1:{unused}", "--service", "video:8080",
                   "--once") as lite:
@@ -301,7 +300,7 @@ def test_a_secure_cluster_lets_devices_wait():
             assert "no node cam" in secure.refused(c1, "allow", "cam", "host")
             secure.done(c1, "allow", "cam", "lite")
             until("it is served", lambda: is_served(dns, "video"))
-            assert first.stop() == 0 and not first.said("may guess")
+            assert first.stop() == 0 and not first.said("could guess")
         with device("Cam", "2", "other") as other:  # the name is free, but not for another key
             waits(other, "Cam", "other")
         with device("Cam", "1", "again") as first:
@@ -329,7 +328,7 @@ def test_names_are_looked_up():
         with Lite(cluster, "cam", "--join", "member.invalid", "--service", "video:8080",
                   "--once") as lite:
             assert lite.process.wait(30) == 4
-            assert lite.said("nobody to ask: member.invalid ("), lite.log.read_text()
+            assert lite.said("cannot resolve any --join address: member.invalid ("), lite.log.read_text()
         with Lite(cluster, "cam", "--join", f"localhost:{port}", "--service", "video:8080"):
             cluster.answers("video", HERE)
 
@@ -344,33 +343,33 @@ def test_names_are_looked_up_again():
         mount = f"mount --bind {hosts} /etc/hosts"
         with Lite(cluster, "dog", "--join", f"member.invalid:{port}", "--service", "bark:8080",
                   prefix=["unshare", "-m", "sh", "-c", f'{mount} && exec "$@"', "sh"]) as lite:
-            until("it finds nobody", lambda: lite.said("nobody to ask: member.invalid"))
+            until("it finds nobody", lambda: lite.said("cannot resolve any --join address: member.invalid"))
             hosts.write_text("127.0.0.1 member.invalid\n")
             cluster.answers("bark", HERE)
 
 
 def test_the_command_line():
-    for arguments, said in (([], "--join HOST[:PORT] of a member is needed"),
-                            (["--join", "127.0.0.1"], "--service NAME:PORT is needed"),
-                            (["--join", "no where"], "'no where' is no address or name"),
-                            (["--join", "10.0.0.300"], "'10.0.0.300' is no address or name"),
-                            (["--join", "a:0"], "'a:0' is no address or name"),
-                            (["--join", "a:9610x"], "'a:9610x' is no address or name"),
-                            (["--join", "a..b"], "'a..b' is no address or name"),
+    for arguments, said in (([], "--join HOST[:PORT] is required"),
+                            (["--join", "127.0.0.1"], "--service NAME:PORT is required"),
+                            (["--join", "no where"], "'no where' is not a valid address"),
+                            (["--join", "10.0.0.300"], "'10.0.0.300' is not a valid address"),
+                            (["--join", "a:0"], "'a:0' is not a valid address"),
+                            (["--join", "a:9610x"], "'a:9610x' is not a valid address"),
+                            (["--join", "a..b"], "'a..b' is not a valid address"),
                             (["--service", "web"], "'web' is not NAME:PORT"),
                             (["--service", "web:0"], "'web:0' is not NAME:PORT"),
                             (["--service", "a" * 64 + ":1"], "at most 63"),
-                            (["--address", "0.0.0.0"], "nobody can be reached at 0.0.0.0"),
-                            (["--address", "ff02::1"], "nobody can be reached at ff02::1"),
-                            (["--vhost", "a.b"], "follows the --service"),
-                            (["--service", "web:1", "--vhost", "a b"], "'a b' is no domain name"),
-                            (["--interval", "0.2"], "'0.2' is not from 1 to 3600 seconds"),
-                            (["--name", "a_b"], "'a_b' is no name of a host"),
+                            (["--address", "0.0.0.0"], "0.0.0.0 is not a unicast address"),
+                            (["--address", "ff02::1"], "ff02::1 is not a unicast address"),
+                            (["--vhost", "a.b"], "must follow the --service"),
+                            (["--service", "web:1", "--vhost", "a b"], "'a b' is not a valid domain name"),
+                            (["--interval", "0.2"], "from 1 to 3600 seconds, not '0.2'"),
+                            (["--name", "a_b"], "'a_b' is not a valid name"),
                             (["--join", "127.0.0.1", "--service", "web:1"] +
                              [word for i in range(30) for word in ("--vhost", f"{i}" + "x" * 60)],
-                             "run `hivemind` with role host instead"),
+                             "Run `hivemind` with role host instead"),
                             (["--service", "0123456789abcdef" * 4 + ":1"], "'(hidden):1'"),  # perhaps the cluster key
-                            (["what"], "what is 'what'?")):
+                            (["what"], "unexpected argument 'what'")):
         done = subprocess.run([LITE, *arguments], capture_output=True, text=True, check=False,
                               env=ENVIRONMENT)
         assert done.returncode == 2 and said in done.stderr, (arguments, done)

@@ -207,8 +207,8 @@ def test_what_is_refused():
         refused(nodes[1], 1, "log orders already exists", "create", "orders")
         assert int(good(host, "append", "orders", "x")) == 1
         refused(host, 3, "log orders ends at 1", "read", "orders", "--from", 2)
-        refused(host, 2, "at most", "append", "orders", data=b"x" * (1 << 20))
-        refused(host, 2, "specified together", "append", "orders", "x", "--seq", 1)
+        refused(host, 2, "exceeds the limit", "append", "orders", data=b"x" * (1 << 20))
+        refused(host, 2, "must be used together", "append", "orders", "x", "--seq", 1)
         refused(host, 2, "from 1 to 9223372036854775807", "append", "orders", "x", "--session",
                 "0" * 31 + "1", "--seq", 2**63)
         refused(host, 2, "takes NAME", "append")
@@ -252,7 +252,7 @@ def test_who_carries_it():
         until("leadership moved", lambda: info(host, "moves")["leader"] == other.name)
         assert f"{other.name} leads log moves" in good(host, "transfer", "moves", other.name)
         refused(host, 3, f"{host.name} is not a voter of log moves", "transfer", "moves", host.name)
-        assert f"no longer carried by {other.name}" in good(host, "remove", "moves", other.name)
+        assert f"no longer replicated on {other.name}" in good(host, "remove", "moves", other.name)
         listed = [one["name"] for one in json.loads(good(host, "members", "moves", "--format", "json"))]
         assert len(listed) == len(set(listed)), listed
 

@@ -154,7 +154,7 @@ def test_a_role_with_records():
         until("its time is over", lambda: held(hosts[1]) == {"printer": "h0", "scanner": "h1"})
         for words, code, said in ((("printer",), 1, "h0 has it for another"), (("a b",), 2, "the name of a lease"),
                                   (("a", "--for", "2h"), 2, "lease: {longest: ..}"),
-                                  (("a", "--for", "soon"), 2, "--for is a time such as 500ms, 2s, 5m, 1h or 7d, not 'soon'")):
+                                  (("a", "--for", "soon"), 2, "--for must be a duration such as 500ms, 2s, 5m, 1h or 7d, not 'soon'")):
             done = run(hosts[1], "take", *words)
             assert done.returncode == code and said in done.stderr, done
         # Parameters come to the role in one order, wherever the client writes them.

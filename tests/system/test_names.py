@@ -93,19 +93,19 @@ def test_one_owner_a_name():
         told = names(host, "register", "printer", "--owner", "bob", "--format", "json")
         assert told.returncode == 1, told
         assert json.loads(told.stdout)["owner"] == "alice", told.stdout
-        refused(host, 3, "nobody has registered 'nothing'", "check", "nothing")
+        refused(host, 3, "'nothing' is not registered", "check", "nothing")
         told = names(host, "check", "nothing", "--format", "json")
         assert (told.returncode, json.loads(told.stdout)["owner"]) == (3, None), told
         refused(host, 1, "'printer' belongs to 'alice'", "release", "printer", "--owner", "bob")
         good(nodes[1], "release", "printer", "--owner", "alice")
-        refused(host, 3, "nobody has registered", "check", "printer")
-        refused(host, 3, "nobody has registered", "release", "printer", "--owner", "alice")
+        refused(host, 3, "is not registered", "check", "printer")
+        refused(host, 3, "is not registered", "release", "printer", "--owner", "alice")
         good(nodes[2], "register", "printer", "--owner", "bob")
         assert good(nodes[0], "check", "printer") == "bob\n"
         # What is no name, and what is not for everybody to do.
         refused(host, 2, "255 bytes of UTF-8", "register", "a\nb", "--owner", "x")
         refused(host, 2, "255 bytes of UTF-8", "register", "n" * 256, "--owner", "x")
-        refused(host, 2, "it takes", "release", "a")
+        refused(host, 2, "expected NAME --owner", "release", "a")
         # Without an owner each command is one of its own.
         told = json.loads(good(host, "register", "lock", "--format", "json"))
         refused(host, 1, f"'lock' belongs to '{told['owner']}'", "register", "lock")
@@ -370,7 +370,7 @@ def test_one_node_keeps_names_over_a_restart():
         node.kill()
         node.start()
         until("the names are there", lambda: names(node, "check", "name 0").returncode == 0)
-        refused(node, 3, "nobody", "check", "name 400")
+        refused(node, 3, "is not registered", "check", "name 400")
         assert node.facts()["names.count"] == "2"
 
 

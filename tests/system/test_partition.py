@@ -56,7 +56,7 @@ def test_two_sides():
         until("and serves what it has", lambda: serving(nodes["d1"]) == ["h1", "h2"])
         until("the minority knows", lambda: nodes["c3"].ask("status").returncode == 5)
         done = nodes["h3"].ask("announce", "late", "81", "--timeout", "1s")
-        assert done.returncode == 5 and "pushed, not committed" in done.stdout, done
+        assert done.returncode == 5 and "sent, but not committed" in done.stdout, done
         assert nodes["d2"].json("services", "late"), "a living host's changes still reach DNS"
         assert nodes["c3"].members() == sorted(ROLES), "nobody is removed without a quorum"
         assert serving(nodes["d2"]) == ["h1", "h2", "h3", "h4"]

@@ -101,9 +101,9 @@ def test_a_survivor_goes_on():
         first, survivor, last = lose_majority(nodes)
 
         asked = survivor.ask("control recover")  # without a terminal: no
-        assert "join tokens end" in asked.stdout, asked
+        assert "join tokens become invalid" in asked.stdout, asked
         assert asked.returncode == 1 and "nothing was changed" in asked.stderr, asked
-        assert "epoch 65537 follows epoch 1" in asked.stdout and "c3 at" in asked.stdout, asked
+        assert "epoch 65537 replaces epoch 1" in asked.stdout and "c3 at" in asked.stdout, asked
         assert "its services are not served until" in asked.stdout, asked
         assert survivor.ask("control status").returncode == 5
         done = survivor.ask("control recover", "--yes")

@@ -171,7 +171,7 @@ def test_redirect():
         shop, other = start_application("shop"), start_application("other")
         for wrong in (), ("--vhost", f"*.{SHOP}"):
             assert "--redirect needs --vhost" in announce(one, "shop", shop, "--redirect", WWW, *wrong, code=2)
-        assert "is a --vhost, too" in announce(one, "shop", shop, "--redirect", WWW.upper(), "--vhost", SHOP, "--vhost", WWW, code=2)
+        assert "cannot be both" in announce(one, "shop", shop, "--redirect", WWW.upper(), "--vhost", SHOP, "--vhost", WWW, code=2)
         announce(one, "shop", shop, "--redirect", WWW, "--vhost", SHOP, "--redirect", "Old.example", "--vhost", "second.example")
         sites.answer(f"308 http://{SHOP}/a%20b?c=%0d", WWW, "/a%20b?c=%0d")
         assert sites.proxies[0].headers["Cache-Control"] == "max-age=3600"
@@ -186,7 +186,7 @@ def test_redirect():
         announce(two, "dot", other, "--vhost", "main.example", "--vhost", "dot.example", "--tag", "redirect=DOT.example.")
         sites.answer("308 http://main.example/", "dot.example")
         turned = "dot", other, "--vhost", "dot.example", "--redirect", "main.example"
-        assert "in a circle" in announce(two, *turned) and "in a circle" not in announce(two, *turned)
+        assert "redirect loop" in announce(two, *turned) and "redirect loop" not in announce(two, *turned)
         assert "with --vhost dot.example --redirect main.example as well" in announce(two, "dot", other)
 
         # Machines that disagree, while the redirect is turned round.
@@ -239,8 +239,8 @@ def test_who_is_inside():
         assert "needs a virtual host" in announce(one, "intra", intra, "--tag", "allow=private", code=2)
         announce(one, "text", intra, "--tag", "allow=europe")
         for wrong in "", "office", "10.0.0.1,", "10.0.0.1:80", "203.0.113.7/2", "0.0.0.0/0", "10.0.0.0/33":
-            assert "is no list of networks" in announce(one, *site, "--internal", f"--allow-from={wrong}", code=2)
-            assert "is no list of networks" in announce(one, *site, "--tag", f"allow={wrong}", code=2)
+            assert "is not a list of networks" in announce(one, *site, "--internal", f"--allow-from={wrong}", code=2)
+            assert "is not a list of networks" in announce(one, *site, "--tag", f"allow={wrong}", code=2)
 
         announce(one, *site, "--internal", f"--allow-from={OFFICE},192.168.7.0/24", "--internal", "--allow-from=2001:db8:1::/48", "--redirect", f"www.{INTRA}")
         for source in "127.0.0.1", "::1", "192.168.7.2", "fd07::2", "172.31.0.9", "100.64.0.9", OFFICE, OFFICE_6:
@@ -277,7 +277,7 @@ def test_who_is_inside():
 
         # Each instance that says something has to allow the visitor.
         second = site[0], start_application("intra"), *site[2:]
-        assert "is still restricted until that says --public" in announce(two, *second, "--public")
+        assert "Access stays restricted" in announce(two, *second, "--public")
         sites.answer("403", INTRA, source=VISITOR)
         announce(two, *second, "--internal", f"--allow-from={VISITOR},{OFFICE_6},{GATEWAY}")
         for source, answer in (OFFICE, "403"), (VISITOR, "403"), (GATEWAY, "403"), (OFFICE_6, "200 intra"):
@@ -300,12 +300,12 @@ def test_who_is_inside():
         sites.answer("200 intra", INTRA, source="172.32.0.9")
 
         # That has ended one rule, and ends no later one.
-        assert "it is closed there, too" in announce(one, *site, "--internal")
+        assert "allowlist also applies to that instance" in announce(one, *site, "--internal")
         assert one.ask("withdraw", "intra").returncode == 0
         assert two.ask("drain").returncode == 0 == two.ask("undrain").returncode
         sites.answer("403", INTRA, source="172.32.0.9")
         sites.control.signal(signal.SIGSTOP)
-        assert "is not kept" in announce(two, *second, "--public", "--timeout", "1s", code=5)
+        assert "was not saved" in announce(two, *second, "--public", "--timeout", "1s", code=5)
         sites.control.signal(signal.SIGCONT)
         until("the tag is gone", lambda: not two.json("services", "intra")[0]["tags"])
         assert "--public needs --vhost" in announce(two, *second[:2], "--public", code=2)
@@ -532,7 +532,7 @@ def test_names_below_a_closed_wildcard():
         sites.answer("200 app", "x.y.example")
         sites.answer("403", "x.y.example", source=VISITOR)
         announce(two, "new", app, "--vhost", names[0], "--tag", "allow=any")
-        assert "has the site with allow=any" in announce(one, "new", app + 1, "--vhost", names[0], "--internal")
+        assert "with the tag allow=any" in announce(one, "new", app + 1, "--vhost", names[0], "--internal")
 
 
 def test_nothing_opens_a_site_that_it_does_not_name():
@@ -541,7 +541,7 @@ def test_nothing_opens_a_site_that_it_does_not_name():
         announce(one, "intra", app, "--vhost", INTRA, "--internal")
         announce(two, "old", app, "--vhost", SHOP)
         told = announce(one, "intra", app, "--vhost", SHOP, "--public", code=1)
-        assert "does not count for a name that is refused" in told, told
+        assert "no effect on a rejected virtual host" in told, told
         sites.answer("200 app", INTRA)
         sites.answer("403", INTRA, source=VISITOR)
         # A public name stays, also with the tag for good. It does not go to another instance.

@@ -91,8 +91,7 @@ def test_refused():
         at.expect(1, "run", "-c", file, said=": Permission denied; grant access to this user (uid 65534), or "
                   "use a different data directory (`data_dir`, or `state` in nginx)")
         secret = at.write("b.yaml", text, mode=0o600, owner=0)
-        at.expect(2, "check-config", secret, said=f"{secret}: Permission denied; let this user (uid "
-                  "65534) read it")
+        at.expect(2, "check-config", secret, said=f"{secret}: Permission denied. Give this user (uid 65534) read access")
         os.chown(key, 0, 0)
         at.expect(1, "run", "-c", file, said=f"{file}:1:1: cannot read the key file {key}: Permission "
                   f"denied; grant access to this user (uid 65534): chown 65534 {key}")
@@ -101,7 +100,7 @@ def test_refused():
                   f"65534 {key} && chmod 0600 {key}")
         key.chmod(0o600)
         os.chown(key, STRANGER, STRANGER)
-        at.expect(4, "status", said="`hivemind init` makes this machine the first one of a cluster")
+        at.expect(4, "status", said="hivemind init")
         # No place for a socket: $XDG_RUNTIME_DIR is not set, or is somebody else's.
         file.write_text(text + f"data_dir: {at.home}/a\n")
         for env in {}, {"XDG_RUNTIME_DIR": "/root"}:
@@ -123,7 +122,7 @@ def test_two_nodes():
         until("both are there", lambda: all(socket.exists() for socket in sockets))
         for socket in sockets:
             assert socket.stat().st_mode & 0o777 == 0o660, socket
-        said = at.expect(2, "status", said="several nodes run here; name one with --socket or "
+        said = at.expect(2, "status", said="several nodes are running on this machine. Select one with --socket or "
                          "$HIVEMIND_SOCKET:")
         assert [line.strip() for line in said.splitlines()[1:]] == list(map(str, sockets)), said
         named = {"HIVEMIND_SOCKET": str(sockets[0])}
@@ -154,7 +153,7 @@ def test_dev():
                 assert bool(told) != (env.get("XDG_RUNTIME_DIR") == str(at.runtime)), text
                 socket = pathlib.Path(told[2] if told else at.runtime / "hivemind" / "dev.sock")
                 env = dict([told.groups()]) if told else env
-                at.expect(0, "announce", "web", 8080, env=env, said="committed at")
+                at.expect(0, "announce", "web", 8080, env=env, said="committed (log index")
                 # What it tells to type can be typed.
                 assert re.search(rf"^  {re.escape(str(at.hivemind))} services$", text, re.M), text
                 dev.send_signal(signal.SIGINT)

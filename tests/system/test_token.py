@@ -115,7 +115,7 @@ def test_token_is_typed():
         said = b""
         with contextlib.suppress(OSError):  # the end
             while select.select([ours], [], [], 20)[0] and (more := os.read(ours, 1000)):
-                if b"not shown" in more:
+                if b"input is hidden" in more:
                     until("it is hidden", lambda: not termios.tcgetattr(ours)[3] & termios.ECHO)
                     os.write(ours, b"hm1-secret\n")
                 said += more

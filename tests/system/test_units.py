@@ -57,7 +57,7 @@ def test_boot():
         assert web.run(state, check=False).stdout != "active\n"
         until("the boot ends", lambda: web.run(state, check=False).stdout == "active\n", 20)
         assert web.run("hivemind status", check=False).returncode != 0
-        assert "no member of the cluster yet" in web.run("systemctl status hivemind").stdout
+        assert "not a cluster member yet" in web.run("systemctl status hivemind").stdout
         # The machine is shut down while another of its services needs long: traffic leaves at once, not after restart_grace.
         plane = pathlib.Path(web.dir) / "plane.yaml"
         plane.write_text(f"key_file: {web.root}/etc/hivemind/cluster.key\nname: plane\ndata_dir: {web.dir}/data\nsocket: {web.dir}/s\n"
@@ -98,7 +98,7 @@ def test_data_elsewhere():
         # From there to a third place, and back to the default without a line.
         web.write(FILE, FOUNDER + "data_dir: /srv/state/other\n")
         said = web.run("hivemind check-config", check=False).stderr
-        assert "has its data in /var/lib/hivemind/web, and in /srv/state/other it would begin anew" in said, said
+        assert "has its data in /var/lib/hivemind/web. Starting in /srv/state/other would create a new node" in said, said
         web.write(FILE, FOUNDER)
         cluster = web.run("hivemind status | grep ' cluster '").stdout
         assert web.run("systemctl restart hivemind; hivemind status | grep ' cluster '").stdout == cluster, "it began anew"
@@ -126,7 +126,7 @@ def test_checks():
         for words in (("user", "10.9.0.5", 80, "id"), ("user", "10.9.0.5", 81, COMMANDS["user"]),
                       ("user", "10.9.0.9", 80, COMMANDS["user"]), ("else", "10.9.0.5", 80, COMMANDS["user"]),
                       ("process", "10.9.0.5", 80, COMMANDS["process"])):
-            assert ask(web, *words) == (-1, "its configuration file has no such check: reload the node"), words
+            assert ask(web, *words) == (-1, "the check is not in the configuration file: reload the node"), words
         # Root announces with a command, and withdraws that again.
         web.run("touch /tmp/db; hivemind announce db 5432 --tag a --check 'test -e /tmp/db'")
         assert "db" in served(web)
@@ -141,7 +141,7 @@ def test_checks():
         web.run(f"cat /tmp/right >{FILE}")
         # db-2 is another service, and port 5433 of db has no check command.
         web.run("hivemind announce db-2 80 --check true; hivemind announce db 5433")
-        assert "db 10.9.0.5:5433 withdrawn, committed at" in web.run("hivemind withdraw db").stdout
+        assert "db 10.9.0.5:5433 withdrawn, committed (log index" in web.run("hivemind withdraw db").stdout
         assert re.findall(r"^db\S*", web.run("hivemind services").stdout, re.M) == ["db-2"]
         assert web.run("hivemind withdraw db-2").stdout == "db-2 withdrawn\n"
         assert "db" not in web.run("hivemind services").stdout
@@ -162,8 +162,7 @@ def test_reload():
         prepare(web)
         web.write(FILE, FOUNDER)
         web.run("systemctl start hivemind; systemctl reload hivemind")
-        for line, said in (("roles: [control, host, names]", "only a restart takes over what has changed in the "
-                            "configuration: roles"),
+        for line, said in (("roles: [control, host, names]", "these configuration changes require a restart: roles"),
                            ("roles: [contrl]", f"configuration unchanged: {FILE}:2:9: unknown role 'contrl'")):
             web.run(f"sed -i 's/^roles: .*/{line}/' {FILE}")
             done = web.run("systemctl reload hivemind", check=False)

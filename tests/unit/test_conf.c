@@ -358,9 +358,10 @@ TEST(test_choice_of_the_caller, set_up, tear_down)
         assert_false(
             hm_conf_check_choice(role, "role", roles, COUNT(roles), "; or so", &fixture->errors));
     }
-    assert_string_equal(printed_errors(fixture),
-                        "a.yaml:2:15: unknown role 'dsn': did you mean 'dns'?\n"
-                        "a.yaml:2:20: unknown role 'nginx': known are control, dns, host; or so\n");
+    assert_string_equal(
+        printed_errors(fixture),
+        "a.yaml:2:15: unknown role 'dsn': did you mean 'dns'?\n"
+        "a.yaml:2:20: unknown role 'nginx': valid values are control, dns, host; or so\n");
     hm_conf_free(conf);
 }
 
@@ -459,7 +460,7 @@ TEST(test_choices_and_maps)
     static const char *const wrong[][2] = {
         {"from: [grey]", "grey"},
         {"from: [{c: 1}]", "unknown key 'c' in from"},
-        {"from: [{a: yes, b: /x}]", "exclude each other"},
+        {"from: [{a: yes, b: /x}]", "mutually exclusive"},
     };
     struct hm_conf *conf;
     struct hm_conf_errors errors = {0};
@@ -518,13 +519,13 @@ TEST(test_manual, set_up, tear_down)
     hm_put_u8(&fixture->printed, 0);
     assert_string_equal((char *)fixture->printed.data,
                         "## Tiny\n\nTiny.\n\n"
-                        "| key | value | default | live | what it is |\n|---|---|---|---|---|\n"
+                        "| key | value | default | live | description |\n|---|---|---|---|---|\n"
                         "| `port` | integer from 1 to 9 | required | restart | a \"port\" |\n"
                         "| `shade` | choice of dark, light | `dark` | restart | s |\n"
                         "| `far` | text | required | restart | f |\n"
                         "| `each` | list: map | required | yes | e |\n\n"
                         "### `each[]`\n\nInside.\n\n"
-                        "| key | value | default | live | what it is |\n|---|---|---|---|---|\n"
+                        "| key | value | default | live | description |\n|---|---|---|---|---|\n"
                         "| `a` | flag | none | yes | one |\n"
                         "| `b` | path | none | yes | two |\n\n");
 }

@@ -36,27 +36,23 @@ TEST(test_errors_of_keys, set_up, tear_down)
          "jion: [a]\n"
          "frobnicate: {a: b}\n",
          "a.yaml:3:1: unknown key 'jion': did you mean 'join'?\n"
-         "a.yaml:4:1: unknown key 'frobnicate': if it is the section of a module, name the module "
-         "in 'roles' or 'middlewares'; else remove it\n"},
+         "a.yaml:4:1: unknown key 'frobnicate': if this is a module's section, add the module to "
+         "'roles' or 'middlewares'; otherwise remove the key\n"},
         {"roles: [host]\n",
-         "a.yaml:1:1: key_file is missing: the file with the cluster key, as "
-         "`hivemind keygen` writes it; it belongs to the user that runs the node, with "
-         "mode 0600\n"},
+         "a.yaml:1:1: key_file is missing: file with the cluster key, created by `hivemind "
+         "keygen`; it must be owned by the user that runs the node and have mode 0600\n"},
         {"# nothing\n",
-         "a.yaml:1:1: key_file is missing: the file with the cluster key, as "
-         "`hivemind keygen` writes it; it belongs to the user that runs the node, with "
-         "mode 0600\n"
-         "a.yaml:1:1: roles is missing: what the node performs; each role is "
-         "a module\n"},
+         "a.yaml:1:1: key_file is missing: file with the cluster key, created by `hivemind "
+         "keygen`; it must be owned by the user that runs the node and have mode 0600\n"
+         "a.yaml:1:1: roles is missing: roles of the node; each role is implemented by a module\n"},
         {"key_file: /k\n"
          "roles: []\n",
-         "a.yaml:1:1: roles is missing: what the node performs; each role is "
-         "a module\n"},
+         "a.yaml:1:1: roles is missing: roles of the node; each role is implemented by a module\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
          "store: {sets: [a]}\n",
          "a.yaml:3:1: store belongs to module store, which this node does not load: add store to "
-         "'roles' or 'middlewares', or remove it\n"},
+         "'roles' or 'middlewares', or remove the key\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
          "name: a\n"
@@ -74,7 +70,8 @@ TEST(test_errors_of_keys, set_up, tear_down)
          "    xyz: 1\n",
          "a.yaml:6:5: unknown key 'prot' in services: did you mean 'port'?\n"
          "a.yaml:7:5: unknown key 'vhost' in services: did you mean 'vhosts'?\n"
-         "a.yaml:8:5: unknown key 'xyz' in services: known are name, port, address, weight, tags, "
+         "a.yaml:8:5: unknown key 'xyz' in services: valid keys are name, port, address, weight, "
+         "tags, "
          "vhosts, check\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
@@ -90,7 +87,7 @@ TEST(test_errors_of_keys, set_up, tear_down)
          "the same name\n"
          "a.yaml:7:5: tcp or http or https or command or none is missing in check: pass if a TCP "
          "connection to the service's port on the host's first address succeeds\n"
-         "a.yaml:10:23: 'tcp' and 'http' exclude each other: write one of them\n"},
+         "a.yaml:10:23: 'tcp' and 'http' are mutually exclusive: set only one of them\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
          "roles: [dns]\n"
@@ -107,8 +104,10 @@ TEST(test_errors_of_keys, set_up, tear_down)
          "  sets: [a]\n",
          "a.yaml:2:1: unknown key 'port': it belongs in services\n"
          "a.yaml:3:1: unknown key 'interval': it belongs in services.check\n"
-         "a.yaml:6:3: unknown key 'serve_joins' in dns: it belongs at the top, not indented\n"
-         "a.yaml:7:3: unknown key 'sets' in dns: known are listen, zones, none_healthy, cache, "
+         "a.yaml:6:3: unknown key 'serve_joins' in dns: it belongs at the top level, without "
+         "indentation\n"
+         "a.yaml:7:3: unknown key 'sets' in dns: valid keys are listen, zones, none_healthy, "
+         "cache, "
          "motd, limits\n"},
         {"? [a, b]\n"
          ": c\n"
@@ -122,39 +121,39 @@ TEST(test_errors_of_keys, set_up, tear_down)
 TEST(test_errors_of_forms, set_up, tear_down)
 {
     static const struct error_case cases[] = {
-        {"- a\n", "a.yaml:1:1: the file takes a map, not a list: write 'name: value' lines\n"},
+        {"- a\n", "a.yaml:1:1: the file must be a map, not a list: write 'name: value' lines\n"},
         {"key_file:/k\n",
-         "a.yaml:1:1: the file takes a map, not a single value: write 'name: value' lines\n"},
+         "a.yaml:1:1: the file must be a map, not a single value: write 'name: value' lines\n"},
         {"key_file: /k\n"
          "roles: {host: yes}\n"
          "name: [a]\n"
          "services: web\n"
          "dns: [a]\n",
-         "a.yaml:2:8: roles takes a list, not a map: write [one, two]\n"
-         "a.yaml:3:7: name takes a DNS label, not a list: use letters, digits and inner hyphens, "
+         "a.yaml:2:8: roles must be a list, not a map: write [one, two]\n"
+         "a.yaml:3:7: name must be a DNS label, not a list: use letters, digits and inner hyphens, "
          "at "
          "most 63 characters\n"
-         "a.yaml:4:11: services takes a list, not a single value: write - before each entry\n"
-         "a.yaml:5:6: dns takes a map, not a list: write 'name: value' lines\n"},
+         "a.yaml:4:11: services must be a list, not a single value: write - before each entry\n"
+         "a.yaml:5:6: dns must be a map, not a list: write 'name: value' lines\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
          "services: [web]\n"
          "name: ~\n"
          "join: [[a]]\n"
          "log_level: {a: b}\n",
-         "a.yaml:3:12: services takes a map, not a single value: write 'name: value' lines\n"
-         "a.yaml:4:7: name has no value: write a DNS label, or remove the line\n"
-         "a.yaml:5:8: join takes an address or host name, not a list: write IP, NAME, IP:PORT or "
+         "a.yaml:3:12: services must be a map, not a single value: write 'name: value' lines\n"
+         "a.yaml:4:7: name has no value: specify a DNS label, or remove the line\n"
+         "a.yaml:5:8: join must be an address or host name, not a list: use IP, NAME, IP:PORT or "
          "NAME:PORT, as in 10.0.0.1 or \"[2001:db8::1]:9610\"\n"
-         "a.yaml:6:12: log_level takes one of the choices, not a map\n"},
+         "a.yaml:6:12: log_level must be one of the choices, not a map\n"},
         {"key_file:\n"
          "roles: [host]\n",
-         "a.yaml:1:10: key_file has no value: write an absolute path, or remove the line\n"},
+         "a.yaml:1:10: key_file has no value: specify an absolute path, or remove the line\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
          "dns: {limits: 3, zones: [{name: a, nameservers: [x]}]}\n",
-         "a.yaml:3:15: limits takes a map, not a single value: write 'name: value' lines\n"
-         "a.yaml:3:49: nameservers takes a map, not a list: write 'name: value' lines\n"},
+         "a.yaml:3:15: limits must be a map, not a single value: write 'name: value' lines\n"
+         "a.yaml:3:49: nameservers must be a map, not a list: write 'name: value' lines\n"},
     };
     expect_all(*given, cases, COUNT(cases));
 }
@@ -167,33 +166,36 @@ TEST(test_errors_of_values, set_up, tear_down)
          "log_level: inof\n"
          "serve_joins: maybe\n"
          "advertise: node\n",
-         "a.yaml:1:11: key_file: this is not an absolute path: begin it with /\n"
+         "a.yaml:1:11: key_file: this is not an absolute path: the path must start with /\n"
          "a.yaml:2:9: roles: '-x' is not a DNS label: use letters, digits and inner hyphens, at "
          "most 63 characters\n"
-         "a.yaml:2:13: roles: '..' is not a DNS label: in its place write those that were there\n"
-         "a.yaml:3:12: log_level: 'inof' is not known: did you mean 'info'?\n"
-         "a.yaml:4:14: serve_joins: 'maybe' is not a flag: write true or false\n"
-         "a.yaml:5:12: advertise: 'node' is not an address: write IP or IP:PORT, as in "
+         "a.yaml:2:13: roles: '..' is not a DNS label: replace this placeholder with the existing "
+         "values\n"
+         "a.yaml:3:12: log_level: unknown value 'inof': did you mean 'info'?\n"
+         "a.yaml:4:14: serve_joins: 'maybe' is not a boolean: use true or false\n"
+         "a.yaml:5:12: advertise: 'node' is not an address: use IP or IP:PORT, as in "
          "10.0.0.1:9610 or \"[2001:db8::1]:9610\"\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
          "log_level: loud\n"
          "join: [10.0.0.256, \"a:0\", \"10.0.0.1:70000\"]\n",
-         "a.yaml:3:12: log_level: 'loud' is not known: write one of error, warn, info, debug\n"
-         "a.yaml:4:8: join: '10.0.0.256' is not an address or host name: write IP, NAME, IP:PORT "
+         "a.yaml:3:12: log_level: unknown value 'loud': use one of error, warn, info, debug\n"
+         "a.yaml:4:8: join: '10.0.0.256' is not an address or host name: use IP, NAME, IP:PORT "
          "or NAME:PORT, as in 10.0.0.1 or \"[2001:db8::1]:9610\"\n"
-         "a.yaml:4:20: join: 'a:0' is not an address or host name: write IP, NAME, IP:PORT or "
+         "a.yaml:4:20: join: 'a:0' is not an address or host name: use IP, NAME, IP:PORT or "
          "NAME:PORT, as in 10.0.0.1 or \"[2001:db8::1]:9610\"\n"
-         "a.yaml:4:27: join: '10.0.0.1:70000' is not an address or host name: write IP, NAME, "
+         "a.yaml:4:27: join: '10.0.0.1:70000' is not an address or host name: use IP, NAME, "
          "IP:PORT or NAME:PORT, as in 10.0.0.1 or \"[2001:db8::1]:9610\"\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
          "addresses: [\"[::1]\", \"10.0.0.1:80\", 10.0.0]\n",
-         "a.yaml:3:13: addresses: '[::1]' is not an IP address: write one as in 10.0.0.1 or "
+         "a.yaml:3:13: addresses: '[::1]' is not an IP address: use an address such as 10.0.0.1 or "
          "\"2001:db8::1\"\n"
-         "a.yaml:3:22: addresses: '10.0.0.1:80' is not an IP address: write one as in 10.0.0.1 or "
+         "a.yaml:3:22: addresses: '10.0.0.1:80' is not an IP address: use an address such as "
+         "10.0.0.1 or "
          "\"2001:db8::1\"\n"
-         "a.yaml:3:37: addresses: '10.0.0' is not an IP address: write one as in 10.0.0.1 or "
+         "a.yaml:3:37: addresses: '10.0.0' is not an IP address: use an address such as 10.0.0.1 "
+         "or "
          "\"2001:db8::1\"\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
@@ -203,14 +205,14 @@ TEST(test_errors_of_values, set_up, tear_down)
          "  - {name: 80, port: 0x50}\n"
          "  - {name: a, port: -1, weight: 0}\n",
          "a.yaml:4:12: name: '_tcp' is not a service name: use letters, digits, inner hyphens and "
-         "underscores, at most 63 characters, one letter at least\n"
+         "underscores, at most 63 characters and at least one letter\n"
          "a.yaml:4:24: port: 70000 is not between 1 and 65535\n"
          "a.yaml:5:12: name: 'a b' is not a service name: use letters, digits, inner hyphens and "
-         "underscores, at most 63 characters, one letter at least\n"
-         "a.yaml:5:23: port: '010' is not an integer: write digits alone, as in 10\n"
+         "underscores, at most 63 characters and at least one letter\n"
+         "a.yaml:5:23: port: '010' is not an integer: use only digits, for example 10\n"
          "a.yaml:6:12: name: '80' is not a service name: use letters, digits, inner hyphens and "
-         "underscores, at most 63 characters, one letter at least\n"
-         "a.yaml:6:22: port: '0x50' is not an integer: write digits alone, as in 10\n"
+         "underscores, at most 63 characters and at least one letter\n"
+         "a.yaml:6:22: port: '0x50' is not an integer: use only digits, for example 10\n"
          "a.yaml:7:21: port: -1 is not between 1 and 65535\n"
          "a.yaml:7:33: weight: 0 is not between 1 and 65535\n"},
         {"key_file: /k\n"
@@ -219,13 +221,12 @@ TEST(test_errors_of_values, set_up, tear_down)
          "  - {name: a, port: 1, check: {tcp: yes, interval: 5, timeout: 1.5s}}\n"
          "  - {name: a, port: 1, check: {tcp: yes, interval: 1ms}}\n"
          "  - {name: a, port: 1, check: {tcp: yes, interval: 99999999999999999999s}}\n",
-         "a.yaml:4:52: interval: '5' is not a duration: write a number with its unit, as in 500ms, "
+         "a.yaml:4:52: interval: '5' is not a duration: use a number with a unit, as in 500ms, "
          "2s, 5m, 1h, 7d\n"
-         "a.yaml:4:64: timeout: '1.5s' is not a duration: write a number with its unit, as in "
+         "a.yaml:4:64: timeout: '1.5s' is not a duration: use a number with a unit, as in "
          "500ms, 2s, 5m, 1h, 7d\n"
          "a.yaml:5:52: interval: 1ms is not between 100ms and 1h\n"
-         "a.yaml:6:52: interval: '99999999999999999999s' is not a duration: write a number with "
-         "its "
+         "a.yaml:6:52: interval: '99999999999999999999s' is not a duration: use a number with a "
          "unit, as in 500ms, 2s, 5m, 1h, 7d\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
@@ -234,12 +235,13 @@ TEST(test_errors_of_values, set_up, tear_down)
          "  motd: 12345678901234567\n"
          "  none_healthy: nodat\n"
          "  limits: {a: 10, a: 3, \"\": 4}\n",
-         "a.yaml:4:10: cache: '3X' is not a size: write bytes, or a unit as in 64K, 10M, 1G\n"
+         "a.yaml:4:10: cache: '3X' is not a size: use a number of bytes, or a unit as in 64K, 10M, "
+         "1G\n"
          "a.yaml:5:9: motd: its length is not between 1 and 16\n"
-         "a.yaml:6:17: none_healthy: 'nodat' is not known: did you mean 'nodata'?\n"
+         "a.yaml:6:17: none_healthy: unknown value 'nodat': did you mean 'nodata'?\n"
          "a.yaml:7:15: limits: 10 is not between 1 and 9\n"
          "a.yaml:7:19: 'a' is set twice: first at a.yaml:7:12; remove one\n"
-         "a.yaml:7:25: limits: the name '' is not a text\n"},
+         "a.yaml:7:25: limits: the name '' is not a string\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
          "dns:\n"
@@ -247,18 +249,18 @@ TEST(test_errors_of_values, set_up, tear_down)
          "    - name: a..b\n"
          "      nameservers: {n_1: 10.0.0.1, ns2: [10.0.0.1, x]}\n"
          "      reverse: [10.0.0.1/16, 10.0.0.0/33, 10.0.0.0, \"2001:db8::/32\"]\n",
-         "a.yaml:5:13: name: 'a..b' is not a domain name: write labels with dots between, as in "
-         "corp.internal; other letters than a to z need the form xn--..\n"
+         "a.yaml:5:13: name: 'a..b' is not a domain name: use labels separated by dots, as in "
+         "corp.internal; write internationalized names in Punycode (xn--..)\n"
          "a.yaml:6:21: nameservers: the name 'n_1' is not a DNS label: use letters, digits and "
          "inner hyphens, at most 63 characters\n"
-         "a.yaml:6:52: nameservers: 'x' is not an IP address: write one as in 10.0.0.1 or "
+         "a.yaml:6:52: nameservers: 'x' is not an IP address: use an address such as 10.0.0.1 or "
          "\"2001:db8::1\"\n"
-         "a.yaml:7:17: reverse: '10.0.0.1/16' is not a prefix: write IP/BITS with zeros behind the "
-         "prefix, as in 10.0.0.0/16\n"
-         "a.yaml:7:30: reverse: '10.0.0.0/33' is not a prefix: write IP/BITS with zeros behind the "
-         "prefix, as in 10.0.0.0/16\n"
-         "a.yaml:7:43: reverse: '10.0.0.0' is not a prefix: write IP/BITS with zeros behind the "
-         "prefix, as in 10.0.0.0/16\n"},
+         "a.yaml:7:17: reverse: '10.0.0.1/16' is not a network prefix: use CIDR notation with all "
+         "host bits zero, as in 10.0.0.0/16\n"
+         "a.yaml:7:30: reverse: '10.0.0.0/33' is not a network prefix: use CIDR notation with all "
+         "host bits zero, as in 10.0.0.0/16\n"
+         "a.yaml:7:43: reverse: '10.0.0.0' is not a network prefix: use CIDR notation with all "
+         "host bits zero, as in 10.0.0.0/16\n"},
     };
     expect_all(*given, cases, COUNT(cases));
 }
@@ -269,52 +271,55 @@ TEST(test_errors_of_yaml, set_up, tear_down)
         {"key_file: /k\n"
          "roles: [host]\n"
          "\tname: x\n",
-         "a.yaml:3:1: broken YAML: found character that cannot start any token: indent with "
+         "a.yaml:3:1: invalid YAML: found character that cannot start any token: indent with "
          "spaces, not tabs; quote values that begin with @, ` or %\n"},
         {"key_file: /k\n"
          "roles: [host\n"
          "name: x\n",
          "a.yaml:2:9: roles: 'host name' is not a DNS label: use letters, digits and inner "
          "hyphens, at most 63 characters\n"
-         "a.yaml:3:5: broken YAML: did not find expected ',' or ']' (while parsing a flow sequence "
+         "a.yaml:3:5: invalid YAML: did not find expected ',' or ']' (while parsing a flow "
+         "sequence "
          "that begins at line 2): close the list with ]\n"},
         {"key_file: /k\n"
          "  roles: [host]\n",
-         "a.yaml:2:8: broken YAML: mapping values are not allowed in this context: one 'key: "
-         "value' a line, with the same indent; quote values with ': ' in them\n"},
+         "a.yaml:2:8: invalid YAML: mapping values are not allowed in this context: write one "
+         "'key: value' per line, with the same indentation; quote values that contain ': '\n"},
         {"key_file: \"/k\n"
          "roles: 3\n",
-         "a.yaml:3:1: broken YAML: found unexpected end of stream (while scanning a quoted scalar "
+         "a.yaml:3:1: invalid YAML: found unexpected end of stream (while scanning a quoted scalar "
          "that begins at line 1): a quote or bracket was not closed\n"},
         {"key_file: @x\n",
-         "a.yaml:1:11: broken YAML: found character that cannot start any token: "
+         "a.yaml:1:11: invalid YAML: found character that cannot start any token: "
          "indent with spaces, not tabs; quote values that begin with @, ` or %\n"},
         {"key_file: /k\n"
          "join: [::1]\n",
-         "a.yaml:2:8: broken YAML: did not find expected node content: write a value; an IPv6 "
-         "address takes quotes, as in \"::1\" or \"[::1]:9610\"\n"},
+         "a.yaml:2:8: invalid YAML: did not find expected node content: expected a value; IPv6 "
+         "addresses must be quoted, as in \"::1\" or \"[::1]:9610\"\n"},
         {"\xef\xbb\xbfkey_file: k\n"
          "roles: [host]\n",
-         "a.yaml:1:11: key_file: this is not an absolute path: begin it with /\n"},
+         "a.yaml:1:11: key_file: this is not an absolute path: the path must start with /\n"},
         {"key_file: - a\n",
-         "a.yaml:1:11: broken YAML: block sequence entries are not allowed in this "
+         "a.yaml:1:11: invalid YAML: block sequence entries are not allowed in this "
          "context: begin the list on the line below its key\n"},
         {"key_file: &a /k\n"
          "roles: [*a]\n"
          "name: !!str x\n",
-         "a.yaml:1:11: anchors (&name) are not supported: remove it\n"
-         "a.yaml:2:9: aliases (*name) are not supported: write the value out\n"
-         "a.yaml:3:7: tags (!name) are not supported: remove it\n"},
+         "a.yaml:1:11: anchors (&name) are not supported: remove the anchor\n"
+         "a.yaml:2:9: aliases (*name) are not supported: write the value explicitly\n"
+         "a.yaml:3:7: tags (!name) are not supported: remove the tag\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
          "<<: *x\n",
-         "a.yaml:3:1: unknown key '<<': merge keys are not supported, write the keys out\n"
-         "a.yaml:3:5: aliases (*name) are not supported: write the value out\n"},
+         "a.yaml:3:1: unknown key '<<': YAML merge keys are not supported; write each key "
+         "explicitly\n"
+         "a.yaml:3:5: aliases (*name) are not supported: write the value explicitly\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
          "---\n"
          "key_file: /x\n",
-         "a.yaml:3:1: a second document (---): put it into a file of its own in conf.d\n"},
+         "a.yaml:3:1: multiple YAML documents (---) are not supported: move this document to a "
+         "separate file in conf.d\n"},
         {"key_file: /k\n"
          "roles: [host]\n"
          "name: \"a\\0b\"\n",
@@ -327,7 +332,8 @@ TEST(test_errors_of_yaml, set_up, tear_down)
         {"key_file: /k\n"
          "roles: [host]\n"
          "name: \001\n",
-         "a.yaml:3:7: broken YAML: control characters are not allowed: is this a text file?\n"},
+         "a.yaml:3:7: invalid YAML: control characters are not allowed: check that this is a text "
+         "file\n"},
     };
     expect_all(*given, cases, COUNT(cases));
 }
@@ -341,8 +347,8 @@ TEST(test_limits, set_up, tear_down)
         hm_buf_append_text(&text, "[");
     }
     expect_errors(fixture, hm_buf_view(&text),
-                  "a.yaml:1:1: unknown key 'a': if it is the section of a module, name the module "
-                  "in 'roles' or 'middlewares'; else remove it\n"
+                  "a.yaml:1:1: unknown key 'a': if this is a module's section, add the module to "
+                  "'roles' or 'middlewares'; otherwise remove the key\n"
                   "a.yaml:1:35: nested deeper than 32 levels\n");
     hm_buf_clear(&text);
     hm_buf_append_text(&text, "join: [");
@@ -354,21 +360,22 @@ TEST(test_limits, set_up, tear_down)
     hm_buf_clear(&text);
     memset(hm_buf_extend(&text, HM_CONF_BYTES_MAX + 1), '#', HM_CONF_BYTES_MAX + 1);
     expect_errors(fixture, hm_buf_view(&text),
-                  "a.yaml:1:1: the file is larger than 4 MiB: put parts of it into conf.d\n");
+                  "a.yaml:1:1: the file is larger than 4 MiB: split it into files in conf.d\n");
     hm_buf_clear(&text);
     hm_buf_append_text(&text, NEEDED "dns: {motd: ");
     memset(hm_buf_extend(&text, 4097), 'x', 4097);
     hm_buf_append_text(&text, "}\n");
     expect_errors(fixture, hm_buf_view(&text),
-                  "a.yaml:3:13: a value of more than 4096 bytes: shorten it\n");
+                  "a.yaml:3:13: the value is longer than 4096 bytes: shorten it\n");
     hm_buf_clear(&text);
     hm_buf_append_text(&text, NEEDED "dns: {limits: {");
     for (int i = 0; i < 1025; i++) {
         hm_buf_printf(&text, "%sk%d: 1", i ? ",\n" : "", i);
     }
     hm_buf_append_text(&text, "}}\n");
-    expect_errors(fixture, hm_buf_view(&text),
-                  "a.yaml:1027:1: limits has more than 1024 entries: remove what follows\n");
+    expect_errors(
+        fixture, hm_buf_view(&text),
+        "a.yaml:1027:1: limits has more than 1024 entries: remove the remaining entries\n");
     hm_buf_fini(&text);
 }
 
@@ -392,12 +399,11 @@ TEST(test_rows_with_faults, set_up, tear_down)
     static const struct hm_conf_schema schema = {keys, COUNT(keys), "h"};
     struct fixture *fixture = *given;
     fixture->schema = &schema;
-    expect_errors(
-        fixture, hm_bytes_of_text("least: 3s\n"),
-        "a.yaml:1:1: the default of most is wrong: 48h is not between 1ms and 1s; correct "
-        "it in the source of its module, or set most\n"
-        "a.yaml:1:1: the default of some is wrong: 'b' is not an integer: write "
-        "digits alone, as in 10; correct it in the source of its module, or set some\n");
+    expect_errors(fixture, hm_bytes_of_text("least: 3s\n"),
+                  "a.yaml:1:1: the default of most is invalid: 48h is not between 1ms and 1s; fix "
+                  "it in the module's source code, or set most\n"
+                  "a.yaml:1:1: the default of some is invalid: 'b' is not an integer: use only "
+                  "digits, for example 10; fix it in the module's source code, or set some\n");
     expect_errors(fixture, hm_bytes_of_text("{most: 1s, some: 1, least: 10ms}\n"),
                   "a.yaml:1:28: least: 10ms is less than 1s\n");
     hm_conf_free(parse(fixture, "{most: 1s, some: 1}\n"));
@@ -406,13 +412,14 @@ TEST(test_rows_with_faults, set_up, tear_down)
 TEST(test_not_utf8, set_up, tear_down)
 {
     expect_errors(*given, hm_bytes_of_text("key_file: /k\nname: \xc3\xa9\xff\n"),
-                  "a.yaml:2:8: broken YAML: the text is not UTF-8\n");
+                  "a.yaml:2:8: invalid YAML: the text is not UTF-8\n");
     /* Columns count characters; a long value is cut between them. */
-    expect_errors(*given, hm_bytes_of_text(NEEDED "addresses: [\"\xc3\xa9\", -a]\n"),
-                  "a.yaml:3:13: addresses: '\xc3\xa9' is not an IP address: write one as in "
-                  "10.0.0.1 or \"2001:db8::1\"\n"
-                  "a.yaml:3:18: addresses: '-a' is not an IP address: write one as in 10.0.0.1 or "
-                  "\"2001:db8::1\"\n");
+    expect_errors(
+        *given, hm_bytes_of_text(NEEDED "addresses: [\"\xc3\xa9\", -a]\n"),
+        "a.yaml:3:13: addresses: '\xc3\xa9' is not an IP address: use an address such as "
+        "10.0.0.1 or \"2001:db8::1\"\n"
+        "a.yaml:3:18: addresses: '-a' is not an IP address: use an address such as 10.0.0.1 or "
+        "\"2001:db8::1\"\n");
     assert_string_equal(HM_QUOTED("1234567890-1234567890-1234567890-1234567890-1234567890-12345678"
                                   "\xc3\xa9 and more \x1b"),
                         "'1234567890-1234567890-1234567890-1234567890-1234567890-12345678...'");
@@ -456,6 +463,6 @@ TEST(test_error_flood, set_up, tear_down)
         HM_BAD_CONFIG);
     assert_int_equal(fixture->errors.count, HM_CONF_ERRORS_MAX);
     assert_int_equal(fixture->errors.dropped, 50);
-    assert_non_null(strstr(printed_errors(fixture), "\nand 50 more\n"));
+    assert_non_null(strstr(printed_errors(fixture), "\nand 50 more errors\n"));
     hm_buf_fini(&text);
 }

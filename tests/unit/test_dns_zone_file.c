@@ -240,7 +240,7 @@ TEST(test_no_pipe_is_opened)
     assert_int_equal(remove(path), 0);
     assert_int_equal(mkfifo(path, 0600), 0);
     assert_true(inotify_add_watch(opened, path, IN_OPEN) >= 0);
-    assert_string_equal(hm_dns_file_open(NULL, path, 10, &text, &about), "this is no plain file");
+    assert_string_equal(hm_dns_file_open(NULL, path, 10, &text, &about), "not a regular file");
     assert_int_equal(read(opened, &event, sizeof event), -1);
     close(opened);
     remove(path);
@@ -268,7 +268,7 @@ TEST(test_links_to_private_files)
     assert_null(hm_dns_file_open(NULL, link, 10, &text, &about));
     assert_int_equal(lchown(link, USER, USER), 0);
     const char *why = hm_dns_file_open(NULL, link, 10, &text, &about);
-    assert_true(why && strstr(why, "of another user"));
+    assert_true(why && strstr(why, "another user's symbolic link"));
     assert_int_equal(chmod(path, 0644), 0);
     assert_null(hm_dns_file_open(NULL, link, 10, &text, &about));
     assert_int_equal(chmod(path, 0600), 0);

@@ -136,7 +136,7 @@ TEST(test_files)
     close(fd);
     unlink(path);
     refuse_file(path, "create the file with mode 0600");
-    refuse_file("/tmp", "this is no plain file");
+    refuse_file("/tmp", "not a regular file");
 }
 
 /* A token with a scope gives a service the addresses of this machine alone: also where programs can

@@ -252,8 +252,8 @@ TEST(test_errors_do_not_explain_yaml)
         const char *body;
         const char *error;
     } cases[] = {
-        {"{\"port\": null}", "port takes an integer, not null"},
-        {"{\"port\": 80, \"<<\": 1}", "unknown key '<<': known are"},
+        {"{\"port\": null}", "port must be an integer, not null"},
+        {"{\"port\": 80, \"<<\": 1}", "unknown key '<<': valid keys are"},
         {"{\"port\": 80, \"name\": \"db\"}", "'name' is already set in the URL"},
         {"{\"tags\": [\"\\n\xc3\xa4\"], \"port\": []}", "line 1, column 27: "},
         {"{\"port\": [[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[[\"a\"]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]]}",
@@ -279,11 +279,11 @@ TEST(test_wrong_parameters)
         {"/services", "name: web\nport: 80\n", "invalid JSON"},
         {"/services", "{\"name\": \"web\", \"prot\": 80}", "did you mean 'port'?"},
         {"/services", "{\"name\": \"web\",\n \"port\": 80000}", "line 2, column 10: "},
-        {"/services", "{\"name\": \"web\", \"port\": {\"a\": 1}}", "port takes an integer"},
+        {"/services", "{\"name\": \"web\", \"port\": {\"a\": 1}}", "port must be an integer"},
         {"/services", "{\"name\": \"web\", \"port\": 80, \"port\": 81}", "duplicate"},
         {"/services?name=db", "{\"name\": \"web\", \"port\": 80}", "name"},
         {"/services?foo=1", "{\"name\": \"web\", \"port\": 80}",
-         "unknown key 'foo': known are name, port, tags, all"},
+         "unknown key 'foo': valid keys are name, port, tags, all"},
         {"/services?nmae=db", "{\"name\": \"web\", \"port\": 80}", "did you mean 'name'?"},
     };
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {

@@ -187,7 +187,7 @@ TEST(records_that_changed_together_are_shown)
                                     .value = hm_bytes_of_text("web")};
     hm_show_event_text(&hosts, &body, &text);
     hm_put_u8(&text, 0);
-    assert_string_equal(text.data, "s k deleted; vhosts a.test is of service web");
+    assert_string_equal(text.data, "s k deleted; vhosts a.test belongs to service web");
     hm_event_hosts_learn(&hosts, &body);
     assert_true(hm_event_hosts_concerns(&hosts, "web"));
     body.records_changed.changes_count = 10;

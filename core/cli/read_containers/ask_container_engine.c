@@ -81,9 +81,8 @@ static void make_room(struct hm_containers *list, struct hm_arena *arena)
         }
         size -= size_of(&largest->service);
         largest->service = (struct hm_service){0};
-        largest->why =
-            hm_bytes_of_text("the containers of this machine have more services, virtual "
-                             "hosts and tags than a host can; shorten this label");
+        largest->why = hm_bytes_of_text("the containers on this machine exceed the limit for "
+                                        "services, virtual hosts and tags; shorten this label");
     }
     list->services = hm_arena_alloc(arena, count, sizeof *items);
     list->services_count = 0;
@@ -107,13 +106,13 @@ static void tell_node(struct reader *reader)
     hm_ms now = hm_now_ms();
     bool waits = false;
     unsigned silent_s = (unsigned)((now - reader->answered_at) / 10000 * 10);
-    char silence[160];
+    char silence[200];
     list->services =
         hm_arena_alloc(&arena, reader->count * HM_LABELS_MAX + 1, sizeof *list->services);
     if (silent_s >= 20) {
         snprintf(silence, sizeof silence,
-                 "no list for %u s: what ran then is served as long as it lives; see its log, or, "
-                 "if it was removed, `hivemind help containers`",
+                 "no container list for %u s, so only known containers are served; check the "
+                 "engine's log or, if it was uninstalled, see `hivemind help containers`",
                  silent_s);
         list->services[list->services_count++] = (struct hm_container_service){
             .container = hm_bytes_of_text("engine"), .why = hm_bytes_of_text(silence)};
@@ -298,7 +297,7 @@ static void ask_about(struct reader *reader, struct hm_container *container)
         container->asks = 1;
         if (code != 404 && container->labels_count == 0) {
             container->labels[container->labels_count++].wrong =
-                "the engine gives no answer about it that can be read; docker inspect";
+                "the container engine returned no valid data for this container; docker inspect";
         }
     }
 }
@@ -382,14 +381,13 @@ static _Noreturn int read_containers(struct hm_given *given)
 
 static const struct argp_option options[] = {
     {"engine", 'e', "SOCKET", 0,
-     "The engine's socket (/run/docker.sock, else /run/podman/podman.sock)"},
+     "Socket of the container engine (default: /run/docker.sock, then /run/podman/podman.sock)"},
     {0},
 };
 
 const struct hm_command hm_command_read_containers = {
     .name = "read-containers",
-    .help = "announce the services that labels of containers name, for the unit "
-            "hivemind-containers",
+    .help = "announce services from container labels (used by the unit hivemind-containers)",
     .hidden = true,
     .options = options,
     .run = read_containers,

@@ -15,7 +15,7 @@
 #define LABEL         "hivemind" /* further services: hivemind.ANYTHING */
 #define LABEL_MS      10000u
 #define NO_PORT       "1" /* stands for a port that a label does not have; nobody uses it */
-#define WRITE_PORT    "write the one in the container into the label: shop 80"
+#define WRITE_PORT    "add the container port to the label, for example: shop 80"
 #define PUBLISHED_MAX 16u /* of a message `containers` */
 #define WHY_BYTES_MAX 200u
 
@@ -109,7 +109,7 @@ static const char *read_label(const char *label, const char *name, const char *t
     }
     const char *sentence = strstr(hm_buf_text(&result.output), ": "); /* then a hint follows */
     return sentence ? keep_plain(arena, sentence + 2, strcspn(sentence + 2, "\n"))
-                    : "it cannot be read";
+                    : "cannot parse the label";
 }
 
 /* What they leave out is the name of the container, or of compose's project and service: many
@@ -131,7 +131,7 @@ static void read_labels(struct hm_container *container, const json_t *labels)
             struct hm_container_label *label = &container->labels[container->labels_count++];
             label->announce = (struct hm_announce){0};
             label->wrong = container->labels_count == HM_LABELS_MAX
-                               ? "a container has at most 8 services"
+                               ? "a container can have at most 8 services"
                                : read_label(hm_json_text_at(labels, key), name, check,
                                             &container->arena, &label->announce);
             struct hm_label *tag =
@@ -242,7 +242,7 @@ static uint16_t find_port(const struct hm_container *container,
             continue;
         }
         if (port && other != port) {
-            item->why = hm_bytes_of_text("it has several ports; " WRITE_PORT);
+            item->why = hm_bytes_of_text("the container has several ports; " WRITE_PORT);
             return 0;
         }
         port = other;
@@ -257,16 +257,16 @@ static uint16_t find_port(const struct hm_container *container,
     }
     const char *ip = label->address ? address_in(container, label->network) : "";
     if (!ip) {
-        item->why = hm_bytes_of_text("--address is for one of its networks that others reach, and "
-                                     "`default` is written PROJECT_default");
+        item->why = hm_bytes_of_text("--address must be a container network that other machines "
+                                     "can reach (for the network `default`, use PROJECT_default)");
     } else if (is_open && port && !(label->address && !*ip)) {
         add_published(item, ip, port);
     }
     if (item->published_count == 0 && item->why.size == 0 && container->process >= 0) {
         item->why = hm_bytes_of_text(
-            has_other || is_open ? "its label has no port that it has; " WRITE_PORT
-                                 : "it has published no port; write ports: [\"80\"] into the "
-                                   "compose file, or --address and its network into the label");
+            has_other || is_open ? "the label does not specify a port of the container; " WRITE_PORT
+                                 : "the container has no published port; add ports: [\"80\"] to "
+                                   "the compose file, or add --address NETWORK to the label");
     }
     return protocol && strcmp(protocol, "/tcp") != 0 ? 0 : port;
 }
@@ -285,7 +285,7 @@ static enum hm_health find_fault(const struct hm_container *container,
     const json_t *last = json_array_get(log, json_array_size(log) - 1);
     const char *status = hm_json_text_at(health, "Status");
     if (container->process < 0) {
-        hm_buf_append_text(why, "it has ended");
+        hm_buf_append_text(why, "the container has stopped");
         if (container->pid == 0) {
             hm_buf_printf(why, " with exit code %d",
                           (int)json_integer_value(json_object_get(state, "ExitCode")));
@@ -293,7 +293,8 @@ static enum hm_health find_fault(const struct hm_container *container,
         return HM_HEALTH_CLOSED;
     }
     if (strcmp(hm_json_text_at(state, "Status"), "paused") == 0) {
-        hm_buf_append_text(why, "it is paused"); /* or it would keep its sessions, as in a drain */
+        hm_buf_append_text(
+            why, "the container is paused"); /* or it would keep its sessions, as in a drain */
         return HM_HEALTH_FAILING;
     }
     bool is_known =
@@ -302,8 +303,8 @@ static enum hm_health find_fault(const struct hm_container *container,
                 hm_bytes_begin(hm_name_bytes(&tag->name), hm_bytes_of_text(HM_CHECK_TAG)));
     bool looks = container->stops_until || (port && !is_known && now >= label->open_until);
     if (looks && !(port && hm_held_port_is_inside(container->pid, port))) {
-        hm_buf_printf(why, "nothing listens on its port %u%s", port,
-                      container->stops_until ? ", as it is stopping" : "");
+        hm_buf_printf(why, "nothing is listening on container port %u%s", port,
+                      container->stops_until ? " because the container is stopping" : "");
         return HM_HEALTH_CLOSED;
     }
     label->open_until = looks ? now + open_ms : label->open_until;
@@ -385,7 +386,8 @@ bool hm_container_list(struct hm_container *container, hm_ms now, hm_ms open_ms,
             if (strcmp(state, "restarting") != 0) {
                 continue; /* it has never run */
             }
-            item->why = hm_bytes_of_text("it ends as soon as it starts; see its log");
+            item->why =
+                hm_bytes_of_text("the container exits immediately after starting; check its log");
         } else if (item->why.size == 0) {
             enum hm_health health = find_fault(container, label, port, now, open_ms, &why);
             waits = waits || health == HM_HEALTH_CLOSED;

@@ -40,8 +40,9 @@ static int restore(struct hm_setup_steps *steps, const char *directory)
     struct hm_name names[HM_NODE_ROLES_MAX];
     struct hm_restore_target target = describe_target(plan, names);
     int code = plan->systemd && plan->configured ? hm_setup_stop_unit(HM_SETUP_UNIT) : EXIT_OK;
+    HM_LOCAL(hm_buf, notes);
     if (code == EXIT_OK) {
-        code = hm_restore_into(&target, plan->asked->backup, NULL);
+        code = hm_restore_into(&target, plan->asked->backup, NULL, &notes);
     }
     if (code == EXIT_OK) {
         char *replace = strstr(plan->asked->again, " --replace");
@@ -51,6 +52,7 @@ static int restore(struct hm_setup_steps *steps, const char *directory)
         }
         hm_setup_say(steps, "restored the cluster into %s, as of event %llu", directory,
                      (unsigned long long)hm_state_view(plan->asked->backup->state)->index);
+        fputs(hm_buf_text(&notes), stdout);
     }
     return code;
 }
