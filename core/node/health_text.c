@@ -160,16 +160,22 @@ static enum hm_status tell_healthy(struct hm_node *node, size_t suspects, size_t
     return HM_OK;
 }
 
-enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
+static size_t count_suspects(struct hm_node *node, const struct hm_peer *subjects, size_t count)
 {
-    const char *role = hm_required_roles_missing(node);
     size_t suspects = 0;
-    struct hm_peer subjects[HM_RINGS_MAX];
-    size_t count = hm_slice_subjects(&node->slice, subjects);
     for (size_t i = 0; i < count; i++) {
         enum hm_swim_state state = hm_swim_state(&node->swim, &subjects[i].id);
         suspects += state == HM_SWIM_STATE_SUSPECT || state == HM_SWIM_STATE_GONE;
     }
+    return suspects;
+}
+
+enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
+{
+    const char *role = hm_required_roles_missing(node);
+    struct hm_peer subjects[HM_RINGS_MAX];
+    size_t count = hm_slice_subjects(&node->slice, subjects);
+    size_t suspects = count_suspects(node, subjects, count);
     if (node->disk_failure != HM_OK) {
         snprintf(text, size,
                  "degraded: this node cannot write to its disk: %s; until writes succeed, %s",

@@ -69,7 +69,7 @@ def test_the_copy_of_a_machine_with_nginx(by_hand=False):
             copy.run("systemctl restart --no-block hivemind nginx")
             proposed = "hivemind join --move --name m3-2 -"
             until("doctor has the way out", lambda: proposed in copy.run("hivemind doctor", check=False).stdout)
-            assert "--move --name NEW TOKEN` draws other keys, also for nginx" in copy.run("hivemind status", check=False).stdout
+            assert "--move --name NEW TOKEN` to generate new keys" in copy.run("hivemind status", check=False).stdout
             if by_hand:
                 copy.run("systemctl stop hivemind; sed -i 's/^name: .*/name: m3-2/' /etc/hivemind/hivemind.yaml; rm -r /var/lib/hivemind/*")
                 proposed = "hivemind join -"

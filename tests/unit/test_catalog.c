@@ -555,11 +555,10 @@ TEST(the_brake_keeps_instances, set_up, tear_down)
     hm_buf_clear(&fixture->notes);
     brake(fixture, 2, "a");
     expect_notes(fixture, "service:web members:host");
-    expect_instances(fixture, "web",
-                     "a 10.0.0.1:8080 served healthy host failed, retained by the removal brake");
+    const char *braked = "a 10.0.0.1:8080 served healthy host failed, retained by the removal brake";
+    expect_instances(fixture, "web", braked);
     hm_catalog_reload(fixture->catalog);
-    expect_instances(fixture, "web",
-                     "a 10.0.0.1:8080 served healthy host failed, retained by the removal brake");
+    expect_instances(fixture, "web", braked);
 
     struct hm_name name = hm_name_of("A"); /* DNS servers have to agree on its addresses */
     join(fixture, 1, "a");
