@@ -680,7 +680,7 @@ def test_a_dataset_without_its_disk():
         for _ in range(2):
             node.start()
             until("doctor names the file", lambda: f"blog.gz >/root/rows && mv {file}.damaged* /root && hivemind" in doctor())
-            assert "no replica of dataset blog answers" in node.ask("store get", "blog", "ann").stderr, "it would seem to be empty"
+            assert "no replica of dataset blog responds" in node.ask("store get", "blog", "ann").stderr, "it would seem to be empty"
             node.stop()
         node.start()
         pathlib.Path(f"{file}.damaged").unlink()

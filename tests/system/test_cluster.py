@@ -245,7 +245,7 @@ def test_who_hangs_is_not_accused_of_another_key():
         late = cluster.add("b", ports[1], "host", f"join: [127.0.0.1:{ports[0]}]\n").start()
         told = until("it says why it waits", lambda: (lambda text: text if "but does not respond" in text else None)(
             late.ask("status").stdout))
-        assert "another key" in told and "hangs" in told, told
+        assert "another key" in told and "is hung" in told, told
         first.signal(signal.SIGCONT)
         until("it is let in", late.is_healthy)
 

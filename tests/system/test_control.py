@@ -127,7 +127,7 @@ def test_doctor_counts_voters():
         first = start(1)
         until("one may be wanted", lambda: "c1 is the only control node" in told("notes"))
         assert not told() and "note: voters: c1 " in hivemind("doctor", "-c", first.file).stdout
-        assert "control plane: with it" in first.ask("leave").stderr, "the package of a machine that is alone can be removed"
+        assert "control plane: removing it" in first.ask("leave").stderr, "the package of a machine that is alone can be removed"
         host = cluster.add("h1", port, "host", f"join: [127.0.0.1:{port}]\n", host="127.0.0.9").start()
         until("the host is in it", host.is_healthy)
         assert "on no other machine" in first.ask("leave").stderr, "debian/hivemind.prerm refuses by that to end a cluster of others"

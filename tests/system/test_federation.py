@@ -367,7 +367,7 @@ def test_answers():
         for name in "shop.test", "$(reboot).example":
             says(ber.dc("gip", "add", name, "--service", "web"), "in any zone", 1)
         says(ber.dc("gip", "add", "web.example", "--service", "web", "--address", "203.0.113.1,203.0.113.300"),
-             "'203.0.113.300' is wrong", 1)
+             "invalid address '203.0.113.300'", 1)
         says(ber.dc("gip", "add", "web.example", "--service", 'we"b'), "not a valid service name", 1)
         says(ber.dc("gip", "add", "web.example", "--service", "api"), "already the DNS name of service web", 1)
         for wrong in "127.0.0.1", ",".join(f"203.0.113.{i}" for i in range(1, 18)):

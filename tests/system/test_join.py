@@ -553,7 +553,7 @@ def test_a_lost_control_node_is_replaced():
         for command in ("status", "control status", "doctor"):
             said = first.run(f"hivemind {command}", check=False).stdout
             print("\n".join(said.splitlines()[:12]))
-            assert "control node m2 (10.9.0.2:9610) " in said and "join another machine" in said, said
+            assert "control node m2 (10.9.0.2:9610) " in said and "another machine" in said, said
         assert "old" in first.run("hivemind services 2>&1").stdout
         assert "m1 is a member: " in first.run("hivemind forget m1", check=False).stderr
         assert "no machine m22 was in the cluster" in first.run("hivemind forget m22", check=False).stderr

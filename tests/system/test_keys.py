@@ -69,10 +69,10 @@ def test_doctor_names_who_waits():
         assert "hivemind allow" not in told(c1)
         cluster.node("control", "host").start()
         until("it is named", lambda: "wait for `hivemind allow`: control;" in told(c2))
-        assert "join another machine" in told(c2)
+        assert "another machine" in told(c2)
         c3 = cluster.node("c3", "control").start()
         until("it is named", lambda: "c3" in told(c1))
-        assert "join another machine" not in told(c1), told(c1)
+        assert "another machine" not in told(c1), told(c1)
 
         allow_what_it_says(c1, c3)
         until("all vote", lambda: len(voters(c1)) == 3)
@@ -259,7 +259,7 @@ def test_nobody_is_told_to_start_a_revoked_voter():
         done(c1, "revoke", "c3")
         revoked = f"control node c3 (127.0.0.1:{c3.port}) was revoked"
         for told in said(c1), done(c2, "control status"), hivemind("doctor", "-c", c1.file).stdout:
-            assert revoked in told and "join another machine" in told and "start" not in told, told
+            assert revoked in told and "another machine" in told and "start" not in told, told
         c2.kill()
         until("there is no quorum", lambda: "cannot reach a majority" in c1.ask("control status").stdout)
         told = hivemind("doctor", "-c", c1.file).stdout
@@ -355,7 +355,7 @@ def refuses_to_start_without_key(node, reason):
     node.stop()
     saved = (node.data / "node.key").rename(node.data.parent / "saved")
     node.start()
-    until("it says so", lambda: node.logged("node.key is gone"))
+    until("it says so", lambda: node.logged("node.key is missing"))
     assert node.logged(reason) and node.wait() != 0
     saved.rename(node.data / "node.key")
     node.start()
@@ -491,7 +491,7 @@ def test_the_true_key_is_taken_after_a_false_one():
         c1.stop()
         file.unlink()
         (c1.data / "trusted").unlink()
-        assert c1.start().wait() != 0 and c1.logged("node.key is gone")
+        assert c1.start().wait() != 0 and c1.logged("node.key is missing")
         file.write_bytes(seed)
         c1.start()
         works()

@@ -181,7 +181,7 @@ def test_ranges_and_who_leads():
                                    str(host.socket)], env=ENVIRONMENT, stdout=full, timeout=30,
                                   stderr=subprocess.PIPE, check=False)
         assert done.returncode == 1 and b"No space left" in done.stderr, done
-        assert "c0 leads log orders" in good(host, "transfer", "orders", "c0")
+        assert "c0 is already the leader of log orders" in good(host, "transfer", "orders", "c0")
         refused(host, 3, "h0 is not a voter of log orders", "transfer", "orders", "h0")
         refused(host, 3, "no node other than the leader", "transfer", "orders")
         refused(host, 3, "member c9 not found", "transfer", "orders", "c9")
@@ -206,7 +206,7 @@ def test_what_is_refused():
         good(host, "create", "Orders")
         refused(nodes[1], 1, "log orders already exists", "create", "orders")
         assert int(good(host, "append", "orders", "x")) == 1
-        refused(host, 3, "log orders ends at 1", "read", "orders", "--from", 2)
+        refused(host, 3, "log orders ends at index 1", "read", "orders", "--from", 2)
         refused(host, 2, "exceeds the limit", "append", "orders", data=b"x" * (1 << 20))
         refused(host, 2, "must be used together", "append", "orders", "x", "--seq", 1)
         refused(host, 2, "from 1 to 9223372036854775807", "append", "orders", "x", "--session",
@@ -250,7 +250,7 @@ def test_who_carries_it():
         other = next(node for node in nodes[:3] if node is not leader)
         good(host, "transfer", "moves", other.name)
         until("leadership moved", lambda: info(host, "moves")["leader"] == other.name)
-        assert f"{other.name} leads log moves" in good(host, "transfer", "moves", other.name)
+        assert f"{other.name} is already the leader of log moves" in good(host, "transfer", "moves", other.name)
         refused(host, 3, f"{host.name} is not a voter of log moves", "transfer", "moves", host.name)
         assert f"no longer replicated on {other.name}" in good(host, "remove", "moves", other.name)
         listed = [one["name"] for one in json.loads(good(host, "members", "moves", "--format", "json"))]

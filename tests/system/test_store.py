@@ -116,7 +116,7 @@ def test_a_row_is_on_all():
             return subprocess.run([HIVEMIND, "store", "import", "blog", "--socket", a.socket], capture_output=True, text=True,
                                   input="\n".join(lines), env=ENVIRONMENT, check=False).stderr
         assert "too big integer" in take('{"put": "c", "row": {"n": 12345678901234567890}}')
-        assert "line 3 is no" in take('{"put": "c", "row": {}}', "", '{"get": "c"}') and row(a, "c") == {}
+        assert "line 3 does not have the form" in take('{"put": "c", "row": {}}', "", '{"get": "c"}') and row(a, "c") == {}
         told = take('{"put": "past", "row": {"until": 17}}', '{"put": "c", "row": {"x": 1}}', '{"put": "d", "row": {"": 1}}')
         assert "skipped line 1: row past" in told and "row d: a field name" in told and "before line 2" in told, told
         assert "use a different field name" in run(a, "set", "blog", "shop", "from:=9", "until:=17", code=2)
@@ -292,7 +292,7 @@ def test_over_http():
                 page = ask(one, "GET", f"/blog?prefix=todo:&by=place&{way}=1&{edge}=todo:{order[at]}")[1]["rows"]
                 assert [item["key"] for item in page] == ["todo:" + key], (way, page)
         ask(one, "DELETE", "/blog/todo:c")
-        assert "no row todo:c" in ask(one, "GET", "/blog?prefix=todo:&by=place&after=todo:c")[1]["error"]
+        assert "row todo:c does not exist" in ask(one, "GET", "/blog?prefix=todo:&by=place&after=todo:c")[1]["error"]
         assert ask(one, "PUT", "/blog/todo:e?by=place&behind=todo:c", {})[0] == 404, "it would become the first"
         sql = "SELECT key, row->>'x' AS x FROM rows WHERE key LIKE 'todo:%' ORDER BY key"
         told = ask(one, "GET", f"/blog?sql={urllib.parse.quote(sql)}")[1]
@@ -320,7 +320,7 @@ def test_over_http():
                 ("PUT", "/blog/a", [], 400, "object"), ("PUT", "/blog/a", {"a": "x" * 600000}, 413, "524288"),
                 ("POST", "/blog", [{"put": "b", "row": {}}, {"get": "b"}], 400, "change 2"),
                 ("POST", "/blog", [{"delete": "a", "field": "x"}], 400, "change 1"),
-                ("GET", "/blog/a?version=no", None, 400, "version"), ("GET", "/blog/b", None, 404, "no row b")):
+                ("GET", "/blog/a?version=no", None, 400, "version"), ("GET", "/blog/b", None, 404, "row b does not exist")):
             told = ask(one, method, path, body)
             assert told[0] == status and says in told[1]["error"], (method, path, told)
         # A row stays within its limits, however many changes it gets, and whatever else is in the request.
@@ -522,7 +522,7 @@ def test_faults_are_told():
         assert row(nodes[0], "b"), "a replica that cannot save a row asks another one for it"
         os.truncate(small / "data" / "reserve.new", 10 << 20)  # as when the log needs a further segment
         assert nodes[1].ask("emit", "any").returncode == 0
-        until("status names the log's reserve", lambda: "has taken 6 of the 16 MiB" in nodes[0].ask("status").stdout)
+        until("status names the log's reserve", lambda: "has used 6 of its 16 MiB" in nodes[0].ask("status").stdout)
 
 
 def test_each_side_writes():

@@ -354,7 +354,7 @@ def test_cut_off():
             until("all are in", lambda: len(control.members()) == 4 and third.is_healthy())
             second = holder(control, hosts)
 
-        # A host that was restarted without the role has the address for restart_grace: nobody has it beside that one.
+        # A host that was restarted without the role has the address for restart_grace: no host holds the VIP beside that one.
         second.file.write_text(second.text.replace("http, vip", "http"))
         start = time.monotonic()
         second.stop()
@@ -385,7 +385,7 @@ def test_requests():
         refused("add 10.9.0.100 --service web --zone example", "--service NAME or --sites", 2)
         refused("add 10.9.0.100 --sites", "no host can hold the VIP: .* service nginx-sites")
         refused("add 10.9.0.100 --service db", "no host can hold the VIP: .* service db")
-        refused("add 10.8.0.100 --service web", "outside the networks of w\\d")
+        refused("add 10.8.0.100 --service web", "outside the networks of node w\\d")
         refused("add 10.9.0.2 --service web", "regular address of node w1")
         refused("add 10.9.0.0 --service web", "first or last address of its network \\(/24\\)", 2)
         refused("add 10.9.0.255/24 --service web", "first or last address", 2)
@@ -574,7 +574,7 @@ def test_nobody_is_left():
         control.start()
         until("all are in", lambda: len(control.members()) == 2 and host.is_healthy())
         told = lambda: control.facts().get(f"failing vip {VIP}", "")
-        for name, what in ("shop", "no machine announces web"), ("web", ""):  # the service gets another name
+        for name, what in ("shop", "no machine announces the VIP's service web"), ("web", ""):  # the service gets another name
             host.file.write_text(host.text.replace("name: web", f"name: {name}"))
             host.process.send_signal(signal.SIGHUP)
             until("it is told", lambda what=what: what in told() and bool(what) == bool(told()))
@@ -587,7 +587,7 @@ def test_nobody_is_left():
         host.start()
         until("it is told", lambda: "no host of service web has the vip role" in told())
         found = control.ask("doctor", "-c", control.file).stdout
-        assert f"vip {VIP}: nobody has it" in found and "hivemind role add vip" in found, found
+        assert f"vip {VIP}: no host holds the VIP" in found and "hivemind role add vip" in found, found
 
 
 def test_a_long_name_of_the_interface():
