@@ -211,7 +211,7 @@ def test_what_is_refused():
         refused(host, 2, "must be used together", "append", "orders", "x", "--seq", 1)
         refused(host, 2, "from 1 to 9223372036854775807", "append", "orders", "x", "--session",
                 "0" * 31 + "1", "--seq", 2**63)
-        refused(host, 2, "takes NAME", "append")
+        refused(host, 2, "expected NAME", "append")
         old = "0" * 31 + "1"
         refused(host, 1, "session is unknown", "append", "orders", "x", "--session", old, "--seq",
                 1)

@@ -303,7 +303,7 @@ def test_over_http():
             assert ask(one, "GET", f"/blog?sql=SELECT%20{urllib.parse.quote(value)}")[1]["rows"] == [[text]], value
         endless = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT max(x) FROM n"
         for wrong, says in (("SELECT fields('', 1, 2, 3)", "wrong number"), ("DELETE FROM kept", "not authorized"), (endless, "time limit"), ("SELEC", "syntax"),
-                            ("SELECT length(hex(zeroblob(400000000)))", "more than 64 MiB"),
+                            ("SELECT length(hex(zeroblob(400000000)))", "limit of 64 MiB"),
                             ("SELECT instr(hex(zeroblob(4000000)), hex(zeroblob(400000)) || '1')", "time limit"),
                             ("WITH t0 AS (SELECT 1)" + "".join(f", t{i} AS (SELECT 1 FROM t{i-1} a, t{i-1} b)" for i in range(1, 25))
                              + " SELECT 1 FROM t24 LIMIT 0", "the query exceeded"),
@@ -328,7 +328,7 @@ def test_over_http():
         for changes in ([{"delete": "a"}, {"patch": "full", "row": {f"b{i}": i for i in range(1000)}}],
                         [{"delete": "a"}] + [{"patch": "a", "row": {f"x{i}": "x" * 250000}} for i in range(3)]):
             status, told = ask(one, "POST", "/blog", changes)
-            assert status == 413 and "too large: 1024 fields" in told["error"], told
+            assert status == 413 and "the limits are 1024 fields" in told["error"], told
             assert ask(one, "GET", "/blog/a")[0] == 200 and len(ask(one, "GET", "/blog/full")[1]["row"]) == 1000
         assert ask(one, "PUT", "/blog/full", b'{"x":[1e5' + b",1e5" * 120000 + b"]}")[0] == 413, "numbers that become longer"
         assert ask(one, "PUT", "/blog/b?acks=3", {"x": 1})[0] == 200

@@ -390,8 +390,8 @@ def test_requests():
         refused("add 10.9.0.0 --service web", "first or last address of its network \\(/24\\)", 2)
         refused("add 10.9.0.255/24 --service web", "first or last address", 2)
         refused("add fd09:: --service web", "first or last address of its network \\(/64\\)", 2)
-        refused("add 10.9.0.100/16 --service web", "write 10.9.0.100/24", 2)
-        refused("add fd09::100/24 --service web", "write fd09::100/64", 2)
+        refused("add 10.9.0.100/16 --service web", "use 10.9.0.100/24", 2)
+        refused("add fd09::100/24 --service web", "use fd09::100/64", 2)
         refused("add 10.9.0.254 --service web", "in use by the machine with the MAC address")
         refused("add fd09::1 --service web", f"in use by .* {other}")
         refused("remove 10.9.0.100", "is not a VIP", 3)
@@ -405,7 +405,7 @@ def test_requests():
         subprocess.run(["ip", "route", "add", "unreachable", VIP], check=True)  # for the command
         refused(f"add {VIP} --sites", "`vip: {command: ..}` to route", 4)
         subprocess.run(["ip", "route", "delete", "unreachable", VIP], check=True)
-        refused(f"add {VIP} --sites --zone nowhere", "no zone nowhere", 3)
+        refused(f"add {VIP} --sites --zone nowhere", "zone nowhere does not exist", 3)
         refused(f"add {VIP} --sites", "the dns or the control role.*role add vip")
         assert one.json("vip list") == []
         assert one.ask("withdraw", "nginx-sites").returncode == 0
@@ -449,7 +449,7 @@ def test_requests():
         # While the host settles an earlier claim, as by the address that w2 had, it notes no other one.
         until("the claim is noted", lambda: observer.claim() or one.logged(f"another machine\" module=vip addr={VIP} mac={observer.mac}"))
         until("it is defended", lambda: any(when > start and mac == one.mac for when, mac in observer.claims))
-        assert f"the machine that has the MAC address {observer.mac} " in one.facts()[f"failing vip {VIP}"], one.facts()
+        assert f"the machine that has the MAC address {observer.mac}" in one.facts()[f"failing vip {VIP}"], one.facts()
         assert not one.logged("mac=02:00:00:00:00:66"), "a router has passed it on"
         assert not one.logged("mac=02:00:00:00:00:67"), "it is from another network"
         assert not one.logged("mac=02:00:00:00:00:69"), "it is from another card of this machine"
