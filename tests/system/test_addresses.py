@@ -66,7 +66,7 @@ def test_it_comes_late():
         control.stop()
         one.leave()
         control.start()
-        until("it waits for its own", lambda: f"waits for {one.address}" in control.ask("status").stdout)
+        until("it waits for its own", lambda: f"waiting for the previous address {one.address}" in control.ask("status").stdout)
         one.move(one.address)
         until("they are one cluster again", lambda: control.is_healthy() and host.is_healthy()
               and control.members() == ["c1", "h1"])

@@ -290,7 +290,7 @@ def test_started_as_root():
         assert node.stop() == 0
         node.file.write_text(node.text.replace("user: nobody", "user: no-such-user"))
         node.start()
-        assert node.wait() == 1 and node.logged("there is no user no-such-user on this machine")
+        assert node.wait() == 1 and node.logged("user no-such-user does not exist")
 
 
 def test_sighup():
@@ -435,7 +435,7 @@ def test_a_restart_withdraws_nothing():
         for _ in range(2):
             assert host.stop() == 0
             host.start()
-            until("it is back", lambda: host.is_healthy() and host.facts().get("services", "").startswith("2,"))
+            until("it is back", lambda: host.is_healthy() and host.facts().get("services", "").startswith("2 ("))
             assert [one["service"] for one in control.json("services")] == ["web", "api"]
         assert host.ask("withdraw", "api").returncode == 0
         assert host.stop() == 0

@@ -83,13 +83,13 @@ def test_labels():
         until("it is told", lambda: node.facts().get("failing container second", "").endswith("first "
               f"{cluster.dir}/engine.sock; # stop the container, or change its label"))
         engine.remove("first")
-        until("it has the service", lambda: "that of container second" in node.ask("withdraw", "turn").stderr)
+        until("it has the service", lambda: "managed by container second" in node.ask("withdraw", "turn").stderr)
         engine.remove("second")
         until("it is gone", lambda: not services(node, "turn"))
         # The virtual host of another service, until it has no label for that.
         engine.run("thief", ports[10], {"hivemind": "thief --vhost shop.corp.internal"})
         until("it is named", lambda: node.facts().get("failing container thief") ==
-              "shop.corp.internal belongs to service shop; # change its label")
+              "shop.corp.internal belongs to service shop; # change the container's label")
         engine.remove("thief")
         until("it is not any more", lambda: "failing container thief" not in node.facts())
         # What cannot be announced says so.
@@ -175,7 +175,7 @@ def test_a_refusal_ends():
         until("it is refused", lambda: "is declared in" in node.facts().get("failing container shop-1", ""))
         node.file.write_text(config)
         node.signal(signal.SIGHUP)
-        until("the container has it", lambda: "that of container shop-1" in node.ask("withdraw", "shop").stderr)
+        until("the container has it", lambda: "managed by container shop-1" in node.ask("withdraw", "shop").stderr)
         assert "failing container shop-1" not in node.facts()
         said = node.ask("https list")
         assert "install nginx and" in said.stderr, said

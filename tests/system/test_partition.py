@@ -246,7 +246,7 @@ def test_a_lost_address_and_silent_name_servers():
         place.leave()
         until("it says so", lambda: control.logged("address lost"))
         told = control.ask("status", "--timeout", "10s")
-        assert told.returncode == 1 and f"waits for {place.address}" in told.stdout, told
+        assert told.returncode == 1 and f"waiting for the previous address {place.address}" in told.stdout, told
         place.move("10.9.0.77")
         until("it is well elsewhere",
               lambda: control.logged("addr=10.9.0.77:9610 data=") and control.is_healthy())
