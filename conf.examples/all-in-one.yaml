@@ -1,5 +1,5 @@
-# One machine, one process, every role: a quorum of one, kept on disk. For a home server, or to try
-# things. Others may join later: the same key, and `join` with this machine's address.
+# A single-node cluster with several roles in one process, for a home server or for evaluation.
+# To add a node later, give it the same cluster key and list this machine's address under `join`.
 key_file: /etc/hivemind/cluster.key
 roles: [control, dns, host, names]
 

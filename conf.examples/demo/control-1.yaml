@@ -1,4 +1,4 @@
-# A control node of the demo: three of them have the last word on who is a member.
+# Demo control node: one of three that store cluster membership and configuration.
 name: control-1
 key_file: /tmp/hivemind-demo/cluster.key
 data_dir: /tmp/hivemind-demo/control-1
@@ -6,6 +6,6 @@ socket: /tmp/hivemind-demo/control-1.sock
 advertise: 127.77.0.1
 roles: [control, http, names]
 http: {listen: 127.77.0.1}
-# The first one founds the cluster: it has nobody to join. In production give it the others under
-# join: as well, so that it never founds a second cluster beside a living one.
+# This node bootstraps the cluster, so it has no `join` list. In production, list the other control
+# nodes under `join`, so that it cannot bootstrap a second cluster while the first is running.
 control: {bootstrap: true}

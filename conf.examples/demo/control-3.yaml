@@ -1,4 +1,4 @@
-# A control node of the demo: three of them have the last word on who is a member.
+# Demo control node: one of three that store cluster membership and configuration.
 name: control-3
 key_file: /tmp/hivemind-demo/cluster.key
 data_dir: /tmp/hivemind-demo/control-3

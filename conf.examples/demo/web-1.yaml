@@ -1,4 +1,4 @@
-# A host of the demo: it announces a web server and checks it.
+# Demo host: registers a web server with an HTTP health check.
 name: web-1
 key_file: /tmp/hivemind-demo/cluster.key
 data_dir: /tmp/hivemind-demo/web-1

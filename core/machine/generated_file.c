@@ -18,9 +18,9 @@
 
 void hm_made_file_seal(const char *command, struct hm_bytes text, struct hm_buf *out)
 {
-    hm_buf_printf(out,
-                  MARK "%s" BEFORE_SUM "%08x). Once you have edited it, it is left as it is.\n",
-                  command, hm_crc32c(0, text));
+    hm_buf_printf(
+        out, MARK "%s" BEFORE_SUM "%08x). If you edit this file, it is no longer regenerated.\n",
+        command, hm_crc32c(0, text));
     hm_buf_append(out, text.data, text.size);
 }
 

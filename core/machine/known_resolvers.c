@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#define ABOUT "# The cluster's DNS server answers for its zones.\n"
+#define ABOUT "# Forwards the cluster zones to the Hivemind DNS server.\n"
 
 /* ---- finding the resolver ---- */
 
@@ -75,8 +75,8 @@ const struct hm_resolver_way *hm_resolver_way(enum hm_resolver_kind kind)
     /* systemd/resolver.sh has their directories, too. */
     static const struct hm_resolver_way ways[] = {
         [HM_RESOLVER_NONE] = {"none", NULL, NULL},
-        [HM_RESOLVER_REMOTE] = {"the network's", NULL, NULL},
-        [HM_RESOLVER_OTHER] = {"another one", NULL, NULL},
+        [HM_RESOLVER_REMOTE] = {"the network's resolver", NULL, NULL},
+        [HM_RESOLVER_OTHER] = {"another resolver", NULL, NULL},
         [HM_RESOLVER_HIVEMIND] = {"hivemind", NULL, NULL},
         [HM_RESOLVER_RESOLVED] = {"systemd-resolved", "/etc/systemd/resolved.conf.d/hivemind.conf",
                                   "systemd-resolved.service"},

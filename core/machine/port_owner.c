@@ -82,8 +82,8 @@ bool hm_port_is_open(const struct hm_addr *addr, struct hm_buf *why)
     }
     const struct hm_held_port *elsewhere = HM_FIND(held, count, one, one->listens);
     if (elsewhere) {
-        hm_buf_printf(why, "nothing listens at %s, ", HM_ADDR_TEXT(addr));
-        hm_buf_printf(why, "only at %s", HM_ADDR_TEXT(&elsewhere->addr));
+        hm_buf_printf(why, "nothing listens on %s, ", HM_ADDR_TEXT(addr));
+        hm_buf_printf(why, "only on %s", HM_ADDR_TEXT(&elsewhere->addr));
     } else {
         hm_buf_printf(why, "nothing listens on port %u", addr->port);
     }
@@ -98,5 +98,5 @@ void hm_port_owner_describe(const struct hm_port_owner *owner, struct hm_buf *ou
         hm_buf_printf(out, "%s (pid %d%s%s)", owner->program, owner->pid,
                       owner->unit[0] ? ", " : "", owner->unit);
     }
-    hm_buf_printf(out, " at %s %s", owner->tcp ? "TCP" : "UDP", HM_ADDR_TEXT(&owner->addr));
+    hm_buf_printf(out, " on %s %s", owner->tcp ? "TCP" : "UDP", HM_ADDR_TEXT(&owner->addr));
 }

@@ -81,9 +81,10 @@ enum hm_status hm_unit_tell(const char *verb, const char *option, const char *un
     struct hm_bytes why = find_failure(&said.output);
     if (status == HM_OK && said.exit_code != 0) {
         status = HM_IO;
-        hm_buf_printf(error, "`systemctl %s %s` fails: %.*s", verb, unit, HM_TEXT(why));
+        hm_buf_printf(error, "`systemctl %s %s` failed: %.*s", verb, unit, HM_TEXT(why));
     } else if (status != HM_OK) {
-        hm_buf_printf(error, "`systemctl %s %s`: %s", verb, unit, hm_status_text(status));
+        hm_buf_printf(error, "cannot run `systemctl %s %s`: %s", verb, unit,
+                      hm_status_text(status));
     }
     return status;
 }

@@ -23,8 +23,9 @@ void hm_check_backups(struct hm_doctor *doctor)
         hm_unit_look("hivemind-backup.timer", &timer);
     }
     if (strcmp(timer.file, "disabled") == 0) {
-        hm_doctor_note(doctor, "this control node makes no backups: `systemctl enable --now "
-                               "hivemind-backup.timer`; `mask` in place of `enable` for none");
+        hm_doctor_note(
+            doctor, "daily backups are disabled on this control node. Enable them with `systemctl "
+                    "enable --now hivemind-backup.timer`, or mask the timer to suppress this note");
     }
     if (!timer.enabled) {
         return;
@@ -34,24 +35,26 @@ void hm_check_backups(struct hm_doctor *doctor)
     (void)hm_text_read(SETTINGS, &settings);
     if (strcmp(service.active, "activating") != 0 &&
         stat(HM_SETUP_BACKUPS "/copied", &copied) == 0 && copied.st_mtime < last.st_mtime) {
-        hm_doctor_note(
-            doctor,
-            "the last copy of the backup at another place is %s: see COPY_TO in " SETTINGS
-            ", where maybe nothing is mounted",
-            copied.st_mtime ? HM_TIME_TEXT((uint64_t)copied.st_mtime * 1000) : "none");
+        hm_doctor_note(doctor,
+                       "the latest backup was not copied off this machine (last successful copy: "
+                       "%s). Check COPY_TO in " SETTINGS ", and that the destination is mounted",
+                       copied.st_mtime ? HM_TIME_TEXT((uint64_t)copied.st_mtime * 1000) : "never");
     }
     if (last.st_mtime && !strstr(hm_buf_text(&settings), "COPY_TO")) {
-        hm_doctor_note(doctor, "no backup of this machine is copied to another place: write "
-                               "COPY_TO=PLACE into " SETTINGS ", or COPY_TO= to leave it so");
+        hm_doctor_note(
+            doctor, "backups are stored only on this machine. Set COPY_TO=DESTINATION in " SETTINGS
+                    ", or set an empty COPY_TO= to suppress this note");
     }
     if (last.st_mtime && access(HM_SETUP_BACKUPS "/packages", F_OK) != 0) {
-        hm_doctor_note(doctor, "the daily backup has no packages, which a new machine needs first: "
-                               "copy hivemind's .deb files to /srv/packages");
+        hm_doctor_note(doctor,
+                       "the daily backup does not include the Hivemind packages, which you need to "
+                       "restore onto a new machine. Copy the .deb files to /srv/packages");
     }
     if (strcmp(service.active, "failed") == 0) {
         hm_doctor_find(doctor, "the last backup failed: %s",
-                       service.status[0] ? service.status : "its log says why");
-        hm_doctor_fix(doctor, "journalctl -u hivemind-backup -n 20  # then, when that is mended:");
+                       service.status[0] ? service.status : "see the backup log");
+        hm_doctor_fix(doctor,
+                      "journalctl -u hivemind-backup -n 20  # fix the reported cause, then run:");
     } else if (last.st_mtime && time(NULL) - last.st_mtime > OLD_S) {
         hm_doctor_find(doctor, "the last backup in " HM_SETUP_BACKUPS " is %d days old",
                        (int)((time(NULL) - last.st_mtime) / 86400));

@@ -36,15 +36,16 @@ void hm_check_clock(struct hm_doctor *doctor)
     if (worst) {
         bool is_ours = 2 * off > told;
         struct hm_name on = hm_neighbour_name(worst);
-        hm_doctor_find(
-            doctor, "the clock of %s is %lld s %s that of %.*s", is_ours ? "this machine" : on.text,
-            llabs(worst->clock_ms) / 1000, (worst->clock_ms > 0) == is_ours ? "behind" : "ahead of",
-            is_ours ? (int)who.size : 12, is_ours ? (const char *)who.data : "this machine");
+        hm_doctor_find(doctor, "the clock of %s is %lld s %s the clock of %.*s",
+                       is_ours ? "this machine" : on.text, llabs(worst->clock_ms) / 1000,
+                       (worst->clock_ms > 0) == is_ours ? "behind" : "ahead of",
+                       is_ours ? (int)who.size : 12,
+                       is_ours ? (const char *)who.data : "this machine");
         if (is_ours) {
             fix_clock(doctor);
         }
         if (told == 1) { /* nobody says which of the two is right */
-            hm_doctor_fix(doctor, "# the same on %s, as either clock may be the wrong one",
+            hm_doctor_fix(doctor, "# also run this on %s, because either clock may be wrong",
                           on.text);
         } else if (!is_ours) {
             hm_doctor_fix_on(doctor, on, "hivemind doctor");

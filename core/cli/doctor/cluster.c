@@ -12,7 +12,7 @@
 
 #define NAMES_BYTES 200u /* a list of names in a finding ends after so many */
 #define UPGRADE \
-    "apt-get install --only-upgrade '*hivemind*'; hivemind doctor  # says what to restart"
+    "apt-get install --only-upgrade '*hivemind*'; hivemind doctor  # reports what to restart"
 
 static bool is_fact(struct hm_doctor *doctor, const char *key, const char *value)
 {
@@ -58,8 +58,8 @@ static void fix_name(struct hm_doctor *doctor, bool is_copy)
     HM_LOCAL(hm_buf, aside);
     snprintf(name, sizeof name, "%.50s-2", doctor->place.name.text);
     if (is_copy) {
-        hm_doctor_fix(doctor, "# Only if this machine is the copy. If it is the original, stop the "
-                              "other one instead.");
+        hm_doctor_fix(doctor, "# Run this only if this machine is the clone. If it is the "
+                              "original, stop the clone instead.");
     }
     if (line && line->origin.line) {
         char script[HM_NAME_MAX + 64]; /* of the whole line: `name: a` has the letter twice */
@@ -76,12 +76,12 @@ static void fix_name(struct hm_doctor *doctor, bool is_copy)
 static void tell_unanswered(struct hm_doctor *doctor)
 {
     static const char *const results[] = {
-        [HM_CONNECTION_TAKEN] = "takes connections",
-        [HM_CONNECTION_GREETED] = "answers",
-        [HM_CONNECTION_OTHER_KEY] = "has another key",
+        [HM_CONNECTION_TAKEN] = "accepts connections",
+        [HM_CONNECTION_GREETED] = "responds",
+        [HM_CONNECTION_OTHER_KEY] = "has a different cluster key",
         [HM_CONNECTION_REFUSED] = "refuses connections",
-        [HM_CONNECTION_SILENT] = "does not answer",
-        [HM_CONNECTION_NO_ROUTE] = "is not reached: no route",
+        [HM_CONNECTION_SILENT] = "does not respond",
+        [HM_CONNECTION_NO_ROUTE] = "is unreachable (no route)",
     };
     const struct hm_neighbour *worst = NULL;
     HM_LOCAL(hm_buf, text);
@@ -98,22 +98,24 @@ static void tell_unanswered(struct hm_doctor *doctor)
         return;
     }
     if (worst) {
-        hm_doctor_fix_on(doctor, hm_neighbour_name(worst),
-                         "hivemind doctor  # if that is no node's address, `join` here is to "
-                         "name one: `addr` in its `hivemind status`; `hivemind join TOKEN` writes "
-                         "those of the token");
+        hm_doctor_fix_on(
+            doctor, hm_neighbour_name(worst),
+            "hivemind doctor  # if no node has that address, correct `join` on the joining node: "
+            "use `addr` from a member's `hivemind status`, or run `hivemind join TOKEN`");
     } else if (strcmp(doctor->file, HM_SETUP_FILE) == 0 &&
                strstr(doctor->verdict, "`hivemind join TOKEN`")) {
-        hm_doctor_fix(doctor, "hivemind join -  # asks for the token that `hivemind token create` "
-                              "prints on another machine");
+        hm_doctor_fix(doctor, "hivemind join -  # prompts for a token; get one with `hivemind "
+                              "token create` on a control node");
     } else if (doctor->neighbour_count == 0) {
-        hm_doctor_fix(doctor, "${EDITOR:-vi} %s  # another member's address belongs under `join`",
+        hm_doctor_fix(doctor, "${EDITOR:-vi} %s  # add the address of a cluster member to `join`",
                       doctor->file);
         hm_doctor_fix_restart(doctor); /* after a reload it would ask some time later */
     } else {
-        hm_doctor_fix(doctor, strstr(doctor->verdict, "upgrade it")
-                                  ? UPGRADE
-                                  : "hivemind status  # soon again: those whom it asks are there");
+        hm_doctor_fix(
+            doctor,
+            strstr(doctor->verdict, "upgrade it")
+                ? UPGRADE
+                : "hivemind status  # check again shortly: the nodes in `join` are reachable");
     }
 }
 
@@ -124,7 +126,9 @@ static void tell_no_address(struct hm_doctor *doctor)
     struct hm_addr own = hm_doctor_address(doctor);
     hm_doctor_find(doctor, "%s", doctor->verdict);
     if (hm_addr_is_none(&own)) {
-        hm_doctor_fix(doctor, "ip address  # none leads to others: is the network up?");
+        hm_doctor_fix(
+            doctor,
+            "ip address  # no address has a route to other nodes; check that the network is up");
     } else {
         hm_doctor_fix_restart(doctor);
     }
@@ -138,9 +142,10 @@ static void tell_trouble(struct hm_doctor *doctor)
     struct hm_bytes told = is_well ? doctor->control.verdict : doctor->status.verdict;
     if (!is_well || doctor->control.status == HM_NO_QUORUM) {
         hm_doctor_find(doctor, "%.*s", HM_TEXT(told));
-        hm_doctor_fix(doctor, hm_doctor_number(doctor, "removal_brake.hosts")
-                                  ? "hivemind services  # names the hosts that are to be started"
-                                  : "hivemind status; hivemind control status  # tell more");
+        hm_doctor_fix(doctor,
+                      hm_doctor_number(doctor, "removal_brake.hosts")
+                          ? "hivemind services  # lists the failed hosts that you need to start"
+                          : "hivemind status; hivemind control status  # for details");
     }
 }
 
@@ -161,7 +166,7 @@ static bool tell_waiting(struct hm_doctor *doctor)
               "with new keys; if somebody has "
               "broken in, install the machine anew first"
         : distrusts
-            ? "hivemind join -  # asks for the token that `hivemind token create` prints on a "
+            ? "hivemind join -  # prompts for a token; get one with `hivemind token create` on a "
               "control node"
             : "# on a control node, `hivemind allow` prints the command that this node waits for");
     return true;
@@ -189,8 +194,8 @@ void hm_check_joined(struct hm_doctor *doctor)
     bool is_named = is_fact(doctor, "joining.obstacle", "name");
     if (is_copy && !*doctor->file) { /* the node of nginx */
         hm_doctor_find(doctor, "%s", doctor->verdict);
-        hm_doctor_fix(doctor, "# on the copy: stop nginx, rename /var/lib/nginx/hivemind, then "
-                              "`hivemind join --role nginx --name NAME -`");
+        hm_doctor_fix(doctor, "# on the clone: stop nginx, rename /var/lib/nginx/hivemind, then "
+                              "run `hivemind join --role nginx --name NAME -`");
         return;
     }
     if (!doctor->has_settings || !(is_copy || is_other || is_named)) {
@@ -291,25 +296,27 @@ static void check_voter_count(struct hm_doctor *doctor)
     size_t voting = HM_SUM(doctor->control.nodes, count, node, node->voting);
     HM_LOCAL(hm_buf, third);
     bool waits = count == 2 && find_waiting(doctor, "control", &third);
-    const char *advice = waits ? "allow the waiting " : "let another machine join";
+    const char *advice = waits ? "Allow the waiting node " : "Join another machine";
     if (voting == 1 && count == 1) {
         hm_doctor_note(doctor,
-                       "%s is the only control node: while it is away nothing is committed; with "
-                       "three control nodes one may fail",
+                       "%s is the only control node, so no changes can be committed while it is "
+                       "down. Run three control nodes to tolerate one failure",
                        doctor->control.nodes[0].name.text);
     } else if (voting == 1 && count == 2) { /* two machines are all that some people own */
         hm_doctor_note(doctor,
-                       "only 1 of the 2 control nodes votes, and when it fails nothing is "
-                       "committed: %s%s, and all three vote",
+                       "only 1 of the 2 control nodes is a voter, so no changes can be committed "
+                       "if that node fails. %s%s to get three voters",
                        advice, hm_buf_text(&third));
     } else if (voting == 2 && count == 2) {
         hm_doctor_find(doctor,
-                       "there are only 2 voters, and when one fails nothing is committed: "
-                       "%s%s, which becomes the third",
+                       "there are only 2 voters, so the control plane loses quorum if either "
+                       "fails. %s%s to get a third voter",
                        advice, hm_buf_text(&third));
         hm_doctor_fix(
-            doctor, waits ? "hivemind allow  # prints the command; run that if the machine is yours"
-                          : "hivemind token create  # for `hivemind join` on that machine");
+            doctor,
+            waits ? "hivemind allow  # prints the command to run; run it only if you recognize the "
+                    "machine"
+                  : "hivemind token create  # then run `hivemind join TOKEN` on the new machine");
     }
 }
 
@@ -335,10 +342,10 @@ static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbo
     hm_buf_printf(&revoked, "(%s) was revoked", HM_ADDR_TEXT(&neighbour->addr));
     struct hm_bytes told = doctor->control.verdict;
     if (told.size && memmem(told.data, told.size, revoked.data, revoked.size)) {
-        hm_doctor_find(doctor,
-                       "control node %s %s: let another machine join, which takes its place",
+        hm_doctor_find(doctor, "control node %s %s. Join another machine to replace it",
                        hm_neighbour_name(neighbour).text, hm_buf_text(&revoked));
-        hm_doctor_fix(doctor, "hivemind token create  # for `hivemind join` on that machine");
+        hm_doctor_fix(doctor,
+                      "hivemind token create  # then run `hivemind join TOKEN` on the new machine");
         return;
     }
     if (!neighbour->is_control || neighbour->dial == HM_CONNECTION_OTHER_KEY ||
@@ -346,26 +353,30 @@ static void judge_control_node(struct hm_doctor *doctor, const struct hm_neighbo
         return;
     }
     struct hm_name on = hm_neighbour_name(neighbour);
-    const char *state = is_outside && seen ? "votes, but is not let in as a member"
-                        : is_outside       ? "runs, and takes no part: it may have lost its data"
-                        : is_reached       ? "takes connections, but no part in the control plane"
-                        : neighbour->dial == HM_CONNECTION_REFUSED ? "refuses connections"
-                                                                   : "does not answer";
+    const char *state =
+        is_outside && seen ? "is a voter, but has not been admitted as a member"
+        : is_outside
+            ? "is running, but does not participate in the control plane; it may have lost its data"
+        : is_reached ? "accepts connections, but does not participate in the control plane"
+        : neighbour->dial == HM_CONNECTION_REFUSED ? "refuses connections"
+                                                   : "does not respond";
     hm_doctor_find(
         doctor, "control node %s (%s) %s%s", on.text, HM_ADDR_TEXT(&neighbour->addr), state,
         is_reached && quorum ? ""
         : !doctor->has_control && doctor->status.status != HM_OK
-            ? "; if the cluster was restored at another address, write that under `join` here, and "
-              "restart the node; if without its node.key: `hivemind join TOKEN` here"
-        : !doctor->has_control ? "; `hivemind doctor` on another control node says whether there "
-                                 "is a quorum, and how to replace this one"
-        : quorum ? "; if it is gone for good, let another machine join, which takes its place"
-                 : "; the control plane has no quorum: nothing is committed. If a majority is "
-                   "gone for good, `hivemind control recover` goes on without it");
+            ? ". If the cluster was restored at another address, add that address to `join` on "
+              "this node and restart it. If it was restored without its node.key, run `hivemind "
+              "join TOKEN` on this machine"
+        : !doctor->has_control ? ". Run `hivemind doctor` on another control node to check the "
+                                 "quorum and see how to replace this node"
+        : quorum
+            ? ". If it is permanently lost, join another machine to replace it"
+            : ". The control plane has no quorum, so no changes can be committed. If a majority of "
+              "the control nodes is permanently lost, run `hivemind control recover`");
     hm_doctor_fix_on(doctor, on,
                      is_reached ? "hivemind doctor"
-                                : "systemctl start hivemind; hivemind doctor  # if it runs, "
-                                  "the way between the two is closed");
+                                : "systemctl start hivemind; hivemind doctor  # if the node is "
+                                  "already running, check the network between the two machines");
 }
 
 /* Reports the control nodes that run and were left behind by a recovery, of which the survivor
@@ -381,12 +392,11 @@ static void tell_left_behind(struct hm_doctor *doctor)
         struct hm_addr addr;
         if (hm_addr_parse(text, 0, &addr) &&
             hm_test_connection(&addr, NULL) == HM_CONNECTION_TAKEN) {
-            hm_doctor_find(
-                doctor,
-                "%s (%s) still runs, and the control plane was recovered without it; unless its "
-                "status says that it is fenced, it may lead other machines: switch it off then, "
-                "and also if it is revoked",
-                name, text);
+            hm_doctor_find(doctor,
+                           "%s (%s) is still running, but the control plane was recovered without "
+                           "it. Shut it down if it was revoked, or if its status does not show "
+                           "`fenced`: other nodes may still treat it as their leader",
+                           name, text);
             hm_doctor_fix_on(doctor, hm_name_of(name), "hivemind control rejoin --yes");
         }
     }
@@ -394,7 +404,7 @@ static void tell_left_behind(struct hm_doctor *doctor)
 
 void hm_check_voters(struct hm_doctor *doctor)
 {
-    if (hm_doctor_has_found(doctor, "fenced")) {
+    if (hm_doctor_has_found(doctor, "fencing")) {
         return; /* what it knows of the control plane is of the time before the recovery */
     }
     if (!doctor->verdict || !strstr(doctor->verdict, "hivemind allow ")) { /* it may be the third */
@@ -404,11 +414,13 @@ void hm_check_voters(struct hm_doctor *doctor)
     size_t silent = HM_SUM(doctor->neighbours, doctor->neighbour_count, neighbour,
                            neighbour->dial >= HM_CONNECTION_SILENT && !is_heard(neighbour));
     if (silent > 1 && silent == doctor->neighbour_count && is_member(doctor)) {
-        hm_doctor_find(doctor,
-                       "none of the %zu other nodes answers: this machine is cut off, or they are "
-                       "all off; only if they are gone for good, see `hivemind help recovery`",
-                       silent);
-        hm_doctor_fix(doctor, "ip -br link; ip route  # is its cable in, and its network up?");
+        hm_doctor_find(
+            doctor,
+            "none of the %zu other nodes responds: either this machine is isolated, or they are "
+            "all down. If they are permanently lost, see `hivemind help recovery`",
+            silent);
+        hm_doctor_fix(doctor,
+                      "ip -br link; ip route  # check the cable, the interface and the routes");
         return;
     }
     for (size_t i = 0; i < doctor->neighbour_count; i++) {
@@ -421,11 +433,11 @@ void hm_check_fenced(struct hm_doctor *doctor)
     if (is_fact(doctor, "phase", "fenced")) {
         const char *reason = strstr(doctor->verdict, ": "); /* after the name of this finding */
         hm_doctor_find(doctor, "%s", reason ? reason + 2 : doctor->verdict);
-        hm_doctor_fix_composed(
-            doctor, "%s",
-            strstr(doctor->verdict, "control recover")
-                ? "hivemind control status --local  # on each: which log is to count?"
-                : "hivemind control rejoin --yes");
+        hm_doctor_fix_composed(doctor, "%s",
+                               strstr(doctor->verdict, "control recover")
+                                   ? "hivemind control status --local  # run on each control node "
+                                     "to decide which log to keep"
+                                   : "hivemind control rejoin --yes");
     }
 }
 
@@ -434,8 +446,11 @@ void hm_check_rivals(struct hm_doctor *doctor)
     const char *rival = hm_doctor_fact(doctor, "conflicting_cluster");
     if (rival) {
         hm_doctor_find(doctor, "%s", rival);
-        hm_doctor_fix(doctor, "# if there is none, move nothing: `hivemind help cluster-key`");
-        hm_doctor_fix(doctor, "# else choose the one that is to end; then, on each of its nodes:");
+        hm_doctor_fix(doctor, "# if you do not run a second cluster, do not move any data; see "
+                              "`hivemind help cluster-key`");
+        hm_doctor_fix(
+            doctor,
+            "# otherwise choose the cluster to discard, and run this on each of its nodes:");
         hm_doctor_fix(doctor, "# systemctl stop hivemind; cd /var/lib/hivemind; "
                               "mv $(hostname -s) old; systemctl start hivemind");
     }
@@ -448,7 +463,9 @@ void hm_check_releases(struct hm_doctor *doctor)
     const char *older = hm_doctor_fact(doctor, "control.older");
     struct hm_name on = {0};
     if (older) {
-        hm_doctor_find(doctor, "older releases run on %s: what is new in this one waits for them",
+        hm_doctor_find(doctor,
+                       "an older release is running on %s; new features are unavailable until all "
+                       "nodes are upgraded",
                        older);
         if (hm_name_set(&on, older, strcspn(older, ", "))) {
             hm_doctor_fix_on(doctor, on, UPGRADE);

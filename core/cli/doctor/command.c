@@ -19,24 +19,24 @@ static const struct {
     {"key-file", hm_check_key_file},
     {"data-directory", hm_check_data_directory},
     {"disk-space", hm_check_disk_space},
-    {"disk-writable", hm_check_disk_writable},
+    {"disk-access", hm_check_disk_writable},
     {"address", hm_check_address},
     {"port", hm_check_port},
     {"dns-port", hm_check_dns_port},
-    {"running", hm_check_running},
+    {"process", hm_check_running},
     {"restart", hm_check_restart},
     {"join-names", hm_check_join_names},
     {"cluster-key", hm_check_cluster_key},
     {"udp", hm_check_udp},
     {"tcp", hm_check_tcp},
     {"mtu", hm_check_mtu},
-    {"fenced", hm_check_fenced},
+    {"fencing", hm_check_fenced},
     {"voters", hm_check_voters},
-    {"rivals", hm_check_rivals},
-    {"joined", hm_check_joined},
+    {"split-brain", hm_check_rivals},
+    {"membership", hm_check_joined},
     {"node-keys", hm_check_node_keys},
     {"disk-latency", hm_check_disk_latency},
-    {"enabled", hm_check_enabled},
+    {"autostart", hm_check_enabled},
     {"clock", hm_check_clock},
     {"reload", hm_check_reload},
     {"descriptors", hm_check_descriptors},
@@ -47,8 +47,8 @@ static const struct {
     {"releases", hm_check_releases},
     {"nginx-module", hm_check_nginx_module},
     {"nginx-configuration", hm_check_nginx_configuration},
-    {"nginx-running", hm_check_nginx_running},
-    {"nginx-loaded", hm_check_nginx_loaded},
+    {"nginx-process", hm_check_nginx_running},
+    {"nginx-restart", hm_check_nginx_loaded},
     {"resolver", hm_check_resolver},
     {"services", hm_check_services},
     {"certificates", hm_check_certificates},
@@ -57,10 +57,11 @@ static const struct {
 
 static const struct argp_option options[] = {
     {"config", 'c', "FILE", 0,
-     "The node's configuration (" HM_DOCTOR_FILE ", else that of the only node that runs)"},
+     "Configuration file of the node to check (default: " HM_DOCTOR_FILE
+     ", or the file of the only running node)"},
     {"resolver", KEY_RESOLVER, "ADDRESS", 0,
-     "DNS server that is asked what the parent zones of signed zones have (that of the machine)"},
-    {"manual", KEY_MANUAL, NULL, 0, "Print what is checked, and why"},
+     "DNS resolver to query for the DS records of signed zones (default: the system resolver)"},
+    {"manual", KEY_MANUAL, NULL, 0, "Print a description of every check"},
     {0},
 };
 
@@ -97,15 +98,16 @@ static void print_findings(const struct hm_doctor *doctor, size_t passed)
     printf("%s%s: ", *doctor->file ? doctor->file : "this machine",
            doctor->pid ? " (running)" : "");
     if (doctor->found.count) {
-        printf("%zu thing%s wrong", doctor->found.count,
-               doctor->found.count == 1 ? " is" : "s are");
+        printf("%zu problem%s found", doctor->found.count, doctor->found.count == 1 ? "" : "s");
     } else if (doctor->cluster_warning_count) {
         printf("%zu checks passed; the cluster has %zu warning%s", passed,
                doctor->cluster_warning_count, doctor->cluster_warning_count == 1 ? "" : "s");
     } else {
-        printf("nothing is wrong, as far as %zu checks see", passed);
+        printf("%zu checks passed; no problems found", passed);
     }
-    printf("%s\n", doctor->unseen.count && geteuid() != 0 ? "; root sees more" : "");
+    printf("%s\n", doctor->unseen.count && geteuid() != 0
+                       ? "; run as root to include the skipped checks"
+                       : "");
 }
 
 /* ---- as JSON ---- */
@@ -156,8 +158,8 @@ static int run_doctor(struct hm_given *given)
         return hm_topic_print(hm_topic_find("doctor-checks"));
     }
     if (resolver && !hm_addr_parse(resolver, HM_DNS_PORT, &doctor.resolver)) {
-        hm_complain("--resolver: write the address of a DNS server, such as 9.9.9.9 or "
-                    "[2620:fe::fe]:53, not '%s'",
+        hm_complain("invalid --resolver '%s': expected the address of a DNS server, such as "
+                    "9.9.9.9 or [2620:fe::fe]:53",
                     resolver);
         return code;
     }
@@ -182,11 +184,12 @@ static int run_doctor(struct hm_given *given)
 
 const struct hm_command hm_command_doctor = {
     .name = "doctor",
-    .help = "find what is wrong with a node and its machine",
-    .doc = "Check a node and its machine, and print for each fault a command that repairs it.\vThe "
-           "command itself changes nothing. The exit code is 0 when it found nothing and 1 when it "
-           "did. Run it as root; for other users it lists what it could not check. `hivemind help "
-           "troubleshooting` lists the checks.",
+    .help = "diagnose problems with a node, its machine and the cluster",
+    .doc =
+        "Check a node, its machine and the cluster, and suggest a fix for each problem.\vThis "
+        "command changes nothing. The exit code is 0 if no problems are found, and 1 otherwise. "
+        "Run it as root; for other users, it skips some checks and lists them. See `hivemind help "
+        "doctor-checks` for all checks, and `hivemind help troubleshooting` for common symptoms.",
     .alone_wordless = true,
     .options = options,
     .run = run_doctor,

@@ -72,12 +72,11 @@ static void tell_remote(struct hm_doctor *doctor, const struct hm_addr *resolver
     if (server->port != HM_DNS_PORT) {
         snprintf(port, sizeof port, "#%u", server->port);
     }
-    hm_doctor_note(
-        doctor,
-        "%s, whom this machine asks for names, does not answer for the zone %s, so "
-        "programs here find none of its names. Let it forward the zone here, as dnsmasq does by "
-        "server=/%s/%s%s and rebind-domain-ok=/%s/",
-        HM_IP_TEXT(resolver), zone, zone, HM_IP_TEXT(server), port, zone);
+    hm_doctor_note(doctor,
+                   "this machine's resolver (%s) does not resolve zone %s, so local applications "
+                   "cannot look up its names. Configure the resolver to forward the zone to this "
+                   "node; for dnsmasq: server=/%s/%s%s and rebind-domain-ok=/%s/",
+                   HM_IP_TEXT(resolver), zone, zone, HM_IP_TEXT(server), port, zone);
 }
 
 /* Appends text as a format string for the shell's printf. */
@@ -143,8 +142,8 @@ void hm_check_resolver(struct hm_doctor *doctor)
         tell_remote(doctor, &resolver.server, unknown, &server);
     } else if (unknown && way->file) {
         hm_doctor_find(doctor,
-                       "%s, whom this machine asks for names, does not forward the zone %s, or "
-                       "drops its addresses",
+                       "this machine's resolver (%s) does not forward zone %s, or filters out its "
+                       "private addresses",
                        way->name, unknown);
         fix_resolver(doctor, resolver.kind, zones, count, &server);
     }
@@ -162,7 +161,8 @@ void hm_check_signatures(struct hm_doctor *doctor)
         hm_doctor_find(doctor, "the signatures of zone %.*s %.*s",
                        (int)(fact->key.size - head.size), (const char *)fact->key.data + head.size,
                        HM_TEXT(fact->value));
-        hm_doctor_fix(doctor, "# on each control node and dns node, to find a wrong clock:");
+        hm_doctor_fix(
+            doctor, "# run this on each control node and DNS server to find the incorrect clock:");
         hm_doctor_fix(doctor, "hivemind doctor");
     }
 }
@@ -173,7 +173,7 @@ void hm_check_signatures(struct hm_doctor *doctor)
  * here? */
 static bool is_blamed(const struct hm_doctor *doctor, const struct hm_name *node)
 {
-    return hm_doctor_has_found(doctor, "joined") || hm_doctor_has_found(doctor, "fenced") ||
+    return hm_doctor_has_found(doctor, "membership") || hm_doctor_has_found(doctor, "fencing") ||
            HM_FIND(doctor->found.items, doctor->found.count, finding,
                    hm_name_equal_nocase(&finding->on, node));
 }
@@ -201,11 +201,11 @@ static void try_servers(struct hm_doctor *doctor)
         /* A resolver that has the port knows this name, also while its own servers are silent. */
         bool is_deaf = hm_dns_ask(&addr, "localhost", HM_DNS_TYPE_A, ASK_MS, &told) == HM_TIMEOUT;
         if (is_deaf || hm_test_connection(&addr, NULL) == HM_CONNECTION_SILENT) {
-            hm_doctor_find(doctor, "the DNS server of %s does not answer at %s port %u",
+            hm_doctor_find(doctor, "the DNS server on %s does not respond on %s port %u",
                            member->name.text, is_deaf ? "UDP" : "TCP", HM_DNS_PORT);
             hm_doctor_fix_on(doctor, member->name,
-                             "nft list ruleset  # a firewall, there or between, has to let in UDP "
-                             "and TCP port %u",
+                             "nft list ruleset  # open UDP and TCP port %u in this firewall and in "
+                             "any firewall on the path",
                              HM_DNS_PORT);
             return;
         }
@@ -223,11 +223,11 @@ void hm_check_zones(struct hm_doctor *doctor)
         if (count) {
             snprintf(more, sizeof more, " and %lld more", (long long)count);
         }
-        hm_doctor_note(doctor,
-                       "zone %s%s: answered by %s, refused by %s. Where that is not meant, "
-                       "write it under `dns: {zones: ..}` in the configuration there, too, and run "
-                       "`systemctl reload hivemind`",
-                       hm_json_text_at(zone, "zone"), more, has, hm_json_text_at(zone, "lacks"));
+        hm_doctor_note(
+            doctor,
+            "zone %s%s: served by %s, but not by %s. If this is unintended, add the zone to "
+            "`dns.zones` on the servers that lack it, and run `systemctl reload hivemind` there",
+            hm_json_text_at(zone, "zone"), more, has, hm_json_text_at(zone, "lacks"));
     }
     try_servers(doctor);
     /* A start takes what is committed, also when the file was changed before it. */
@@ -269,8 +269,8 @@ static void judge_transfer(struct hm_doctor *doctor, const json_t *entry)
         if (is_blamed(doctor, &on)) {
             return;
         }
-        hm_doctor_find(doctor, "role dns of %s does not answer: %s", node,
-                       *problem ? problem : "no reason is known");
+        hm_doctor_find(doctor, "the dns role on %s does not respond: %s", node,
+                       *problem ? problem : "reason unknown");
         hm_doctor_fix_on(doctor, on, "hivemind doctor");
         return;
     }
@@ -281,7 +281,7 @@ static void judge_transfer(struct hm_doctor *doctor, const json_t *entry)
                    *to ? ", secondary " : "", to, problem);
     if (!fix_as_told(doctor, problem) &&
         !hm_doctor_fix_firewall(doctor, "tcp", HM_DNS_PORT, !*to)) {
-        hm_doctor_fix(doctor, "# when that is mended on the other server, see whether it works:");
+        hm_doctor_fix(doctor, "# fix this on the other DNS server, then check the result:");
         hm_doctor_fix(doctor, "hivemind dns zones");
     }
 }

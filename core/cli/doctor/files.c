@@ -70,8 +70,8 @@ void hm_check_configuration(struct hm_doctor *doctor)
     }
     if (doctor->has_settings && doctor->uid_known && stat(doctor->file, &about) == 0 &&
         !is_readable_by(&about, doctor->uid)) {
-        hm_doctor_find(doctor, "user %s, who runs the node, cannot read %s (mode %04o)",
-                       doctor->user, doctor->file, about.st_mode & 07777);
+        hm_doctor_find(doctor, "the node's user %s cannot read %s (mode %04o)", doctor->user,
+                       doctor->file, about.st_mode & 07777);
         hm_doctor_fix(doctor, "chmod 0644 %s", doctor->file);
     }
 }
@@ -112,8 +112,8 @@ static void tell_missing_key(struct hm_doctor *doctor, const char *file, const c
         return;
     }
     hm_doctor_find(doctor,
-                   "%s; a new key is for a machine that is alone: if its cluster has other "
-                   "members, copy the file from one of them instead",
+                   "%s. If the cluster has other members, copy the key file from one of them. "
+                   "Generate a new key only for a single-machine cluster",
                    what);
     if (access(file, F_OK) == 0) {
         hm_doctor_fix(doctor, "mv %s %s.old", file, file);
@@ -142,12 +142,12 @@ static bool is_kept_secret(struct hm_doctor *doctor, const char *path, const str
     bool foreign = doctor->uid_known && about->st_uid != doctor->uid && doctor->uid != 0;
     bool open = about->st_mode & 0077;
     if (foreign) {
-        hm_doctor_find(doctor, "the key file %s is not that of user %s, who runs the node", path,
+        hm_doctor_find(doctor, "key file %s is not owned by the node's user %s", path,
                        doctor->user);
         hm_doctor_fix(doctor, "chown %s %s", doctor->user, path);
     }
     if (open) {
-        hm_doctor_find(doctor, "others can read the key file %s (mode %04o)", path,
+        hm_doctor_find(doctor, "key file %s is accessible to other users (mode %04o)", path,
                        about->st_mode & 07777);
         hm_doctor_fix(doctor, "chmod 0600 %s", path);
     }
@@ -170,11 +170,11 @@ void hm_check_key_file(struct hm_doctor *doctor)
     const char *path = paths[0];
     if (stat(path, &about) != 0) {
         if (errno == EACCES) {
-            hm_doctor_unseen(doctor, "this user may not look into the directory of %s", path);
+            hm_doctor_unseen(doctor, "cannot access the directory of %s: permission denied", path);
             return;
         }
         char what[PATH_MAX + 128];
-        snprintf(what, sizeof what, "the key file %s: %s", path, strerror(errno));
+        snprintf(what, sizeof what, "cannot read key file %s: %s", path, strerror(errno));
         tell_missing_key(doctor, path, what);
         return;
     }
@@ -240,16 +240,16 @@ void hm_check_data_directory(struct hm_doctor *doctor)
     int directory = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     hm_doctor_check_node_key(doctor, doctor, path);
     if (directory < 0) {
-        hm_doctor_unseen(doctor, "only root and user %s can look into %s", doctor->user, path);
+        hm_doctor_unseen(doctor, "only root and user %s can read %s", doctor->user, path);
     } else if (!doctor->uid_known || doctor->uid == 0) {
         close(directory);
     } else if (find_foreign(directory, doctor->uid, name)) {
-        hm_doctor_find(doctor, "%s%s%s is not that of user %s, who runs the node", path,
+        hm_doctor_find(doctor, "%s%s%s is not owned by the node's user %s", path,
                        strcmp(name, ".") ? "/" : "", strcmp(name, ".") ? name : "", doctor->user);
         hm_doctor_fix(doctor, "chown -R %s %s", doctor->user, path);
     } else if ((about.st_mode & 0700) != 0700) {
-        hm_doctor_find(doctor, "user %s, who runs the node, cannot write to %s (mode %04o)",
-                       doctor->user, path, about.st_mode & 07777);
+        hm_doctor_find(doctor, "the node's user %s cannot write to %s (mode %04o)", doctor->user,
+                       path, about.st_mode & 07777);
         hm_doctor_fix(doctor, "chmod u+rwx %s", path);
     }
 }

@@ -155,7 +155,9 @@ static bool choose_node(struct hm_doctor *doctor, const char *file)
         if (connect_at(doctor, socket)) {
             (void)hm_machine_daemon_find_file(doctor->pid, doctor->file);
         } else {
-            hm_complain("%s: no node answers there; name its file with -c", socket);
+            hm_complain(
+                "cannot connect to a node at %s. Specify the node's configuration file with -c",
+                socket);
             return false;
         }
     } else if (access(HM_DOCTOR_FILE, F_OK) == 0) {
@@ -163,7 +165,8 @@ static bool choose_node(struct hm_doctor *doctor, const char *file)
     } else if (connect_only(doctor, &several)) {
         (void)hm_machine_daemon_find_file(doctor->pid, doctor->file);
     } else if (several.size) {
-        hm_complain("several nodes run here; name one:%s", hm_buf_text(&several));
+        hm_complain("several nodes are running on this machine. Choose one:%s",
+                    hm_buf_text(&several));
     } else if (!find_only_file(doctor->file)) {
         struct hm_unit unit; /* enabled: its file was lost */
         hm_unit_look("hivemind.service", &unit);

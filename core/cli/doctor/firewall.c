@@ -163,7 +163,7 @@ static bool fix_nftables(struct hm_doctor *doctor, const char *protocol, uint16_
         }
     }
     if (fixed && access("/etc/nftables.conf", F_OK) == 0) {
-        hm_doctor_fix(doctor, "# the same in /etc/nftables.conf makes it last");
+        hm_doctor_fix(doctor, "# add the same rule to /etc/nftables.conf to make it persistent");
     }
     return fixed;
 }
@@ -178,7 +178,7 @@ bool hm_doctor_fix_firewall(struct hm_doctor *doctor, const char *protocol, uint
     const char *const iptables[] = {"iptables", "-S", out ? "OUTPUT" : "INPUT", NULL};
     char path[HM_PROGRAM_PATH_BYTES];
     if (geteuid() != 0) {
-        hm_doctor_unseen(doctor, "only root sees the rules of this machine's firewall");
+        hm_doctor_unseen(doctor, "only root can read this machine's firewall rules");
         return false;
     }
     char own[16];

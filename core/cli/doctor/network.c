@@ -55,16 +55,17 @@ static void fix_way(struct hm_doctor *doctor, const char *protocol, uint16_t por
         hm_doctor_fix(doctor, "sudo hivemind doctor -c %s", doctor->file);
     } else if (!other) {
         hm_doctor_fix(doctor,
-                      "nft list ruleset  # this firewall, or one before this machine such as its "
-                      "provider's, has to let in %s port %u",
+                      "nft list ruleset  # open %s port %u in this firewall and in any upstream "
+                      "firewall, such as your provider's",
                       protocol, port);
     } else if (other->addr.port == HM_DAEMON_PORT || !other->name.size) {
         hm_doctor_fix_on(doctor, hm_neighbour_name(other),
-                         "hivemind doctor  # the firewall there, or one between, holds it back");
+                         "hivemind doctor  # that machine's firewall, or a firewall on the path, "
+                         "blocks the traffic");
     } else { /* as nginx's node: without the socket the doctor there looks at the daemon */
         hm_doctor_fix_on(doctor, other->name,
-                         "hivemind doctor --socket /run/hivemind/%s.sock  # the firewall there, or "
-                         "one between, holds it back",
+                         "hivemind doctor --socket /run/hivemind/%s.sock  # that machine's "
+                         "firewall, or a firewall on the path, blocks the traffic",
                          other->name.text);
     }
 }
@@ -83,18 +84,18 @@ static void check_protocol(struct hm_doctor *doctor, enum hm_packets packets, co
         return; /* others ignore a node that is not let in */
     }
     if (from) {
-        hm_doctor_find(doctor, "%s to port %u of this machine do not arrive: from %s", what, port,
-                       (char *)back.data);
+        hm_doctor_find(doctor, "incoming %s to port %u of this machine do not arrive from %s", what,
+                       port, (char *)back.data);
         fix_way(doctor, protocol, port, false, all ? NULL : from);
     }
     if (to) {
-        hm_doctor_find(doctor, "%s from this machine do not arrive: at %s", what,
+        hm_doctor_find(doctor, "outgoing %s from this machine do not arrive at %s", what,
                        (char *)there.data);
         fix_way(doctor, protocol, to->addr.port, true, to);
     }
     if (obstacle && strstr(obstacle, protocol)) {
         hm_doctor_find(doctor,
-                       "%s do not pass between port %u of this machine and the control plane: %s",
+                       "%s are blocked between port %u of this machine and the control plane: %s",
                        what, port, doctor->verdict);
         if (doctor->neighbour_count && !hm_doctor_fix_firewall(doctor, protocol, port, false)) {
             to = &doctor->neighbours[0];
@@ -105,12 +106,12 @@ static void check_protocol(struct hm_doctor *doctor, enum hm_packets packets, co
 
 void hm_check_udp(struct hm_doctor *doctor)
 {
-    check_protocol(doctor, HM_PACKETS_UDP, "udp", "datagrams (UDP)");
+    check_protocol(doctor, HM_PACKETS_UDP, "udp", "UDP datagrams");
 }
 
 void hm_check_tcp(struct hm_doctor *doctor)
 {
-    check_protocol(doctor, HM_PACKETS_TCP, "tcp", "connections (TCP)");
+    check_protocol(doctor, HM_PACKETS_TCP, "tcp", "TCP connections");
 }
 
 /* ---- full-size packets ---- */
@@ -145,9 +146,9 @@ static void tell_mtu(struct hm_doctor *doctor, const struct hm_neighbour *neighb
     HM_LOCAL(hm_buf, who);
     hm_neighbour_append(neighbour, &who);
     hm_doctor_find(doctor,
-                   "small packets pass %s %s, full ones are lost: a link between takes less (its "
-                   "MTU), and nobody says so",
-                   here ? "from here to" : "to this machine from", hm_buf_text(&who));
+                   "full-size packets %s %s are lost, but small packets arrive: a link on the path "
+                   "has a lower MTU, and path MTU discovery is not working",
+                   here ? "from this machine to" : "to this machine from", hm_buf_text(&who));
     uint32_t mtu = find_mtu(doctor, neighbour);
     if (here) {
         hm_doctor_fix(
@@ -192,8 +193,8 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
         same += neighbour->dial == HM_CONNECTION_GREETED;
         if (neighbour->dial == HM_CONNECTION_OTHER_KEY && is_in && !neighbour->name.size) {
             hm_doctor_note(doctor,
-                           "%s is no member, and has another key, as a machine that was revoked: "
-                           "take it out of `join`",
+                           "%s is not a member and has a different cluster key; it may have been "
+                           "revoked. Remove it from `join`",
                            HM_ADDR_TEXT(&neighbour->addr));
         } else if (neighbour->dial == HM_CONNECTION_OTHER_KEY) {
             hm_neighbour_append(neighbour, &who);
@@ -209,22 +210,27 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
         char from[HM_ADDR_TEXT_BYTES + 2];
         snprintf(from, sizeof from, other->addr.family == 6 ? "[%s]" : "%s",
                  HM_IP_TEXT(&other->addr));
-        hm_doctor_find(doctor, "the key in %s (%08x) is not that of %s", path,
+        hm_doctor_find(doctor,
+                       "the cluster key in %s (fingerprint %08x) differs from the key of %s", path,
                        hm_key_id(&doctor->key), hm_buf_text(&who));
         hm_doctor_fix(doctor,
                       "scp root@%s:/etc/hivemind/cluster.key %s && chown %s %s && chmod 0600 %s",
                       from, path, doctor->user, path, path);
         hm_doctor_fix_restart(doctor);
         if (hm_control_find_nginx(NULL)) {
-            hm_doctor_fix(doctor, "systemctl reload nginx  # its node reads the key file, too");
+            hm_doctor_fix(doctor,
+                          "systemctl reload nginx  # the nginx node uses the same key file");
         }
     } else if (others) {
-        hm_doctor_find(doctor, "%s: another key than here and on %zu other nodes",
-                       hm_buf_text(&who), same);
+        hm_doctor_find(
+            doctor, "the cluster key of %s differs from the key of this node and %zu other nodes",
+            hm_buf_text(&who), same);
         hm_doctor_fix_on(doctor, hm_neighbour_name(other), "hivemind doctor");
     } else if (same && obstacle && strcmp(obstacle, "key") == 0) {
-        hm_doctor_find(doctor, "%s has the cluster's key, and the node was started with another",
-                       path);
+        hm_doctor_find(
+            doctor,
+            "%s contains the correct cluster key, but the node was started with a different key",
+            path);
         hm_doctor_fix_restart(doctor);
     }
 }

@@ -50,9 +50,9 @@ void hm_check_nginx_module(struct hm_doctor *doctor)
     doctor->nginx_fault = text;
     if (strstr(text, "hivemind") &&
         (strstr(text, "binary compatible") || strstr(text, " instead of "))) {
-        hm_doctor_find(doctor,
-                       "%s was built for another nginx than %s %s: nginx does not start with it",
-                       nginx.module, nginx.binary, nginx.version);
+        hm_doctor_find(
+            doctor, "%s was built for a different nginx version than %s %s, so nginx cannot start",
+            nginx.module, nginx.binary, nginx.version);
         hm_doctor_fix(doctor, "apt-get install --reinstall libnginx-mod-http-hivemind");
         fix_restart(doctor);
     }
@@ -83,9 +83,9 @@ void hm_check_nginx_configuration(struct hm_doctor *doctor)
         return;
     }
     if (geteuid() != 0) {
-        hm_doctor_unseen(doctor, "only root can have nginx test its configuration");
+        hm_doctor_unseen(doctor, "only root can test the nginx configuration");
     } else if (doctor->nginx_fault) {
-        hm_doctor_find(doctor, "nginx does not take its configuration: %s", doctor->nginx_fault);
+        hm_doctor_find(doctor, "the nginx configuration is invalid: %s", doctor->nginx_fault);
         fix_emergency(doctor, &nginx, doctor->nginx_fault);
     }
 }
@@ -111,13 +111,12 @@ void hm_doctor_fix_no_node(struct hm_doctor *doctor)
     const char *name = hm_doctor_fact(&nginx, "name");
     if (name) {
         hm_doctor_fix(doctor,
-                      "# if this machine is to have nginx alone, nothing is missing: hivemind "
-                      "doctor --socket /run/hivemind/%s.sock",
+                      "# if this machine runs only nginx, nothing is missing; check it with: "
+                      "hivemind doctor --socket /run/hivemind/%s.sock",
                       name);
     }
-    hm_doctor_fix(
-        doctor,
-        "hivemind init  # or, if it is to join others: `hivemind join -`, with a token of theirs");
+    hm_doctor_fix(doctor, "hivemind init  # creates a new cluster; to join an existing cluster, "
+                          "run `hivemind join -` instead");
 }
 
 bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool may_be_original)
@@ -126,8 +125,8 @@ bool hm_doctor_fix_copy(struct hm_doctor *doctor, bool may_be_original)
     if (has_two_nodes) {
         const char *name = doctor->place.name.text;
         hm_doctor_fix(doctor,
-                      "# On the copy, which may be the other machine, with a token of `hivemind "
-                      "token create --like %s`. The copy starts without services:",
+                      "# Get a token with `hivemind token create --like %s`, and run this on the "
+                      "clone (which may be the other machine). The clone starts without services:",
                       name);
         hm_doctor_fix(doctor,
                       may_be_original ? "# hivemind join --move --name %.50s-2 -"
@@ -148,29 +147,31 @@ static void check_nginx_node(struct hm_doctor *doctor)
         hm_doctor_check_node_key(doctor, &node, HM_SETUP_NGINX_DATA "/node");
     }
     if (is_asked && !node.verdict) { /* nginx has its socket */
-        hm_doctor_find(doctor, "the node of nginx does not run: nginx serves sites as they were");
-        hm_doctor_fix(doctor, "grep hivemind: /var/log/nginx/error.log | tail -n 3  # says why");
+        hm_doctor_find(
+            doctor,
+            "the nginx node is not running, so nginx is using its last known routing table");
+        hm_doctor_fix(doctor,
+                      "grep hivemind: /var/log/nginx/error.log | tail -n 3  # shows the cause");
     } else if (node.status.status != HM_OK) {
-        hm_doctor_find(doctor, "the node of nginx: %s", node.verdict);
+        hm_doctor_find(doctor, "nginx node: %s", node.verdict);
         const char *obstacle = hm_doctor_fact(&node, "joining.obstacle");
         if (obstacle && strcmp(obstacle, "copy") == 0 && hm_doctor_fix_copy(doctor, true)) {
             return;
         }
         if (obstacle && strcmp(obstacle, "allow") == 0) {
-            hm_doctor_fix(
-                doctor,
-                "# on a control node, the command above; `hivemind allow` there lists who waits");
+            hm_doctor_fix(doctor, "# run the command above on a control node; `hivemind allow` "
+                                  "there lists the waiting nodes");
         } else if (strncmp(node.verdict, "cut off", 7) == 0) {
             hm_doctor_fix(doctor,
-                          "hivemind doctor --socket /run/hivemind/%s.sock  # finds a firewall that "
-                          "closes its port",
+                          "hivemind doctor --socket /run/hivemind/%s.sock  # checks whether a "
+                          "firewall blocks the nginx node's port",
                           hm_doctor_fact(&node, "name"));
         } else {
-            hm_doctor_fix(doctor,
-                          strcmp(doctor->file, HM_SETUP_FILE) == 0
-                              ? "hivemind init  # tells nginx's node its name and whom to join"
-                              : "grep -rA9 'hivemind {' /etc/nginx  # are key_file and join "
-                                "right? After a change restart nginx");
+            hm_doctor_fix(doctor, strcmp(doctor->file, HM_SETUP_FILE) == 0
+                                      ? "hivemind init  # configures the name and the join "
+                                        "addresses of the nginx node"
+                                      : "grep -rA9 'hivemind {' /etc/nginx  # check key_file and "
+                                        "join; restart nginx after a change");
         }
     } else if (hm_doctor_fact(&node, "nginx.refused")) { /* the host may have other addresses */
         hm_doctor_note(doctor, "nginx sends no requests to %s",
@@ -185,9 +186,10 @@ void hm_check_nginx_running(struct hm_doctor *doctor)
     if (geteuid() == 0 && !hm_doctor_has_found(doctor, "nginx-module") &&
         !hm_doctor_has_found(doctor, "nginx-configuration") && find_nginx(&nginx) &&
         find_master() == 0 && !hm_control_find_nginx(NULL) && hm_nginx_has(&nginx, MEMBER_BLOCK)) {
-        hm_doctor_find(doctor, "nginx does not run, and this machine's sites do not answer");
+        hm_doctor_find(doctor,
+                       "nginx is not running, so this machine does not serve any virtual hosts");
         hm_doctor_fix(doctor, strcmp(doctor->file, HM_SETUP_FILE) == 0
-                                  ? "hivemind init  # starts it, or names what keeps it from that"
+                                  ? "hivemind init  # starts nginx, or reports why it cannot start"
                               : doctor->systemd ? "systemctl start nginx"
                                                 : "service nginx start");
     }
@@ -204,7 +206,7 @@ void hm_check_nginx_loaded(struct hm_doctor *doctor)
         return;
     }
     if (!hm_text_read_proc(pid, "maps", &maps)) {
-        hm_doctor_unseen(doctor, "only root sees which modules nginx has loaded");
+        hm_doctor_unseen(doctor, "only root can see which modules nginx has loaded");
         return;
     }
     const char *name = strrchr(nginx.module, '/') + 1;
@@ -212,8 +214,8 @@ void hm_check_nginx_loaded(struct hm_doctor *doctor)
     bool replaced = strstr(hm_buf_text(&maps), wanted) != NULL;
     if (replaced || !strstr(hm_buf_text(&maps), name)) {
         hm_doctor_find(doctor,
-                       replaced ? "nginx (pid %d) runs with a module that was replaced since: %s"
-                                : "nginx (pid %d) runs without the module that is installed: %s",
+                       replaced ? "nginx (pid %d) is still running a previous version of module %s"
+                                : "nginx (pid %d) has not loaded the installed module %s",
                        pid, nginx.module);
         fix_restart(doctor);
     }
@@ -257,7 +259,8 @@ static void try_certificates(struct hm_doctor *doctor, const json_t *sites)
         return;
     }
     if (!hm_program_find("openssl", path)) {
-        hm_doctor_unseen(doctor, "without the program openssl nobody asks nginx for certificates");
+        hm_doctor_unseen(
+            doctor, "cannot check the certificates that nginx serves: openssl is not installed");
         return;
     }
     for (i = 0; i < reply.services_reply.instances_count && i < ASKED_MAX; i++) {
@@ -277,14 +280,16 @@ static void try_certificates(struct hm_doctor *doctor, const json_t *sites)
         if (sscanf(text, "%63s %63s %299s %63[^\n]", host, place, name, shown) < 3) {
             continue;
         }
-        hm_doctor_find(
-            doctor, "nginx on %s shows %s%s for %s at %s; `hivemind https list` has the right one",
-            host, *shown ? "a certificate until " : "no certificate", shown, name, place);
+        hm_doctor_find(doctor,
+                       "nginx on %s presents %s%s for %s at %s; `hivemind https list` shows the "
+                       "expected certificate",
+                       host, *shown ? "a different certificate valid until " : "no certificate",
+                       shown, name, place);
         hm_doctor_fix_on(doctor, hm_name_of(host),
-                         *shown ? "grep -rn ssl_certificate /etc/nginx  # a server with a file of "
-                                  "its own needs $hivemind_certificate"
-                                : "ss -ltn sport = :443  # does nginx listen, and a firewall let "
-                                  "clients in?");
+                         *shown ? "grep -rn ssl_certificate /etc/nginx  # replace a fixed "
+                                  "certificate file with $hivemind_certificate"
+                                : "ss -ltn sport = :443  # check that nginx is listening and that "
+                                  "the firewall port is open");
     }
 }
 
@@ -295,22 +300,20 @@ void hm_check_certificates(struct hm_doctor *doctor)
     json_auto_t *sites = hm_doctor_ask_role(doctor, HM_NGINX_ROLE, HM_NGINX_ASK_CERTIFICATES);
     json_array_foreach(sites, i, site) {
         if (*hm_json_text_at(site, "fix")) {
-            hm_doctor_find(doctor, "the certificate for %s: %s", hm_json_text_at(site, "site"),
+            hm_doctor_find(doctor, "certificate for %s: %s", hm_json_text_at(site, "site"),
                            hm_json_text_at(site, "state"));
             hm_doctor_fix(
                 doctor,
                 strstr(hm_json_text_at(site, "fix"), "install uacme")
                     ? "apt-get install -y uacme  # on each machine with nginx"
                 : strstr(hm_json_text_at(site, "state"), "not readable")
-                    ? "hivemind https remove SITE  # those that you added, if no "
-                      "nginx returns; the others are then ordered anew"
+                    ? "hivemind https remove SITE  # if no former nginx node returns, remove the "
+                      "certificates that you added; ACME certificates are then reissued"
                 : json_integer_value(json_object_get(site, "ends"))
-                    ? "hivemind https add FILE.pem  # `hivemind help own-certificates` says "
-                      "more"
+                    ? "hivemind https add FILE.pem  # see `hivemind help own-certificates`"
                 : *hm_json_text_at(site, "site") == '*'
                     ? "hivemind https on --wildcard ZONE"
-                    : "hivemind https on  # with the same options, asks again at "
-                      "once");
+                    : "hivemind https on  # repeat your original options to retry immediately");
         }
     }
     try_certificates(doctor, sites);

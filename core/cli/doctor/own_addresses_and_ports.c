@@ -33,9 +33,9 @@ static void check_tunnel(struct hm_doctor *doctor)
     if (is_tunnel && beside && hm_route_default_source(own.family, &route) &&
         hm_addr_same_ip(&route, &own)) {
         hm_doctor_note(doctor,
-                       "others reach this node at %s, the address of a tunnel to which the default "
-                       "route leads; if they are in the network of %s, write `advertise: %s` into "
-                       "%s, and restart the node",
+                       "this node advertises %s, the address of a tunnel that carries the default "
+                       "route. If the other nodes are in the same network as %s, set `advertise: "
+                       "%s` in %s and restart the node",
                        HM_IP_TEXT(&own), HM_IP_TEXT(&beside->addr), HM_IP_TEXT(&beside->addr),
                        doctor->file);
     }
@@ -52,14 +52,16 @@ void hm_check_address(struct hm_doctor *doctor)
     }
     const struct hm_conf_node *line = hm_conf_get(doctor->settings.root, "advertise");
     const char *old = HM_IP_TEXT(configured);
-    hm_doctor_find(doctor, "%s:%u: this machine does not have the address %s (any more)",
+    hm_doctor_find(doctor, "%s:%u: the advertised address %s is not assigned to this machine",
                    line->origin.file, line->origin.line, old);
     struct hm_addr found = hm_doctor_find_address(doctor, configured->family);
     if (!hm_addr_is_none(&found)) {
         hm_doctor_fix_line(doctor, &line->origin, old, HM_IP_TEXT(&found));
         hm_doctor_fix_restart(doctor);
     } else {
-        hm_doctor_fix(doctor, "ip address  # it has none that leads to others: is its network up?");
+        hm_doctor_fix(
+            doctor,
+            "ip address  # no address has a route to other nodes; check that the network is up");
     }
 }
 
@@ -101,10 +103,11 @@ static bool tell_owner(struct hm_doctor *doctor, const struct hm_addr *addr, con
         return false;
     }
     hm_port_owner_describe(owner, &who);
-    hm_doctor_find(doctor, "port %u, where the node is to answer %s, is taken by %s", addr->port,
-                   use, hm_buf_text(&who));
+    hm_doctor_find(doctor, "port %u, which the node needs for %s, is in use by %s", addr->port, use,
+                   hm_buf_text(&who));
     if (!owner->pid) {
-        hm_doctor_fix(doctor, "sudo hivemind doctor -c %s  # root sees whose it is", doctor->file);
+        hm_doctor_fix(doctor, "sudo hivemind doctor -c %s  # root can identify the process",
+                      doctor->file);
     }
     return owner->pid != 0;
 }
@@ -114,7 +117,8 @@ void hm_check_port(struct hm_doctor *doctor)
     struct hm_addr addr = hm_doctor_address(doctor);
     struct hm_port_owner owner;
     addr.family = addr.family ? addr.family : 4;
-    if (!doctor->pid && doctor->has_settings && tell_owner(doctor, &addr, "other nodes", &owner)) {
+    if (!doctor->pid && doctor->has_settings &&
+        tell_owner(doctor, &addr, "cluster traffic", &owner)) {
         fix_owner(doctor, &owner);
         hm_doctor_fix_start(doctor);
     }
@@ -154,7 +158,8 @@ static void fix_dns_port(struct hm_doctor *doctor, const struct hm_conf_node *li
     }
     hm_doctor_fix_restart(doctor);
     if (strcmp(doctor->file, HM_DOCTOR_FILE) == 0) {
-        hm_doctor_fix(doctor, "hivemind init  # has the resolver forward the zones to the node");
+        hm_doctor_fix(doctor,
+                      "hivemind init  # configures the resolver to forward the zones to the node");
     }
 }
 
@@ -167,14 +172,14 @@ void hm_check_dns_port(struct hm_doctor *doctor)
     const char *absent = hm_doctor_fact(doctor, "dns.listen.absent");
     if (absent) { /* as where one file was copied to all DNS servers */
         hm_doctor_note(doctor,
-                       "`dns: {listen: ..}` names %s; where that is no floating address, write "
-                       "one of this machine, and restart the node",
+                       "`dns.listen` contains %s. Unless that is a virtual IP, replace it with an "
+                       "address of this machine and restart the node",
                        absent);
     }
     const struct hm_conf_node *section = hm_settings_section(&doctor->settings, "dns");
     const struct hm_conf_node *line = section ? hm_conf_first(section, "listen") : NULL;
     if (doctor->pid && geteuid() != 0) {
-        hm_doctor_unseen(doctor, "only root sees who has port %u", HM_DNS_PORT);
+        hm_doctor_unseen(doctor, "only root can see which process uses port %u", HM_DNS_PORT);
         return;
     }
     struct hm_port_owner owner;
@@ -240,8 +245,8 @@ static void check_dead_names(struct hm_doctor *doctor)
     if (phase && strcmp(phase, "ready") == 0 && named && line) {
         hm_doctor_note(
             doctor,
-            "%s:%u: none of those under `join` answers. The node finds others as long as "
-            "it has its data; `hivemind members` names them",
+            "%s:%u: none of the addresses in `join` responds. The node needs them if it loses its "
+            "data directory. Replace them with addresses from `hivemind members`",
             line->origin.file, line->origin.line);
     }
 }
@@ -262,15 +267,16 @@ void hm_check_join_names(struct hm_doctor *doctor)
         }
         enum meaning meaning = find_meaning(host);
         if (meaning == MEANS_NOTHING) {
-            hm_doctor_find(doctor, "%s, a name under `join` in %s, is known to nobody here", host,
+            hm_doctor_find(doctor, "cannot resolve %s, which is listed under `join` in %s", host,
                            doctor->file);
             const struct hm_conf_node *at = hm_conf_first(doctor->settings.root, "join");
-            hm_doctor_fix(doctor, "${EDITOR:-vi} +%u %s  # correct it, or add it to /etc/hosts",
+            hm_doctor_fix(doctor,
+                          "${EDITOR:-vi} +%u %s  # correct the name, or add it to /etc/hosts",
                           at->origin.line, at->origin.file);
         } else if (meaning == MEANS_LOOPBACK && !is_own_name(host)) {
             hm_doctor_find(doctor,
-                           "%s, a name under `join` in %s, means this machine itself here, by a "
-                           "line with 127.* in /etc/hosts",
+                           "%s, which is listed under `join` in %s, resolves to a loopback address "
+                           "because of a 127.* line in /etc/hosts",
                            host, doctor->file);
             hm_doctor_fix(doctor, "sed -i 's/^\\(127\\..*\\)[[:blank:]]%s\\b/\\1/' /etc/hosts",
                           host);

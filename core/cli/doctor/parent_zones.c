@@ -82,9 +82,8 @@ static enum answer ask_parent(const struct hm_addr *server, const char *zone,
 
 static void fix_record(struct hm_doctor *doctor, const char *zone, struct hm_bytes wanted)
 {
-    hm_doctor_fix(
-        doctor,
-        "# in the parent zone, by the registrar where it is a registered domain, have only:");
+    hm_doctor_fix(doctor, "# make this the only DS record in the parent zone (for a registered "
+                          "domain, at your registrar):");
     hm_doctor_fix_composed(doctor, "# %s. IN DS %.*s", zone, HM_TEXT(wanted));
 }
 
@@ -94,32 +93,33 @@ static void judge_records(struct hm_doctor *doctor, const char *zone, struct hm_
 {
     const char *until = strstr(before, "until ");
     if (parent->count == 0) {
-        hm_doctor_note(doctor,
-                       "zone %s is signed, but its parent zone has no DS record of it, so nobody "
-                       "checks the signatures. It is to have: %s. IN DS %.*s",
-                       zone, zone, HM_TEXT(wanted));
-    } else if (parent->has_wanted && *before && !until) {
         hm_doctor_note(
             doctor,
-            "the parent zone of %s has the DS record of the new key: `hivemind dns rollover "
-            "%s` ends the replacement",
-            zone, zone);
+            "zone %s is signed, but its parent zone has no DS record for it, so resolvers do not "
+            "validate the signatures. Add this record to the parent zone: %s. IN DS %.*s",
+            zone, zone, HM_TEXT(wanted));
+    } else if (parent->has_wanted && *before && !until) {
+        hm_doctor_note(doctor,
+                       "the parent zone of %s has the DS record of the new key. Run `hivemind dns "
+                       "rollover %s` to complete the key rollover",
+                       zone, zone);
     } else if (!parent->has_wanted && parent->has_before && until) {
-        hm_doctor_find(doctor,
-                       "the parent zone of %s has the DS record of the old key only, which goes at "
-                       "%s: from then on resolvers take all answers for forged",
-                       zone, until + strlen("until "));
+        hm_doctor_find(
+            doctor,
+            "the parent zone of %s has only the DS record of the old key, which will be removed at "
+            "%s. After that, validating resolvers will reject all answers from the zone",
+            zone, until + strlen("until "));
         fix_record(doctor, zone, wanted);
     } else if (!parent->has_wanted && parent->has_before) {
         hm_doctor_note(
             doctor,
-            "zone %s has a new key: its parent zone is to have %s. IN DS %.*s in place "
-            "of the old record, and then `hivemind dns rollover %s` ends the replacement",
+            "zone %s has a new key. Replace the old DS record in the parent zone with %s. IN DS "
+            "%.*s and then run `hivemind dns rollover %s` to complete the key rollover",
             zone, zone, HM_TEXT(wanted), zone);
     } else if (!parent->has_wanted) {
         hm_doctor_find(doctor,
-                       "the parent zone of %s has DS records of keys that the zone does not have, "
-                       "so resolvers take all its answers for forged: %.*s",
+                       "the DS records in the parent zone of %s match none of the zone's keys, so "
+                       "validating resolvers reject all answers from the zone: %.*s",
                        zone, HM_TEXT(parent->records));
         fix_record(doctor, zone, wanted);
     }
@@ -152,18 +152,17 @@ void hm_check_parent_zones(struct hm_doctor *doctor)
         if (answer == ANSWERED) {
             judge_records(doctor, zone, fact->value, before, &parent);
         } else if (answer == OWN_ANSWER) {
-            hm_doctor_note(
-                doctor,
-                "%s, whom this machine asks for names, asks the zone %s itself for its DS record. "
-                "One that knows the parent zone can be named: `hivemind doctor --resolver ADDRESS`",
-                HM_ADDR_TEXT(&resolver.server), zone);
+            hm_doctor_note(doctor,
+                           "cannot check the DS record: resolver %s sends the query to zone %s "
+                           "itself instead of its parent zone. Specify another resolver with "
+                           "`hivemind doctor --resolver ADDRESS`",
+                           HM_ADDR_TEXT(&resolver.server), zone);
         }
         hm_buf_fini(&parent.records);
     }
     if (is_signed && answer == NO_ANSWER) {
-        hm_doctor_note(
-            doctor,
-            "no DNS server told this machine which DS records the parent zones of signed zones "
-            "have. One that can be reached can be named: `hivemind doctor --resolver ADDRESS`");
+        hm_doctor_note(doctor,
+                       "cannot check the DS records of signed zones: no resolver answered. Specify "
+                       "a reachable resolver with `hivemind doctor --resolver ADDRESS`");
     }
 }

@@ -29,7 +29,7 @@ static void append_last_words(const struct hm_doctor *doctor, struct hm_buf *out
         struct hm_bytes line;
         if (hm_text_line(&text, &line) && line.size &&
             !hm_bytes_begin(line, hm_bytes_of_text("ts="))) { /* its log: what came before */
-            hm_buf_printf(out, "; first mend this: %.*s", HM_TEXT(line));
+            hm_buf_printf(out, ". Fix this error first: %.*s", HM_TEXT(line));
         }
     }
 }
@@ -56,36 +56,37 @@ void hm_check_running(struct hm_doctor *doctor)
         hm_doctor_find(doctor, "no node is set up on this machine: " HM_DOCTOR_FILE " is missing");
         hm_doctor_fix_no_node(doctor);
     } else if (!doctor->pid && is_masked(doctor)) {
-        hm_doctor_find(doctor, "the node does not run: %s is masked, so nothing can start it",
+        hm_doctor_find(doctor, "the node is not running: %s is masked and cannot be started",
                        doctor->unit);
         hm_doctor_fix(doctor, "systemctl unmask %s && systemctl enable --now %s", doctor->unit,
                       doctor->unit);
     } else if (is_taken_out(doctor)) {
-        hm_doctor_find(doctor, "the node does not run, and %s is disabled: somebody took it out",
+        hm_doctor_find(doctor, "the node is not running: %s was stopped and disabled",
                        doctor->unit);
-        hm_doctor_fix(doctor, "# to take this machine out for good, its nginx, too: apt purge "
+        hm_doctor_fix(doctor, "# to remove Hivemind and its nginx module permanently: apt purge "
                               "hivemind libnginx-mod-http-hivemind");
-        hm_doctor_fix(doctor, "# to have it back:");
+        hm_doctor_fix(doctor, "# to start the node again:");
         hm_doctor_fix(doctor, "systemctl enable --now %s", doctor->unit);
     } else if (!doctor->pid && *doctor->unit) {
         /* Otherwise somebody stopped it, and the last line explains nothing. */
         if (strcmp(doctor->unit_state, "inactive") != 0) {
             append_last_words(doctor, &why);
         }
-        hm_doctor_find(doctor, "the node does not run: %s is %s%s", doctor->unit,
+        hm_doctor_find(doctor, "the node is not running: the state of %s is %s%s", doctor->unit,
                        *doctor->unit_state ? doctor->unit_state : "inactive", hm_buf_text(&why));
         hm_doctor_fix_start(doctor);
     } else if (!doctor->pid) {
-        hm_doctor_find(doctor, "the node of %s does not run", doctor->file);
+        hm_doctor_find(doctor, "the node configured in %s is not running", doctor->file);
         hm_doctor_fix_start(doctor);
     } else if (!doctor->answers && (*doctor->refused || !doctor->has_settings)) {
         hm_doctor_unseen(
-            doctor, "the node runs (pid %d): %s", doctor->pid,
+            doctor, "cannot query the running node (pid %d): %s", doctor->pid,
             *doctor->refused
                 ? doctor->refused
-                : "its configuration cannot be read, which says where its control socket is");
+                : "its configuration is unreadable, so the path of its control socket is unknown");
     } else if (!doctor->answers && !doctor->status.facts_count) {
-        hm_doctor_find(doctor, "the node (pid %d) hangs, or its control socket was removed",
+        hm_doctor_find(doctor,
+                       "the node (pid %d) is unresponsive, or its control socket was removed",
                        doctor->pid);
         hm_doctor_fix_restart(doctor);
     }
@@ -96,7 +97,7 @@ void hm_check_running(struct hm_doctor *doctor)
 void hm_check_enabled(struct hm_doctor *doctor)
 {
     if (*doctor->unit && strcmp(doctor->unit_enabled, "disabled") == 0 && !is_taken_out(doctor)) {
-        hm_doctor_find(doctor, "%s is not enabled: the node does not start with the machine",
+        hm_doctor_find(doctor, "%s is not enabled, so the node does not start at boot",
                        doctor->unit);
         hm_doctor_fix(doctor, "systemctl enable %s", doctor->unit);
     }
@@ -142,10 +143,10 @@ void hm_check_reload(struct hm_doctor *doctor)
         return; /* by a wrong clock it cannot be told */
     }
     if (find_newer(doctor, read_ms, newer)) {
-        hm_doctor_find(doctor, "%s was changed after the node has read it", newer);
+        hm_doctor_find(doctor, "%s has changed since the node loaded it", newer);
         (needs_restart(doctor) ? hm_doctor_fix_restart : hm_doctor_fix_reload)(doctor);
     } else if (keys) {
-        hm_doctor_find(doctor, "%llu change%s of %s only a restart takes over",
+        hm_doctor_find(doctor, "a restart is required to apply %llu change%s in %s",
                        (unsigned long long)keys, keys == 1 ? "" : "s", doctor->file);
         hm_doctor_fix_restart(doctor);
     }
@@ -165,14 +166,14 @@ void hm_check_restart(struct hm_doctor *doctor)
     ssize_t size = readlink(path, program, sizeof program - 1);
     bool replaced = size > 10 && strcmp(program + size - 10, " (deleted)") == 0;
     if (replaced || (release && strcmp(release, HM_VERSION) != 0)) {
-        char what[96] = "a program that was replaced since";
+        char what[96] = "an executable that has since been replaced";
         if (release && strcmp(release, HM_VERSION) != 0) {
-            snprintf(what, sizeof what, "release %s, and " HM_VERSION " is installed", release);
+            snprintf(what, sizeof what, "release %s, but " HM_VERSION " is installed", release);
         }
-        hm_doctor_find(doctor, "the node (pid %d) runs %s", doctor->pid, what);
+        hm_doctor_find(doctor, "the node (pid %d) is running %s", doctor->pid, what);
         hm_doctor_fix_restart(doctor);
     } else if (size < 0 && !release) {
-        hm_doctor_unseen(doctor, "only root sees which program runs");
+        hm_doctor_unseen(doctor, "only root can see which executable the node is running");
     }
 }
 
@@ -190,8 +191,8 @@ void hm_check_descriptors(struct hm_doctor *doctor)
     if (line && sscanf(line + strlen("Max open files"), "%lu", &most) == 1 &&
         most < DESCRIPTORS_LEAST) {
         hm_doctor_find(doctor,
-                       "the node (pid %d) may open %lu files at once: it needs one for each "
-                       "neighbour and client",
+                       "the open file limit of the node (pid %d) is only %lu; the node needs a "
+                       "file descriptor for each peer and client",
                        doctor->pid, most);
         if (*doctor->unit) {
             hm_doctor_fix(

@@ -60,8 +60,8 @@ static void tell_astray(struct hm_doctor *doctor, const struct hm_instance *inst
     line = line ? line : find_item(doctor, instance);
     if (line) {
         hm_doctor_note(doctor,
-                       "clients are led to %s for service %s: this machine does not have that "
-                       "address, and nothing answers there; see %s:%u",
+                       "clients are sent to %s for service %s, but this machine does not have that "
+                       "address and nothing responds there. Check %s:%u",
                        HM_ADDR_TEXT(&instance->addr), instance->service.text, line->origin.file,
                        line->origin.line);
     }
@@ -87,8 +87,9 @@ static void try_vips(struct hm_doctor *doctor)
                          reply.services_reply.instances_count > 0;
         addr.port = is_served ? reply.services_reply.instances[0].addr.port : 0;
         if (is_served && hm_test_connection(&addr, NULL) != HM_CONNECTION_TAKEN) {
-            hm_doctor_find(doctor, "VIP %s takes no connections on port %u, where %s is to have %s",
-                           hm_json_text_at(vip, "address"), addr.port, host.text, service.text);
+            hm_doctor_find(
+                doctor, "VIP %s does not accept connections on port %u, where %s should serve %s",
+                hm_json_text_at(vip, "address"), addr.port, host.text, service.text);
             hm_doctor_fix_on(doctor, host, "hivemind doctor");
         }
     }
@@ -107,13 +108,15 @@ static void try_sites(struct hm_doctor *doctor)
         const char *data = record && strrchr(record, ' ') ? strrchr(record, ' ') + 1 : "";
         struct hm_addr addr;
         if (!record) {
-            hm_doctor_find(doctor, "site %s has no address in DNS", name);
-            hm_doctor_fix(doctor, "hivemind dns query %s  # says why", name);
+            hm_doctor_find(doctor, "virtual host %s has no address in DNS", name);
+            hm_doctor_fix(doctor, "hivemind dns query %s  # shows the reason", name);
         } else if (!is_silent && hm_addr_parse(data, HTTP_PORT, &addr) &&
                    hm_test_connection(&addr, NULL) >= HM_CONNECTION_SILENT) {
             is_silent = true;
-            hm_doctor_find(doctor, "site %s leads to %s, where nothing answers", name, data);
-            hm_doctor_fix(doctor, "hivemind members; hivemind vip list  # who is to have it?");
+            hm_doctor_find(doctor, "virtual host %s resolves to %s, which does not respond", name,
+                           data);
+            hm_doctor_fix(doctor, "hivemind members; hivemind vip list  # find the node that "
+                                  "should have this address");
         }
     }
 }
@@ -135,11 +138,11 @@ static void try_instances(struct hm_doctor *doctor)
         if (one->served && (one->vhosts_count || is_nginx) && tried++ < INSTANCES_MAX &&
             hm_test_connection(&one->addr, NULL) >= HM_CONNECTION_SILENT) {
             struct hm_bytes what = is_nginx ? hm_name_bytes(&sites) : one->vhosts->name;
-            hm_doctor_find(doctor, "nginx gets no answer from %s at port %u, where %.*s is",
+            hm_doctor_find(doctor, "nginx cannot connect to %s on port %u, which serves %.*s",
                            one->host.text, one->addr.port, HM_TEXT(what));
             hm_doctor_fix_on(doctor, one->host,
-                             "nft list ruleset  # a firewall, there or between, has to let in "
-                             "TCP port %u",
+                             "nft list ruleset  # open TCP port %u in this firewall and in any "
+                             "firewall on the path",
                              one->addr.port);
             return;
         }
@@ -155,9 +158,10 @@ static void compare_with_backup(struct hm_doctor *doctor, const char *dataset)
         struct stat about;
         hm_buf_printf(&path, HM_SETUP_BACKUPS "/%s/%s.gz", places[i], dataset);
         if (stat(hm_buf_text(&path), &about) == 0 && about.st_size > GZIP_EMPTY_BYTES) {
-            hm_doctor_find(doctor, "dataset %s is empty, and its backup is not", dataset);
-            hm_doctor_fix(doctor, "findmnt  # is the disk with the node's `data_dir` there?");
-            hm_doctor_fix(doctor, "# if it is lost: gzip -dc %s | hivemind store import %s",
+            hm_doctor_find(doctor, "dataset %s is empty, but its backup contains data", dataset);
+            hm_doctor_fix(doctor,
+                          "findmnt  # check that the disk with the node's `data_dir` is mounted");
+            hm_doctor_fix(doctor, "# if the disk is lost: gzip -dc %s | hivemind store import %s",
                           hm_buf_text(&path), dataset);
             return;
         }
@@ -183,10 +187,11 @@ static void look_for_engine(struct hm_doctor *doctor)
     if (access(engine, F_OK) == 0 && doctor->systemd && hm_doctor_has_role(doctor, "host")) {
         hm_unit_look("hivemind-containers", &reader);
         if (strcmp(reader.active, "active") != 0) {
-            hm_doctor_note(doctor,
-                           "%s runs here and nobody reads its labels: `systemctl enable --now "
-                           "hivemind-containers`",
-                           strstr(engine, "podman") ? "Podman" : "Docker");
+            hm_doctor_note(
+                doctor,
+                "%s is running, but its containers are not registered from their labels. To "
+                "register them, run `systemctl enable --now hivemind-containers`",
+                strstr(engine, "podman") ? "Podman" : "Docker");
         }
     }
 }
@@ -220,12 +225,12 @@ static void check_own_instances(struct hm_doctor *doctor, const char *host, json
         size_t before = doctor->found.count;
         if (is_own && !hm_port_is_open(&instance->addr, &why)) {
             const struct hm_conf_node *item = find_item(doctor, instance);
-            hm_doctor_find(doctor, "%s, where service %s is said to be", hm_buf_text(&why),
+            hm_doctor_find(doctor, "%s, where service %s is registered", hm_buf_text(&why),
                            service);
-            hm_doctor_fix(
-                doctor,
-                "# start %s so that it listens at %s; or, if this machine has it no more:", service,
-                HM_ADDR_TEXT(&instance->addr));
+            hm_doctor_fix(doctor,
+                          "# start %s so that it listens on %s; or, if the service no longer runs "
+                          "here, remove it:",
+                          service, HM_ADDR_TEXT(&instance->addr));
             if (item) {
                 hm_doctor_fix(doctor, "${EDITOR:-vi} +%u %s", item->origin.line, item->origin.file);
                 hm_doctor_fix_reload(doctor);
@@ -233,12 +238,16 @@ static void check_own_instances(struct hm_doctor *doctor, const char *host, json
                 hm_doctor_fix(doctor, "hivemind withdraw %s %u", service, instance->addr.port);
             }
         } else if (is_own && hm_bytes_equal(instance->reason, hm_bytes_of_text("draining"))) {
-            if (!hm_doctor_has_found(doctor, "joined")) { /* else its checks may not have begun */
-                hm_doctor_note(doctor, "%s gets no new requests until `hivemind undrain`", service);
+            if (!hm_doctor_has_found(doctor,
+                                     "membership")) { /* else its checks may not have begun */
+                hm_doctor_note(doctor,
+                               "service %s is drained and receives no new requests until you run "
+                               "`hivemind undrain`",
+                               service);
             }
         } else if (is_own && instance->reason.size && instance->health != HM_HEALTH_PASSING) {
             hm_doctor_find(doctor, "service %s: %.*s", service, HM_TEXT(instance->reason));
-            hm_doctor_fix(doctor, "hivemind services %s  # says what the check found", service);
+            hm_doctor_fix(doctor, "hivemind services %s  # shows the health check result", service);
         } else if (is_own && !is_told && is_astray(&instance->addr)) {
             is_told = true; /* a silent address takes seconds */
             tell_astray(doctor, instance);
@@ -265,7 +274,8 @@ static bool is_diagnosed(const struct hm_doctor *doctor, const json_t *problem,
     if (strcmp(kind, "older_release") == 0) {
         return hm_doctor_has_found(doctor, "releases");
     }
-    /* The check `joined` reports these symptoms unless an earlier check has found their cause. */
+    /* The check `membership` reports these symptoms unless an earlier check has found their cause.
+     */
     return doctor->found.count > 0 &&
            HM_FIND(symptoms, HM_COUNT(symptoms), symptom, strcmp(*symptom, kind) == 0);
 }

@@ -198,21 +198,22 @@ static enum hm_status compare(const struct hm_setup_plan *plan, struct hm_buf *e
     size_t before = error->size;
     if (asked->advertise &&
         (!hm_addr_parse(asked->advertise, 0, &wanted) || !hm_addr_same_ip(&wanted, &plan->own))) {
-        hm_buf_printf(error, "it is reached at %s, not %s", HM_IP_TEXT(&plan->own),
+        hm_buf_printf(error, "this node's address is %s, not %s", HM_IP_TEXT(&plan->own),
                       asked->advertise);
     } else if (asked->name && strcasecmp(asked->name, plan->name.text) != 0) {
-        hm_buf_printf(error, "its name is %s, not %s", plan->name.text, asked->name);
+        hm_buf_printf(error, "this node's name is %s, not %s", plan->name.text, asked->name);
     } else if (missing) {
         size_t i = 0;
         while (!(missing & hm_setup_roles[i].role)) {
             i++;
         }
-        hm_buf_printf(error, "it lacks role %s", hm_setup_roles[i].name);
+        hm_buf_printf(error, "this node does not have role %s", hm_setup_roles[i].name);
     } else if (plan->roles & HM_SETUP_DNS) {
         for (size_t i = 0; i < asked->zone_count && error->size == before; i++) {
             if (!has_zone(plan, asked->zones[i])) {
                 hm_buf_printf(error,
-                              "it does not serve the zone %s, which each DNS server is to have",
+                              "this node does not serve zone %s, which every DNS server of the "
+                              "cluster should serve",
                               asked->zones[i]);
             }
         }
@@ -220,9 +221,8 @@ static enum hm_status compare(const struct hm_setup_plan *plan, struct hm_buf *e
     if (error->size == before) {
         return HM_OK;
     }
-    hm_buf_append_text(error,
-                       ", as " HM_SETUP_FILE
-                       " says, which is never overwritten: change it there, then run this again");
+    hm_buf_append_text(error, ". The existing " HM_SETUP_FILE
+                              " is never overwritten: edit that file, then run this command again");
     return HM_EXISTS;
 }
 
@@ -233,15 +233,16 @@ static enum hm_status choose_zones(struct hm_setup_plan *plan, struct hm_buf *er
     const struct hm_setup *asked = plan->asked;
     for (size_t i = 0; i < asked->zone_count && i < HM_SETUP_ZONES_MAX; i++) {
         if (!hm_conf_name_fits(HM_CONF_DOMAIN, asked->zones[i])) {
-            hm_buf_printf(error, "a zone is a domain name such as " ZONE_DEFAULT ", not '%s'",
+            hm_buf_printf(error, "invalid zone '%s': expected a domain name such as " ZONE_DEFAULT,
                           asked->zones[i]);
             return HM_BAD_ARGUMENT;
         }
         if (strcasecmp(asked->zones[i], "local") == 0) {
-            hm_buf_append_text(error,
-                               "names such as web.local are asked of all machines by multicast, "
-                               "and no DNS server hears of them (RFC 6762); `--zone " ZONE_DEFAULT
-                               "` is meant for home networks");
+            hm_buf_append_text(
+                error,
+                "cannot use zone 'local': it is reserved for multicast DNS (RFC 6762), so clients "
+                "do not query DNS servers for it. For a home network, use `--zone " ZONE_DEFAULT
+                "`");
             return HM_BAD_ARGUMENT;
         }
         plan->zones[plan->zone_count++] = asked->zones[i];
@@ -257,10 +258,10 @@ static enum hm_status choose_name(struct hm_setup_plan *plan, struct hm_buf *err
     const char *name = plan->asked->name;
     plan->name = hm_setup_default_name();
     if (name && (!hm_name_set(&plan->name, name, strlen(name)) || !hm_name_is_label(&plan->name))) {
-        hm_buf_printf(
-            error,
-            "a node's name consists of letters, digits and inner hyphens, at most %d: not '%s'",
-            HM_NAME_MAX, name);
+        hm_buf_printf(error,
+                      "invalid node name: use at most %d letters, digits and hyphens, with no "
+                      "hyphen at either end (got '%s')",
+                      HM_NAME_MAX, name);
         return HM_BAD_ARGUMENT;
     }
     return HM_OK;
@@ -269,7 +270,10 @@ static enum hm_status choose_name(struct hm_setup_plan *plan, struct hm_buf *err
 enum hm_status hm_setup_parse_address(const char *text, struct hm_addr *out, struct hm_buf *error)
 {
     if (!hm_addr_parse(text, 0, out) || out->port || !hm_route_is_own(out)) {
-        hm_buf_printf(error, "%s is no address of this machine; `ip address` lists them", text);
+        hm_buf_printf(error,
+                      "%s is not an address of this machine. List the addresses with:\n"
+                      "  ip address",
+                      text);
         return HM_BAD_ARGUMENT;
     }
     return HM_OK;
@@ -283,10 +287,10 @@ static enum hm_status choose_address(struct hm_setup_plan *plan, struct hm_buf *
     }
     plan->own = hm_place_address(asked->join, asked->join_count, NULL, 0);
     if (hm_addr_is_none(&plan->own)) {
-        hm_buf_printf(
-            error,
-            "this machine has no address with a route to %s; see `ip address` and `ip route`",
-            asked->join[0]);
+        hm_buf_printf(error,
+                      "this machine has no route to %s. Check the network with:\n"
+                      "  ip address; ip route",
+                      asked->join[0]);
         return HM_UNREACHABLE;
     }
     return HM_OK;
@@ -350,7 +354,8 @@ static enum hm_status check_modules(struct hm_setup_plan *plan, struct hm_buf *e
             !hm_loader_can_load(hm_setup_roles[i].name, &why)) {
             plan->roles &= ~role;
             if (plan->asked->roles) {
-                hm_buf_printf(error, "role %s: %s", hm_setup_roles[i].name, hm_buf_text(&why));
+                hm_buf_printf(error, "cannot load role %s: %s", hm_setup_roles[i].name,
+                              hm_buf_text(&why));
                 status = HM_NOT_FOUND;
             }
         }
@@ -362,8 +367,9 @@ static enum hm_status decide(struct hm_setup_plan *plan, struct hm_buf *error)
 {
     choose_roles(plan);
     if (plan->asked->join_count == 0 && !(plan->roles & HM_SETUP_CONTROL)) {
-        hm_buf_append_text(error, "the first machine of a cluster needs role control, too: "
-                                  "`--roles control,..`; others come in by `hivemind join`");
+        hm_buf_append_text(
+            error, "the first machine of a cluster needs the control role: add `control` to "
+                   "--roles. To add this machine to an existing cluster, use `hivemind join`");
         return HM_BAD_ARGUMENT;
     }
     enum hm_status status = choose_zones(plan, error);
@@ -449,20 +455,21 @@ static enum hm_status choose_nginx(struct hm_setup_plan *plan, struct hm_buf *er
     plan->http_port = plan->asked->http_port ? plan->asked->http_port : find_http_port();
     plan->https = found && may_have_https(plan);
     if (plan->asked->http_port && is_port_of_node(plan, plan->http_port)) {
-        hm_buf_printf(
-            error,
-            "--http-port %u: hivemind itself has this port, for %s; take another one, as 8080",
-            plan->http_port,
-            plan->http_port == HM_DNS_PORT || plan->http_port == plan->listen.port
-                ? "DNS"
-                : "what nodes tell each other");
+        hm_buf_printf(error,
+                      "cannot use --http-port %u: Hivemind uses this port for %s. Choose another "
+                      "port, such as 8080",
+                      plan->http_port,
+                      plan->http_port == HM_DNS_PORT || plan->http_port == plan->listen.port
+                          ? "DNS"
+                          : "cluster traffic");
         return HM_BAD_ARGUMENT;
     }
     if (asked & HM_SETUP_NGINX && !able) {
-        hm_buf_printf(
-            error,
-            "%s: install nginx and libnginx-mod-http-hivemind from the same source as hivemind",
-            found ? "nginx lacks hivemind's module" : "role nginx needs nginx");
+        hm_buf_printf(error,
+                      "cannot set up role nginx: %s. Install nginx and libnginx-mod-http-hivemind "
+                      "from the same source as hivemind",
+                      found ? "the Hivemind module for nginx is not installed"
+                            : "nginx is not installed");
         return HM_NOT_FOUND;
     }
     /* An interrupted run has written this file, unless a person has. */
@@ -526,9 +533,9 @@ static enum hm_status check_backup(struct hm_setup_plan *plan, struct hm_buf *er
     glob_t found;
     if (!plan->asked->backup && glob(hm_buf_text(&begun), 0, NULL, &found) == 0) {
         hm_buf_printf(error,
-                      "a restore has begun, as %s says: `hivemind init --restore BACKUP --key "
-                      "KEYFILE`, with the same --name, goes on with it; to give it up, empty that "
-                      "directory",
+                      "an unfinished restore exists (%s). To abandon it, empty that directory. To "
+                      "resume it, run this command with the same --name as before:\n"
+                      "  hivemind init --restore BACKUP --key KEYFILE",
                       found.gl_pathv[0]);
         globfree(&found);
         return HM_EXISTS;
@@ -537,12 +544,13 @@ static enum hm_status check_backup(struct hm_setup_plan *plan, struct hm_buf *er
         plan->cluster == plan->asked->backup->file.head.cluster) {
         return HM_OK;
     }
-    hm_buf_printf(error,
-                  "this machine is node %s of another cluster than the backup's; to give that one "
-                  "up: `systemctl stop hivemind; " HM_PUT_ASIDE "; " HM_PUT_ASIDE
-                  "`, then run this again",
-                  plan->name.text, HM_SETUP_DIRECTORY, HM_SETUP_DIRECTORY, HM_SETUP_DIRECTORY, data,
-                  data, data);
+    hm_buf_printf(
+        error,
+        "cannot restore: this machine is node %s of a different cluster than the one in the "
+        "backup. To abandon the current cluster, run the following, then repeat the restore:\n"
+        "  systemctl stop hivemind; " HM_PUT_ASIDE "; " HM_PUT_ASIDE,
+        plan->name.text, HM_SETUP_DIRECTORY, HM_SETUP_DIRECTORY, HM_SETUP_DIRECTORY, data, data,
+        data);
     return HM_EXISTS;
 }
 
@@ -557,10 +565,10 @@ static enum hm_status check_key(const struct hm_setup_plan *plan, struct hm_buf 
         return HM_OK;
     }
     hm_buf_append_text(error, HM_SETUP_KEY
-                       " is the key of a cluster that this machine was to join: "
-                       "`hivemind join TOKEN` goes on with that, with `--role nginx` where nginx "
-                       "alone is to be a member; to found another cluster, "
-                       "remove that file, then run this again");
+                       " belongs to a cluster that this machine started to join. To create a new "
+                       "cluster instead, delete that file and run this command again. To finish "
+                       "joining (add `--role nginx` if only nginx should be a member), run:\n"
+                       "  hivemind join TOKEN");
     return HM_EXISTS;
 }
 

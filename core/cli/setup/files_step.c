@@ -50,7 +50,7 @@ int hm_setup_put(struct hm_setup_steps *steps, const char *path, const struct hm
         (struct hm_setup_file){.path = path, .was = hm_made_file_look(path, hm_buf_view(&sealed))};
     enum hm_status status = HM_OK;
     if (out->was == HM_MADE_EDITED) {
-        printf("  left %s as you have edited it; --dry-run shows what would be in it\n", path);
+        printf("  kept %s because you edited it; --dry-run shows the generated version\n", path);
     } else if (out->was != HM_MADE_SAME) {
         if (out->was == HM_MADE_STALE) {
             (void)hm_text_read(path, &out->before);
@@ -58,7 +58,7 @@ int hm_setup_put(struct hm_setup_steps *steps, const char *path, const struct hm
         status = hm_file_write(path, hm_buf_view(&sealed), &root_file, true, &error);
     }
     if (status == HM_OK && hm_setup_was_put(out)) {
-        hm_setup_say(steps, "%s %s", out->was == HM_MADE_STALE ? "renewed" : "wrote", path);
+        hm_setup_say(steps, "%s %s", out->was == HM_MADE_STALE ? "updated" : "wrote", path);
     }
     return complain_of(status, &error);
 }
@@ -98,12 +98,13 @@ int hm_setup_step_user(struct hm_setup_steps *steps)
         hm_buf_clear(&error);
         status = hm_process_find_user(HM_SETUP_USER, &steps->uid, &steps->gid, &error);
         if (status == HM_OK) {
-            hm_setup_say(steps, "made the user " HM_SETUP_USER);
+            hm_setup_say(steps, "created user " HM_SETUP_USER);
         }
     }
     if (status != HM_OK) {
-        hm_buf_append_text(&error, "; `useradd --system --user-group --home-dir /var/lib/hivemind "
-                                   "--shell /usr/sbin/nologin " HM_SETUP_USER "` makes it");
+        hm_buf_append_text(&error, ". Create the user with:\n"
+                                   "  useradd --system --user-group --home-dir /var/lib/hivemind "
+                                   "--shell /usr/sbin/nologin " HM_SETUP_USER);
     }
     return complain_of(status, &error);
 }
@@ -146,16 +147,18 @@ static enum hm_status check_key(struct hm_setup_steps *steps, struct hm_buf *err
     hm_buf_clear(error);
     if (given && memcmp(given->bytes, key.bytes, sizeof key.bytes) != 0) {
         hm_buf_printf(error,
-                      HM_SETUP_KEY
-                      " is the key of another cluster (%08x, not %08x); `mv " HM_SETUP_KEY
-                      " " HM_SETUP_KEY ".old`, then run this again",
+                      HM_SETUP_KEY " is the key of another cluster (fingerprint %08x, expected "
+                                   "%08x). Move the file away, then run this command again:\n"
+                                   "  mv " HM_SETUP_KEY " " HM_SETUP_KEY ".old",
                       hm_key_id(&key), hm_key_id(given));
         status = HM_EXISTS;
     } else if (stat(HM_SETUP_KEY, &about) == 0 && about.st_uid != steps->uid) {
         if (chown(HM_SETUP_KEY, steps->uid, steps->gid) == 0) {
-            hm_setup_say(steps, "gave " HM_SETUP_KEY " to the user " HM_SETUP_USER);
+            hm_setup_say(steps, "changed the owner of " HM_SETUP_KEY " to " HM_SETUP_USER);
         } else {
-            hm_buf_printf(error, "chown " HM_SETUP_USER " " HM_SETUP_KEY ": %s", strerror(errno));
+            hm_buf_printf(error,
+                          "cannot change the owner of " HM_SETUP_KEY " to " HM_SETUP_USER ": %s",
+                          strerror(errno));
             status = HM_DENIED;
         }
     }
@@ -167,14 +170,18 @@ static enum hm_status check_key(struct hm_setup_steps *steps, struct hm_buf *err
 static enum hm_status refuse_new_key(const struct hm_setup_plan *plan, struct hm_buf *error)
 {
     const char *from = plan->settings.join_count ? plan->settings.join[0] : "MEMBER";
-    hm_buf_printf(error,
-                  "the key " HM_SETUP_KEY
-                  " is missing, and node %s is a member of a cluster: copy it from another member, "
-                  "then run this again: `scp root@%.*s:" HM_SETUP_KEY " " HM_SETUP_KEY
-                  "`; %sonly where there is no other one, `hivemind keygen -o " HM_SETUP_KEY
-                  "` makes a new one",
-                  plan->name.text, (int)strcspn(from, ":"), from,
-                  plan->configured ? "" : "after a restore, repeat that with its --key; ");
+    hm_buf_printf(
+        error,
+        "the cluster key " HM_SETUP_KEY
+        " is missing, but node %s is a member of a cluster. Copy the key from another member, then "
+        "run this command again:\n"
+        "  scp root@%.*s:" HM_SETUP_KEY " " HM_SETUP_KEY "\n"
+        "%sOnly if there is no other member, generate a new key:\n"
+        "  hivemind keygen -o " HM_SETUP_KEY,
+        plan->name.text, (int)strcspn(from, ":"), from,
+        plan->configured
+            ? ""
+            : "If a restore was interrupted, repeat the restore with its --key option.\n");
     return HM_NOT_FOUND;
 }
 
@@ -199,7 +206,9 @@ static int put_more_roles(struct hm_setup_steps *steps, const struct hm_buf *tex
     const char *const find_other_lines[] = {"grep", "-qsvE", "^(#|roles: \\[)", path, NULL};
     struct hm_buf error = {0};
     if (hm_program_succeeds(find_other_lines, PROGRAM_MS)) {
-        hm_complain("%s has lines of yours: move them to another file beside it", path);
+        hm_complain("cannot update %s: it contains manual edits. Move them to another file in the "
+                    "same directory",
+                    path);
         return EXIT_FAILED;
     }
     enum hm_status status = hm_file_write(path, hm_buf_view(text), &root_file, true, &error);

@@ -18,8 +18,8 @@ static int restart(const struct hm_resolver_way *way, const struct hm_setup_file
     struct hm_buf again = {0};
     enum hm_status status = hm_unit_tell("restart", NULL, way->unit, &error);
     if (status != HM_OK) {
-        hm_complain("%s does not start with %s, which is taken back: %s", way->name, file->path,
-                    hm_buf_text(&error));
+        hm_complain("%s failed to start with %s, so the change was reverted: %s", way->name,
+                    file->path, hm_buf_text(&error));
         hm_setup_take_back(file);
         (void)hm_went_well(hm_unit_tell("restart", NULL, way->unit, &again), &again);
     }
@@ -37,14 +37,15 @@ static int tell_resolver(struct hm_setup_steps *steps, enum hm_resolver_kind kin
     int code = hm_setup_put(steps, way->file, &text, &file);
     if (code == EXIT_OK && hm_setup_was_put(&file)) {
         if (!plan->systemd) {
-            printf("  restart %s, which has to read that file\n", way->name);
+            printf("  restart %s to load that file\n", way->name);
         } else {
             code = restart(way, &file);
         }
     }
     if (code == EXIT_OK && plan->systemd && !hm_setup_await_dns(plan, server, READY_MS)) {
-        hm_complain("%s does not forward %s, though %s says so: let its own configuration include "
-                    "that directory, then run `%s` again",
+        hm_complain("%s does not forward zone %s, although %s configures it. Include that file's "
+                    "directory in the resolver's main configuration, then run:\n"
+                    "  %s",
                     way->name, plan->zones[0], way->file, plan->asked->again);
         code = EXIT_FAILED;
     }
@@ -73,10 +74,10 @@ static void advise_forwarding(struct hm_setup_steps *steps, const char *who,
     const struct hm_setup_plan *plan = steps->plan;
     const struct hm_addr reached = find_reached(plan, server);
     for (size_t i = 0; i < plan->zone_count && !hm_addr_is_none(&reached); i++) {
-        hm_buf_printf(
-            &steps->advice,
-            "  for all clients: let %s forward %s here%s, as dnsmasq does by server=/%s/%s", who,
-            plan->zones[i], why, plan->zones[i], HM_IP_TEXT(&reached));
+        hm_buf_printf(&steps->advice,
+                      "  DNS forwarding:  configure %s to forward %s to this machine%s.\n"
+                      "                   For dnsmasq: server=/%s/%s",
+                      who, plan->zones[i], why, plan->zones[i], HM_IP_TEXT(&reached));
         if (reached.port != HM_DNS_PORT) {
             hm_buf_printf(&steps->advice, "#%u", reached.port);
         }
@@ -96,7 +97,7 @@ static void advise_resolver(struct hm_setup_steps *steps)
     bool joined = plan->asked->join_count + plan->settings.join_count > 0;
     if (resolver->kind == HM_RESOLVER_REMOTE && joined) {
         advise_forwarding(steps, HM_IP_TEXT(&resolver->server), &resolver->server,
-                          ", too, for the time when another machine is down");
+                          " as well, for failover");
     } else if ((resolver->kind == HM_RESOLVER_REMOTE || resolver->kind == HM_RESOLVER_OTHER) &&
                !hm_setup_await_dns(plan, &resolver->server, ASK_MS)) {
         advise_forwarding(steps,
@@ -154,10 +155,13 @@ int hm_setup_step_resolver(struct hm_setup_steps *steps)
         }
         hm_buf_printf(
             &steps->advice,
-            "  do not forward:  %s here: other DNS servers have it, and its mail would be lost.\n"
-            "                   Write a zone below it into " HM_SETUP_FILE ", such as in.%s,\n"
-            "                   or take its records over by `hivemind dns import`,\n"
-            "                   or forward single sites, as dnsmasq does by server=/SITE.%s/%s\n",
+            "  warning:         do not forward %s to this machine: other DNS servers host that "
+            "zone,\n"
+            "                   and forwarding would hide its records, including those for mail. "
+            "Instead,\n"
+            "                   set a subzone such as in.%s in " HM_SETUP_FILE ",\n"
+            "                   or import the records with `hivemind dns import`,\n"
+            "                   or forward individual names (dnsmasq: server=/NAME.%s/%s)\n",
             zone, zone, zone, HM_IP_TEXT(&plan->own));
     }
     steps->plan = &rest;

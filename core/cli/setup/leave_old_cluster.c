@@ -76,8 +76,9 @@ static int leave_one(struct hm_client *client, bool is_nginx)
         hm_client_await_end(client);
     } else if (code != EXIT_OK && reply.kind == HM_MSG_answer &&
                (reply.answer.status == HM_NO_QUORUM || reply.answer.status == HM_NOT_READY)) {
-        hm_complain("if that cluster is gone for good: `systemctl stop hivemind%s`, then this "
-                    "command again. Do the same if it has another cluster key by now",
+        hm_complain("if the old cluster is permanently lost or its cluster key has changed, stop "
+                    "the node, then run this command again:\n"
+                    "  systemctl stop hivemind%s",
                     access(HM_SETUP_NGINX_NODE, F_OK) == 0 ? " nginx" : "");
     }
     return code;
@@ -97,8 +98,9 @@ static int check_nginx(void)
         }
     }
     if (runs && access(HM_SETUP_NGINX_NODE, F_OK) != 0) {
-        hm_complain("nothing was changed: nginx is still a member. Take `hivemind { }` and what "
-                    "needs it out of its files until `nginx -t` passes, then reload nginx");
+        hm_complain("cannot move this machine: nginx is a cluster member through a manual "
+                    "configuration. Nothing was changed. Remove the `hivemind { }` block and the "
+                    "directives that depend on it, check with `nginx -t`, and reload nginx");
         return EXIT_FAILED;
     }
     return EXIT_OK;
@@ -127,7 +129,8 @@ static int leave_all(void)
     globfree(&found);
     if (code != EXIT_OK && nginx_left &&
         hm_unit_tell("reload", NULL, "nginx.service", &error) != HM_OK) {
-        hm_complain("nginx has left the cluster; it joins again by `nginx -s reload`");
+        hm_complain("nginx has left the cluster. To make it rejoin, run:\n"
+                    "  nginx -s reload");
     }
     return code;
 }
@@ -142,7 +145,8 @@ static int check_ended(void)
     for (size_t i = 0; i < found.gl_pathc && code == EXIT_OK; i++) {
         struct hm_client client;
         if (open_live(found.gl_pathv[i], &client)) {
-            hm_complain("a node of this machine still answers at %s; end it, then run this again",
+            hm_complain("a node is still running on this machine (socket %s). Stop it, then run "
+                        "this command again",
                         found.gl_pathv[i]);
             hm_client_close(&client);
             code = EXIT_FAILED;
@@ -201,11 +205,12 @@ int hm_setup_put_aside(const char *directory)
         snprintf(aside, sizeof aside, "%s.old%u", directory, number);
     }
     if (!hm_program_succeeds(move, MOVE_MS)) {
-        hm_complain("what is in %s cannot be moved to %s: do that, then run this again", directory,
-                    aside);
+        hm_complain(
+            "cannot move the contents of %s to %s. Move them manually, then run this command again",
+            directory, aside);
         return EXIT_FAILED;
     }
-    printf("  put %s aside as %s\n", directory, aside);
+    printf("  moved %s to %s\n", directory, aside);
     return EXIT_OK;
 }
 
@@ -254,12 +259,14 @@ int hm_setup_move_out(enum hm_setup_move move, const char *new_name)
         /* The drains are first: what somebody works on must not return to service. */
         keeps = keeps && hand_over(new_name, DRAINED, &drained) &&
                 hand_over(new_name, HM_RESTORE_ANNOUNCEMENTS, &announced);
-        printf("  left to you:     %stake your services, zones, roles and backup.conf from the old "
-               "files.\n"
-               "                   Delete them last, when no dataset or secret is there alone:\n"
-               "                   their keys count for the old name, unless it is revoked\n",
+        printf("  next steps:      %scopy your services, zones, roles and backup.conf from the "
+               "*.old directories.\n"
+               "                   Delete those directories once they hold no data or secret that "
+               "you still need.\n"
+               "                   The keys in them stay valid for the old node name until you "
+               "revoke it\n",
                keeps ? ""
-                     : "announce again what this machine served by `hivemind announce`, and\n"
+                     : "register this machine's services again with `hivemind announce`, and\n"
                        "                   ");
     }
     return code;

@@ -38,11 +38,12 @@ static bool takes_files(const struct hm_setup_plan *plan)
     HM_LOCAL(hm_buf, why);
     bool good = hm_nginx_accepts(&plan->nginx, &why);
     if (!good) {
-        hm_complain("nginx stays as it was, as it refuses the new files: %s%s", hm_buf_text(&why),
-                    includes_modules(&plan->nginx)
-                        ? ""
-                        : "; write `include /etc/nginx/modules-enabled/*.conf;` at the top of its "
-                          "nginx.conf");
+        hm_complain(
+            "nginx rejected the generated configuration, so the changes were reverted: %s%s",
+            hm_buf_text(&why),
+            includes_modules(&plan->nginx)
+                ? ""
+                : ". Add `include /etc/nginx/modules-enabled/*.conf;` at the top of nginx.conf");
     }
     return good;
 }
@@ -91,8 +92,9 @@ static bool is_port_free(const struct hm_setup_plan *plan)
         if (owners[i].tcp && !local && strncmp(owners[i].program, "nginx", 5) != 0) {
             HM_LOCAL(hm_buf, who);
             hm_port_owner_describe(&owners[i], &who);
-            hm_complain("%s keeps nginx from its port; end it, or give nginx another one: `%s%s "
-                        "--http-port 8080`",
+            hm_complain("the HTTP port for nginx is in use by %s. Stop that process, or choose "
+                        "another port:\n"
+                        "  %s%s --http-port 8080",
                         hm_buf_text(&who),
                         plan->http_port == 80 && has_default_site() ? "rm " DEFAULT_SITE "; " : "",
                         plan->asked->again);
@@ -152,10 +154,15 @@ static void tell_failure(const struct hm_buf *error, const struct timespec *star
     struct hm_bytes why = told ? hm_nginx_find_reason(&said.output) : (struct hm_bytes){0};
     if (told) {
         bool port_80 = memmem(why.data, why.size, ":80 failed", 10) && has_default_site();
-        hm_complain("nginx does not start: %.*s%s", HM_TEXT(why),
-                    port_80 ? "; its default site wants port 80: `rm " DEFAULT_SITE "`" : "");
+        hm_complain("nginx failed to start: %.*s%s", HM_TEXT(why),
+                    port_80 ? ". The default nginx site listens on port 80; disable it with:\n"
+                              "  rm " DEFAULT_SITE
+                            : "");
     } else {
-        hm_complain("%.*s; `journalctl -u nginx` says more", HM_TEXT(*error));
+        hm_complain("%.*s\n"
+                    "For details, run:\n"
+                    "  journalctl -u nginx",
+                    HM_TEXT(*error));
     }
 }
 
@@ -207,9 +214,9 @@ static bool has_own_address(const struct hm_setup_plan *plan)
     } while (reply.code != ALIVE_CODE && hm_now_ms() < until && poll(NULL, 0, 100) == 0);
     if (reply.code != ALIVE_CODE) {
         hm_addr_format(&own, text);
-        hm_complain("another server of nginx has `listen %s`, and no site of the cluster answers "
-                    "there: write `listen %s;` into both servers of " HM_SETUP_NGINX_SITES
-                    ", and reload nginx",
+        hm_complain("another nginx server block has `listen %s`, so the cluster's virtual hosts "
+                    "are not served at that address. Add `listen %s;` to both server blocks "
+                    "in " HM_SETUP_NGINX_SITES ", and reload nginx",
                     text, text);
     }
     return reply.code == ALIVE_CODE;
@@ -243,15 +250,15 @@ int hm_setup_step_nginx(struct hm_setup_steps *steps)
         if (status == HM_DENIED) {
             hm_complain("%s", hm_buf_text(&why));
         } else if (status == HM_NAME_TAKEN || status == HM_NOT_FOUND) {
-            hm_complain("the node of nginx is not let in: %s%s", hm_buf_text(&why),
+            hm_complain("the nginx node cannot join the cluster: %s%s", hm_buf_text(&why),
                         plan->asked->backup && status == HM_NAME_TAKEN
-                            ? ". If that is the lost machine's nginx, `hivemind revoke` it"
+                            ? ". If that is the nginx node of the lost machine, remove it with "
+                              "`hivemind revoke`"
                             : "");
         } else {
-            hm_complain(
-                "nginx runs, but does not know the cluster's services after %d s; its error "
-                "log and `hivemind members` say why",
-                READY_MS / 1000);
+            hm_complain("nginx is running, but has not loaded the service catalog after %d s. "
+                        "Check the nginx error log and `hivemind members`",
+                        READY_MS / 1000);
         }
         code = EXIT_FAILED;
     }

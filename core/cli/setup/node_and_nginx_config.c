@@ -63,7 +63,10 @@ void hm_setup_write_join(const struct hm_setup_plan *plan, struct hm_buf *out)
     if (asked->join_count == 0) {
         return;
     }
-    hm_buf_append_text(out, "\n# Members that it asks to be let in; any will do.\njoin:\n");
+    hm_buf_append_text(
+        out, "\n"
+             "# Cluster members to contact when joining. One reachable member is enough.\n"
+             "join:\n");
     for (size_t i = 0; i < asked->join_count; i++) {
         put_value(out, HM_CONF_YAML, "  - ", asked->join[i], "\n");
     }
@@ -73,22 +76,24 @@ static void write_dns(const struct hm_setup_plan *plan, struct hm_buf *out)
 {
     hm_buf_append_text(out, "\ndns:\n");
     if (hm_addr_is_none(&plan->listen)) {
-        hm_buf_append_text(out, "  # listen: [10.0.0.1]  # without it at every address, port 53\n");
+        hm_buf_append_text(out, "  # listen: [10.0.0.1]  # default: all addresses, port 53\n");
     } else {
-        hm_buf_printf(out,
-                      "  # %s has port 53 of this machine, and is to forward these zones here.\n"
-                      "  listen: [\"%s\"]\n",
-                      plan->busy.program[0] ? plan->busy.program : "Another DNS server",
-                      HM_ADDR_TEXT(&plan->listen));
+        hm_buf_printf(
+            out,
+            "  # %s uses port 53 on this machine, and must forward the zones to this port.\n"
+            "  listen: [\"%s\"]\n",
+            plan->busy.program[0] ? plan->busy.program : "Another DNS server",
+            HM_ADDR_TEXT(&plan->listen));
     }
     hm_buf_append_text(out, "  zones:\n");
     for (size_t i = 0; i < plan->zone_count; i++) {
         put_value(out, HM_CONF_YAML, "    - name: ", plan->zones[i], "\n");
     }
-    hm_buf_append_text(out, "  # A flood with forged addresses gets little back. Your own networks "
-                            "have no limit; add others.\n"
+    hm_buf_append_text(out, "  # Response rate limiting mitigates DNS amplification attacks. Add "
+                            "your networks to `exempt`.\n"
                             "  filters:\n"
-                            "    - rrl:\n        responses_per_second: 200  # to one network\n"
+                            "    - rrl:\n"
+                            "        responses_per_second: 200  # per client network\n"
                             "        exempt: [127.0.0.0/8, 10.0.0.0/8, 172.16.0.0/12, "
                             "192.168.0.0/16, 169.254.0.0/16, 100.64.0.0/10,\n"
                             "                 \"::1/128\", \"fc00::/7\", \"fe80::/10\"]\n");
@@ -97,8 +102,10 @@ static void write_dns(const struct hm_setup_plan *plan, struct hm_buf *out)
 static void write_services(const struct hm_setup_plan *plan, struct hm_buf *out)
 {
     const struct hm_setup *asked = plan->asked;
-    hm_buf_append_text(out, "\n# What this machine serves. `hivemind announce` adds to it, without "
-                            "a line here.\n");
+    hm_buf_append_text(
+        out,
+        "\n"
+        "# Services on this machine. You can also register services with `hivemind announce`.\n");
     if (asked->service_count == 0) {
         hm_buf_printf(out,
                       "# services:\n#   - name: web\n#     port: 8080\n#     vhosts: [web.%s]\n"
@@ -117,28 +124,32 @@ void hm_setup_write_node(const struct hm_setup_plan *plan, struct hm_buf *out)
 {
     const struct hm_setup *asked = plan->asked;
     hm_buf_append_text(out,
-                       "# The node of this machine. After a change:\n"
+                       "# Configuration of this machine's Hivemind node. After a change, run:\n"
                        "#   hivemind check-config\n"
-                       "#   systemctl reload hivemind    (fails if only a restart takes it over)\n"
-                       "# `hivemind schema --manual` describes every key.\n\n");
+                       "#   systemctl reload hivemind    (fails if the change requires a restart)\n"
+                       "# `hivemind schema --manual` describes every key.\n"
+                       "\n");
     put_value(out, HM_CONF_YAML, "name: ", plan->name.text,
-              "\nkey_file: " HM_SETUP_KEY "  # who has it can be in the cluster\n");
+              "\n"
+              "key_file: " HM_SETUP_KEY "  # shared by all nodes; keep it secret\n");
     write_roles(plan, out);
     if (asked->advertise) {
         put_value(out, HM_CONF_YAML, "advertise: ", asked->advertise, "\n");
     }
     if (!plan->systemd) {
-        hm_buf_append_text(out,
-                           "user: " HM_SETUP_USER "  # which it becomes when root starts it\n");
+        hm_buf_append_text(out, "user: " HM_SETUP_USER
+                                "  # the node switches to this user when started as root\n");
     }
     hm_setup_write_join(plan, out);
     if (plan->roles & HM_SETUP_DNS) {
         write_dns(plan, out);
     }
     if (plan->roles & HM_SETUP_HTTP) {
-        hm_buf_append_text(out, "\n# The page about the cluster is for this machine alone. "
-                                "Another address needs `tokens`, too.\n"
-                                "# http: {listen: \"127.0.0.1:8610\"}\n");
+        hm_buf_append_text(
+            out,
+            "\n"
+            "# The web UI listens on loopback only. Any other address also requires `tokens`.\n"
+            "# http: {listen: \"127.0.0.1:8610\"}\n");
     }
     if (plan->roles & HM_SETUP_HOST) {
         write_services(plan, out);
@@ -154,9 +165,12 @@ void hm_setup_write_nginx_service(const struct hm_setup_plan *plan, struct hm_bu
         return;
     }
     hm_buf_printf(out,
-                  "# nginx as a service: `hivemind drain` takes it out of DNS, and an address for "
-                  "all sites can\n# move between machines (`hivemind vip add ADDRESS --sites`).\n"
-                  "services:\n  - name: " HM_SITES_SERVICE "\n    port: %u\n",
+                  "# Registers nginx as a service, so that `hivemind drain` removes it from DNS "
+                  "and a virtual IP can\n"
+                  "# fail over between nginx machines (`hivemind vip add ADDRESS --sites`).\n"
+                  "services:\n"
+                  "  - name: " HM_SITES_SERVICE "\n"
+                  "    port: %u\n",
                   plan->http_port);
     /* A file that a person has edited may lack what the check asks for. */
     if (hm_made_file_look(HM_SETUP_NGINX_SITES, (struct hm_bytes){0}) != HM_MADE_EDITED ||
@@ -205,9 +219,11 @@ void hm_setup_write_nginx_node(const struct hm_setup_plan *plan, struct hm_buf *
     if (!nginx->enabled[0] || strcmp(nginx->enabled, HM_SETUP_NGINX_NODE) == 0) {
         put_value(out, HM_CONF_NGINX, "load_module ", nginx->module, ";\n");
     }
-    hm_buf_append_text(out, "# nginx is a member of the cluster; its sites are in "
-                            "../conf.d/hivemind.conf.\nhivemind {\n    key_file " HM_SETUP_KEY
-                            ";\n    join");
+    hm_buf_append_text(
+        out, "# Makes nginx a cluster member. The server blocks are in ../conf.d/hivemind.conf.\n"
+             "hivemind {\n"
+             "    key_file " HM_SETUP_KEY ";\n"
+             "    join");
     write_peers(plan, out);
     /* By itself nginx's node would keep an IPv4 address, which nodes with IPv6 do not reach. */
     if (plan->own.family == 6 &&
@@ -267,48 +283,54 @@ size_t hm_setup_read_nginx_zones(char names[][HM_DOMAIN_MAX + 1], const char **z
 void hm_setup_write_nginx_sites(const struct hm_setup_plan *plan, struct hm_buf *out)
 {
     hm_buf_append_text(
-        out, "# Sites that services of the cluster have claimed: `hivemind announce NAME PORT "
-             "--vhost SITE`.\n"
+        out, "# Proxies the virtual hosts registered with `hivemind announce NAME PORT --vhost "
+             "HOSTNAME`.\n"
              "upstream hivemind_sites { hivemind vhost=$host wait=10s; keepalive 64; "
              "keepalive_timeout 1s; }\n"
              "map $http_upgrade $hivemind_connection { default upgrade; '' ''; }  # WebSocket\n"
-             "\nserver {\n");
+             "\n"
+             "server {\n");
     write_listen(plan->http_port, "", out);
     if (plan->https) {
         write_listen(443, " ssl", out);
-        hm_buf_append_text(out, "    ssl_certificate $hivemind_certificate;  # those of `hivemind "
-                                "https add`\n"
-                                "    ssl_certificate_key $hivemind_certificate_key;\n");
+        hm_buf_append_text(
+            out, "    ssl_certificate $hivemind_certificate;  # managed with `hivemind https`\n"
+                 "    ssl_certificate_key $hivemind_certificate_key;\n");
     }
-    hm_buf_append_text(out,
-                       "    # The zones with all below them, so that `certbot --nginx` does not "
-                       "take this server for one site.\n    server_name");
+    hm_buf_append_text(out, "    # The zones and their subdomains. Regular expressions keep "
+                            "`certbot --nginx` from editing this block.\n"
+                            "    server_name");
     for (size_t i = 0; i < plan->zone_count; i++) {
         write_zone(plan->zones[i], out);
     }
     hm_buf_append_text(
-        out,
-        ";\n    server_name hivemind.sites;  # by this name it gets the sites of "
-        "services that no server names\n"
-        "    client_max_body_size 0;  # no limit: nginx keeps an upload on its disk first\n"
-        "    proxy_buffer_size 16k;  # for headers: single sign-on sends more than the usual 4k\n"
-        "    proxy_buffers 8 16k;\n"
-        "    request_pool_size 12k;  # all that a usual request needs, in one block of memory\n"
-        "    proxy_connect_timeout 3s;  # a machine that is silent\n"
-        "    proxy_http_version 1.1;\n"
-        "    proxy_cache_key $hivemind_scheme://$host$request_uri;  # where you add proxy_cache\n"
-        "    proxy_set_header Host $host;\n"
-        "    proxy_set_header Upgrade $http_upgrade;\n"
-        "    proxy_set_header Connection $hivemind_connection;\n"
-        "    proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n"
-        "    proxy_set_header X-Forwarded-Proto $hivemind_scheme;\n"
-        "    if ($hivemind_acme_response) { return 200 $hivemind_acme_response; }  # `hivemind "
-        "https on`\n"
-        "    location / {\n"
-        "        if ($hivemind_vhost = \"\") { return 404; }\n"
-        "        if ($hivemind_https) { return 307 https://$host$request_uri; }\n"
-        "        proxy_pass http://hivemind_sites;\n    }\n}\n\n"
-        "# The routing table, for this machine: curl http://" HM_SETUP_NGINX_STATUS "\nserver {\n");
+        out, ";\n"
+             "    server_name hivemind.sites;  # special name: receives virtual hosts that match "
+             "no other server block\n"
+             "    client_max_body_size 0;  # no limit; nginx buffers uploads on disk\n"
+             "    proxy_buffer_size 16k;  # single sign-on headers can exceed the default of 4k\n"
+             "    proxy_buffers 8 16k;\n"
+             "    request_pool_size 12k;  # a typical request fits into one memory block\n"
+             "    proxy_connect_timeout 3s;  # fail over quickly from an unreachable machine\n"
+             "    proxy_http_version 1.1;\n"
+             "    proxy_cache_key $hivemind_scheme://$host$request_uri;  # used only if you enable "
+             "proxy_cache\n"
+             "    proxy_set_header Host $host;\n"
+             "    proxy_set_header Upgrade $http_upgrade;\n"
+             "    proxy_set_header Connection $hivemind_connection;\n"
+             "    proxy_set_header X-Forwarded-For $proxy_add_x_forwarded_for;\n"
+             "    proxy_set_header X-Forwarded-Proto $hivemind_scheme;\n"
+             "    if ($hivemind_acme_response) { return 200 $hivemind_acme_response; }  # ACME "
+             "HTTP-01 challenge\n"
+             "    location / {\n"
+             "        if ($hivemind_vhost = \"\") { return 404; }\n"
+             "        if ($hivemind_https) { return 307 https://$host$request_uri; }\n"
+             "        proxy_pass http://hivemind_sites;\n"
+             "    }\n"
+             "}\n"
+             "\n"
+             "# The routing table, for local clients only: curl http://" HM_SETUP_NGINX_STATUS "\n"
+             "server {\n");
     write_listen(plan->http_port, "", out);
     hm_buf_append_text(out, "    server_name " HM_SETUP_NGINX_STATUS ";\n"
                             "    location / { allow 127.0.0.0/8; allow ::1; deny all; "

@@ -39,10 +39,11 @@ static enum hm_status open_data(const char *name, struct data *data, struct hm_b
     *data = (struct data){name, hm_disk_open(AT_FDCWD, name, true)};
     snprintf(data->path, sizeof data->path, "/proc/self/fd/%d", data->fd);
     if (data->fd < 0) {
-        hm_buf_printf(error, "%s: %s%s", name, strerror(errno),
-                      errno == ELOOP
-                          ? "; root follows no link here: name the directory itself by `data_dir:`"
-                          : "");
+        hm_buf_printf(
+            error, "%s: %s%s", name, strerror(errno),
+            errno == ELOOP
+                ? ". Symbolic links are not followed here; set `data_dir` to the directory itself"
+                : "");
         return HM_IO;
     }
     enum hm_status status = hm_disk_check_format(name, error);
@@ -56,8 +57,10 @@ static enum hm_status open_data(const char *name, struct data *data, struct hm_b
     data->had_key = is_read && hm_key_parse(hm_buf_view(&text), &data->seed) == HM_OK;
     hm_wipe(text.data, text.size);
     if (!data->had_key) {
-        hm_buf_printf(error, "%s/" HM_NODE_KEY_FILE ": %s; restore it from a copy, or remove it",
-                      name, is_read ? "it is damaged" : strerror(errno));
+        hm_buf_printf(error,
+                      "cannot read %s/" HM_NODE_KEY_FILE
+                      ": %s. Restore the file from a backup, or delete it",
+                      name, is_read ? "the file is corrupt" : strerror(errno));
     }
     return data->had_key ? HM_OK : HM_IO;
 }

@@ -23,9 +23,10 @@ static int check_dns_port(const struct hm_setup_plan *plan)
     }
     HM_LOCAL(hm_buf, who);
     hm_port_owner_describe(&plan->busy, &who);
-    hm_complain("%s has the port on which the node is to answer DNS; to let it forward your zones "
-                "to the node instead: `mkdir -p " HM_SETUP_DIRECTORY
-                "/conf.d; echo 'dns: {listen: [\"%s:%u\"]}' > %s; %s`",
+    hm_complain("the node's DNS port is in use by %s. To move the node to another port and have "
+                "that server forward your zones to it, run:\n"
+                "  mkdir -p " HM_SETUP_DIRECTORY
+                "/conf.d; echo 'dns: {listen: [\"%s:%u\"]}' > %s; %s",
                 hm_buf_text(&who), plan->own.family == 4 ? "0.0.0.0" : "[::]",
                 hm_setup_free_dns_port(), HM_SETUP_BESIDE("dns-port.yaml"), plan->asked->again);
     return EXIT_FAILED;
@@ -46,10 +47,10 @@ int hm_setup_step_port(struct hm_setup_steps *steps)
             strcmp(owners[i].unit, HM_SETUP_UNIT) != 0) {
             HM_LOCAL(hm_buf, who);
             hm_port_owner_describe(&owners[i], &who);
-            hm_complain(
-                "%s has the node's port; if it is a node of this machine, there is one already: "
-                "`hivemind status`. To replace it, end it first: `systemctl disable --now %s`",
-                hm_buf_text(&who), owners[i].unit[0] ? owners[i].unit : "UNIT");
+            hm_complain("the node's port is in use by %s. If that is a Hivemind node, check it "
+                        "with `hivemind status`. To replace it, stop it first:\n"
+                        "  systemctl disable --now %s",
+                        hm_buf_text(&who), owners[i].unit[0] ? owners[i].unit : "UNIT");
             return EXIT_FAILED;
         }
     }
@@ -73,9 +74,9 @@ static int start_unit(struct hm_setup_steps *steps)
     struct hm_buf error = {0};
     hm_unit_look(HM_SETUP_UNIT, &unit);
     if (!unit.known) {
-        hm_complain("systemd does not know " HM_SETUP_UNIT
-                    ": install the package hivemind, or `./build.sh install /usr`, then `systemctl "
-                    "daemon-reload`");
+        hm_complain("systemd unit " HM_SETUP_UNIT " not found. Install the hivemind package (or "
+                    "run `./build.sh install /usr`), then run:\n"
+                    "  systemctl daemon-reload");
         return EXIT_FAILED;
     }
     bool stands = strcmp(unit.active, "active") == 0 || strcmp(unit.active, "activating") == 0;
@@ -94,7 +95,7 @@ static int start_unit(struct hm_setup_steps *steps)
         return EXIT_FAILED;
     }
     if (outdated) {
-        hm_setup_say(steps, "restarted " HM_SETUP_UNIT ", which was older than its files");
+        hm_setup_say(steps, "restarted " HM_SETUP_UNIT " to load the changed files");
     } else if (!stands || !unit.enabled) {
         hm_setup_say(steps, stands ? "enabled " HM_SETUP_UNIT : "started " HM_SETUP_UNIT);
     }
@@ -110,7 +111,7 @@ static void start_backups(struct hm_setup_steps *steps)
     hm_unit_look(BACKUPS, &unit);
     if (steps->plan->roles & HM_SETUP_CONTROL && strcmp(unit.file, "disabled") == 0 &&
         hm_went_well(hm_unit_tell("enable", "--now", BACKUPS, &error), &error)) {
-        hm_setup_say(steps, "enabled " BACKUPS ", a backup each day in " HM_SETUP_BACKUPS);
+        hm_setup_say(steps, "enabled " BACKUPS " for daily backups to " HM_SETUP_BACKUPS);
     }
 }
 
@@ -120,13 +121,16 @@ static int await(const struct hm_setup_plan *plan)
     uint32_t most_ms = plan->lost ? LOST_MS : READY_MS;
     int code = EXIT_OK;
     if (!hm_setup_await_node(plan, most_ms, &why)) {
-        hm_complain("the node is not ready: %s; `hivemind doctor` looks for the cause",
+        hm_complain("the node is not ready: %s\n"
+                    "To find the cause, run:\n"
+                    "  hivemind doctor",
                     hm_buf_text(&why));
         code = EXIT_FAILED;
     } else if (plan->roles & HM_SETUP_DNS && !hm_setup_await_dns(plan, &plan->dns, DNS_MS)) {
-        hm_complain("the node runs, but its DNS server does not answer at %s; `journalctl -u "
-                    "hivemind` says why",
-                    HM_ADDR_TEXT(&plan->dns));
+        hm_complain(
+            "the node is running, but its DNS server does not respond at %s. Check the log:\n"
+            "  journalctl -u hivemind",
+            HM_ADDR_TEXT(&plan->dns));
         code = EXIT_FAILED;
     }
     return code;
@@ -139,7 +143,8 @@ static bool is_started_anew(const struct hm_setup_plan *plan)
     struct hm_port_owner owner;
     bool outdated = hm_port_owners(HM_DAEMON_PORT, &owner, 1) == 1 && is_outdated(plan, owner.pid);
     if (outdated) {
-        printf("  the node that runs (pid %d) is older than its files: end it\n", owner.pid);
+        printf("  stop the running node (pid %d): its files have changed since it started\n",
+               owner.pid);
     }
     return !outdated;
 }

@@ -18,35 +18,38 @@ static void list_roles(const struct hm_setup_plan *plan, struct hm_buf *out)
     for (size_t i = 0; i < count; i++) {
         hm_buf_printf(out, "%s%s", i == 0 ? "" : i + 1 < count ? ", " : " and ", names[i].text);
     }
-    hm_buf_append_text(out, count > 1 ? " run" : " runs");
+    hm_buf_append_text(out, count > 1 ? " are running" : " is running");
 }
 
 static void print_ports(const struct hm_setup_plan *plan)
 {
     bool nginx = plan->roles & HM_SETUP_NGINX;
     bool dns = plan->roles & HM_SETUP_DNS;
-    printf("  open to nodes:   UDP and TCP %s%s\n", hm_setup_has_daemon(plan) ? "9610" : "9611",
+    printf("  firewall ports:  from other nodes: UDP and TCP %s%s\n",
+           hm_setup_has_daemon(plan) ? "9610" : "9611",
            hm_setup_has_daemon(plan) && nginx ? ", 9611" : "");
     if (hm_setup_has_daemon(plan)) {
-        puts("  and to nginx:    the port of each service that you announce here");
+        puts("                   from nginx nodes: the port of each service on this machine");
     }
     if (dns || nginx) {
-        printf("  and to clients:  %s", dns ? "UDP and TCP 53" : "");
+        printf("                   from clients:     %s", dns ? "UDP and TCP 53" : "");
         if (nginx) {
             printf("%sTCP %u%s", dns ? ", " : "", plan->http_port, plan->https ? ", 443" : "");
         }
         putchar('\n');
     }
     if (nginx && plan->http_port != HM_SITES_PORT) {
-        printf(
-            "  other machines:  `join` and `init --restore` need --http-port %u, too, if visitors "
-            "are to use that port: while any nginx has port 80, DNS leads them there\n",
-            plan->http_port);
+        printf("  other machines:  also pass --http-port %u to `join` and `restore` if clients "
+               "should use this port.\n"
+               "                   While any nginx uses port 80, DNS returns only the machines "
+               "that use port 80\n",
+               plan->http_port);
     }
     if (nginx && !plan->https && plan->http_port == HM_SITES_PORT) {
-        puts("  for HTTPS:       port 443 is left to your own server, which gets the visitors of "
-             "the cluster's sites, too, unless these have a `server` there: see Certificates in "
-             "`hivemind help nginx`");
+        puts("  HTTPS:           your existing server keeps port 443 and also receives HTTPS "
+             "requests for the\n"
+             "                   cluster's virtual hosts. To serve them over HTTPS, see `hivemind "
+             "help https`");
     }
 }
 
@@ -66,14 +69,15 @@ static void print_page(const struct hm_setup_plan *plan)
     }
     const char *page = HM_ADDR_TEXT(&plan->page);
     if (hm_port_owners(plan->page.port, &owner, 1) == 1 && strcmp(owner.program, "hivemind") != 0) {
-        printf("  no page:         %s has port %u; name another one in " HM_SETUP_FILE
-               ", as http: {listen: \"127.0.0.1:%u\"}, then run `%s` again\n",
-               owner.program[0] ? owner.program : "another program", plan->page.port,
+        printf("  web UI:          unavailable, because %s uses port %u. Set another port "
+               "in " HM_SETUP_FILE ",\n"
+               "                   such as http: {listen: \"127.0.0.1:%u\"}, then run `%s` again\n",
+               owner.program[0] ? owner.program : "another process", plan->page.port,
                plan->page.port + 1, plan->asked->again);
     } else {
-        printf("  see it:          http://%s/", page);
+        printf("  web UI:          http://%s/", page);
         if (hm_addr_is_loopback(&plan->page)) {
-            printf(" in a browser; from elsewhere `ssh -L %u:%s %s` first", plan->page.port, page,
+            printf(" (for remote access: `ssh -L %u:%s %s`)", plan->page.port, page,
                    HM_IP_TEXT(&plan->own));
         }
         putchar('\n');
@@ -88,7 +92,8 @@ static void print_next(const struct hm_setup_plan *plan)
     if (!(plan->roles & (HM_SETUP_DNS | HM_SETUP_NGINX))) {
         return;
     }
-    printf("  serve something: hivemind announce web 8080%s%s\n  then ask for it: ",
+    printf("  add a service:   hivemind announce web 8080%s%s\n"
+           "  test it:         ",
            plan->roles & HM_SETUP_NGINX ? " --vhost web." : "",
            plan->roles & HM_SETUP_NGINX ? zone : "");
     if (plan->roles & HM_SETUP_DNS) {
@@ -107,23 +112,23 @@ static void print_next(const struct hm_setup_plan *plan)
     }
     putchar('\n');
     if (plan->roles & HM_SETUP_NGINX && !(plan->roles & HM_SETUP_VIP) && plan->asked->join_count) {
-        printf(
-            "  when one fails:  `hivemind role add vip` on each machine with nginx, then `hivemind "
-            "vip add ADDRESS --sites`: all sites have an address that moves\n");
+        printf("  for failover:    run `hivemind role add vip` on each nginx machine, then\n"
+               "                   `hivemind vip add ADDRESS --sites` to give all virtual hosts a "
+               "virtual IP\n");
     }
 }
 
 /* Prints what to start by hand, without systemd. */
 static void print_start(const struct hm_setup_plan *plan)
 {
-    printf(
-        "no systemd runs here: start it by hand, then run `%s` again to see whether it answers\n",
-        plan->asked->again);
+    printf("systemd is not running. Start the following manually, then run `%s` again to verify "
+           "the setup:\n",
+           plan->asked->again);
     if (hm_setup_has_daemon(plan)) {
         printf("  hivemind run -c " HM_SETUP_FILE "\n");
     }
     if (plan->roles & HM_SETUP_NGINX) {
-        printf("  nginx            (or `nginx -s reload` where it runs)\n");
+        printf("  nginx            (or `nginx -s reload` if nginx is already running)\n");
     }
 }
 
@@ -139,7 +144,7 @@ void hm_setup_print_result(const struct hm_setup_steps *steps)
     if (steps->changes == 0) {
         printf("nothing to change: ");
     }
-    printf("%s; services are answered at NAME.%s\n", hm_buf_text(&list), plan->zones[0]);
+    printf("%s; services resolve as NAME.%s\n", hm_buf_text(&list), plan->zones[0]);
     if (plan->asked->tell_more && hm_setup_has_daemon(plan)) {
         HM_LOCAL(hm_buf, path);
         hm_setup_find_socket(plan, &path);
@@ -149,8 +154,9 @@ void hm_setup_print_result(const struct hm_setup_steps *steps)
     print_next(plan);
     print_page(plan);
     if (is_aside_alone(plan)) {
-        printf("  port 53 is free: clients ask there; delete the line `listen:` under dns: "
-               "in " HM_SETUP_FILE ", then run `%s` again\n",
+        printf("  port 53 is free: clients query port 53, but the node uses another port. Delete "
+               "`listen` under `dns`\n"
+               "                   in " HM_SETUP_FILE ", then run `%s` again\n",
                plan->asked->again);
     }
     fflush(stdout); /* before the warnings */
@@ -164,12 +170,13 @@ void hm_setup_print_result(const struct hm_setup_steps *steps)
         return;
     }
     if (plan->nginx.module[0] || plan->nginx.enabled[0]) {
-        printf(
-            "  no web sites:    nginx is no member of the cluster; `hivemind init --roles nginx` "
-            "makes it one\n");
+        printf("  reverse proxy:   not set up, because nginx is not a cluster member. To add it, "
+               "run:\n"
+               "                   hivemind init --roles nginx\n");
     } else {
-        printf("  no web sites:    nginx with hivemind's module is not here; install nginx and "
-               "libnginx-mod-http-hivemind from the same source as hivemind, then `%s`%s\n",
+        printf("  reverse proxy:   not set up. Install nginx and libnginx-mod-http-hivemind from "
+               "the same source\n"
+               "                   as hivemind, then run `%s`%s\n",
                plan->asked->keeps_roles ? "hivemind init --roles nginx" : plan->asked->again,
                plan->asked->keeps_roles ? "" : " again");
     }

@@ -50,7 +50,7 @@ static int restore(struct hm_setup_steps *steps, const char *directory)
             const char *behind = replace + strlen(" --replace");
             memmove(replace, behind, strlen(behind) + 1);
         }
-        hm_setup_say(steps, "restored the cluster into %s, as of event %llu", directory,
+        hm_setup_say(steps, "restored the cluster into %s (log index %llu)", directory,
                      (unsigned long long)hm_state_view(plan->asked->backup->state)->index);
         fputs(hm_buf_text(&notes), stdout);
     }
@@ -67,8 +67,8 @@ int hm_setup_step_restore(struct hm_setup_steps *steps)
         return EXIT_OK;
     }
     if (plan->votes) { /* of this cluster, as the plan has checked */
-        printf("  kept %s, which has this cluster's data: nothing is restored over it without "
-               "--replace\n",
+        printf("  kept %s, which already contains this cluster's data; use --replace to overwrite "
+               "it\n",
                directory);
     } else {
         code = restore(steps, directory);

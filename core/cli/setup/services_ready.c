@@ -161,7 +161,7 @@ static void read_log(struct hm_buf *why)
     if (hm_program_run(argv, ANSWER_MS, &said) == HM_OK && said.output.size > 0) {
         hm_buf_append(why, said.output.data, said.output.size - 1);
     } else {
-        hm_buf_append_text(why, "it does not run; `journalctl -u hivemind` says why");
+        hm_buf_append_text(why, "it is not running (see `journalctl -u hivemind`)");
     }
 }
 

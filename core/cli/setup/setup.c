@@ -31,11 +31,10 @@ bool hm_setup_parse_roles(const char *text, unsigned *out, struct hm_buf *error)
         struct hm_name name = {0};
         unsigned role = hm_name_set(&name, text, size) ? hm_setup_role_of(&name) : 0;
         if (role == 0) {
-            hm_buf_append_text(error, "a machine's roles are some of ");
+            hm_buf_printf(error, "unknown role '%.*s': choose from ", (int)size, text);
             for (size_t i = 0; i < HM_SETUP_ROLE_COUNT; i++) {
                 hm_buf_printf(error, "%s%s", i ? "," : "", hm_setup_roles[i].name);
             }
-            hm_buf_printf(error, ", not '%.*s'", (int)size, text);
             return false;
         }
         found |= role;
@@ -54,7 +53,7 @@ bool hm_setup_parse_service(const char *text, struct hm_setup_service *out, stru
     struct hm_name name;
     if (port == 0 || port > UINT16_MAX || *end || !hm_name_set(&name, text, size) ||
         !hm_conf_name_fits(HM_CONF_SERVICE, name.text)) {
-        hm_buf_printf(error, "a service is NAME:PORT, such as web:8080, not '%s'", text);
+        hm_buf_printf(error, "invalid service '%s': expected NAME:PORT, such as web:8080", text);
         return false;
     }
     *out = (struct hm_setup_service){name, (uint16_t)port};
@@ -64,8 +63,8 @@ bool hm_setup_parse_service(const char *text, struct hm_setup_service *out, stru
 void hm_setup_tell_zones(const struct hm_setup *setup)
 {
     fprintf(setup->dry_run ? stderr : stdout,
-            "  a DNS server here gets the first %d zones of the cluster: write others into its "
-            "file, as `hivemind dns zones` lists them\n",
+            "  only the first %d zones of the cluster are configured automatically; add the others "
+            "from `hivemind dns zones` to this node's configuration\n",
             HM_SETUP_ZONES_MAX);
 }
 
@@ -169,7 +168,9 @@ static int carry_out(struct hm_setup_plan *plan)
     if (code == EXIT_OK) {
         hm_setup_print_result(&steps);
     } else {
-        hm_complain("not finished; `%s` goes on from here", plan->asked->again);
+        hm_complain("setup did not finish. To resume it, run:\n"
+                    "  %s",
+                    plan->asked->again);
     }
     hm_buf_fini(&steps.advice);
     return code;
@@ -180,7 +181,8 @@ void hm_setup_take_turn(void)
     /* Only root can open the file, so no other user holds a run up. */
     int fd = open(LOCK_FILE, O_RDONLY | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (fd >= 0 && flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK) {
-        hm_complain("waiting for another `hivemind init` or `hivemind join` on this machine");
+        hm_complain(
+            "waiting for another `hivemind init` or `hivemind join` on this machine to finish");
         (void)flock(fd, LOCK_EX);
     }
 }
@@ -192,7 +194,8 @@ int hm_setup_run(const struct hm_setup *setup)
     int code = EXIT_OK;
     HM_ASSERT(!setup->token || setup->key);
     if (!setup->dry_run && geteuid() != 0) {
-        hm_complain("only root sets a machine up: `sudo %s`; --dry-run shows the files to anybody",
+        hm_complain("setup requires root (any user can preview the files with --dry-run). Run:\n"
+                    "  sudo %s",
                     setup->again);
         return EXIT_FAILED;
     }
