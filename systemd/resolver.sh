@@ -9,7 +9,7 @@ for place in systemd-resolved:/etc/systemd/resolved.conf.d dnsmasq:/etc/dnsmasq.
     unit=${place%%:*} from=${place#*:}/hivemind.conf
     to=$from~
     if [ "$1" = back ]; then to=$from from=$from~; fi
-    grep -qs "^# The cluster's DNS server answers for its zones" "$from" || continue
+    grep -qs "^# Forwards the cluster zones to the Hivemind DNS server" "$from" || continue
     if ! mv "$from" "$to" 2>/dev/null; then
         echo "  $unit still asks this node for names; \`sudo $0 $1\` changes that"
     elif systemctl is-active --quiet "$unit" && systemctl restart "$unit"; then

@@ -348,7 +348,7 @@ def test_restored_on_another_machine():
         assert restore(other, file, "--yes").returncode == 0
         until("it leads", other.start().is_healthy)
         until("the host is cut off", lambda: not host.is_healthy())
-        assert "restored at another address, write that under `join`" in doctor(host)
+        assert "restored at another address" in doctor(host)
         assert "do not arrive" not in doctor(other), "no firewall is in the way"
         nodes[0].start()
         until("the old one is fenced", lambda: nodes[0].facts().get("phase") == "fenced", 60)
@@ -671,7 +671,7 @@ def test_a_dataset_without_its_disk():
         shutil.rmtree(node.data / "store")
         node.start()
         until("it is back", node.is_healthy)
-        until("doctor says so", lambda: "dataset blog is empty, and its backup is not" in doctor())
+        until("doctor says so", lambda: "dataset blog is empty" in doctor())
         assert "gzip -dc /var/backups/hivemind/store/blog.gz | hivemind store import blog" in doctor()
         good(node, "store set", "blog", "ann", "age=34")
         node.stop()

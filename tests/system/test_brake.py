@@ -46,7 +46,7 @@ def test_many_hosts_at_once():
         told = {one["host"]: one["reason"] for one in control.json("services")}
         assert told["h1"] == "" and "removal brake" in told["h2"], told
         said = hivemind("doctor", "-c", control.file).stdout
-        assert "joined: healthy, but 3 hosts failed together" in said and "hivemind services" in said, said
+        assert "membership: healthy, but 3 hosts failed together" in said and "hivemind services" in said, said
 
         until("they are let go", lambda: control.facts()["removal_brake.hosts"] == "0")
         until("only the living one is answered",

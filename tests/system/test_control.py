@@ -132,7 +132,7 @@ def test_doctor_counts_voters():
         until("the host is in it", host.is_healthy)
         assert "on no other machine" in first.ask("leave").stderr, "debian/hivemind.prerm refuses by that to end a cluster of others"
         second = start(2)
-        until("two are no better", lambda: "only 1 of the 2 control nodes votes" in told("notes"))
+        until("two are no better", lambda: "only 1 of the 2 control nodes is a voter" in told("notes"))
         assert not told()
         third = start(3)
         until("all vote", lambda: voters(first) == 3)
@@ -140,7 +140,7 @@ def test_doctor_counts_voters():
 
         for node in second, third:
             node.signal(signal.SIGSTOP)
-        until("they hang", lambda: told().count("takes connections, but no part in the control plane") == 2)
+        until("they hang", lambda: told().count("accepts connections, but does not participate") == 2)
         for node in second, third:
             node.signal(signal.SIGCONT)
         until("they go on", lambda: not told())

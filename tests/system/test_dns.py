@@ -492,7 +492,7 @@ def test_query_tells_why():
             until("one who serves the zone tells", lambda n=node: "source: zone lab.internal itself\n" in
                   n.ask("dns query", "lab.internal", "SOA", "--trace").stdout)
         until("the doctor names a zone that d1 lacks", lambda: "note: dns-zones: zone lab.internal: answered by d2, "
-              "refused by d1" in servers.control.ask("doctor").stdout)
+              "but not by d1" in servers.control.ask("doctor").stdout)
         told = query("_db._tcp.corp.internal", "A", "--trace").stdout
         assert "records of other types" in told and "max_answers" not in told, told
         soa = query("corp.internal", "SOA").stdout

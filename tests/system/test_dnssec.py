@@ -367,7 +367,7 @@ def test_doctor_asks_the_parent():
         assert not found and second in note, (found, note)
         assert "nothing more to do" in node.ask("dns rollover", ZONE, "--skip-ds-check").stdout
         found, note = look()
-        assert "which goes at 20" in found and second in found and not note, (found, note)
+        assert "removed at 20" in found and second in found and not note, (found, note)
         have(second)
         assert look() == ("", "")
 

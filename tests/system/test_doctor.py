@@ -290,12 +290,12 @@ def fault_not_restarted(world):
 
 def fault_socket_removed(world):
     (world.web.dir / "socket").unlink()
-    return "running"
+    return "process"
 
 
 def fault_killed(world):
     world.web.stop()
-    return "running"
+    return "process"
 
 
 def fault_old_program(world):
@@ -324,7 +324,7 @@ def fault_disk_read_only(world):
     world.web.stop()
     subprocess.run(["mount", "-o", "remount,ro", world.disk.path], check=True)
     world.web.start()
-    return "disk-writable"
+    return "disk-access"
 
 
 def fault_address(world):
@@ -374,14 +374,14 @@ def fault_resolver_drops(world):
 def fault_service_gone(world):
     done = world.web.ask("announce", "wiki", "8081")
     assert "nothing listens on port 8081" in done.stderr, done
-    until("doctor says where it is to listen", lambda: "# start wiki so that it listens at 10.9.0." in
+    until("doctor says where it is to listen", lambda: "# start wiki so that it listens on 10.9.0." in
           world.web.ask("doctor").stdout)
     # One that listens may be of no use, too.
     assert world.web.ask("announce", "shop", "8080", "--check", "/nowhere").returncode == 0
     until("the check fails", lambda: "service shop: waiting for its health check to pass" in world.web.ask("doctor").stdout)
     world.web.ask("withdraw", "shop", "8080")
     world.web.ask("drain", "web")
-    until("it is noted", lambda: "web gets no new requests until" in world.web.ask("doctor").stdout)
+    until("it is noted", lambda: "web is drained" in world.web.ask("doctor").stdout)
     world.web.ask("undrain")
     return "services"
 
@@ -392,11 +392,11 @@ def fault_site_leads_nowhere(world):
     world.web.write("addresses: [10.9.0.77]\n")
     world.web.run(f"kill -HUP {world.web.pid}")
     world.web.ask("announce", "shop", "8080", "--vhost", f"shop.{ZONE}")
-    until("doctor asks as a client does", lambda: f"site shop.{ZONE} leads to 10.9.0.77, where nothing answers" in
+    until("doctor asks as a client does", lambda: f"shop.{ZONE} resolves to 10.9.0.77" in
           world.web.ask("doctor").stdout)
     line = world.web.file.read_text().splitlines().index("addresses: [10.9.0.77]") + 1
     said = world.web.ask("doctor", "-c", str(world.web.file)).stdout
-    assert "does not have that address" in said and f"see {world.web.file}:{line}" in said, said
+    assert "does not have that address" in said and f"Check {world.web.file}:{line}" in said, said
     world.web.file.write_text(before)
     world.web.ask("withdraw", "shop", "8080")
     world.web.run(f"kill -HUP {world.web.pid}")
@@ -471,7 +471,7 @@ def fault_name_taken(world):
     text = world.web.file.read_text()
     world.web.file.write_text(text.replace("name: web\n", "name: control-1\n"))
     world.web.start()
-    world.treat(world.web, "joined")
+    world.treat(world.web, "membership")
     until("it is served again", lambda: "kept" in world.controls[0].ask("services").stdout)
     assert world.web.ask("withdraw", "kept").returncode == 0
 
@@ -480,11 +480,11 @@ def fault_voter_hangs(world):
     third = world.controls[2]
     third.doctor()
     os.kill(third.pid, signal.SIGSTOP)
-    world.web.finds_only("voters", "no part in the control plane")
-    assert "hangs" in third.ask("doctor", "-c", str(third.file), "--timeout", "500ms").stdout
+    world.web.finds_only("voters", "does not participate")
+    assert "unresponsive" in third.ask("doctor", "-c", str(third.file), "--timeout", "500ms").stdout
     third.nft(f"udp dport {PORT} drop")
     os.kill(third.pid, signal.SIGCONT)
-    world.web.finds_only("voters", "is not let in")
+    world.web.finds_only("voters", "has not been admitted")
     return "udp", third
 
 
@@ -504,14 +504,14 @@ def fault_fenced(world):
     assert found.keys() == {"voters"}, found
     subprocess.run(["ip", "link", "set", third.place.link, "down"], check=True)
     third.place.heal()
-    third.finds_only("voters", "this machine is cut off")
+    third.finds_only("voters", "this machine is isolated")
     subprocess.run(["ip", "link", "set", third.place.link, "up"], check=True)
     second.stop()
     third.stop()
     assert "join-names" not in first.doctor(), first.doctor()
     kept = second.data.rename(second.data.with_name("kept"))
     second.start()
-    until("doctor says what became of it", lambda: "control-2 (10.9.0.2:9610) runs, and takes no part: it may have lost its data" in
+    until("doctor says what became of it", lambda: "control-2 (10.9.0.2:9610) is running, but does not participate" in
           first.ask("doctor").stdout)
     assert first.doctor().keys() == {"voters"}, first.doctor()  # and names no firewall
     second.stop()
@@ -520,8 +520,8 @@ def fault_fenced(world):
     until("it goes on alone", lambda: first.ask("control", "recover", "--yes").returncode == 0)
     second.start()
     third.start()
-    world.treat(third, "fenced")
-    return "fenced", second
+    world.treat(third, "fencing")
+    return "fencing", second
 
 
 def start_nginx(world):
@@ -540,7 +540,7 @@ def fault_nginx_runs_old_module(world):
     start_nginx(world)
     new = shutil.copy(BUILD / "nginx" / "ngx_hivemind.so", f"{NGINX_MODULES}/new")
     os.replace(new, f"{NGINX_MODULES}/ngx_hivemind.so")
-    return "nginx-loaded"
+    return "nginx-restart"
 
 
 def fault_site_closed(world):
@@ -556,15 +556,15 @@ def fault_site_closed(world):
     until("it announces", lambda: third.ask("announce", "wiki", "8081", "--vhost", f"wiki.{ZONE}").returncode == 0)
     until("nothing is wrong", lambda: not world.web.doctor())
     third.nft("tcp dport 8081 ip saddr 10.9.0.4 drop")
-    assert world.web.finds_only("services", "nginx gets no answer from control-3 at port 8081")["on"] == "control-3"
+    assert world.web.finds_only("services", "cannot connect to control-3 on port 8081")["on"] == "control-3"
     third.ask("withdraw", "wiki")
     assert third.ask("announce", "inner", "8082", "--address", "10.9.0.4").returncode == 0  # that of nginx's machine
-    refused = "note: nginx-running: nginx sends no requests to addresses of control-3"
+    refused = "note: nginx-process: nginx sends no requests to addresses of control-3"
     until("the address is noted", lambda: refused in world.web.ask("doctor").stdout)
     third.ask("withdraw", "inner")
     until("it is noted no more", lambda: refused not in world.web.ask("doctor").stdout)
     third.ask("announce", "nginx-sites", "8081")  # as nginx there, to which DNS leads visitors
-    assert world.web.finds_only("services", "from control-3 at port 8081, where nginx-sites is")["on"] == "control-3"
+    assert world.web.finds_only("services", "control-3 on port 8081, which serves nginx-sites")["on"] == "control-3"
     third.ask("withdraw", "nginx-sites")
     # The node of nginx is asked by its socket: the other one of that machine may be well, or not run.
     world.web.stop()
@@ -573,7 +573,7 @@ def fault_site_closed(world):
     until("the command finds it", lambda: re.search(r"^ +hivemind doctor --socket /run/hivemind/\S+-nginx.sock  #",
                                                     third.ask("doctor").stdout, re.M))
     world.web.start()
-    world.web.finds_only("nginx-running", "hivemind doctor --socket /run/hivemind/")
+    world.web.finds_only("nginx-process", "hivemind doctor --socket /run/hivemind/")
     subprocess.run([*world.web.place.inside, "nft", "flush", "ruleset"], check=True)
     until("web is back", world.web.is_healthy)
     third.file.write_text(before)
@@ -586,7 +586,7 @@ def fault_dns_closed(world):
     """Others see that clients do not reach a DNS server."""
     for protocol in "udp", "tcp":
         world.web.nft(f"{protocol} dport 53 ip saddr 10.9.0.1 drop")
-        world.controls[0].finds_only("dns-zones", f"does not answer at {protocol.upper()} port 53")
+        world.controls[0].finds_only("dns-zones", f"does not respond on {protocol.upper()} port 53")
         subprocess.run([*world.web.place.inside, "nft", "flush", "ruleset"], check=True)
 
 
@@ -597,25 +597,25 @@ def fault_nginx_down(world):
     assert world.web.ask("keygen", "-o", str(other)).returncode == 0
     file.write_text(text.replace(str(world.web.key), str(other)))
     world.web.run("service nginx restart")
-    world.web.finds_only("nginx-running", "another key than this node")
+    world.web.finds_only("nginx-process", "another key than this node")
     file.write_text(text)
     with open("/var/lib/nginx/hivemind/node/lock", "rb") as lock:
         world.web.run("nginx -s stop")
         fcntl.flock(lock, fcntl.LOCK_EX)  # as that of another nginx
         until("it has ended", lambda: not pathlib.Path("/run/nginx.pid").exists())
         world.web.run("nginx")
-        world.web.finds_only("nginx-running", "grep hivemind: /var/log/nginx/error.log")
+        world.web.finds_only("nginx-process", "grep hivemind: /var/log/nginx/error.log")
     until("nothing is wrong", lambda: not world.web.doctor())
     world.web.run("nginx -s stop")
-    until("it has ended", lambda: "nginx does not run" in str(world.web.doctor()))
-    return "nginx-running"
+    until("it has ended", lambda: "nginx is not running" in str(world.web.doctor()))
+    return "nginx-process"
 
 
 def look_for_old_join(world):
     """A note, as the node knows others."""
     text = world.web.file.read_text()
     world.web.file.write_text(re.sub("join: .*", "join: [10.9.0.78]", text))
-    until("it is noted", lambda: re.search("\nnote: join-names: .* none of those under `join` answers", world.web.ask("doctor").stdout))
+    until("it is noted", lambda: re.search("\nnote: join-names: .* none of the addresses in `join`", world.web.ask("doctor").stdout))
     world.web.file.write_text(text)
 
 
@@ -682,20 +682,20 @@ def test_other_users():
             return [f["check"] for f in told["findings"]], [u["check"] for u in told["skipped"]]
 
         found, unseen = ask(group)
-        assert not found and "key-file" in unseen and "running" not in unseen, (found, unseen)
+        assert not found and "key-file" in unseen and "process" not in unseen, (found, unseen)
         found, unseen = ask()
-        assert not found and "running" in unseen, (found, unseen)
+        assert not found and "process" in unseen, (found, unseen)
         web.nft(f"udp dport {PORT} drop")
         until("a member of the group is told, too", lambda: "udp" in ask(group)[0])
         web.stop()
-        assert "running" in ask()[0]
+        assert "process" in ask()[0]
         # Any user can start a process with the node's arguments. He is not to be given the key.
         (web.world.dir / "run").write_text("echo; read line")
         with subprocess.Popen(["setpriv", f"--reuid={STRANGER}", "sh", "run", "-c", web.file], cwd=web.world.dir,
                               stdin=subprocess.PIPE, stdout=subprocess.PIPE) as impostor:
             impostor.stdout.readline()
             found = ask()[0]
-            assert "running" in found and "key-file" not in found, found
+            assert "process" in found and "key-file" not in found, found
 
 
 def test_notes():
@@ -732,8 +732,8 @@ def test_notes():
         assert "services" not in doctor("findings"), "a service that has just been announced"
 
         said = until("both are noted", lambda: (found := notes()).keys() >= {"address", "resolver"} and found)
-        assert f"write `advertise: {here.address}`" in said["address"], said
-        assert said["resolver"].startswith(f"{there.address}, whom this machine asks"), said
+        assert f"set `advertise: {here.address}`" in said["address"], said
+        assert f"resolver ({there.address})" in said["resolver"], said
         assert f"server=/{ZONE}/10.66.0.2 and rebind-domain-ok=/{ZONE}/" in said["resolver"], said
 
         resolver.kill()
@@ -762,21 +762,21 @@ def test_two():
             return [one["check"] for one in found] == [check] and fix in found[0]["fix"]
 
         # Nobody can say whose clock is wrong.
-        until("the first names both clocks", lambda: finds(first, "clock", "# the same on a"))
-        until("the second does, too", lambda: finds(second, "clock", "# the same on n1"))
-        until("a node asks itself", lambda: finds(alone, "joined", "another member's address belongs under `join`"))
+        until("the first names both clocks", lambda: finds(first, "clock", "# also run this on a"))
+        until("the second does, too", lambda: finds(second, "clock", "# also run this on n1"))
+        until("a node asks itself", lambda: finds(alone, "membership", "add the address of a cluster member"))
         alone.file.write_text(alone.text.replace(f"join: [127.0.0.1:{ports[2]}]", f"join: [127.0.0.1:{ports[0]}]"))
         alone.stop()
         alone.start()
         until("that fix works", alone.is_healthy)
-        until("another program has no other key", lambda: finds(wrong, "joined", "`join` here is to name"))
+        until("another program has no other key", lambda: finds(wrong, "membership", "correct `join`"))
 
         # One whose name is taken gets another, though the key before it has the same letter.
         wrong.stop()
         shutil.rmtree(wrong.data)
         wrong.file.write_text(re.sub("name: .*", "name: a", wrong.text).replace(str(silent.getsockname()[1]), str(ports[0])))
         wrong.start()
-        until("the name is taken", lambda: finds(wrong, "joined", "sed -i "))
+        until("the name is taken", lambda: finds(wrong, "membership", "sed -i "))
         fix = re.search("^ +(sed -i .*)", hivemind("doctor", "-c", wrong.file).stdout, re.M)[1]
         subprocess.run(["sh", "-c", fix], check=True)
         assert "\nname: a-2\n" in wrong.file.read_text(), fix
@@ -830,7 +830,7 @@ def test_empty_key():
             return next((finding for finding in found if finding["check"] == "key-file"), None)
 
         found = find()
-        assert "copy the file from one of them" in found["what"], found
+        assert "copy the key file" in found["what"], found
         subprocess.run(["sh", "-ec", found["fix"]], check=True,
                        env={**ENVIRONMENT, "PATH": f"{BUILD}/bin:{os.environ['PATH']}"})
         assert key.stat().st_size and not find(), find()

@@ -18,13 +18,13 @@ def doctor(host):
 
 # What makes the machine ill, and the check that is to find it first.
 FAULTS = {
-    "systemctl disable hivemind": "enabled",
-    "systemctl mask --now hivemind": "running",
-    "systemctl stop hivemind": "running",
+    "systemctl disable hivemind": "autostart",
+    "systemctl mask --now hivemind": "process",
+    "systemctl stop hivemind": "process",
     "mkdir -p /etc/systemd/system/hivemind.service.d && printf '[Service]\\nRestart=no\\n' > "
     "/etc/systemd/system/hivemind.service.d/restart.conf && systemctl daemon-reload && "
-    "systemctl kill -s KILL hivemind": "running",
-    "systemctl disable --now hivemind": "running",
+    "systemctl kill -s KILL hivemind": "process",
+    "systemctl disable --now hivemind": "process",
     "chown root /etc/hivemind/cluster.key; systemctl restart --no-block hivemind": "key-file",
     "echo 'restart_grace: 20s' >> /etc/hivemind/hivemind.yaml": "reload",
     "sed -i 's/^roles: .*/roles: [control, dns, host, names]/' /etc/hivemind/hivemind.yaml": "reload",

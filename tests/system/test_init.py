@@ -116,7 +116,7 @@ def test_first_machine():
         for path in re.findall(r"==> (\S+) <==", shown):
             assert one.read(path).split("\n", 1)[1] in shown, f"{path} is as it was shown"
         check_second_run(one)
-        assert "http://127.0.0.1:8610/ in a browser; from elsewhere `ssh -L 8610:127.0.0.1:8610 10.9.0.1`" in said, said
+        assert "`ssh -L 8610:127.0.0.1:8610 10.9.0.1`" in said, said
         assert has_page(one)
         assert socket.socket().connect_ex((ADDRESS, 8610)) == errno.ECONNREFUSED, "the page is for this machine alone"
 
@@ -159,18 +159,18 @@ def test_wrong_options():
     with machine.Machine("one", ADDRESS) as one:
         install(one)
         for options, said in {
-                "--roles dns,host": "the first machine of a cluster needs role control, too",
-                "--roles web": "a machine's roles are some of control,dns,host,http,names,store,vip,nginx, not 'web'",
-                "--roles control,nginx": "role nginx needs nginx: install nginx ",
-                "--zone local": "no DNS server hears of them",
-                "--zone a..b": "a zone is a domain name such as home.arpa, not 'a..b'",
-                "--name 'a b'": "a node's name consists of letters",
-                "--http-port 9611": "--http-port 9611: hivemind itself has this port",
-                "--address 10.9.0.2": "10.9.0.2 is no address of this machine"}.items():
+                "--roles dns,host": "needs the control role",
+                "--roles web": "unknown role 'web': choose from control,dns,",
+                "--roles control,nginx": "nginx is not installed",
+                "--zone local": "reserved for multicast DNS",
+                "--zone a..b": "invalid zone 'a..b'",
+                "--name 'a b'": "invalid node name",
+                "--http-port 9611": "cannot use --http-port 9611",
+                "--address 10.9.0.2": "10.9.0.2 is not an address of this machine"}.items():
             done = one.run(f"hivemind init {options}", check=False)
             assert done.returncode in (1, 2, 3) and said in done.stderr, (options, done)
         done = one.run("setpriv --reuid 65534 hivemind init", check=False)
-        assert done.returncode == 1 and "`sudo hivemind init`" in done.stderr, done
+        assert done.returncode == 1 and "\n  sudo hivemind init\n" in done.stderr, done
 
         # A node that was set up by hand.
         one.run("systemd-sysusers; hivemind keygen -o /etc/hivemind/cluster.key; "
@@ -179,7 +179,7 @@ def test_wrong_options():
                                                 "control: {bootstrap: true}\n")
         one.run("systemctl start hivemind@control")
         done = one.run("hivemind init", check=False)
-        assert "hivemind@control.service) at UDP 10.9.0.1:9610 has the node's port" in done.stderr, done
+        assert "hivemind@control.service) on UDP 10.9.0.1:9610" in done.stderr, done
         assert not (one.root / "etc/hivemind/hivemind.yaml").exists(), "it would start with the machine"
 
 
@@ -216,14 +216,14 @@ def test_missing_key():
         for missing in ("cluster.key", "hivemind.yaml"):
             one.run(f"rm -f /etc/hivemind/{missing}")
             done = one.run("hivemind init", check=False)
-            assert done.returncode != 0 and "copy it from another member" in done.stderr, done
-            assert ("after a restore, repeat that" in done.stderr) == (missing == "hivemind.yaml"), "a restore may have been cut off"
+            assert done.returncode != 0 and "Copy the key from another member" in done.stderr, done
+            assert ("repeat the restore" in done.stderr) == (missing == "hivemind.yaml"), "a restore may have been cut off"
             assert not (one.root / "etc/hivemind/cluster.key").exists()
         one.run("cp -a /root/hivemind/* /etc/hivemind; hivemind init")
         assert sorted(members(one)) == ["one", "one-nginx"]
         # The only machine of a cluster may have a new one.
         one.run("rm /etc/hivemind/cluster.key")
-        one.run(re.search("no other one, `(.*?)`", one.run("hivemind init", check=False).stderr)[1])
+        one.run(re.search("(hivemind keygen .*)", one.run("hivemind init", check=False).stderr)[1])
         print(one.run("hivemind init").stdout)
         until("nginx is back", lambda: sorted(members(one)) == ["one", "one-nginx"])
         one.run("hivemind announce web 8080 --vhost web.home.arpa")
@@ -255,8 +255,8 @@ def test_a_persons_files():
         # What nginx refuses is taken back: it has to start again one day.
         one.write("/etc/nginx/conf.d/other.conf", "bogus on;\n")
         done = one.run("hivemind init --http-port 8000", check=False)
-        assert done.returncode == 1 and "`hivemind init --http-port 8000` goes on from here" in done.stderr, done
-        assert 'refuses the new files: unknown directive "bogus" in /etc/nginx/conf.d/other.conf:1' \
+        assert done.returncode == 1 and "resume it, run:\n  hivemind init --http-port 8000\n" in done.stderr, done
+        assert 'were reverted: unknown directive "bogus" in /etc/nginx/conf.d/other.conf:1' \
             in done.stderr, done.stderr
         assert not list((one.root / "etc/nginx").glob("*/*hivemind.conf"))
         one.run("rm /etc/nginx/conf.d/other.conf; hivemind init --http-port 8000")
@@ -265,11 +265,10 @@ def test_a_persons_files():
         sites = one.read("/etc/nginx/conf.d/hivemind.conf") + "# mine\n"
         one.write("/etc/nginx/conf.d/hivemind.conf", sites)
         said = one.run("hivemind init --http-port 80").stdout
-        assert "left /etc/nginx/conf.d/hivemind.conf as you have edited it" in said, said
+        assert "kept /etc/nginx/conf.d/hivemind.conf" in said, said
         assert one.read("/etc/nginx/conf.d/hivemind.conf") == sites
         done = one.run("hivemind init --zone corp.internal", check=False)
-        assert "it does not serve the zone corp.internal, which each DNS server is to have, as /etc/hivemind/hivemind.yaml says" \
-            in done.stderr, done
+        assert "does not serve zone corp.internal" in done.stderr, done
 
 
 def test_changed_by_hand():
@@ -317,10 +316,10 @@ def test_a_lost_cluster_comes_back():
             one.run("chmod +x /usr/local/bin/ssh; systemctl start hivemind-backup", check=False)
             said = one.run("hivemind doctor", check=False).stdout
             assert "the last backup failed: the backup is not copied to nas:/nowhere/../proc: " in said, said
-            assert "the last copy of the backup at another place is none" in said, said
+            assert "last successful copy: never" in said, said
             one.run("mv /var/backups/hivemind/packages /etc/hivemind/backup.conf /root")
             said = one.run("hivemind doctor", check=False).stdout
-            assert "the daily backup has no packages" in said and "no backup of this machine is copied to another" in said, said
+            assert "does not include the Hivemind packages" in said and "stored only on this machine" in said, said
             one.write("/etc/hivemind/backup.conf", "COPY_TO=nas:/root/copies\n")
             one.run("mkdir /root/copies; systemctl start hivemind-backup; mv /root/copies/hivemind-one-* /root/hivemind-one; "
                     "tar -C /root -cf /root/copy hivemind-one")
@@ -348,8 +347,8 @@ def test_a_lost_cluster_comes_back():
         # By mistake this machine founded another cluster.
         one.run("hivemind init")
         said = one.run("hivemind init --restore /root/control.backup --key /root/cluster.key", check=False).stderr
-        assert "node one of another cluster than the backup's" in said and members(one) == ["one", "one-nginx"], said
-        one.run(said.split("`")[1])
+        assert "node one of a different cluster" in said and members(one) == ["one", "one-nginx"], said
+        one.run(said.splitlines()[1])
 
         # What is refused has changed nothing.
         one.run("cd /root; hivemind keygen -o other.key; head -c 900 control.backup > cut.backup")
@@ -369,7 +368,7 @@ def test_a_lost_cluster_comes_back():
         key = one.read("/root/cluster.key")
         one.run("install -D /dev/null /var/lib/hivemind/old/restoring")
         said = one.run("hivemind init", check=False).stderr
-        assert "a restore has begun, as /var/lib/hivemind/old/restoring says" in said, "it would found another cluster"
+        assert "unfinished restore exists (/var/lib/hivemind/old/restoring)" in said, "it would found another cluster"
         one.run("rm -r /var/lib/hivemind/old")
         for ms in 40, 60, 100, 200, 400:
             one.run(f"timeout --signal=KILL {ms / 1000} {command}", check=False, text=key)
@@ -395,7 +394,7 @@ def test_a_lost_cluster_comes_back():
 
         # Over the data of a node that runs.
         one.run("hivemind names register late --owner bob")
-        assert "without --replace" in one.run("hivemind init --restore /root/control.backup").stdout
+        assert "use --replace" in one.run("hivemind init --restore /root/control.backup").stdout
         assert "this node is running" in one.run("hivemind init --restore /root/control.backup --replace", check=False).stderr
         one.run("systemctl stop hivemind")
         assert "moved the previous control data" in one.run("hivemind init --restore /root/control.backup --replace").stdout
@@ -406,11 +405,11 @@ def test_a_lost_cluster_comes_back():
         three.put(one.root / "root/hivemind-one", "/root/hivemind-one")
         three.write("/etc/hivemind/conf.d/roles.yaml", "# Written by `hivemind role`.\nroles: [vip]\n")
         done = three.run("hivemind init --restore /root/hivemind-one", check=False)
-        assert "wrote /etc/hivemind/conf.d/roles.yaml\n" in done.stdout and "host, vip, control and names run" in done.stdout, done
+        assert "wrote /etc/hivemind/conf.d/roles.yaml\n" in done.stdout and "host, vip, control and names are running" in done.stdout, done
         assert "roles: [vip, control, names]\n" in three.read("/etc/hivemind/conf.d/roles.yaml")
         assert "no machine has role store; `hivemind role add store`, then run this again" in done.stderr, done
         timers = [host.run("systemctl is-enabled hivemind-backup.timer", check=False).stdout for host in (one, three)]
-        assert "this control node makes no backups" in three.run("hivemind doctor", check=False).stdout
+        assert "daily backups are disabled" in three.run("hivemind doctor", check=False).stdout
         assert timers == ["enabled\n", "disabled\n"], "a backup without its rows would take the place of the one with them"
 
 
@@ -448,7 +447,7 @@ def test_address_of_another_server():
         install(one, "nginx")
         one.write("/etc/nginx/conf.d/panel.conf", f"server {{ listen {ADDRESS}:80; return 200 panel; }}\n")
         said = one.run("hivemind init", check=False).stderr
-        line = re.search("write `(listen .*?;)` into both servers of /etc/nginx/conf.d/hivemind.conf", said)
+        line = re.search("Add `(listen .*?;)` to both server blocks in /etc/nginx/conf.d/hivemind.conf", said)
         assert line, said
         one.run(f"sed -i 's/^server {{/&\\n    {line[1]}/' /etc/nginx/conf.d/hivemind.conf; systemctl reload nginx; hivemind init")
         until("sites answer there", lambda: fetch(SITE)[0] == 404)
@@ -462,7 +461,7 @@ def test_tls_of_ones_own():
         one.write("/etc/nginx/conf.d/own.conf", "server { listen 443 ssl default_server; ssl_reject_handshake on; }\n")
         for before in "stop", "restart", "stop":  # `join --move` stops it
             said = one.run(f"systemctl {before} nginx; hivemind init").stdout
-            assert "port 443 is left to your own server" in said, said
+            assert "keeps port 443" in said, said
             assert "443" not in one.read(sites), "the port was free only because nginx did not run"
         one.run("mv /etc/nginx/conf.d/own.conf /srv; echo 'include /srv/*.conf;' >/etc/nginx/conf.d/own.conf")
         one.run("systemctl stop nginx; hivemind init")
@@ -493,13 +492,13 @@ def test_port_80_taken():
         assert "is masked" in said, said
         one.run(f"systemctl stop hivemind; systemctl unmask nginx; {other}")
         said = one.run("hivemind init", check=False).stderr
-        assert "other (" in said and "`rm /etc/nginx/sites-enabled/default; hivemind init --http-port 8080`" in said, said
+        assert "other (" in said and "rm /etc/nginx/sites-enabled/default; hivemind init --http-port 8080\n" in said, said
         said = one.run("hivemind init --http-port 8080", check=False).stderr
-        assert "nginx does not start: bind() to 0.0.0.0:80 failed" in said, said
-        one.run(re.search("default site wants port 80: `(.*?)`", said)[1])
+        assert "nginx failed to start: bind() to 0.0.0.0:80 failed" in said, said
+        one.run(re.search(r"disable it with:\n(.*)", said)[1])
         said = one.run("hivemind init").stdout
-        assert "  no page:         other has port 8610; name another one" in said, said
-        assert "`join` and `init --restore` need --http-port 8080, too" in said, said
+        assert "unavailable, because other uses port 8610" in said, said
+        assert "also pass --http-port 8080" in said, said
         assert is_answered("one.host.home.arpa")
         one.run("kill $(cat /run/other.pid)")
         until("the page is there", lambda: has_page(one))
@@ -518,9 +517,9 @@ def test_beside_resolved():
         until("it moves, and nginx, too", lambda: {"10.9.0.7:9610", "10.9.0.7:9611"} <=
               set(one.run("hivemind members", check=False).stdout.split()))
         said = one.run("hivemind doctor", check=False).stdout
-        assert "does not forward the zone home.arpa" in said and "DNS=10.9.0.7" in said, said
+        assert "does not forward zone home.arpa" in said and "DNS=10.9.0.7" in said, said
         said = one.run("hivemind init").stdout
-        assert "renewed /etc/systemd/resolved.conf.d/hivemind.conf" in said, said
+        assert "updated /etc/systemd/resolved.conf.d/hivemind.conf" in said, said
         assert "10.9.0.7" in one.run("getent hosts one.host.home.arpa").stdout
 
 
@@ -531,7 +530,8 @@ def test_beside_dnsmasq():
         assert "0.0.0.0:53" in one.run("ss -lnu").stdout
         said = one.run("hivemind init").stdout
         assert is_answered("one.host.home.arpa")
-        assert "let 10.9.0.254 forward home.arpa here, as dnsmasq does by server=/home.arpa/10.9.0.1 and rebind-domain-ok=/home.arpa/\n" \
+        assert "configure 10.9.0.254 to forward home.arpa" in said, said
+        assert "server=/home.arpa/10.9.0.1 and rebind-domain-ok=/home.arpa/\n" \
             in said, f"the network's resolver reaches it by dnsmasq: {said}"
         one.write("/etc/resolv.conf", "nameserver 127.0.0.1\n")
         assert ADDRESS in one.run("getent hosts one.host.home.arpa").stdout
@@ -568,7 +568,7 @@ def test_a_domain_that_others_have():
         one.write("/etc/dnsmasq.d/local.conf", "listen-address=127.0.0.1\nbind-interfaces\nno-resolv\nmx-host=corp.example,mail.corp.example,10\n")
         one.run("systemctl restart dnsmasq")
         said = one.run("hivemind init --zone corp.example").stdout
-        assert "do not forward:  corp.example here" in said and "in.corp.example" in said, said
+        assert "do not forward corp.example" in said and "in.corp.example" in said, said
         assert not (one.root / "etc/dnsmasq.d/hivemind.conf").exists()
         one.run("sed -i /mx-host/d /etc/dnsmasq.d/local.conf; systemctl restart dnsmasq; hivemind init")
         assert ask_loopback(one, "one.host.corp.example") == f"{ADDRESS}\n"
@@ -578,11 +578,11 @@ def test_dnsmasq_comes_later():
     with machine.Machine("one", ADDRESS) as one:
         install(one)
         said = one.run("hivemind init").stdout
-        assert "no web sites" in said and "apt install" not in said, "apt may not know the module's package"
+        assert "reverse proxy:   not set up" in said and "apt install" not in said, "apt may not know the module's package"
         one.run("systemctl stop hivemind; apt-get install -y dnsmasq")
         said = one.run("hivemind init", check=False).stderr
-        assert said.startswith("hivemind: dnsmasq (") and "has the port on which the node is to answer DNS" in said, said
-        print(one.run(said.split("`")[1]).stdout)
+        assert "DNS port is in use by dnsmasq (" in said, said
+        print(one.run(said.splitlines()[1]).stdout)
         assert is_answered("one.host.home.arpa") and ask_loopback(one, "one.host.home.arpa") == f"{ADDRESS}\n"
         check_second_run(one)
 
@@ -610,8 +610,8 @@ def test_without_systemd():
         """)
         said = one.run("unshare --mount sh -e /root/try").stdout
         assert "  hivemind run -c /etc/hivemind/hivemind.yaml\n" in said, said
-        assert "nothing to change: control, dns, host, http and nginx run" in said, said
-        assert re.search(r"the node that runs \(pid \d+\) is older than its files: end it\n", said), said
+        assert "nothing to change: control, dns, host, http and nginx are running" in said, said
+        assert re.search(r"stop the running node \(pid \d+\)", said), said
         assert one.run("stat -c %U /proc/$(pidof hivemind)").stdout \
             == "hivemind\n"
         assert is_answered("one.host.home.arpa") and fetch(SITE)[0] == 404

@@ -60,8 +60,8 @@ def test_four_machines():
             if process is running[-1]:
                 break
             assert "received the cluster key from 10.9.0.1:9610" in said, said
-            assert f"too, for the time when another machine is down, as dnsmasq does by " \
-                f"server=/corp.test/{host.address}, all-servers and rebind-domain-ok=/corp.test/\n" in said, said
+            assert "as well, for failover" in said, said
+            assert f"server=/corp.test/{host.address}, all-servers and rebind-domain-ok=/corp.test/\n" in said, said
             print(said)
         print(f"three machines joined within {time.monotonic() - start:.1f} s")
         assert len(read(first, "members --all")["members"]) == 4
@@ -162,7 +162,7 @@ def test_founder_without_data():
 
         # A member whose key is gone gets that of its cluster again.
         hosts[2].run("rm /etc/hivemind/cluster.key")
-        assert "copy it from another member" in hosts[2].run("hivemind init", check=False).stderr
+        assert "Copy the key from another member" in hosts[2].run("hivemind init", check=False).stderr
         token = hosts[0].run("hivemind token create").stdout.strip()
         print(hosts[2].run(f"hivemind join {token}").stdout)
         assert hosts[2].read("/etc/hivemind/cluster.key") == hosts[0].read("/etc/hivemind/cluster.key")
@@ -173,7 +173,7 @@ def test_founder_without_data():
         assert "no node listed under `join` has responded" in hosts[2].run("hivemind status", check=False).stdout
         # So it does after a run that has failed before it wrote them.
         token = hosts[0].run("hivemind token create --uses 2").stdout.strip()
-        assert "it lacks role" in hosts[2].run(f"hivemind join --role host,vip {token}", check=False).stderr
+        assert "does not have role" in hosts[2].run(f"hivemind join --role host,vip {token}", check=False).stderr
         print(hosts[2].run(f"hivemind join {token}").stdout)
         until("it is a member", lambda: len(read(hosts[0], "members --all")["members"]) == 3)
 
@@ -182,7 +182,7 @@ def test_founder_without_data():
         hold = "/etc/systemd/system/hivemind.service.d/hold.conf"
         hosts[2].write(hold, "[Service]\nExecStartPre=false\n")
         token = hosts[0].run("hivemind token create").stdout.strip()
-        assert "not finished" in hosts[2].run(f"systemctl daemon-reload; hivemind join {token}", check=False).stderr
+        assert "did not finish" in hosts[2].run(f"systemctl daemon-reload; hivemind join {token}", check=False).stderr
         hosts[2].run(f"systemctl stop hivemind; rm {hold}; systemctl daemon-reload")
         token = token.replace("@10.9.0.1", "@10.9.0.99")
         assert "continuing without the token" in hosts[2].run(f"hivemind join {token}").stderr
@@ -234,7 +234,7 @@ def test_moved():
         done = second.run(f"hivemind join --move --dry-run {token}", check=False)
         assert done.returncode == 2 and "--dry-run cannot be combined with --move" in done.stderr, done
         done = second.run(f"hivemind join --move --address 10.9.0.22 {token}", check=False)
-        assert "is no address of this machine" in done.stderr and (second.root / "etc/hivemind/cluster.key").exists(), done
+        assert "is not an address of this machine" in done.stderr and (second.root / "etc/hivemind/cluster.key").exists(), done
         for options, why in (("--role dns,host", "nginx on this machine is a member"), ("--role names,nginx", "role names requires role control"),
                              ("--role dns,nginx --service web:8080", "--service requires role host")):
             done = second.run(f"hivemind join --move {options} {token}", check=False)
@@ -260,7 +260,7 @@ def test_moved():
             install(third)
             said = third.run("hivemind init").stdout
             moved = second.run(re.search(r"hivemind join hm1-\w+@10.9.0.3", said)[0] + " --move").stdout
-            assert "announce again what this machine served" in moved, moved
+            assert "services again" in moved, moved
             assert sorted(m["name"] for m in read(third, "members --all")["members"]) \
                 == ["m2", "m2-nginx", "m3"]
 
@@ -332,7 +332,7 @@ def test_renamed():
         for name in "between", "m2":
             said = second.run(f"hivemind join --rename {name} " + first.run("hivemind token create --roles dns,host,nginx").stdout).stdout
             until("its services have followed it", lambda name=name: re.search(rf"\b{name}\b", first.run("hivemind services shop", check=False).stdout))
-            assert "announce again" not in said, said
+            assert "services again" not in said, said
         assert names() == ["m1", "m2", "m2-nginx"]
         until("its site is served", lambda: fetch("shop.home.arpa", second.address)[0] == 200)
         assert "drain" in second.run("hivemind services mended").stdout
@@ -397,8 +397,8 @@ def test_nginx_comes_later():
         until("it has a zone that is no domain name", lambda: "_msdcs" in first.run("hivemind dns zones").stdout)
         second.run("hivemind join --role host " + first.run("hivemind token create").stdout)
         said = second.run("hivemind join").stdout
-        assert "install nginx" not in said and "NAME.corp.test" in said, said
-        command = re.search("no web sites: .*`(.*)`", said)[1]
+        assert "Install nginx" not in said and "NAME.corp.test" in said, said
+        command = re.search(r"reverse proxy: .*\n +(.*)", said)[1]
         said = second.run(command, check=False, timeout=30).stderr  # its node may not let an nginx in
         first.run(re.search("`(hivemind allow m2-nginx nginx)`", said)[1])
         assert "--vhost web.corp.test" in second.run(command).stdout
@@ -446,11 +446,11 @@ def test_a_repeated_join_adds_no_nginx():
         second.run(join)
         assert "nothing to change" in second.run(join).stdout
         second.write("/etc/hivemind/conf.d/nginx.yaml", "services: [{name: own, port: 80}]\n")
-        assert "nginx is no member" in second.run(f"{join.strip()} && rm /etc/hivemind/conf.d/nginx.yaml").stdout
+        assert "nginx is not a cluster member" in second.run(f"{join.strip()} && rm /etc/hivemind/conf.d/nginx.yaml").stdout
         # But it finishes what an earlier run has begun.
         second.write("/etc/nginx/conf.d/bad.conf", "nonsense;")
-        assert "not finished" in second.run("hivemind join --role nginx", check=False).stderr
-        assert "nginx run" in second.run("rm /etc/nginx/conf.d/bad.conf; hivemind join").stdout
+        assert "did not finish" in second.run("hivemind join --role nginx", check=False).stderr
+        assert "nginx are running" in second.run("rm /etc/nginx/conf.d/bad.conf; hivemind join").stdout
         first.run("hivemind revoke m2-nginx")
         until("it knows", lambda: "only its nginx" in second.run(join, check=False).stderr, 60)
         second.run("rm /etc/nginx/*/80-hivemind.conf /etc/nginx/conf.d/hivemind.conf /etc/hivemind/*.d/nginx.yaml; "
@@ -834,9 +834,9 @@ def test_nginx_alone():
         proxy.write("/etc/hivemind-join.secret", "")
         proxy.write("/etc/hivemind/cluster.key", first.read("/etc/hivemind/cluster.key"))
         proxy.run("chmod 600 /etc/hivemind/cluster.key")
-        refused = "`hivemind join TOKEN` goes on with that"
+        refused = "To finish joining"
         assert refused in proxy.run("hivemind init", check=False).stderr
-        assert "nginx runs;" in proxy.run(join).stdout
+        assert "nginx is running;" in proxy.run(join).stdout
         said = proxy.run("hivemind init", check=False).stderr
         assert refused in said and "`--role nginx`" in said, said
         assert not (proxy.root / "etc/hivemind/hivemind.yaml").exists()
@@ -845,7 +845,7 @@ def test_nginx_alone():
         assert got == (200, "served web.home.arpa\n"), got
         assert "nothing to change" in proxy.run(join).stdout
         proposed = re.search(r"hivemind doctor --socket \S+", proxy.run("systemctl enable hivemind; hivemind doctor", check=False).stdout)[0]
-        assert "nothing is wrong" in proxy.run(proposed).stdout
+        assert "no problems found" in proxy.run(proposed).stdout
         key = "/var/lib/nginx/hivemind/node/node.key"
         assert "node.key" not in first.run("hivemind doctor", check=False).stdout
         assert f"{key} is gone" in first.run(f"rm {key}; hivemind doctor", check=False).stdout

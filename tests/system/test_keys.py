@@ -79,7 +79,7 @@ def test_doctor_names_who_waits():
         done(c3, "leave")
         until("two vote", lambda: "only 2 voters" in told(c1))
         cluster.node("c4", "control").start()
-        until("it is named", lambda: "nothing is committed: allow the waiting c4, which" in told(c1))
+        until("it is named", lambda: "Allow the waiting node c4" in told(c1))
         assert "token create" not in told(c1), told(c1)
         host = cluster.admit("h1", "host")
         set_roles(host, "host, control")

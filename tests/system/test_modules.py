@@ -321,7 +321,7 @@ def test_a_role_that_lies_to_doctor():
         cluster.add("h1", ports[1], ", ".join(("host", *answers)), f"join: [127.0.0.1:{ports[0]}]\nmodules: [{modules}]\n").start()
         said = until("doctor hears of it", lambda: "dataset blog is lost" in (
             said := hivemind("doctor", "-c", node.file).stdout) and said)
-        assert "hivemind store status blog  #" in said and re.search(r"\d things are wrong$", said), said
+        assert "hivemind store status blog  #" in said and re.search(r"\d problems found$", said), said
         commands = [line for line in said.splitlines() if line.startswith(" ")]
         assert not [line for line in commands if "evil" in line.replace("'a;evil?    evil'", "")], said
 

@@ -168,7 +168,7 @@ def test_life_of_a_package():
 
         # As `join` does for dnsmasq.
         forwards = "/etc/dnsmasq.d/hivemind.conf"
-        one.write(forwards, "# Written by `hivemind join` (0).\n# The cluster's DNS server answers for its zones.\n"
+        one.write(forwards, "# Written by `hivemind join` (0).\n# Forwards the cluster zones to the Hivemind DNS server.\n"
                             "server=/home.test/10.9.0.1\n")
         # The one that was first is the whole control plane: it cannot leave, and its cluster waits for it. nginx stays a member.
         one.run("chown hivemind /run/hivemind/one-nginx.sock")  # as systemd does when nginx has made the directory, after a restart

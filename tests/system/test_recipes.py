@@ -326,7 +326,7 @@ def test_https():
         until("nginx shows it", lambda: "CN = shop" in one.run(
             "openssl s_client -connect 10.9.0.1:443 -servername shop.example.org </dev/null 2>&1", check=False).stdout)
         said = one.run("hivemind doctor", check=False).stdout
-        assert "nginx on m1 shows a certificate until" in said and "nginx on m2" not in said, said
+        assert "nginx on m1 presents a different certificate" in said and "nginx on m2" not in said, said
 
 
 def test_ansible():

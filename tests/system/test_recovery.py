@@ -137,7 +137,7 @@ def test_a_survivor_goes_on():
         told = survivor.facts()["control.fenced"]
         assert f"c1 (127.0.0.1:{first.port})" in told and f"c3 (127.0.0.1:{last.port})" in told, told
         said = hivemind("doctor", "-c", survivor.file).stdout
-        assert f"c3 (127.0.0.1:{last.port}) still runs, and the control plane was recovered without it" in said and "c1 (" not in said, said
+        assert f"c3 (127.0.0.1:{last.port}) is still running" in said and "c1 (" not in said, said
         assert "hivemind control rejoin --yes" in said, said
         for words in (), ("--yes",):  # it is not even asked
             done = host.ask("control rejoin", *words)

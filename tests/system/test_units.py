@@ -92,9 +92,9 @@ def test_data_elsewhere():
         # A node whose files were there before runs, and writes nothing: doctor finds that.
         web.run("rm -r /etc/systemd/system/hivemind.service.d; systemctl daemon-reload; systemctl restart hivemind")
         said = web.run("hivemind doctor", check=False).stdout
-        assert "disk-writable: hivemind.service does not let the node write to /srv/state/web" in said, said
-        web.run("\n".join(line for line in said.split("disk-writable")[1].split("\n\n")[0].splitlines()[1:]))
-        until("it writes", lambda: "disk-writable" not in web.run("hivemind doctor", check=False).stdout)
+        assert "disk-access: hivemind.service does not allow the node to write to /srv/state/web" in said, said
+        web.run("\n".join(line for line in said.split("disk-access")[1].split("\n\n")[0].splitlines()[1:]))
+        until("it writes", lambda: "disk-access" not in web.run("hivemind doctor", check=False).stdout)
         # From there to a third place, and back to the default without a line.
         web.write(FILE, FOUNDER + "data_dir: /srv/state/other\n")
         said = web.run("hivemind check-config", check=False).stderr

@@ -581,7 +581,7 @@ def test_nobody_is_left():
         host.web.kill()
         host.web.wait()
         found = control.ask("doctor", "-c", control.file).stdout
-        assert f"VIP {VIP} takes no connections on port 80, where w1 is to have web" in found, found
+        assert f"VIP {VIP} does not accept connections on port 80, where w1" in found, found
         host.stop()
         host.file.write_text(host.text.replace("http, vip", "http"))
         host.start()

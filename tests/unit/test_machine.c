@@ -145,7 +145,7 @@ TEST(says_who_gets_no_answer)
     assert_true(hm_port_is_open(&there, &why));
     assert_false(hm_port_is_open(&beside, &why));
     hm_put_u8(&why, 0);
-    snprintf(want, sizeof want, "nothing listens at 127.0.0.1:%u, only at 127.0.0.2:%u", port,
+    snprintf(want, sizeof want, "nothing listens on 127.0.0.1:%u, only on 127.0.0.2:%u", port,
              port);
     assert_string_equal(why.data, want);
 
