@@ -39,11 +39,11 @@ static void print_ports(const struct hm_setup_plan *plan)
         putchar('\n');
     }
     if (nginx && plan->http_port != HM_SITES_PORT) {
-        printf("  other machines:  also pass --http-port %u to `join` and `restore` if clients "
-               "should use this port.\n"
-               "                   While any nginx uses port 80, DNS returns only the machines "
-               "that use port 80\n",
-               plan->http_port);
+        printf(
+            "  other machines:  also pass --http-port %u to `join` and `restore` if clients should "
+            "use this port.\n"
+            "                   If some machines serve port 80, DNS returns only those machines\n",
+            plan->http_port);
     }
     if (nginx && !plan->https && plan->http_port == HM_SITES_PORT) {
         puts("  HTTPS:           your existing server keeps port 443 and also receives HTTPS "
@@ -112,7 +112,8 @@ static void print_next(const struct hm_setup_plan *plan)
     }
     putchar('\n');
     if (plan->roles & HM_SETUP_NGINX && !(plan->roles & HM_SETUP_VIP) && plan->asked->join_count) {
-        printf("  for failover:    run `hivemind role add vip` on each nginx machine, then\n"
+        printf("  for failover:    run `hivemind role add vip` on every machine that runs nginx, "
+               "then\n"
                "                   `hivemind vip add ADDRESS --sites` to give all virtual hosts a "
                "virtual IP\n");
     }
