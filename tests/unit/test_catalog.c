@@ -555,7 +555,8 @@ TEST(the_brake_keeps_instances, set_up, tear_down)
     hm_buf_clear(&fixture->notes);
     brake(fixture, 2, "a");
     expect_notes(fixture, "service:web members:host");
-    const char *braked = "a 10.0.0.1:8080 served healthy host failed, retained by the removal brake";
+    const char *braked =
+        "a 10.0.0.1:8080 served healthy host failed, retained by the removal brake";
     expect_instances(fixture, "web", braked);
     hm_catalog_reload(fixture->catalog);
     expect_instances(fixture, "web", braked);
