@@ -288,7 +288,7 @@ def test_a_module_with_faults():
         until("it is a member", node.is_healthy)
         assert node.logged(left_out)
         status, said = Api(ports[1]).refusal("GET", "/bad/one")
-        assert status == 404 and said.startswith("role bad of node n1 takes no messages"), said
+        assert status == 404 and said.startswith("role bad on node n1 does not accept messages"), said
         done = subprocess.run([HIVEMIND, "http", "document"], text=True, capture_output=True, check=False,
                               env={**ENVIRONMENT, "HIVEMIND_MODULES": str(modules)})
         assert "### `GET /bad/one`" in done.stdout and left_out in done.stderr, done
