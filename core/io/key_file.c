@@ -22,7 +22,7 @@ static bool is_our_group(gid_t gid)
 static void add_chmod_command(const char *path, const struct stat *about, struct hm_buf *out)
 {
     if (strncmp(path, "/run/secrets/", 13) == 0) {
-        hm_buf_printf(out, "give the container's secret `uid: %u` and `mode: 0400`",
+        hm_buf_printf(out, "set `uid: %u` and `mode: 0400` on the container's secret",
                       (unsigned)geteuid());
         return;
     }
@@ -40,18 +40,19 @@ static enum hm_status check_mode(const char *path, const struct stat *about, str
     unsigned allowed = is_our_group(about->st_gid) ? 0640 : 0600;
     if (!S_ISREG(about->st_mode)) {
         hm_buf_printf(
-            error, "the key file %s is no plain file: name one that `hivemind keygen` made", path);
+            error, "the key file %s is not a regular file; use a file created by `hivemind keygen`",
+            path);
         return HM_DENIED;
     }
     if (mode & 0777 & ~allowed) {
-        hm_buf_printf(error, "others can read the key file %s (mode %04o): ", path, mode);
+        hm_buf_printf(error, "other users can read the key file %s (mode %04o): ", path, mode);
         add_chmod_command(path, about, error);
         return HM_DENIED;
     }
     if (mode & 0040) {
-        hm_buf_printf(error,
-                      "the group " HM_GROUP
-                      ", which may use the control socket, can read the cluster key as well: ");
+        hm_buf_printf(
+            error, "the group " HM_GROUP
+                   ", which is meant for control socket access, can also read the cluster key: ");
         add_chmod_command(path, about, error);
     }
     return HM_OK;
@@ -62,18 +63,19 @@ static enum hm_status explain(struct hm_buf *error, const char *what, const char
 {
     hm_buf_printf(error, "cannot %s the key file %s: %s", what, path, strerror(why));
     if (why == EACCES || why == EPERM) {
-        hm_buf_printf(error, "; it must be possible for this user (uid %u)", (unsigned)geteuid());
+        hm_buf_printf(error, "; grant access to this user (uid %u)", (unsigned)geteuid());
         if (strcmp(what, "read") == 0) {
             hm_buf_printf(error, ": chown %u %s", (unsigned)geteuid(), path);
         }
     } else if (why == EEXIST) {
-        hm_buf_append_text(error,
-                           "; it is never overwritten: name another file, or remove it first");
+        hm_buf_append_text(
+            error,
+            "; key files are never overwritten, so choose another path or remove the file first");
     } else if (why == ENOENT && strcmp(what, "read") == 0) {
         hm_buf_append_text(error, "; copy the file from another machine of the cluster, or create "
                                   "the keys of a new cluster with `hivemind keygen --cluster DIR`");
     } else if (why == ENOENT) {
-        hm_buf_append_text(error, "; make its directory first");
+        hm_buf_append_text(error, "; create its directory first");
     }
     return why == ENOENT   ? HM_NOT_FOUND
            : why == EEXIST ? HM_EXISTS

@@ -22,10 +22,10 @@ static int run_document(struct hm_cli *cli)
 
 static const struct hm_cli_command document = {
     .name = "document",
-    .help = "every path of the HTTP API, with an example",
-    .doc = "Print every path of the HTTP API (Markdown), including those of "
-           "the modules that are installed or lie in $HIVEMIND_MODULES. A node tells programs the "
-           "same at /openapi.json.",
+    .help = "print the HTTP API reference",
+    .doc = "Print the reference of all HTTP API endpoints as Markdown, including the endpoints of "
+           "modules that are installed or in $HIVEMIND_MODULES. A running node serves the same "
+           "information at /openapi.json.",
     .run = run_document,
 };
 
@@ -35,6 +35,6 @@ extern const struct hm_commands hm_http_commands;
 
 const struct hm_commands hm_http_commands = {
     .abi = HM_COMMANDS_ABI,
-    .help = "the HTTP API of a node",
+    .help = "describe the HTTP API",
     .list = list,
 };

@@ -51,10 +51,10 @@ def test_it_comes_late():
         control = add("c1", one, "control", "control: {bootstrap: true}\n").start()
         host = add("h1", other, "host", f"join: [{one.address}]\n")
         host.start({"NOTIFY_SOCKET": manager.getsockname()})
-        assert manager.recv(512).startswith(b"STATUS=waits for an address")
+        assert manager.recv(512).startswith(b"STATUS=waiting for an address")
         until("it waits", lambda: host.facts().get("phase") == "waiting for an address")
         refused = host.ask("announce", "web", "80")
-        assert refused.returncode != 0 and "waits for an address" in refused.stderr, refused
+        assert refused.returncode != 0 and "waiting for an address" in refused.stderr, refused
         until("it founds where it can", control.is_healthy)
         one.move(one.address)
         other.move(other.address)
@@ -66,7 +66,7 @@ def test_it_comes_late():
         control.stop()
         one.leave()
         control.start()
-        until("it waits for its own", lambda: f"waits for {one.address}" in control.ask("status").stdout)
+        until("it waits for its own", lambda: f"waiting for the previous address {one.address}" in control.ask("status").stdout)
         one.move(one.address)
         until("they are one cluster again", lambda: control.is_healthy() and host.is_healthy()
               and control.members() == ["c1", "h1"])
@@ -281,7 +281,7 @@ def test_all_follow():
         until("it is ready", control.is_healthy)
         assert control.facts()["dns.listen.absent"].startswith("10.9.0.53:53: ")
         notes = control.json("doctor", "-c", control.file)["notes"]
-        assert any("names 10.9.0.53:53: this machine does not have it now" in note["what"] for note in notes), notes
+        assert any("contains 10.9.0.53:53: this machine does not have it now" in note["what"] for note in notes), notes
 
         config = cluster.dir / "nginx.conf"
         config.write_text(f"""load_module {BUILD}/nginx/ngx_hivemind.so; user root; daemon off; events {{ }}

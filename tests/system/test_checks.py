@@ -98,7 +98,7 @@ def test_a_program_that_crashes():
         assert host.stop() == 0
         host.start()
         until("the host", host.is_healthy)
-        until("it has told its services anew", lambda: host.facts().get("failing their check"))
+        until("it has told its services anew", lambda: host.facts().get("failing health check"))
         until("it is left out still", lambda: instance(control, "web").get("health") == "failing")
         assert not instance(control, "web")["served"]
         with socket.create_server(("127.0.0.1", port)):
@@ -163,7 +163,7 @@ def test_drained_over_a_restart():
         done = control.ask("drain", "web")
         assert done.returncode == 0 and not done.stderr, done
         done = host.ask("drain", "web")
-        assert done.returncode == 0 and "no instance of web is left: until `hivemind undrain` DNS has no address for it" in done.stderr, done
+        assert done.returncode == 0 and "no instance of web is left" in done.stderr, done
         assert control.ask("withdraw", "web").returncode == 0
         assert host.stop() == 0
         up.unlink()

@@ -46,7 +46,7 @@ def start_cluster(cluster, hosts=()):
 
 def committed(done):
     assert done.returncode == 0, (done.returncode, done.stdout, done.stderr)
-    return int(re.search(r"committed at (\d+)", done.stdout)[1])
+    return int(re.search(r"committed \(log index (\d+)", done.stdout)[1])
 
 
 def services(node):
@@ -108,7 +108,7 @@ def test_without_quorum():
         nodes["c3"].kill()
         until("c1 is degraded", lambda: nodes["c1"].ask("status").returncode == 5)
         done = nodes["h1"].ask("announce", "api", "9090", "--timeout", "1s")
-        assert done.returncode == 5 and "pushed, not committed" in done.stdout, (done.stdout,
+        assert done.returncode == 5 and "sent, but not committed" in done.stdout, (done.stdout,
                                                                                  done.stderr)
         assert nodes["c1"].members() == ["c1", "c2", "c3", "h1"]
         # Who comes now is told why it has to wait, and waits.
@@ -140,9 +140,9 @@ def test_a_refused_virtual_host_costs_none():
         committed(nodes["h2"].ask("announce", "shop", "81", "--vhost", "theirs.test"))
         committed(ours.ask("announce", "web", "80", "--vhost", "ours.test"))
         mixed = nodes["h2"].ask("announce", "web", "82", "--vhost", "more.test")
-        assert "web on h1 has the site ours.test: each site has its own visitors, but" in mixed.stderr, mixed
+        assert "web on h1 has a different virtual host, ours.test" in mixed.stderr, mixed
         mixed = nodes["h2"].ask("announce", "web", "82", "--vhost", "more.test", "--vhost", "ours.test")
-        assert "own visitors" not in mixed.stderr, mixed
+        assert "different virtual host" not in mixed.stderr, mixed
         committed(nodes["h2"].ask("withdraw", "web"))
         done = ours.ask("announce", "web", "80", "--vhost", "theirs.test")
         assert done.returncode == 1 and "earlier virtual hosts are kept" in done.stderr, done
@@ -195,9 +195,9 @@ def test_refused():
 
         # Another key: silence, and his own log says why.
         lost = other.add("lost", stranger, "host", join).start()
-        until("it says so", lambda: lost.logged("connected but unanswered: another key? ours is "))
+        until("it says so", lambda: lost.logged("different cluster key (local key ID "))
         key_id = hivemind("keygen", "-o", other.dir / "another").stdout.split()[-1]
-        assert re.search(r"ours is [0-9a-f]{8}\b", lost.log.read_text()) and len(key_id) == 8
+        assert re.search(r"local key ID [0-9a-f]{8}\b", lost.log.read_text()) and len(key_id) == 8
         assert lost.ask("status").returncode == 1
         assert lost.stop() == 0
 
@@ -245,7 +245,7 @@ def test_who_hangs_is_not_accused_of_another_key():
         late = cluster.add("b", ports[1], "host", f"join: [127.0.0.1:{ports[0]}]\n").start()
         told = until("it says why it waits", lambda: (lambda text: text if "but does not respond" in text else None)(
             late.ask("status").stdout))
-        assert "another key" in told and "hangs" in told, told
+        assert "another key" in told and "is hung" in told, told
         first.signal(signal.SIGCONT)
         until("it is let in", late.is_healthy)
 
@@ -260,7 +260,7 @@ def test_few_descriptors_are_left():
         resource.prlimit(host.process.pid, resource.RLIMIT_NOFILE, (8, 8))
         first.stop()
         first.start()
-        until("its log says so", lambda: host.logged("too few descriptors"))
+        until("its log says so", lambda: host.logged("not enough file descriptors"))
 
 
 def test_started_as_root():
@@ -290,7 +290,7 @@ def test_started_as_root():
         assert node.stop() == 0
         node.file.write_text(node.text.replace("user: nobody", "user: no-such-user"))
         node.start()
-        assert node.wait() == 1 and node.logged("there is no user no-such-user on this machine")
+        assert node.wait() == 1 and node.logged("user no-such-user does not exist")
 
 
 def test_sighup():
@@ -312,7 +312,7 @@ def test_sighup():
         node.file.write_text(twice.replace("advertise", "log_level: error\nadvertise"))
         node.signal(signal.SIGHUP)
         until("the finding is told", lambda: re.search(
-            r"node.yaml:\d+:\d+: service 'web' on port 82 is declared in ", node.log.read_text()))
+            r"node.yaml:\d+:\d+: service 'web' on port 82 is already declared in ", node.log.read_text()))
         assert [i["addr"][-3:] for i in node.json("services")] == [":81"]
         assert not node.logged("key=log_level")
         # What can change does, the rest is named.
@@ -378,18 +378,18 @@ def test_nobody_there():
         port, own, other, alone, closed, last, nobody = free_ports(7)
         began = time.monotonic()
         lost = cluster.add("lost", own, "host", f'join: ["127.0.0.1:{port}", "127.0.0.1:{nobody}"]\n').start()
-        until("it says whom it misses", lambda: lost.logged(f'"not reached" addr=127.0.0.1:{port}'))
+        until("it says whom it misses", lambda: lost.logged(f'"peer unreachable" addr=127.0.0.1:{port}'))
         with socket.create_server(("127.0.0.1", nobody)) as server:
             server.settimeout(DEADLINE_S)
             server.accept()[0].close()  # it asks both again
         nameless = cluster.add("nameless", other, "host", "join: [no-such-host.invalid]\n").start()
         until("it says what does not resolve", lambda: nameless.logged(
-            '"a name under join: does not resolve" name=no-such-host.invalid why='))
-        until("and that nothing is left", lambda: nameless.logged("can be resolved"))
+            '"cannot resolve join address" name=no-such-host.invalid why='))
+        until("and that nothing is left", lambda: nameless.logged("cannot resolve any join address"))
         one = cluster.add("c1", port, "control", "control: {bootstrap: true}\n").start()
         until("it is let in", lambda: one.is_healthy() and one.members() == ["c1", "lost"])
         assert lost.stop() == 0 and nameless.stop() == 0
-        told = lost.log.read_text().count(f'"not reached" addr=127.0.0.1:{port}')
+        told = lost.log.read_text().count(f'"peer unreachable" addr=127.0.0.1:{port}')
         assert told <= 1 + (time.monotonic() - began) / 10, "more than every ten seconds"
 
         # Nobody is named, or one who lets nobody in.
@@ -435,7 +435,7 @@ def test_a_restart_withdraws_nothing():
         for _ in range(2):
             assert host.stop() == 0
             host.start()
-            until("it is back", lambda: host.is_healthy() and host.facts().get("services", "").startswith("2,"))
+            until("it is back", lambda: host.is_healthy() and host.facts().get("services", "").startswith("2 ("))
             assert [one["service"] for one in control.json("services")] == ["web", "api"]
         assert host.ask("withdraw", "api").returncode == 0
         assert host.stop() == 0
@@ -603,12 +603,12 @@ def test_follow():
             assert event["index"] == index and event["kind"] == "host_changed", event
             drained = node.ask("drain")
             committed(drained)
-            assert drained.stdout.startswith("all services drained, committed at "), drained.stdout
+            assert drained.stdout.startswith("all services drained, committed (log index "), drained.stdout
             assert "draining" in node.ask("services", "web").stdout
             committed(node.ask("undrain", "web"))
             withdrawn = node.ask("withdraw", "web", "8080")
             committed(withdrawn)
-            assert " withdrawn, committed at " in withdrawn.stdout, withdrawn.stdout
+            assert " withdrawn, committed (log index " in withdrawn.stdout, withdrawn.stdout
             assert node.ask("withdraw", "web").returncode == 3
             assert [json.loads(follower.stdout.readline())["index"] for _ in range(3)] == \
                 [index + 1, index + 2, index + 3]

@@ -127,12 +127,12 @@ def test_doctor_counts_voters():
         first = start(1)
         until("one may be wanted", lambda: "c1 is the only control node" in told("notes"))
         assert not told() and "note: voters: c1 " in hivemind("doctor", "-c", first.file).stdout
-        assert "control plane: with it" in first.ask("leave").stderr, "the package of a machine that is alone can be removed"
+        assert "control plane: removing it" in first.ask("leave").stderr, "the package of a machine that is alone can be removed"
         host = cluster.add("h1", port, "host", f"join: [127.0.0.1:{port}]\n", host="127.0.0.9").start()
         until("the host is in it", host.is_healthy)
         assert "on no other machine" in first.ask("leave").stderr, "debian/hivemind.prerm refuses by that to end a cluster of others"
         second = start(2)
-        until("two are no better", lambda: "only 1 of the 2 control nodes votes" in told("notes"))
+        until("two are no better", lambda: "only 1 of the 2 control nodes is a voter" in told("notes"))
         assert not told()
         third = start(3)
         until("all vote", lambda: voters(first) == 3)
@@ -140,7 +140,7 @@ def test_doctor_counts_voters():
 
         for node in second, third:
             node.signal(signal.SIGSTOP)
-        until("they hang", lambda: told().count("takes connections, but no part in the control plane") == 2)
+        until("they hang", lambda: told().count("accepts connections, but does not participate") == 2)
         for node in second, third:
             node.signal(signal.SIGCONT)
         until("they go on", lambda: not told())
@@ -243,7 +243,7 @@ def test_founded_by_hand():
         first = cluster.add("c1", ports[0], "control", join).start()
         until("it waits", lambda: "no cluster yet" in first.ask("status").stdout)
         done = first.ask("control bootstrap", "--yes")
-        assert done.returncode == 0 and done.stdout.startswith("it founds a cluster"), done
+        assert done.returncode == 0 and done.stdout.startswith("the node is bootstrapping"), done
         until("it is healthy", first.is_healthy)
         second = cluster.add("c2", ports[1], "control", join + "control: {bootstrap: true}\n").start()
         until("the next one joins", lambda: second.members() == ["c1", "c2"])

@@ -198,7 +198,7 @@ def test_a_bad_file_changes_nothing():
         line = servers.nodes[0].text[:servers.nodes[0].text.index("    - name: Corp")].count("\n") + 1
         place = f"{servers.nodes[0].file}:{line}:7: zone 'corp.internal' is there twice"
         until("the finding is told", lambda: servers.nodes[0].logged(place))
-        assert servers.nodes[0].logged("configuration unchanged, the file is wrong")
+        assert servers.nodes[0].logged("invalid configuration, reload skipped")
         assert servers.ttls() == [5] and servers.zone(0).startswith("as in the file")
         done = hivemind("check-config", servers.nodes[0].file)
         assert done.returncode == 2 and place in done.stderr, done
@@ -492,7 +492,7 @@ def test_query_tells_why():
             until("one who serves the zone tells", lambda n=node: "source: zone lab.internal itself\n" in
                   n.ask("dns query", "lab.internal", "SOA", "--trace").stdout)
         until("the doctor names a zone that d1 lacks", lambda: "note: dns-zones: zone lab.internal: answered by d2, "
-              "refused by d1" in servers.control.ask("doctor").stdout)
+              "but not by d1" in servers.control.ask("doctor").stdout)
         told = query("_db._tcp.corp.internal", "A", "--trace").stdout
         assert "records of other types" in told and "max_answers" not in told, told
         soa = query("corp.internal", "SOA").stdout

@@ -18,13 +18,13 @@ def doctor(host):
 
 # What makes the machine ill, and the check that is to find it first.
 FAULTS = {
-    "systemctl disable hivemind": "enabled",
-    "systemctl mask --now hivemind": "running",
-    "systemctl stop hivemind": "running",
+    "systemctl disable hivemind": "autostart",
+    "systemctl mask --now hivemind": "process",
+    "systemctl stop hivemind": "process",
     "mkdir -p /etc/systemd/system/hivemind.service.d && printf '[Service]\\nRestart=no\\n' > "
     "/etc/systemd/system/hivemind.service.d/restart.conf && systemctl daemon-reload && "
-    "systemctl kill -s KILL hivemind": "running",
-    "systemctl disable --now hivemind": "running",
+    "systemctl kill -s KILL hivemind": "process",
+    "systemctl disable --now hivemind": "process",
     "chown root /etc/hivemind/cluster.key; systemctl restart --no-block hivemind": "key-file",
     "echo 'restart_grace: 20s' >> /etc/hivemind/hivemind.yaml": "reload",
     "sed -i 's/^roles: .*/roles: [control, dns, host, names]/' /etc/hivemind/hivemind.yaml": "reload",
@@ -62,10 +62,10 @@ def test_joined():
         forwards = "resolvectl domain; ls /etc/systemd/resolved.conf.d"
         assert "home.arpa" in two.run(forwards).stdout
         done = two.run("hivemind leave")
-        assert "`systemctl disable hivemind` prevents that" in done.stdout, done
+        assert "systemctl disable hivemind" in done.stdout, done
         said = done.stderr
         assert "home.arpa" not in two.run(forwards).stdout
-        assert said.startswith("hivemind: nginx on this machine is still a member"), said
+        assert said.startswith("hivemind: warning: nginx on this machine is still a member"), said
         two.run(said.split("\n", 1)[1])
         until("both have left", lambda: "two" not in one.run("hivemind members --all").stdout, 60)
         two.run("systemctl restart hivemind")  # it may be ending still

@@ -69,17 +69,17 @@ def test_doctor_names_who_waits():
         assert "hivemind allow" not in told(c1)
         cluster.node("control", "host").start()
         until("it is named", lambda: "wait for `hivemind allow`: control;" in told(c2))
-        assert "join another machine" in told(c2)
+        assert "another machine" in told(c2)
         c3 = cluster.node("c3", "control").start()
         until("it is named", lambda: "c3" in told(c1))
-        assert "join another machine" not in told(c1), told(c1)
+        assert "another machine" not in told(c1), told(c1)
 
         allow_what_it_says(c1, c3)
         until("all vote", lambda: len(voters(c1)) == 3)
         done(c3, "leave")
         until("two vote", lambda: "only 2 voters" in told(c1))
         cluster.node("c4", "control").start()
-        until("it is named", lambda: "nothing is committed: allow the waiting c4, which" in told(c1))
+        until("it is named", lambda: "Allow the waiting node c4" in told(c1))
         assert "token create" not in told(c1), told(c1)
         host = cluster.admit("h1", "host")
         set_roles(host, "host, control")
@@ -133,7 +133,7 @@ def test_token_in_the_configuration():
         c1 = cluster.found()
         token = c1.data.parent / "token"
         box = cluster.node("box", "host", f"token_file: {token}\n")
-        assert "the file that `token_file` names: No such file" in hivemind("run", "-c", box.file).stderr
+        assert "`token_file`: No such file" in hivemind("run", "-c", box.file).stderr
         for uses in ("1", "2"):
             token.write_text(done(c1, "token create", "--uses", uses, "--roles", "host"))
             until("it is let in", box.start().is_healthy)
@@ -242,10 +242,10 @@ def test_revoked_host_reports_no_commit():
         changing = (("announce", "api", "8081"), ("drain", "web"), ("withdraw", "api"), ("drain",))
         for command in unchanged + changing:
             result = host.ask(*command, "--timeout", "300ms")
-            assert result.returncode == 5 and "committed at" not in result.stdout, result
+            assert result.returncode == 5 and "committed (log index" not in result.stdout, result
 
         done(c1, "revoke", "--undo", "h1")
-        until("the host commits again", lambda: "committed at" in host.ask("announce", "shop", "8083").stdout, 70)
+        until("the host commits again", lambda: "committed (log index" in host.ask("announce", "shop", "8083").stdout, 70)
         assert "shop:8083" in done(c1, "events")
 
 
@@ -259,7 +259,7 @@ def test_nobody_is_told_to_start_a_revoked_voter():
         done(c1, "revoke", "c3")
         revoked = f"control node c3 (127.0.0.1:{c3.port}) was revoked"
         for told in said(c1), done(c2, "control status"), hivemind("doctor", "-c", c1.file).stdout:
-            assert revoked in told and "join another machine" in told and "start" not in told, told
+            assert revoked in told and "another machine" in told and "start" not in told, told
         c2.kill()
         until("there is no quorum", lambda: "cannot reach a majority" in c1.ask("control status").stdout)
         told = hivemind("doctor", "-c", c1.file).stdout
@@ -355,7 +355,7 @@ def refuses_to_start_without_key(node, reason):
     node.stop()
     saved = (node.data / "node.key").rename(node.data.parent / "saved")
     node.start()
-    until("it says so", lambda: node.logged("node.key is gone"))
+    until("it says so", lambda: node.logged("node.key is missing"))
     assert node.logged(reason) and node.wait() != 0
     saved.rename(node.data / "node.key")
     node.start()
@@ -491,7 +491,7 @@ def test_the_true_key_is_taken_after_a_false_one():
         c1.stop()
         file.unlink()
         (c1.data / "trusted").unlink()
-        assert c1.start().wait() != 0 and c1.logged("node.key is gone")
+        assert c1.start().wait() != 0 and c1.logged("node.key is missing")
         file.write_bytes(seed)
         c1.start()
         works()
@@ -609,8 +609,8 @@ def test_nodes_that_do_not_follow_a_restore_say_so():
                 (c1.data / "node.key").chmod(0o600)
             restored = hivemind("control", "restore", backup, "-c", c1.file, "--yes")
             assert restored.returncode == 0, restored
-            assert ("unless that node has since left" in restored.stdout) == with_key, restored
-            assert "the keys of the lost machines still count" in restored.stdout, restored
+            assert ("reconnect automatically" in restored.stdout) == with_key, restored
+            assert "keys of the lost machines are still valid" in restored.stdout, restored
             until("it is restored", c1.start().is_healthy)
 
         restore(with_key=False)
@@ -683,7 +683,7 @@ def test_restores_over_a_cluster_that_runs():
         for _ in "first", "second":
             command = "control", "restore", backup, "-c", c1.file, "--yes"
             for node in c1, *others:
-                assert ("this node runs" if node is c1 else "a control node runs") in hivemind(*command, "--replace").stderr
+                assert ("this node is running" if node is c1 else "a control node is running") in hivemind(*command, "--replace").stderr
                 node.stop()
             assert "--replace" in hivemind(*command).stderr
             restored = hivemind(*command, "--replace")

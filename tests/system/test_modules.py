@@ -110,11 +110,11 @@ def test_what_the_document_shows():
         until("the other one is asked", lambda: '"node": "web2"' in
               show(nodes[0], "web2", "--format", "json").stdout)
         done = show(nodes[0], "web3")
-        assert done.returncode == 3 and "no member has this name" in done.stderr, done
+        assert done.returncode == 3 and "node not found" in done.stderr, done
         api = Api(ports[2])
         assert api.get("/load/web2")["node"] == "web2"
         assert "/load/{node}" in api.get("/openapi.json")["paths"]
-        assert api.refusal("GET", "/load/web3") == (404, "no member has this name; `hivemind members` lists all")
+        assert api.refusal("GET", "/load/web3") == (404, "node not found; list the nodes with `hivemind members`")
         assert api.refusal("GET", "/load/-")[0] == 400
         nodes[1].kill()
         assert show(nodes[0], "web2", "--timeout", "1s").returncode != 0
@@ -154,7 +154,7 @@ def test_a_role_with_records():
         until("its time is over", lambda: held(hosts[1]) == {"printer": "h0", "scanner": "h1"})
         for words, code, said in ((("printer",), 1, "h0 has it for another"), (("a b",), 2, "the name of a lease"),
                                   (("a", "--for", "2h"), 2, "lease: {longest: ..}"),
-                                  (("a", "--for", "soon"), 2, "--for is a time such as 500ms, 2s, 5m, 1h or 7d, not 'soon'")):
+                                  (("a", "--for", "soon"), 2, "--for must be a duration such as 500ms, 2s, 5m, 1h or 7d, not 'soon'")):
             done = run(hosts[1], "take", *words)
             assert done.returncode == code and said in done.stderr, done
         # Parameters come to the role in one order, wherever the client writes them.
@@ -288,7 +288,7 @@ def test_a_module_with_faults():
         until("it is a member", node.is_healthy)
         assert node.logged(left_out)
         status, said = Api(ports[1]).refusal("GET", "/bad/one")
-        assert status == 404 and said.startswith("role bad of node n1 takes no messages"), said
+        assert status == 404 and said.startswith("role bad on node n1 does not accept messages"), said
         done = subprocess.run([HIVEMIND, "http", "document"], text=True, capture_output=True, check=False,
                               env={**ENVIRONMENT, "HIVEMIND_MODULES": str(modules)})
         assert "### `GET /bad/one`" in done.stdout and left_out in done.stderr, done
@@ -321,7 +321,7 @@ def test_a_role_that_lies_to_doctor():
         cluster.add("h1", ports[1], ", ".join(("host", *answers)), f"join: [127.0.0.1:{ports[0]}]\nmodules: [{modules}]\n").start()
         said = until("doctor hears of it", lambda: "dataset blog is lost" in (
             said := hivemind("doctor", "-c", node.file).stdout) and said)
-        assert "hivemind store status blog  #" in said and re.search(r"\d things are wrong$", said), said
+        assert "hivemind store status blog  #" in said and re.search(r"\d problems found$", said), said
         commands = [line for line in said.splitlines() if line.startswith(" ")]
         assert not [line for line in commands if "evil" in line.replace("'a;evil?    evil'", "")], said
 
@@ -388,7 +388,7 @@ def test_forged_sessions_leave_the_leader_time():
         assert thief.ask("leave").returncode == 0
         first = int(node.facts()["control.commit"])
         until("sessions end", lambda: int(node.facts().get("control.commit", 0)) > first + 200, 60)
-        assert all(int(ms) < 3000 for ms in re.findall(r"node was busy.* ms=(\d+)", node.log.read_text()))
+        assert all(int(ms) < 3000 for ms in re.findall(r"event loop stalled.* ms=(\d+)", node.log.read_text()))
 
 
 def test_a_dns_filter():
@@ -410,7 +410,7 @@ def test_a_dns_filter():
         assert ask(server, "ads.example", TXT) == (NOERROR, [])
         # Its own table reads its settings.
         for settings, finding in (("name: [ads.example]", "did you mean 'names'"), ("names: [a..b]", "a..b"),
-                                  ("names: [a.b], address: '::1'", "address is an IPv6 one"), ("", "names")):
+                                  ("names: [a.b], address: '::1'", "must be an IPv4 address"), ("", "names")):
             one.rewrite(block(settings))
             line = node.text[:node.text.index("plugin:")].count("\n") + 1
             done = hivemind("check-config", node.file)

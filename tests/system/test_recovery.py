@@ -101,9 +101,9 @@ def test_a_survivor_goes_on():
         first, survivor, last = lose_majority(nodes)
 
         asked = survivor.ask("control recover")  # without a terminal: no
-        assert "join tokens end" in asked.stdout, asked
+        assert "join tokens become invalid" in asked.stdout, asked
         assert asked.returncode == 1 and "nothing was changed" in asked.stderr, asked
-        assert "epoch 65537 follows epoch 1" in asked.stdout and "c3 at" in asked.stdout, asked
+        assert "epoch 65537 replaces epoch 1" in asked.stdout and "c3 at" in asked.stdout, asked
         assert "its services are not served until" in asked.stdout, asked
         assert survivor.ask("control status").returncode == 5
         done = survivor.ask("control recover", "--yes")
@@ -137,7 +137,7 @@ def test_a_survivor_goes_on():
         told = survivor.facts()["control.fenced"]
         assert f"c1 (127.0.0.1:{first.port})" in told and f"c3 (127.0.0.1:{last.port})" in told, told
         said = hivemind("doctor", "-c", survivor.file).stdout
-        assert f"c3 (127.0.0.1:{last.port}) still runs, and the control plane was recovered without it" in said and "c1 (" not in said, said
+        assert f"c3 (127.0.0.1:{last.port}) is still running" in said and "c1 (" not in said, said
         assert "hivemind control rejoin --yes" in said, said
         for words in (), ("--yes",):  # it is not even asked
             done = host.ask("control rejoin", *words)

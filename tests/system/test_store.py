@@ -116,7 +116,7 @@ def test_a_row_is_on_all():
             return subprocess.run([HIVEMIND, "store", "import", "blog", "--socket", a.socket], capture_output=True, text=True,
                                   input="\n".join(lines), env=ENVIRONMENT, check=False).stderr
         assert "too big integer" in take('{"put": "c", "row": {"n": 12345678901234567890}}')
-        assert "line 3 is no" in take('{"put": "c", "row": {}}', "", '{"get": "c"}') and row(a, "c") == {}
+        assert "line 3 does not have the form" in take('{"put": "c", "row": {}}', "", '{"get": "c"}') and row(a, "c") == {}
         told = take('{"put": "past", "row": {"until": 17}}', '{"put": "c", "row": {"x": 1}}', '{"put": "d", "row": {"": 1}}')
         assert "skipped line 1: row past" in told and "row d: a field name" in told and "before line 2" in told, told
         assert "use a different field name" in run(a, "set", "blog", "shop", "from:=9", "until:=17", code=2)
@@ -292,7 +292,7 @@ def test_over_http():
                 page = ask(one, "GET", f"/blog?prefix=todo:&by=place&{way}=1&{edge}=todo:{order[at]}")[1]["rows"]
                 assert [item["key"] for item in page] == ["todo:" + key], (way, page)
         ask(one, "DELETE", "/blog/todo:c")
-        assert "no row todo:c" in ask(one, "GET", "/blog?prefix=todo:&by=place&after=todo:c")[1]["error"]
+        assert "row todo:c does not exist" in ask(one, "GET", "/blog?prefix=todo:&by=place&after=todo:c")[1]["error"]
         assert ask(one, "PUT", "/blog/todo:e?by=place&behind=todo:c", {})[0] == 404, "it would become the first"
         sql = "SELECT key, row->>'x' AS x FROM rows WHERE key LIKE 'todo:%' ORDER BY key"
         told = ask(one, "GET", f"/blog?sql={urllib.parse.quote(sql)}")[1]
@@ -303,7 +303,7 @@ def test_over_http():
             assert ask(one, "GET", f"/blog?sql=SELECT%20{urllib.parse.quote(value)}")[1]["rows"] == [[text]], value
         endless = "WITH RECURSIVE n(x) AS (SELECT 1 UNION ALL SELECT x + 1 FROM n) SELECT max(x) FROM n"
         for wrong, says in (("SELECT fields('', 1, 2, 3)", "wrong number"), ("DELETE FROM kept", "not authorized"), (endless, "time limit"), ("SELEC", "syntax"),
-                            ("SELECT length(hex(zeroblob(400000000)))", "more than 64 MiB"),
+                            ("SELECT length(hex(zeroblob(400000000)))", "limit of 64 MiB"),
                             ("SELECT instr(hex(zeroblob(4000000)), hex(zeroblob(400000)) || '1')", "time limit"),
                             ("WITH t0 AS (SELECT 1)" + "".join(f", t{i} AS (SELECT 1 FROM t{i-1} a, t{i-1} b)" for i in range(1, 25))
                              + " SELECT 1 FROM t24 LIMIT 0", "the query exceeded"),
@@ -320,7 +320,7 @@ def test_over_http():
                 ("PUT", "/blog/a", [], 400, "object"), ("PUT", "/blog/a", {"a": "x" * 600000}, 413, "524288"),
                 ("POST", "/blog", [{"put": "b", "row": {}}, {"get": "b"}], 400, "change 2"),
                 ("POST", "/blog", [{"delete": "a", "field": "x"}], 400, "change 1"),
-                ("GET", "/blog/a?version=no", None, 400, "version"), ("GET", "/blog/b", None, 404, "no row b")):
+                ("GET", "/blog/a?version=no", None, 400, "version"), ("GET", "/blog/b", None, 404, "row b does not exist")):
             told = ask(one, method, path, body)
             assert told[0] == status and says in told[1]["error"], (method, path, told)
         # A row stays within its limits, however many changes it gets, and whatever else is in the request.
@@ -328,7 +328,7 @@ def test_over_http():
         for changes in ([{"delete": "a"}, {"patch": "full", "row": {f"b{i}": i for i in range(1000)}}],
                         [{"delete": "a"}] + [{"patch": "a", "row": {f"x{i}": "x" * 250000}} for i in range(3)]):
             status, told = ask(one, "POST", "/blog", changes)
-            assert status == 413 and "too large: 1024 fields" in told["error"], told
+            assert status == 413 and "the limits are 1024 fields" in told["error"], told
             assert ask(one, "GET", "/blog/a")[0] == 200 and len(ask(one, "GET", "/blog/full")[1]["row"]) == 1000
         assert ask(one, "PUT", "/blog/full", b'{"x":[1e5' + b",1e5" * 120000 + b"]}")[0] == 413, "numbers that become longer"
         assert ask(one, "PUT", "/blog/b?acks=3", {"x": 1})[0] == 200
@@ -522,7 +522,7 @@ def test_faults_are_told():
         assert row(nodes[0], "b"), "a replica that cannot save a row asks another one for it"
         os.truncate(small / "data" / "reserve.new", 10 << 20)  # as when the log needs a further segment
         assert nodes[1].ask("emit", "any").returncode == 0
-        until("status names the log's reserve", lambda: "has taken 6 of the 16 MiB" in nodes[0].ask("status").stdout)
+        until("status names the log's reserve", lambda: "has used 6 of its 16 MiB" in nodes[0].ask("status").stdout)
 
 
 def test_each_side_writes():

@@ -354,7 +354,7 @@ def test_cut_off():
             until("all are in", lambda: len(control.members()) == 4 and third.is_healthy())
             second = holder(control, hosts)
 
-        # A host that was restarted without the role has the address for restart_grace: nobody has it beside that one.
+        # A host that was restarted without the role has the address for restart_grace: no host holds the VIP beside that one.
         second.file.write_text(second.text.replace("http, vip", "http"))
         start = time.monotonic()
         second.stop()
@@ -385,13 +385,13 @@ def test_requests():
         refused("add 10.9.0.100 --service web --zone example", "--service NAME or --sites", 2)
         refused("add 10.9.0.100 --sites", "no host can hold the VIP: .* service nginx-sites")
         refused("add 10.9.0.100 --service db", "no host can hold the VIP: .* service db")
-        refused("add 10.8.0.100 --service web", "outside the networks of w\\d")
+        refused("add 10.8.0.100 --service web", "outside the networks of node w\\d")
         refused("add 10.9.0.2 --service web", "regular address of node w1")
         refused("add 10.9.0.0 --service web", "first or last address of its network \\(/24\\)", 2)
         refused("add 10.9.0.255/24 --service web", "first or last address", 2)
         refused("add fd09:: --service web", "first or last address of its network \\(/64\\)", 2)
-        refused("add 10.9.0.100/16 --service web", "write 10.9.0.100/24", 2)
-        refused("add fd09::100/24 --service web", "write fd09::100/64", 2)
+        refused("add 10.9.0.100/16 --service web", "use 10.9.0.100/24", 2)
+        refused("add fd09::100/24 --service web", "use fd09::100/64", 2)
         refused("add 10.9.0.254 --service web", "in use by the machine with the MAC address")
         refused("add fd09::1 --service web", f"in use by .* {other}")
         refused("remove 10.9.0.100", "is not a VIP", 3)
@@ -405,7 +405,7 @@ def test_requests():
         subprocess.run(["ip", "route", "add", "unreachable", VIP], check=True)  # for the command
         refused(f"add {VIP} --sites", "`vip: {command: ..}` to route", 4)
         subprocess.run(["ip", "route", "delete", "unreachable", VIP], check=True)
-        refused(f"add {VIP} --sites --zone nowhere", "no zone nowhere", 3)
+        refused(f"add {VIP} --sites --zone nowhere", "zone nowhere does not exist", 3)
         refused(f"add {VIP} --sites", "the dns or the control role.*role add vip")
         assert one.json("vip list") == []
         assert one.ask("withdraw", "nginx-sites").returncode == 0
@@ -449,7 +449,7 @@ def test_requests():
         # While the host settles an earlier claim, as by the address that w2 had, it notes no other one.
         until("the claim is noted", lambda: observer.claim() or one.logged(f"another machine\" module=vip addr={VIP} mac={observer.mac}"))
         until("it is defended", lambda: any(when > start and mac == one.mac for when, mac in observer.claims))
-        assert f"the machine that has the MAC address {observer.mac} " in one.facts()[f"failing vip {VIP}"], one.facts()
+        assert f"the machine that has the MAC address {observer.mac}" in one.facts()[f"failing vip {VIP}"], one.facts()
         assert not one.logged("mac=02:00:00:00:00:66"), "a router has passed it on"
         assert not one.logged("mac=02:00:00:00:00:67"), "it is from another network"
         assert not one.logged("mac=02:00:00:00:00:69"), "it is from another card of this machine"
@@ -574,20 +574,20 @@ def test_nobody_is_left():
         control.start()
         until("all are in", lambda: len(control.members()) == 2 and host.is_healthy())
         told = lambda: control.facts().get(f"failing vip {VIP}", "")
-        for name, what in ("shop", "no machine announces web"), ("web", ""):  # the service gets another name
+        for name, what in ("shop", "no machine announces the VIP's service web"), ("web", ""):  # the service gets another name
             host.file.write_text(host.text.replace("name: web", f"name: {name}"))
             host.process.send_signal(signal.SIGHUP)
             until("it is told", lambda what=what: what in told() and bool(what) == bool(told()))
         host.web.kill()
         host.web.wait()
         found = control.ask("doctor", "-c", control.file).stdout
-        assert f"VIP {VIP} takes no connections on port 80, where w1 is to have web" in found, found
+        assert f"VIP {VIP} does not accept connections on port 80, where w1" in found, found
         host.stop()
         host.file.write_text(host.text.replace("http, vip", "http"))
         host.start()
         until("it is told", lambda: "no host of service web has the vip role" in told())
         found = control.ask("doctor", "-c", control.file).stdout
-        assert f"vip {VIP}: nobody has it" in found and "hivemind role add vip" in found, found
+        assert f"vip {VIP}: no host holds the VIP" in found and "hivemind role add vip" in found, found
 
 
 def test_a_long_name_of_the_interface():

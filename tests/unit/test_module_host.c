@@ -57,25 +57,25 @@ TEST(refuses_what_cannot_be_served)
                                           "- {name: web, port: 80}\n",
                                    &error),
                      HM_BAD_CONFIG);
-    assert_string_equal(
-        fixture_text(&error),
-        "a.yaml:5:3: service 'web' on port 80 is declared in a.yaml:4 already: remove one\n");
+    assert_string_equal(fixture_text(&error),
+                        "a.yaml:5:3: service 'web' on port 80 is already declared in a.yaml:4; "
+                        "remove one of the declarations\n");
     hm_buf_clear(&error);
     assert_int_equal(
         fixture_start(&ctx, NEEDED "services: [{name: a, port: 1, check: {tcp: no}}]\n", &error),
         HM_BAD_CONFIG);
-    assert_non_null(strstr(fixture_text(&error), "neither tcp nor http"));
+    assert_non_null(strstr(fixture_text(&error), "has no type"));
     hm_buf_clear(&error);
     assert_int_equal(
         fixture_start(&ctx, NEEDED "addresses: [10.0.0.1, 0.0.0.0, 224.0.0.1, '::']\n", &error),
         HM_BAD_CONFIG);
     assert_string_equal(fixture_text(&error),
-                        "a.yaml:3:23: addresses: nobody can be reached at 0.0.0.0: write an "
-                        "address of this machine, or remove it\n"
-                        "a.yaml:3:32: addresses: nobody can be reached at 224.0.0.1: write an "
-                        "address of this machine, or remove it\n"
-                        "a.yaml:3:43: addresses: nobody can be reached at ::: write an address of "
-                        "this machine, or remove it\n");
+                        "a.yaml:3:23: addresses: 0.0.0.0 is not a unicast address; use an address "
+                        "of this machine, or remove the entry\n"
+                        "a.yaml:3:32: addresses: 224.0.0.1 is not a unicast address; use an "
+                        "address of this machine, or remove the entry\n"
+                        "a.yaml:3:43: addresses: :: is not a unicast address; use an address of "
+                        "this machine, or remove the entry\n");
     hm_buf_fini(&error);
     fixture_fini(&ctx);
 }
@@ -85,17 +85,17 @@ TEST(announces_with_reasons)
     struct hm_module_ctx ctx;
     start(&ctx, NEEDED "services: [{name: web, port: 80}]\n");
     announce_for(&ctx, "web", 80, 60, NULL);
-    assert_string_equal(fixture_text(&ctx.answer),
-                        "EXISTS: service 'web' on port 80 is declared in a.yaml:3; change it there "
-                        "and reload");
+    assert_string_equal(
+        fixture_text(&ctx.answer),
+        "EXISTS: service 'web' on port 80 is declared in a.yaml:3; edit that file and reload");
     announce(&ctx, "not one!", 80);
     assert_non_null(strstr(fixture_text(&ctx.answer), "BAD_ARGUMENT: 'not one!' is not"));
     announce(&ctx, "api", 0);
-    assert_non_null(strstr(fixture_text(&ctx.answer), "BAD_ARGUMENT: the port is 0"));
+    assert_non_null(strstr(fixture_text(&ctx.answer), "BAD_ARGUMENT: invalid port 0"));
     announce_for(&ctx, "api", 90, 0, "no domain");
-    assert_non_null(strstr(fixture_text(&ctx.answer), "'no domain' is not a virtual host"));
+    assert_non_null(strstr(fixture_text(&ctx.answer), "'no domain' is not a valid virtual host"));
     announce_for(&ctx, "api", 90, 0, "*.*.example");
-    assert_non_null(strstr(fixture_text(&ctx.answer), "is not a virtual host"));
+    assert_non_null(strstr(fixture_text(&ctx.answer), "is not a valid virtual host"));
     assert_int_equal(ctx.seq, 1);
     announce_for(&ctx, "api", 90, 0, "API.example");
     expect_services(&ctx, "web:80, api:90 api.example");
@@ -116,7 +116,7 @@ TEST(replaces_one_of_the_most)
         announce(&ctx, "web", port);
     }
     announce(&ctx, "web", HM_HOST_SERVICES_MAX + 1);
-    assert_non_null(strstr(fixture_text(&ctx.answer), "1024 services already"));
+    assert_non_null(strstr(fixture_text(&ctx.answer), "limit of 1024 services"));
     announce_for(&ctx, "web", 7, 0, "shop.example");
     assert_non_null(strstr(fixture_text(&ctx.answer), "report"));
     fixture_fini(&ctx);
@@ -131,11 +131,12 @@ TEST(withdraws_what_was_announced)
     announce(&ctx, "api", 92);
     withdraw(&ctx, "web", 80);
     assert_string_equal(fixture_text(&ctx.answer),
-                        "DENIED: service 'web' on port 80 is declared in a.yaml:3; remove it there "
-                        "and reload, or drain it");
+                        "DENIED: service 'web' on port 80 is declared in a.yaml:3; remove it from "
+                        "that file and reload, or drain it");
     withdraw(&ctx, "api", 99);
     assert_string_equal(fixture_text(&ctx.answer),
-                        "NOT_FOUND: no service 'api' on port 99 on this host; it has web:80, "
+                        "NOT_FOUND: service 'api' on port 99 is not registered on this host; "
+                        "registered services: web:80, "
                         "api:90, api:91, api:92");
     withdraw(&ctx, "", 0);
     assert_non_null(strstr(fixture_text(&ctx.answer), "NOT_FOUND"));
@@ -159,8 +160,9 @@ TEST(announcements_survive_without_ttl)
     struct hm_buf error = {0};
     start(&ctx, NEEDED);
     withdraw(&ctx, "api", 0);
-    assert_string_equal(fixture_text(&ctx.answer),
-                        "NOT_FOUND: no service 'api' on this host, which has none");
+    assert_string_equal(
+        fixture_text(&ctx.answer),
+        "NOT_FOUND: service 'api' is not registered on this host, which has no services");
     announce_for(&ctx, "api", 90, 0, "api.example");
     announce(&ctx, "gone", 1);
     announce_for(&ctx, "short", 91, 60, NULL);
@@ -212,8 +214,8 @@ TEST(what_the_log_lets_it_keep_is_asked_for)
     assert_int_equal(ctx.seq, seq);
     refuse(&ctx, &(struct hm_refusals){&(struct hm_claim_refusal){{0}}, 1});
     ctx.module->status(&ctx);
-    assert_non_null(
-        strstr(fixture_text(&ctx.facts), "failing virtual hosts=a host is granted 1024"));
+    assert_non_null(strstr(fixture_text(&ctx.facts),
+                           "failing virtual hosts=this host has reached the limit of 1024"));
     refusal = (struct hm_claim_refusal){.reason = hm_bytes_of_text("no room for --internal")};
     refuse(&ctx, &refusals);
     ctx.module->status(&ctx);
@@ -271,8 +273,8 @@ TEST(drains_one_or_all)
     announce(&ctx, "new", 1);
     expect_services(&ctx, "web:80 *, api:90, new:1 *");
     ctx.module->status(&ctx);
-    assert_string_equal(fixture_text(&ctx.facts), "services=3, 1 of them announced by command\n"
-                                                  "draining until undrain=web:80, new:1\n");
+    assert_string_equal(fixture_text(&ctx.facts), "services=3 (1 registered at runtime)\n"
+                                                  "draining services=web:80, new:1\n");
     drain(&ctx, "", false);
     expect_services(&ctx, "web:80, api:90, new:1");
     fixture_fini(&ctx);
@@ -315,7 +317,8 @@ TEST(an_address_of_its_own_makes_another_instance)
     expect_services(&again, "web:80, web:80 at 10.0.0.7 *");
     change(&again, "10.0.0.9", HM_WITHDRAW);
     assert_string_equal(fixture_text(&again.answer),
-                        "NOT_FOUND: no service 'web' on port 80 on this host; it has web:80, "
+                        "NOT_FOUND: service 'web' on port 80 is not registered on this host; "
+                        "registered services: web:80, "
                         "web:80 at 10.0.0.7");
     /* An address alone does not mean all services. */
     struct hm_message all = HM_MSG(change_instance, .what = HM_DRAIN, .address = ctx.config.addr);
@@ -337,7 +340,7 @@ TEST(only_root_gives_addresses)
     start(&ctx, NEEDED);
     announce_at(&ctx, "web", 80, "10.0.0.7");
     assert_non_null(
-        strstr(fixture_text(&ctx.answer), "DENIED: service 'web' at 10.0.0.7: an address"));
+        strstr(fixture_text(&ctx.answer), "DENIED: service 'web' at 10.0.0.7: a custom address"));
     ctx.asked_by_owner = true;
     for (size_t i = 0; i < HM_COUNT(wrong); i++) {
         announce_at(&ctx, "web", 80, wrong[i]);
@@ -345,14 +348,14 @@ TEST(only_root_gives_addresses)
     }
     assert_true(hm_addr_parse("10.0.0.5", 9610, &ctx.config.addr));
     announce_at(&ctx, "web", 80, "127.0.0.7");
-    assert_non_null(strstr(fixture_text(&ctx.answer), "other machines do not reach it there"));
+    assert_non_null(strstr(fixture_text(&ctx.answer), "other machines cannot reach"));
     expect_services(&ctx, "");
     fixture_fini(&ctx);
     fixture_init(&ctx, &hm_host_module, true);
     assert_int_equal(
         fixture_start(&ctx, NEEDED "services: [{name: web, port: 80, address: 0.0.0.0}]\n", &error),
         HM_BAD_CONFIG);
-    assert_non_null(strstr(fixture_text(&error), "is not the one IP address"));
+    assert_non_null(strstr(fixture_text(&error), "only one address"));
     hm_buf_fini(&error);
     fixture_fini(&ctx);
 }
@@ -454,10 +457,12 @@ TEST(every_finding_is_told)
     hm_conf_errors_print(&errors, &told);
     assert_string_equal(
         fixture_text(&told),
-        "a.yaml:5:22: a check that is neither tcp nor http: write tcp: true, or "
-        "leave the check out\n"
-        "a.yaml:6:3: service 'a' on port 2 is declared in a.yaml:4 already: remove one\n"
-        "a.yaml:7:3: service 'A' on port 2 is declared in a.yaml:4 already: remove one\n");
+        "a.yaml:5:22: the check has no type; set tcp: true, http, https or command, or remove the "
+        "check\n"
+        "a.yaml:6:3: service 'a' on port 2 is already declared in a.yaml:4; remove one of the "
+        "declarations\n"
+        "a.yaml:7:3: service 'A' on port 2 is already declared in a.yaml:4; remove one of the "
+        "declarations\n");
     hm_conf_errors_fini(&errors);
     hm_buf_fini(&told);
     fixture_fini(&ctx);
@@ -561,8 +566,8 @@ TEST(a_list_of_containers_replaces_the_last_one)
     announce(&ctx, "shop", 81);
     withdraw(&ctx, "shop", 81);
     assert_string_equal(fixture_text(&ctx.answer),
-                        "DENIED: service 'shop' on port 81 is that of container a; stop it, or "
-                        "change its label");
+                        "DENIED: service 'shop' on port 81 is managed by container a; stop the "
+                        "container, or change its label");
     /* The list of another engine changes nothing of this one's, nor does the same list again. */
     fixture_request(&ctx, NULL, &HM_MSG(containers, .engine = hm_bytes_of_text("/podman.sock")));
     fixture_request(&ctx, NULL, &list);

@@ -40,8 +40,9 @@ static int restore(struct hm_setup_steps *steps, const char *directory)
     struct hm_name names[HM_NODE_ROLES_MAX];
     struct hm_restore_target target = describe_target(plan, names);
     int code = plan->systemd && plan->configured ? hm_setup_stop_unit(HM_SETUP_UNIT) : EXIT_OK;
+    HM_LOCAL(hm_buf, notes);
     if (code == EXIT_OK) {
-        code = hm_restore_into(&target, plan->asked->backup, NULL);
+        code = hm_restore_into(&target, plan->asked->backup, NULL, &notes);
     }
     if (code == EXIT_OK) {
         char *replace = strstr(plan->asked->again, " --replace");
@@ -49,8 +50,9 @@ static int restore(struct hm_setup_steps *steps, const char *directory)
             const char *behind = replace + strlen(" --replace");
             memmove(replace, behind, strlen(behind) + 1);
         }
-        hm_setup_say(steps, "restored the cluster into %s, as of event %llu", directory,
+        hm_setup_say(steps, "restored the cluster into %s (log index %llu)", directory,
                      (unsigned long long)hm_state_view(plan->asked->backup->state)->index);
+        fputs(hm_buf_text(&notes), stdout);
     }
     return code;
 }
@@ -65,8 +67,8 @@ int hm_setup_step_restore(struct hm_setup_steps *steps)
         return EXIT_OK;
     }
     if (plan->votes) { /* of this cluster, as the plan has checked */
-        printf("  kept %s, which has this cluster's data: nothing is restored over it without "
-               "--replace\n",
+        printf("  kept %s, which already contains this cluster's data; use --replace to overwrite "
+               "it\n",
                directory);
     } else {
         code = restore(steps, directory);
