@@ -459,8 +459,7 @@ static void request_command(struct hm_node *node, const struct hm_peer *from,
  */
 static bool takes_forwarded(const struct hm_node *node)
 {
-    return !hm_trust_is_secure(node) || node->is_control ||
-           hm_trust_is_control(node, &node->signer);
+    return node->is_control || hm_trust_is_control(node, &node->signer);
 }
 
 void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
@@ -479,10 +478,8 @@ void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
     /* One that does not follow its log now, since it is cut off or its disk is full, does not know
      * new members. */
     bool passes = member || own || row->strangers ||
-                  (!judges && node->is_control &&
-                   (!hm_trust_is_secure(node) || hm_permissions_is_control(node, &from->id))) ||
-                  (row->passing && !hm_generation_knows_log(node) &&
-                   !(judges && row->request && hm_trust_is_secure(node)));
+                  (!judges && node->is_control && hm_permissions_is_control(node, &from->id)) ||
+                  (row->passing && !hm_generation_knows_log(node) && !(judges && row->request));
     if (node->phase == HM_PHASE_FENCED && !row->fenced && !own) {
         hm_generation_refuse_peer(node, from, HM_STALE, hm_generation_fence_text());
     } else if (!row->message && !row->request &&
@@ -519,8 +516,7 @@ void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
             .peer = *from,
             .asker = node->asker,
             .is_doubted =
-                !own && hm_trust_is_secure(node) &&
-                !(node->is_proved && (hm_bootstrap_is_proved(node) || is_control_itself))};
+                !own && !(node->is_proved && (hm_bootstrap_is_proved(node) || is_control_itself))};
         open_and_request(node, &origin, message);
     }
 }
@@ -699,10 +695,9 @@ static bool is_for_anybody(enum hm_message_kind kind)
 static bool lacks_signature(const struct hm_node *node, const struct hm_id *from, bool stream,
                             enum hm_message_kind kind)
 {
-    return hm_trust_is_secure(node) && hm_id_is_none(&node->signer) &&
-           (stream || kind == HM_MSG_level_tell ||
-            (hm_act_is_feed_datagram(kind) && node->carries_state &&
-             hm_permissions_has_rights(node, from)));
+    return hm_id_is_none(&node->signer) && (stream || kind == HM_MSG_level_tell ||
+                                            (hm_act_is_feed_datagram(kind) && node->carries_state &&
+                                             hm_permissions_has_rights(node, from)));
 }
 
 /* A node that knows only its first control nodes drops the messages of other senders. It takes

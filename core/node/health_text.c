@@ -211,10 +211,7 @@ enum hm_status hm_node_verdict(struct hm_node *node, char *text, size_t size)
     if (node->stale && !waits) {
         snprintf(text, size,
                  "stale: the control plane was recovered; serving the previous state until the new "
-                 "state has loaded%s",
-                 hm_trust_is_secure(node) ? ". If the backup predates `control secure`, run "
-                                            "`hivemind join TOKEN` to load the new state"
-                                          : "");
+                 "state has loaded");
         return HM_NOT_READY;
     }
     if (!waits && is_outside(node, text, size)) {

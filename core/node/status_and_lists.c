@@ -160,7 +160,6 @@ void hm_commands_on_status_query(struct hm_node *node, const struct hm_request *
     fact(node, "cluster", "%016llx", (unsigned long long)node->cluster);
     fact(node, "id", "%s", HM_ID_TEXT(&node->id));
     fact(node, "node_key", "%s", HM_ID_TEXT(&node->trust->key.id));
-    fact(node, "secure", "%s", hm_trust_is_secure(node) ? "yes" : "no");
     fact(node, "members", "%llu", (unsigned long long)node->view->total);
     fact(node, "members.known", "%zu", node->view->members.count);
     fact(node, "epoch", "%llu", (unsigned long long)node->view->epoch);

@@ -35,13 +35,6 @@ static bool is_failed(const struct hm_record *record, const struct hm_addr *at)
            message.consumer.failed && (!at || hm_addr_same_ip(at, &message.consumer.addr));
 }
 
-/* Is it the record of a failed consumer in a secure cluster? Any host can take that one's name, so
- * the name alone does not end the record, on which the delegation of a zone may depend. */
-static bool is_protected(const struct hm_state *state, const struct hm_record *record)
-{
-    return is_failed(record, NULL) && hm_state_is_secure(state);
-}
-
 /* With role dns beside it the record would keep a name server in its zones. */
 static bool is_nginx_for_sites(const struct hm_record *record)
 {
@@ -60,7 +53,7 @@ static bool is_nginx_for_sites(const struct hm_record *record)
 static bool is_last_nginx(const struct hm_state *state, const struct hm_record *record)
 {
     struct hm_range all = hm_records_range(&state->view.records, HM_SCOPE_CONSUMERS);
-    return hm_state_is_secure(state) && is_nginx_for_sites(record) &&
+    return is_nginx_for_sites(record) &&
            !HM_FIND(state->view.records.items + all.first, all.end - all.first, other,
                     *other != record && is_nginx_for_sites(*other));
 }
@@ -116,7 +109,7 @@ static void replace_last_nginx(struct hm_state *state, struct hm_bytes key, stru
     struct hm_range all = hm_records_range(&state->view.records, HM_SCOPE_CONSUMERS);
     const struct hm_record *own = find_consumer(state, key), *other = NULL;
     size_t count = 0;
-    if (!hm_state_is_secure(state) || !own || !is_nginx_for_sites(own)) {
+    if (!own || !is_nginx_for_sites(own)) {
         return;
     }
     for (size_t i = all.first; i < all.end && count < 2; i++) {
@@ -164,7 +157,9 @@ void hm_state_displace_consumer(struct hm_state *state, const struct hm_name *na
     const struct hm_record *record = find_consumer(state, key);
     if (record && failed) {
         mark_failed(state, record, key, out);
-    } else if (record && !is_protected(state, record)) {
+    } else if (record && !is_failed(record, NULL)) {
+        /* Any host can take the name of a failed node, so the name alone does not remove that
+         * record, on which the delegation of a zone may depend. */
         hm_state_emit_record(state, HM_SCOPE_CONSUMERS, key, NULL, out);
     }
 }

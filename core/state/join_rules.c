@@ -141,7 +141,7 @@ static bool is_one_id_too_many(const struct hm_state *state, const struct hm_id 
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
     struct hm_id key = hm_key_id_in(id);
-    return state->view.members.count >= HM_PERMITS_MAX && hm_state_is_secure(state) &&
+    return state->view.members.count >= HM_PERMITS_MAX &&
            hm_permits_find(&state->view, "key", &key, &arena, &permit) && !permit.away_ms;
 }
 
@@ -171,11 +171,10 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
         hm_state_refuse(
             out, HM_BAD_ARGUMENT,
             "a member must have an ID, an address, and a name that is a valid DNS label");
-    } else if (hm_state_is_secure(state) && hm_permits_is_key_id(&asker->name)) {
+    } else if (hm_permits_is_key_id(&asker->name)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT,
                         "the node name looks like a key ID: choose another name");
-    } else if (hm_state_is_secure(state) &&
-               !hm_permits_restrict(&state->view, &request->member, &roles, &allowed)) {
+    } else if (!hm_permits_restrict(&state->view, &request->member, &roles, &allowed)) {
         hm_state_refuse(out, HM_REMOVED, "the key of node %s is not authorized", asker->name.text);
     } else if (holder && !hm_id_equal(&holder->id, &asker->id)) {
         hm_state_refuse(out, HM_NAME_TAKEN,

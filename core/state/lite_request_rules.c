@@ -68,8 +68,7 @@ static bool is_beyond_limits(const struct hm_state *state, const struct hm_reque
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
     struct hm_id key = hm_key_id_in(&request->lite.id);
-    return hm_state_is_secure(state) &&
-           (request->lite.lease_ms > HM_LEASE_MS_MAX ||
+    return (request->lite.lease_ms > HM_LEASE_MS_MAX ||
             !hm_host_config_fits_lite(request->state.config) ||
             !hm_version_can_rise(&request->state.version, state->time_ms) ||
             hm_permits_find(&state->view, "key", &key, &arena, &permit));

@@ -28,8 +28,7 @@ static bool refuses_growth(const struct hm_state *state, size_t added, size_t fr
 {
     bool refuses =
         added > freed &&
-        state->view.records.bytes + state->claims.bytes + added - freed > RECORDS_GROW_BYTES_MAX &&
-        hm_state_is_secure(state);
+        state->view.records.bytes + state->claims.bytes + added - freed > RECORDS_GROW_BYTES_MAX;
     if (refuses) {
         hm_state_refuse(out, HM_FULL,
                         "the cluster's records would exceed the limit of %u MiB: run `hivemind "
@@ -47,8 +46,7 @@ bool hm_state_refuses_config(const struct hm_state *state, const struct hm_host_
     const struct hm_claim *held = hm_claims_of(&state->claims, &next->host, &held_count);
     size_t added = hm_host_config_cost(next->config);
     size_t freed = hm_host_config_cost(committed);
-    if (added > freed && state->view.records.hosts_cost + added - freed > HOSTS_COST_BYTES_MAX &&
-        hm_state_is_secure(state)) {
+    if (added > freed && state->view.records.hosts_cost + added - freed > HOSTS_COST_BYTES_MAX) {
         hm_state_refuse(out, HM_FULL,
                         "the services of all hosts would exceed the memory limit of %u MiB: run "
                         "`hivemind events` to see which hosts announce them",
@@ -262,8 +260,7 @@ void hm_decide_write(struct hm_state *state, const struct hm_request_write *requ
                      struct hm_outcome *out)
 {
     if (!conditions_hold(state, request, out) || !has_room_for(state, request, out) ||
-        !has_room_for_bytes(state, request, out) ||
-        (hm_state_is_secure(state) && !has_room_in_scopes(state, request, out))) {
+        !has_room_for_bytes(state, request, out) || (!has_room_in_scopes(state, request, out))) {
         return;
     }
     size_t scopes = state->view.records.scope_count;
@@ -305,7 +302,7 @@ void hm_decide_emit(struct hm_state *state, const struct hm_request_emit *reques
                         HM_USER_EVENT_NAME_BYTES_MAX, request->name.size);
     } else if (!is_printable(request->name)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT, "an event name must not contain control characters");
-    } else if (hm_state_is_secure(state) && hm_text_is(request->name, HM_KEYS_EVENT)) {
+    } else if (hm_text_is(request->name, HM_KEYS_EVENT)) {
         hm_state_refuse(out, HM_DENIED,
                         "the event name " HM_KEYS_EVENT " is reserved: choose another name");
     } else if (request->data.size > HM_USER_EVENT_DATA_BYTES_MAX) {

@@ -194,7 +194,7 @@ static bool is_of_revoked(const struct hm_state *state, enum hm_message_kind kin
 {
     return kind != HM_MSG_request_join && kind != HM_MSG_request_joins &&
            kind != HM_MSG_request_recover &&
-           !hm_members_find(&state->view.members, &state->origin) && hm_state_is_secure(state) &&
+           !hm_members_find(&state->view.members, &state->origin) &&
            hm_permits_is_revoked(&state->view, &state->origin);
 }
 

@@ -181,7 +181,7 @@ static void take_over(struct hm_state *state, const struct hm_claim *claim, stru
         return; /* it is free, or the service's already */
     }
     if (!waits && hm_name_equal(&reserved.service, &claim->owner) &&
-        reserved.until_ms > state->time_ms + TAKEN_MS && hm_state_is_secure(state)) {
+        reserved.until_ms > state->time_ms + TAKEN_MS) {
         return; /* any host may ask for this, which would cut the reservation short */
     }
     if (waits) {

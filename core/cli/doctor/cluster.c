@@ -228,8 +228,7 @@ static bool find_waiting(struct hm_doctor *doctor, const char *role, struct hm_b
 {
     struct hm_message list;
     bool told =
-        is_fact(doctor, "secure", "yes") && doctor->has_control &&
-        doctor->control.status == HM_OK &&
+        doctor->has_control && doctor->control.status == HM_OK &&
         hm_doctor_ask(doctor, &HM_MSG(key_command, .what = HM_KEYS_LIST), HM_MSG_answer, &list);
     struct hm_bytes rest = told ? list.answer.data : (struct hm_bytes){0}, line;
     /* The lines are "hivemind allow NAME ROLE.. # remark". */
@@ -256,10 +255,7 @@ void hm_check_node_keys(struct hm_doctor *doctor)
         !hm_doctor_ask(doctor, &HM_MSG(members_query), HM_MSG_members_reply, &reply)) {
         return;
     }
-    if (is_fact(doctor, "secure", "no")) {
-        hm_doctor_note(doctor, "the cluster is open: whoever has the cluster key joins, with any "
-                               "name and role; `hivemind control secure` tells what ends that");
-    } else if (find_waiting(doctor, NULL, &names)) {
+    if (find_waiting(doctor, NULL, &names)) {
         hm_doctor_note(doctor,
                        "these wait for `hivemind allow`: %s; without arguments it prints the "
                        "commands. Anybody with the cluster key can wait: allow only your own",

@@ -207,9 +207,8 @@ void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
     HM_LOCAL(hm_buf, text);
     struct hm_node_key key = {0};
     struct hm_key seed;
-    const char *secure = hm_doctor_fact(node, "secure");
     const char *running = hm_doctor_fact(node, "node_key");
-    if (!running || !secure || strcmp(secure, "yes") != 0 || access(directory, X_OK) != 0 ||
+    if (!running || access(directory, X_OK) != 0 ||
         (!hm_text_read_in(directory, HM_NODE_KEY_FILE, &text) && errno == EACCES)) {
         return;
     }

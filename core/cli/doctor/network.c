@@ -183,8 +183,7 @@ void hm_check_cluster_key(struct hm_doctor *doctor)
 {
     const char *obstacle = hm_doctor_fact(doctor, "joining.obstacle");
     const char *path = doctor->has_settings ? hm_conf_text(doctor->settings.root, "key_file") : "";
-    const char *secure = hm_doctor_fact(doctor, "secure");
-    bool is_in = secure && strcmp(secure, "yes") == 0 && doctor->status.status == HM_OK;
+    bool is_in = doctor->status.status == HM_OK;
     const struct hm_neighbour *other = NULL;
     size_t same = 0;
     size_t others = 0;

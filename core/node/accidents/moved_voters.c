@@ -54,11 +54,8 @@ void hm_moved_voters_note(struct hm_node *node, const struct hm_id *from,
     const struct hm_member *asker = &join->member;
     const struct hm_addr *committed = committed_address(node, &asker->id);
     bool itself = hm_id_equal(from, &asker->id);
-    /* A control node that was just started may not have applied its log, and knows no members.
-     * In a secure cluster any member may pass a join on, as the voter is then asked itself. */
-    bool is_true = itself || node->view->cluster == 0 || hm_trust_is_secure(node) ||
-                   hm_permissions_has_rights(node, from);
-    if (!committed || !is_true || (hm_trust_is_secure(node) && !node->is_proved) ||
+    /* Any member may forward the join, because the voter is then asked to confirm it. */
+    if (!committed || !node->is_proved ||
         (node->control.raft && hm_raft_has_quorum(node->control.raft, node->now))) {
         return;
     }
@@ -70,7 +67,7 @@ void hm_moved_voters_note(struct hm_node *node, const struct hm_id *from,
         return;
     }
     bool is_news = slot == all->count || !hm_addr_equal(&all->items[slot].to, &asker->addr);
-    if (!itself && hm_trust_is_secure(node)) {
+    if (!itself) {
         /* Members pass on any join, also a forged one. The voter answers this with its own. */
         if (is_news) {
             hm_act_send(node, &(struct hm_peer){asker->id, asker->addr},
@@ -84,9 +81,7 @@ void hm_moved_voters_note(struct hm_node *node, const struct hm_id *from,
     }
     all->items[slot].at = node->now;
     all->count += slot == all->count;
-    if (itself) {
-        introduce(node, join);
-    }
+    introduce(node, join);
     if (is_news) {
         node->upward->asks(node, &asker->addr); /* it is to know where this node is, too */
     }

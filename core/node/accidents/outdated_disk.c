@@ -206,8 +206,6 @@ void hm_outdated_disk_answered(struct hm_node *node, struct hm_call *call,
                                const struct hm_message *message)
 {
     const struct hm_control_reply *reply = &message->control_reply;
-    size_t others = 0;
-    size_t heard = 0;
     hm_calls_remove(&node->calls, call->id);
     if (message->kind != HM_MSG_control_reply) {
         return;
@@ -216,18 +214,7 @@ void hm_outdated_disk_answered(struct hm_node *node, struct hm_call *call,
         hm_dropped_role_answered(node, reply);
         return;
     }
-    HM_EACH(reply->nodes, reply->nodes_count, one) {
-        bool other = !hm_id_equal(&one->id, &node->id);
-        others += other && one->voting;
-        heard += other && one->voting && one->known && one->heard;
-    }
-    if (hm_trust_is_secure(node)) {
-        stay(node, "leaving a secure cluster would withdraw the control role");
-    } else if (2 * heard > others && !hm_named_logs_only_here(node) && has_leaders(node)) {
-        hm_outgoing_leave(node, 0, HM_STALE);
-    } else {
-        stay(node, "the control plane needs this node now");
-    }
+    stay(node, "leaving the cluster would withdraw the control role");
 }
 
 const struct hm_part hm_part_outdated_disk = {

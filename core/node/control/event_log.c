@@ -99,7 +99,7 @@ static void publish(struct hm_node *node, const struct hm_event *event)
 {
     HM_LOCAL(hm_buf, body);
     struct hm_event with_signature;
-    if (node->caught_up && hm_state_is_secure(node->control.state)) {
+    if (node->caught_up) {
         with_signature = hm_event_sign(&node->trust->key, node->cluster, event, &body);
         event = &with_signature;
     }
@@ -383,7 +383,7 @@ void hm_event_log_on_message(struct hm_node *node, const struct hm_peer *from,
 {
     const struct hm_participant *log =
         node->control.logs ? hm_logs_find(node->control.logs, message->append.log) : NULL;
-    if (node->control.logs && hm_trust_is_secure(node) &&
+    if (node->control.logs &&
         !hm_permissions_raft(node, &from->id,
                              log && takes_from_voters(node, message) ? hm_participant_raft(log)
                                                                      : NULL)) {

@@ -449,12 +449,9 @@ static void propose_founding(struct hm_node *node)
     }
     foundation->cluster = 0;
     struct hm_node_with_key own = {node->id, node->trust->key.id};
-    if (foundation->marked && !foundation->feature && !hm_id_is_none(&own.key)) {
-        /* `hivemind init` founds a secure cluster. */
-        hm_buf_clear(&body);
-        hm_message_encode(&body, &HM_MSG(request_secure, .nodes = &own, .nodes_count = 1));
-        (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
-    }
+    hm_buf_clear(&body);
+    hm_message_encode(&body, &HM_MSG(request_secure, .nodes = &own, .nodes_count = 1));
+    (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
 }
 
 /* ---- people found one ---- */

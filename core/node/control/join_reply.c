@@ -90,11 +90,9 @@ void hm_join_reply_send(struct hm_node *node, const struct hm_join *join, enum h
         hm_act_send_stream(node, &joiner, &list);
     }
     HM_LOCAL(hm_buf, wanted);
-    if (status == HM_OK && hm_trust_is_secure(node)) {
+    if (status == HM_OK) {
         hm_join_reply_put_wanted(join->wanted, join->wanted_count, &wanted);
         digest->reason = hm_buf_view(&wanted);
-    }
-    if (status == HM_OK) {
         fill_digest(node, join, &arena, digest);
         if (join->cluster == node->cluster) {
             hm_missed_events_find(node, join->told, digest->members_place, &arena, &digest->missed);

@@ -110,7 +110,7 @@ static bool is_as_known(const struct hm_node *node, const struct hm_member *aske
     const struct hm_member *known = hm_members_find(&node->view->members, &asker->id);
     struct hm_role_set roles;
     struct hm_member allowed;
-    if (hm_trust_is_secure(node) && hm_permits_restrict(node->view, asker, &roles, &allowed)) {
+    if (hm_permits_restrict(node->view, asker, &roles, &allowed)) {
         asker = &allowed;
     }
     bool same = known && known->boot <= asker->boot && hm_addr_equal(&known->addr, &asker->addr) &&
@@ -372,7 +372,7 @@ static void let_wait(struct hm_node *node, const struct hm_join *join)
     hm_message_encode(&bytes, &(struct hm_message){.kind = HM_MSG_join, .join = *join});
     if (is_elsewhere) {
         /* Bit 62 of a call stays clear, by which the joiner knows such a number. */
-        waiting->secret = hm_trust_is_secure(node) ? hm_trust_secret_number(node) >> 18 | 1 : 0;
+        waiting->secret = hm_trust_secret_number(node) >> 18 | 1;
         waiting->reach = (struct hm_joiner_probe){0};
         waiting->former = (struct hm_former_address){0};
         waiting->reached = false;
@@ -452,14 +452,11 @@ static bool propose_batch(struct hm_node *node)
 }
 
 /* The log finds the permit of a join by its id alone, so that id has to belong to the signer when
- * the join is proposed. The log may have refused the letter that was to give him the id, or the
- * join may be from before `control secure`. An honest joiner asks again. */
+ * the join is proposed. The log may have refused the letter that was to prove the ID.
+ * An honest joiner asks again. */
 static void drop_unproved(struct hm_node *node)
 {
     struct hm_join_requests *joins = node->join_requests;
-    if (!hm_state_is_secure(node->control.state)) {
-        return;
-    }
     for (size_t i = joins->count; i-- > 0;) {
         struct hm_waiting_join *waiting = &joins->items[i];
         struct hm_id owner = hm_key_id_in(&waiting->peer.id);
@@ -583,15 +580,6 @@ static hm_ms joins_deadline(const struct hm_node *node)
 
 /* ---- the responder, at last ---- */
 
-/* Does the joiner speak for itself? Whoever passes its join on could give it other roles. A
- * newcomer has nothing to lose. */
-static bool is_from_joiner(const struct hm_node *node, const struct hm_id *from,
-                           const struct hm_join *join)
-{
-    const struct hm_member *known = hm_members_find(&node->view->members, &join->member.id);
-    return !known || hm_id_equal(from, &join->member.id);
-}
-
 /* Has a member whose join was passed on send it to this leader: at the address that the log has,
  * and at the new one. */
 static void ask_joiner(struct hm_node *node, const struct hm_join *join)
@@ -603,9 +591,8 @@ static void ask_joiner(struct hm_node *node, const struct hm_join *join)
         hm_act_send(node, &known, &question);
     }
     hm_act_send(node, &joiner, &question);
-    if (hm_trust_is_secure(node)) { /* a newcomer is to be told if datagrams do not reach it */
-        hm_act_send_stream(node, &joiner, &question);
-    }
+    /* A new node must learn if datagrams do not reach it. */
+    hm_act_send_stream(node, &joiner, &question);
 }
 
 /* The leader of a secure cluster decides a join that it has from the joiner itself, by its key.
@@ -632,22 +619,19 @@ static void answer_unchanged(struct hm_node *node, const struct hm_id *from,
                              const struct hm_join *join)
 {
     HM_LOCAL(hm_buf, lacking);
-    bool is_secure = hm_trust_is_secure(node);
-    bool waits =
-        is_secure &&
-        hm_permits_put_lacking(&join->member,
-                               hm_members_find(&node->view->members, &join->member.id), &lacking);
-    if (is_secure && node->is_control && join->hops && !hm_trust_is_control(node, &node->signer)) {
+    bool waits = hm_permits_put_lacking(
+        &join->member, hm_members_find(&node->view->members, &join->member.id), &lacking);
+    if (node->is_control && join->hops && !hm_trust_is_control(node, &node->signer)) {
         /* The node that passes a join on can change the roles whose members it asks for. */
         ask_joiner(node, join);
         return;
     }
-    if (!is_secure || node->carries_state) {
+    if (node->carries_state) {
         hm_join_reply_send(node, join, HM_OK, "");
     }
     if (waits && hm_node_is_leader(node)) {
         judge_key(node, from, join, true);
-    } else if (is_secure && (node->is_control ? waits && !is_without_leader(node) : !join->hops)) {
+    } else if (node->is_control ? waits && !is_without_leader(node) : !join->hops) {
         pass_on(node, join);
     }
 }
@@ -676,11 +660,6 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
         return;
     }
     hm_moved_voters_note(node, &request->from, join);
-    if (join->cluster == node->cluster && hm_member_has_role(&join->member, "control") &&
-        node->control.raft && !hm_raft_has_quorum(node->control.raft, node->now)) {
-        /* The two may be a quorum, and nobody else there to tell who the other one is. */
-        hm_permissions_meet_control(node, &join->member.id);
-    }
     /* A leader that is no member any more still lets others in: no other node could. */
     bool serves = node->phase == HM_PHASE_MEMBER ||
                   (hm_node_is_leader(node) && hm_addr_is_none(&node->event_log->former.addr));
@@ -698,14 +677,11 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
         refuse_join(node, join, HM_NOT_READY,
                     "does not serve joins (serve_joins: false); list another member under `join`");
     } else if (hm_permissions_join(node, &request->from, join) != HM_OK) {
-        if (!hm_trust_is_secure(node)) { /* there the joiner would take it for its own refusal */
-            hm_join_reply_send(node, join, HM_DENIED,
-                               "the join request did not come from the joining node");
-        }
+        /* No reply: the joining node would mistake it for a refusal of its own request. */
     } else if (is_unchanged_member(node, join)) {
         /* Anybody can ask in a member's name. A digest with missed events has megabytes. A
          * control node's digest without them would make the member skip those events. */
-        bool is_doubted = hm_trust_is_secure(node) && !node->is_proved;
+        bool is_doubted = !node->is_proved;
         struct hm_join unchanged = *join;
         unchanged.told = is_doubted ? (struct hm_place){0} : join->told;
         if (is_doubted && node->is_control) {
@@ -719,14 +695,8 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
         pass_on(node, join);
     } else if (hm_other_cluster_gives_way(node)) {
         refuse_join(node, join, HM_NOT_READY, "is merging into another cluster with the same key");
-    } else if (hm_state_is_secure(node->control.state)) {
-        judge_key(node, &request->from, join, false);
-    } else if (!is_from_joiner(node, &request->from, join)) {
-        if (join->hops) { /* else the joiner asks again, and proves meanwhile who it is */
-            ask_joiner(node, join);
-        }
     } else {
-        let_wait(node, join);
+        judge_key(node, &request->from, join, false);
     }
 }
 

@@ -108,13 +108,12 @@ static struct hm_bytes complete(const struct hm_node *node, struct hm_bytes requ
     return hm_buf_view(completed);
 }
 
-/* Every member can read the public key of a join token, so in a secure cluster a use needs the
+/* Every member can read the public key of a join token, so a use needs the
  * token's signature. `request` becomes the request_enroll that is signed. */
-static bool refuses_unsigned_use(const struct hm_node *node, struct hm_message *request,
-                                 struct hm_arena *arena, struct hm_outcome *out)
+static bool refuses_unsigned_use(struct hm_message *request, struct hm_arena *arena,
+                                 struct hm_outcome *out)
 {
-    bool refuses =
-        request->kind == HM_MSG_request_enroll && hm_state_is_secure(node->control.state);
+    bool refuses = request->kind == HM_MSG_request_enroll;
     if (request->kind == HM_MSG_request_shown_token) {
         struct hm_bytes question = request->request_shown_token.question;
         refuses = !hm_enroll_unwrap(request, arena) ||
@@ -254,12 +253,12 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
     struct hm_member asker = {.id = submit->session};
     struct hm_role_set roles;
     bool knows_log = hm_generation_knows_log(node);
-    if (hm_state_is_secure(node->control.state) && !hm_id_equal(&asker.id, &node->id) &&
+    if (!hm_id_equal(&asker.id, &node->id) &&
         !hm_permits_restrict(node->view, &asker, &roles, &asker)) {
         out->status = knows_log ? HM_REMOVED : HM_BUSY; /* its permit may be on its way */
         return true;
     }
-    if (refuses_unsigned_use(node, &message, &arena, out)) {
+    if (refuses_unsigned_use(&message, &arena, out)) {
         return true;
     }
     if (message.kind == HM_MSG_request_keep &&

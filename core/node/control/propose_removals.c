@@ -60,7 +60,7 @@ static bool find_family(void *context, const struct hm_id *id, struct hm_id *out
     const struct hm_node *node = context;
     struct hm_permit permit;
     struct hm_id key = hm_key_id_in(id);
-    if (!hm_trust_is_secure(node) || hm_trust_is_control(node, &key)) {
+    if (hm_trust_is_control(node, &key)) {
         return false;
     }
     *out = (struct hm_id){{0}};
@@ -182,7 +182,7 @@ void hm_failures_on_report(struct hm_node *node, const struct hm_peer *from,
                            const struct hm_message *message)
 {
     struct hm_report report = report_in(message);
-    bool is_marked = message->kind == HM_MSG_report && report.gone && hm_trust_is_secure(node);
+    bool is_marked = message->kind == HM_MSG_report && report.gone;
     if (!hm_node_is_leader(node) || (is_marked && !read_mark(node, &report)) ||
         is_of_former_life(node, &report) || is_of_stopping(node, &report) ||
         is_of_laggard(node, &report) ||

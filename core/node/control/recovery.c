@@ -108,34 +108,18 @@ static void note_quorum(struct hm_node *node)
 
 bool hm_recovery_may_claim(const struct hm_node *node)
 {
-    return !hm_trust_is_secure(node) ||
-           (hm_trust_is_control(node, &node->signer) && !node->is_revoked);
-}
-
-/* Does the claim come from the control plane itself? In an open cluster that is over a stream from
- * the address of a voter of our log, or from one under join:. */
-static bool is_first_hand(const struct hm_node *node, const struct hm_peer *from)
-{
-    size_t count;
-    const struct hm_voter *voters = hm_raft_voters(node->control.raft, &count);
-    if (hm_trust_is_secure(node)) {
-        return hm_recovery_may_claim(node);
-    }
-    return node->first_hand &&
-           (HM_FIND(voters, count, voter, hm_addr_equal(&voter->addr, &from->addr)) ||
-            HM_FIND(node->config.join, node->config.join_count, addr,
-                    hm_addr_equal(addr, &from->addr)));
+    return hm_trust_is_control(node, &node->signer) && !node->is_revoked;
 }
 
 /* Was this node left behind by a recovery? Not if it has a quorum, unless that quorum is less than
  * 5 s old and the claim comes from a control node: nodes that were left behind may all have come
  * back together just now. */
-static bool is_left_behind(struct hm_node *node, const struct hm_peer *from)
+static bool is_left_behind(struct hm_node *node)
 {
     const struct hm_recovery *recovery = node->recovery;
     note_quorum(node);
     bool quorum = hm_raft_has_quorum(node->control.raft, node->now);
-    if (is_first_hand(node, from)) {
+    if (hm_recovery_may_claim(node)) {
         return !quorum || node->now < recovery->quorum_since + SETTLED_MS;
     }
     return !quorum && node->now >= recovery->quorum_seen + ALONE_MS;
@@ -148,7 +132,7 @@ static void note_claim(struct hm_node *node, const struct hm_peer *from, uint64_
     struct hm_generation_claim claim = {.generation = generation,
                                         .by = from->addr,
                                         .until = node->now + for_ms,
-                                        .first_hand = is_first_hand(node, from)};
+                                        .first_hand = hm_recovery_may_claim(node)};
     if (hm_recovery_claim(node) && recovery->claim.first_hand && !claim.first_hand) {
         return; /* a claim that anybody can make does not replace one of the control plane itself */
     }
@@ -241,7 +225,7 @@ void hm_recovery_meet_generation(struct hm_node *node, const struct hm_peer *fro
     }
     /* If two nodes were recovered without knowing of each other, both are fenced, or both go on:
      * people must decide which one counts. */
-    if (is_left_behind(node, from)) {
+    if (is_left_behind(node)) {
         fence(node, generation);
     } else {
         note_claim(node, from, generation, CLAIM_MS);
@@ -365,8 +349,7 @@ static enum hm_status may_recover(const struct hm_node *node, char *reason, size
     /* The only voter may recover although it has a quorum, if another generation is claimed: so
      * people can decide that this control plane counts. After a restore in a secure cluster it may
      * in any case: members that have followed an earlier restore can make no claim there. */
-    bool decides = hm_peers_is_only_voter(node) &&
-                   (hm_recovery_claim(node) || (node->generation && hm_trust_is_secure(node)));
+    bool decides = hm_peers_is_only_voter(node) && (hm_recovery_claim(node) || node->generation);
     if (node->phase != HM_PHASE_FENCED && hm_raft_has_quorum(raft, node->now) && !decides) {
         snprintf(reason, size,
                  "nothing to recover: the control plane has a quorum, and a recovery would fence "

@@ -143,7 +143,7 @@ void hm_own_config_on_take(struct hm_node *node, const struct hm_request *reques
 
 /* ---- pushed ---- */
 
-/* Signs only now, as the cluster may have become secure since the config was published. */
+/* Signs the config of a push, and sends the push. */
 static void send_push(struct hm_node *node, const struct hm_effect *effect)
 {
     HM_LOCAL(hm_arena, arena);
@@ -152,9 +152,7 @@ static void send_push(struct hm_node *node, const struct hm_effect *effect)
     if (hm_message_decode_only(effect->message, HM_MSG_push, &arena, &message) != HM_OK) {
         return; /* it is too large for a message */
     }
-    if (hm_trust_is_secure(node)) {
-        message.push.state = hm_host_state_sign(&node->trust->key, &message.push.state, &config);
-    }
+    message.push.state = hm_host_state_sign(&node->trust->key, &message.push.state, &config);
     hm_act_send(node, &effect->peer, &message);
 }
 

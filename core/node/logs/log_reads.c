@@ -61,8 +61,8 @@ void hm_log_reads_serve(struct hm_node *node, uint64_t token, const struct hm_na
                                     (unsigned long long)read->from);
     } else {
         fill_page(replica, read, &arena, page);
-        /* Whoever knows a session can have its next entries taken for retries of his own. */
-        HM_EACH(page->items, hm_trust_is_secure(node) ? page->items_count : 0, item) {
+        /* A client that knows a session ID could make its entries look like retries. */
+        HM_EACH(page->items, page->items_count, item) {
             memset(item->session.bytes + SESSION_SHOWN, 0, sizeof item->session - SESSION_SHOWN);
         }
     }

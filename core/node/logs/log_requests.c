@@ -666,11 +666,11 @@ void hm_log_calls_on_call(struct hm_node *node, const struct hm_request *request
     } else if (write && hm_id_is_none(&write->session) != (write->seq == 0)) {
         hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT,
                                   "a session and a seq (starting at 1) must be specified together");
-    } else if (write && hm_trust_is_secure(node) && hm_log_reads_is_shortened(&write->session)) {
+    } else if (write && hm_log_reads_is_shortened(&write->session)) {
         hm_incoming_answer_status(node, request->token, HM_BAD_ARGUMENT,
                                   "this is a shortened session ID, as shown to readers: specify "
                                   "the full ID that `hivemind log session` printed");
-    } else if (write && write->seq == 0 && hm_trust_is_secure(node) &&
+    } else if (write && write->seq == 0 &&
                is_plain_host(hm_incoming_origin(node, request->token))) {
         /* Appends without a session would use up the sessions of this node. An honest host sends
          * one only before it knows the members. */

@@ -45,8 +45,8 @@ struct hm_feed_checks {
 static bool is_checked(const struct hm_node *node, uint8_t number)
 {
     return node->consumes && !node->is_control &&
-           (node->bootstrap->retry_at == HM_NEVER ||
-            ((number == HM_FEED_MEMBERS || node->bootstrap->loads) && hm_trust_is_secure(node)));
+           (node->bootstrap->retry_at == HM_NEVER || number == HM_FEED_MEMBERS ||
+            node->bootstrap->loads);
 }
 
 bool hm_feed_checks_are_silent(const struct hm_node *node)

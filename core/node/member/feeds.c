@@ -110,7 +110,7 @@ static bool accept_event(void *context, uint8_t feed, const struct hm_event *eve
 {
     struct hm_node *node = context;
     struct hm_refused_events *refused = node->refused_events;
-    if (!hm_trust_is_secure(node) || hm_trust_is_control(node, &node->signer)) {
+    if (hm_trust_is_control(node, &node->signer)) {
         return true;
     }
     struct hm_id signer = hm_signature_signer(event->body);

@@ -77,12 +77,7 @@ void hm_node_enroll(struct hm_node *node, hm_ms now, uint64_t number,
                       hm_bytes_of_text("the contacted node does not serve joins (serve_joins: "
                                        "false); use another member"));
     } else {
-        HM_LOCAL(hm_arena, arena);
-        struct hm_message sent = *request;
-        if (!hm_trust_is_secure(node)) { /* the leader may run release 0.6 */
-            hm_enroll_unwrap(&sent, &arena);
-        }
-        hm_outgoing_submit(node, &sent, HM_CALL_ENROLL, number, now + ENROLL_MS);
+        hm_outgoing_submit(node, request, HM_CALL_ENROLL, number, now + ENROLL_MS);
     }
 }
 

@@ -706,23 +706,10 @@ static void check_membership(struct hm_node *node, const struct hm_peer *from,
     }
 }
 
-/* A control node learns from the answer to its join who may lead it. */
-static void meet_controls(struct hm_node *node, const struct hm_joined *digest)
-{
-    for (uint32_t i = 0; i < digest->members_count && digest->status == HM_OK; i++) {
-        if (hm_member_has_role(&digest->members[i], "control")) {
-            hm_permissions_meet_control(node, &digest->members[i].id);
-        }
-    }
-}
-
 void hm_joining_on_joined(struct hm_node *node, const struct hm_peer *from,
                           const struct hm_message *message)
 {
     const struct hm_joined *digest = &message->joined;
-    if (hm_joining_is_own_call(node, digest->call)) {
-        meet_controls(node, digest);
-    }
     if (node->phase == HM_PHASE_MEMBER && hm_joining_is_own_call(node, digest->call)) {
         check_membership(node, from, digest);
         return;

@@ -151,8 +151,8 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
     struct hm_records records = view->records;
     struct hm_feed *feed = &node->feeds[HM_FEED_MEMBERS];
     /* A feed that is at this place keeps its events, for neighbours that are behind. */
-    bool goes_on = hm_trust_is_secure(node) && feed->started && !feed->gave_up &&
-                   !node->borrowing.members && node->now >= node->strict_until &&
+    bool goes_on = feed->started && !feed->gave_up && !node->borrowing.members &&
+                   node->now >= node->strict_until &&
                    feed->place.epoch == digest->members_place.epoch &&
                    feed->place.position == digest->members_place.position &&
                    view->members_position == feed->place.position;
@@ -313,8 +313,8 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_peer *from,
      * secure cluster: whom they know as a member has rights there. Nothing proves an answer, so it
      * counts only from a member of the slice, and while something is missing. */
     if (message->kind == HM_MSG_slice_tell &&
-        (node->is_control || (node->carries_state && hm_trust_is_secure(node)) ||
-         hm_slice_is_whole(&node->slice) || !hm_slice_holds(&node->slice, &from->id))) {
+        (node->is_control || node->carries_state || hm_slice_is_whole(&node->slice) ||
+         !hm_slice_holds(&node->slice, &from->id))) {
         return;
     }
     if (message->kind == HM_MSG_slice_tell) {

@@ -82,7 +82,7 @@ static struct hm_message report_on(const struct hm_node *node, const struct hm_i
 {
     const struct hm_addr *probed = hm_swim_address(&node->swim, target);
     uint64_t joined = joined_of(node, target);
-    if (gone && probed && hm_trust_is_secure(node)) {
+    if (gone && probed) {
         joined = hm_failures_mark_of(joined, probed);
     }
     return HM_MSG(report, .target = *target,
@@ -133,7 +133,7 @@ static void repeat_reports(struct hm_node *node)
     }
     /* All control nodes among the members are gone. One that was away may
      * have been recovered, and not know this node. */
-    if (some && !node->is_control && hm_trust_is_secure(node) && node->phase == HM_PHASE_MEMBER &&
+    if (some && !node->is_control && node->phase == HM_PHASE_MEMBER &&
         hm_peers_pick_control(node, 1, &control) &&
         hm_swim_state(&node->swim, &control.id) == HM_SWIM_STATE_GONE) {
         hm_follow_recovery_ask_absent(node);
@@ -237,7 +237,7 @@ static void note_places(struct hm_node *node, const struct hm_peer *from,
         /* Anybody can forge a probe, and a fresh slice reloads the whole catalog. So a consumer
          * pulls, and the answer tells whether it is too far behind. */
         struct hm_place place = *members;
-        if (node->consumes && hm_trust_is_secure(node) && feed->config.leap) {
+        if (node->consumes && feed->config.leap) {
             place.position = hm_min(place.position, feed->place.position + feed->config.leap);
         }
         hm_feed_peer_place(feed, node->now, from, place);
@@ -341,7 +341,7 @@ void hm_membership_on_stopping(struct hm_node *node, const struct hm_peer *from,
     struct hm_member_stops *stops = &told.member_stops;
     bool is_from_control = hm_peers_is_control(node, &from->id);
     if ((!is_from_control && !hm_id_equal(&from->id, &stops->target)) ||
-        (hm_trust_is_secure(node) && !node->is_proved && !hm_id_equal(&from->id, &node->id))) {
+        (!node->is_proved && !hm_id_equal(&from->id, &node->id))) {
         stops->grace_s = (uint16_t)hm_min(stops->grace_s, TOLD_GRACE_S);
     }
     const struct hm_member *member = hm_members_find(&node->view->members, &stops->target);
@@ -376,7 +376,7 @@ void hm_membership_tell_stopping(struct hm_node *node)
         hm_act_send(node, &observers[i], &message);
     }
     send_to_control(node, &message);
-    if (hm_trust_is_secure(node) && message.stopping.grace_s > TOLD_GRACE_S) {
+    if (message.stopping.grace_s > TOLD_GRACE_S) {
         /* So long a time needs a signature; the datagrams count if no stream is there in time. */
         struct hm_peer controls[HM_PEERS_MAX];
         count = hm_peers_with_role(node, "control", controls, HM_PEERS_MAX);

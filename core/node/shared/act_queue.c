@@ -92,9 +92,6 @@ void hm_act_log(struct hm_node *node, enum hm_log_level level, const char *event
 static bool needs_stream(const struct hm_node *node, const struct hm_id *to,
                          enum hm_message_kind kind, struct hm_reader in)
 {
-    if (!hm_trust_is_secure(node)) {
-        return false;
-    }
     const struct hm_member *member = hm_members_find(&node->view->members, to);
     return kind == HM_MSG_level_tell || (kind == HM_MSG_member_stops && node->is_control) ||
            (hm_act_is_feed_datagram(kind) && node->carries_state &&

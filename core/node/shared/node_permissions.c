@@ -211,8 +211,7 @@ static enum hm_status judge(const struct hm_node *node, const struct hm_id *sess
         return hm_permissions_is_control(node, session) ? HM_OK : HM_DENIED;
     }
     /* Others join by a message `join`, for which the leader checks their address. */
-    if (request->kind == HM_MSG_request_join && hm_trust_is_secure(node) &&
-        !hm_permissions_is_control(node, session) &&
+    if (request->kind == HM_MSG_request_join && !hm_permissions_is_control(node, session) &&
         !(member && hm_addr_equal(&member->addr, &request->request_join.member.addr))) {
         return HM_DENIED;
     }
@@ -288,7 +287,7 @@ enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_id 
     if (hm_id_is_none(from)) {
         return deny(node, from, message->kind);
     }
-    if (!hm_trust_is_secure(node) || !hm_role_ask_is_for_secret(&ask)) {
+    if (!hm_role_ask_is_for_secret(&ask)) {
         return HM_OK;
     }
     const struct hm_member *asker = hm_members_find(&node->view->members, from);
@@ -316,27 +315,12 @@ void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id)
 {
     uint8_t had;
     struct hm_id key = hm_key_id_in(id);
-    bool is_secure = hm_trust_is_secure(node);
-    node->is_revoked = is_secure && !hm_members_find(&node->view->members, id) &&
+    node->is_revoked = !hm_members_find(&node->view->members, id) &&
                        hm_permissions_is_revoked_key(node, &key, &had);
-    node->is_proved = is_secure && !hm_id_is_none(&node->signer) && !node->is_revoked;
+    node->is_proved = !hm_id_is_none(&node->signer) && !node->is_revoked;
 }
 
 /* ---- Raft, and other messages between nodes ---- */
-
-static bool is_met(const struct hm_control *control, const struct hm_id *id)
-{
-    size_t count = hm_min(control->met_count, HM_COUNT(control->met));
-    return HM_FIND(control->met, count, met, hm_id_equal(met, id)) != NULL;
-}
-
-void hm_permissions_meet_control(struct hm_node *node, const struct hm_id *id)
-{
-    struct hm_control *control = &node->control;
-    if (control->raft && !is_met(control, id)) {
-        control->met[control->met_count++ % HM_COUNT(control->met)] = *id;
-    }
-}
 
 /* Has this id gone by `hivemind leave` at that time, as a control node? */
 static bool has_left_as_control(const struct hm_node *node, const struct hm_id *id,
@@ -375,9 +359,6 @@ static bool is_true_voter(const struct hm_node *node, const struct hm_raft *raft
         return false;
     }
     struct hm_id key = hm_key_id_in(id);
-    if (!hm_trust_is_secure(node)) {
-        return true;
-    }
     if (!hm_permits_find(node->view, "key", &key, &arena, &permit) ||
         !(permit.had & HM_HAD_CONTROL)) {
         return true;
@@ -387,14 +368,9 @@ static bool is_true_voter(const struct hm_node *node, const struct hm_raft *raft
 
 bool hm_permissions_is_control(const struct hm_node *node, const struct hm_id *id)
 {
-    const struct hm_member *member = hm_members_find(&node->view->members, id);
-    if (hm_trust_is_secure(node)) {
-        /* A control node also goes by its log, where the list may not know of a voter yet. */
-        struct hm_id key = hm_key_id_in(id);
-        return hm_trust_is_control(node, &key) || is_true_voter(node, node->control.raft, id);
-    }
-    return (member ? hm_member_has_role(member, "control") : is_met(&node->control, id)) ||
-           hm_raft_voter(node->control.raft, id) != NULL;
+    /* A control node also consults its log, because the list may not have a new voter yet. */
+    struct hm_id key = hm_key_id_in(id);
+    return hm_trust_is_control(node, &key) || is_true_voter(node, node->control.raft, id);
 }
 
 bool hm_permissions_has_rights(const struct hm_node *node, const struct hm_id *id)
@@ -412,11 +388,7 @@ bool hm_permissions_tells_members(const struct hm_node *node, const struct hm_id
 
 bool hm_permissions_raft(struct hm_node *node, const struct hm_id *from, const struct hm_raft *raft)
 {
-    bool may = is_true_voter(node, raft, from) || hm_permissions_is_control(node, from);
-    if (may) {
-        hm_permissions_meet_control(node, from);
-    }
-    return may;
+    return is_true_voter(node, raft, from) || hm_permissions_is_control(node, from);
 }
 
 /* After false events a node with the state takes it from control nodes alone, and over streams:

@@ -61,10 +61,7 @@ HM_MUST_USE bool hm_permissions_tells_members(const struct hm_node *node, const 
 HM_MUST_USE bool hm_permissions_is_control(const struct hm_node *node, const struct hm_id *id);
 
 /* May this node send Raft's messages of a log that this control node carries? The participants of
- * the log may, members with role control, and those that were either since this node started. An
- * intruder on another host would lead the log, or end it with the highest term that there is. */
+ * the log may and trusted control nodes. Otherwise an attacker on another host could lead the log,
+ * or end it with the highest term that there is. */
 HM_MUST_USE bool hm_permissions_raft(struct hm_node *node, const struct hm_id *from,
                                      const struct hm_raft *raft);
-/* This control node was told by a member, or without a leader by the node itself, that `id` has
- * role control: its log does not name control nodes that came while it was away. */
-void hm_permissions_meet_control(struct hm_node *node, const struct hm_id *id);

@@ -43,10 +43,6 @@ struct hm_control {
     struct hm_participant *log; /* the event log, log 0 */
     struct hm_raft *raft;       /* Raft of the event log */
     struct hm_state *state;     /* state machine of the event log */
-    /* Control nodes that this one has known since it started, also former ones; the oldest is
-     * replaced first. See hm_permissions_raft. */
-    struct hm_id met[HM_RAFT_VOTERS_MAX];
-    size_t met_count; /* how many were ever added */
 };
 
 struct hm_node {

@@ -44,8 +44,7 @@ bool hm_outgoing_pick_control(struct hm_node *node, const char *role, uint32_t a
 {
     bool found = (role && hm_peers_pick_with_role(node, role, attempt, out)) ||
                  hm_peers_pick_control(node, attempt, out);
-    return found && hm_trust_is_secure(node) && !node->is_control &&
-                   !hm_permissions_is_control(node, &out->id)
+    return found && !node->is_control && !hm_permissions_is_control(node, &out->id)
                ? hm_trust_pick_control(node, out)
                : found;
 }
@@ -54,7 +53,7 @@ bool hm_outgoing_pick_control(struct hm_node *node, const char *role, uint32_t a
  * asks those, and all others by way of a control node. */
 static bool may_ask_directly(const struct hm_node *node, const struct hm_id *id)
 {
-    return node->carries_state || !hm_trust_is_secure(node) || hm_trust_find_id(node, id);
+    return node->carries_state || hm_trust_find_id(node, id);
 }
 
 static bool pick(struct hm_node *node, const struct hm_whom *whom, uint32_t attempt,

@@ -131,8 +131,7 @@ static enum rank rank_of(const struct hm_node *node, const struct hm_id *id,
 bool hm_node_knows(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key_id)
 {
     uint8_t had = 0;
-    return !hm_trust_is_secure(node) ||
-           (hm_members_find(&node->view->members, id) && hm_id_fits(id, key_id)) ||
+    return (hm_members_find(&node->view->members, id) && hm_id_fits(id, key_id)) ||
            rank_of(node, id, key_id, &had) <= PERMITTED;
 }
 
@@ -140,7 +139,7 @@ enum hm_status hm_node_judge_receiver(const struct hm_node *node, const struct h
                                       const struct hm_id *key_id, struct hm_bytes payload)
 {
     uint8_t had = 0;
-    enum rank rank = hm_trust_is_secure(node) ? rank_of(node, id, key_id, &had) : READER;
+    enum rank rank = rank_of(node, id, key_id, &had);
     if (rank == READER || may_receive(rank, payload, had & HM_HAD_CONTROL)) {
         return HM_OK;
     }
