@@ -187,7 +187,7 @@ def test_redirect():
         sites.answer("308 http://main.example/", "dot.example")
         turned = "dot", other, "--vhost", "dot.example", "--redirect", "main.example"
         assert "redirect loop" in announce(two, *turned) and "redirect loop" not in announce(two, *turned)
-        assert "with --vhost dot.example --redirect main.example as well" in announce(two, "dot", other)
+        assert "add: --vhost dot.example --redirect main.example" in announce(two, "dot", other)
 
         # Machines that disagree, while the redirect is turned round.
         for option in "--vhost", "--redirect":

@@ -85,7 +85,7 @@ def test_data_elsewhere():
         prepare(web)
         web.write(FILE, FOUNDER + "data_dir: /srv/state/web\n")
         web.run("install -d -o hivemind /srv/state; systemctl start --no-block hivemind")
-        said = until("the node says why", lambda: web.run("journalctl -u hivemind | grep -o '.Service. ReadWritePaths=[^ ]*'",
+        said = until("the node says why", lambda: web.run("journalctl -u hivemind | grep -o '.Service. ReadWritePaths=[^ ,]*'",
                                                           check=False).stdout.splitlines())[0]
         web.write("/etc/systemd/system/hivemind.service.d/data.conf", said.replace(" ", "\n") + "\n")
         web.run("systemctl daemon-reload; systemctl restart hivemind; hivemind status")
@@ -179,7 +179,7 @@ def test_reload():
             web.run(f"sed -i 's/^roles: .*/roles: [{roles}]/' {file}")
             done = web.run(f"hivemind check-config {file}")
             assert done.stdout == f"{file}: ok\n", done
-            web.run(done.stderr.split("`")[1])
+            web.run(done.stderr.splitlines()[-1])
             assert not web.run(f"hivemind check-config {file}").stderr
             web.run(f"test -e {other} || (systemctl stop hivemind; mv {file} {other}; systemctl start hivemind@other)")
         # Root can read what the unit's user cannot.
