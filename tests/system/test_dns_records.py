@@ -326,7 +326,7 @@ def test_on_every_server():
         told = [one["data"] for one in nodes[0].json("dns list", ZONE) if one["name"] == "alias"]
         assert told == ["caa"] or told == [f"caa.{ZONE}."], told
         for words, why in [(("db", 60, "A", "10.0.0.5", "10.0.0"), "is no data of a A record"),
-                           (("db", 60, "A"), "it takes ZONE NAME TTL TYPE DATA.."),
+                           (("db", 60, "A"), "expected ZONE NAME TTL TYPE DATA.."),
                            (("alias", 60, "CNAME", "db", "caa"), "can have one only"),
                            (("web", 60, "A", "10.0.0.9"), "is a service of the cluster")]:
             done = nodes[1].ask("dns set", ZONE, *words)

@@ -687,7 +687,7 @@ def test_restores_over_a_cluster_that_runs():
                 node.stop()
             assert "--replace" in hivemind(*command).stderr
             restored = hivemind(*command, "--replace")
-            assert restored.returncode == 0 and "aside" in restored.stdout, restored
+            assert restored.returncode == 0 and "quarantine-" in restored.stdout, restored
             until("it is restored", lambda started=c1.start(): started.facts().get("control.voters") == "1")
             assert c1.facts()["node_key"] == key
             epochs.add(c1.facts()["epoch"])

@@ -215,6 +215,13 @@ TEST(test_errors_of_values, set_up, tear_down)
          "a.yaml:6:22: port: '0x50' is not an integer: use only digits, for example 10\n"
          "a.yaml:7:21: port: -1 is not between 1 and 65535\n"
          "a.yaml:7:33: weight: 0 is not between 1 and 65535\n"},
+    };
+    expect_all(*given, cases, COUNT(cases));
+}
+
+TEST(test_errors_of_units_and_zones, set_up, tear_down)
+{
+    static const struct error_case cases[] = {
         {"key_file: /k\n"
          "roles: [host]\n"
          "services:\n"
