@@ -562,7 +562,7 @@ def test_a_lost_control_node_is_replaced():
         done = first.run("hivemind token create --like m5", check=False)
         assert done.returncode == 3 and "does not know any more which roles m5 had" in done.stderr, done
         said = fourth.run(f"hivemind join {first.run('hivemind token create --like m2').stdout}").stdout
-        assert "control, dns, host, http and vip run" in said, said
+        assert "control, dns, host, http and vip are running" in said, said
         assert "CAP_NET_ADMIN" in fourth.run("systemctl show -p AmbientCapabilities hivemind").stdout.upper()
         kept = [first.address, third.address, fourth.address]
         until("the fourth votes in its place", lambda: voters(first) == kept)
