@@ -39,12 +39,11 @@ enum hm_status hm_certificate_read(struct hm_bytes text, struct hm_certificate *
     }
     BIO_free(pem);
     const char *wrong =
-        !read.leaf ? "there is no certificate in it: PEM text with `BEGIN CERTIFICATE` is expected"
-        : !read.key
-            ? "there is no private key in it that can be read without a passphrase: give the files "
-              "with the certificate and with the key together"
+        !read.leaf  ? "no certificate found: expected PEM text with `BEGIN CERTIFICATE`"
+        : !read.key ? "no unencrypted private key found: specify both the certificate file and the "
+                      "key file, and use a key without a passphrase"
         : !read.chain || X509_check_private_key(read.leaf, read.key) != 1
-            ? "the private key belongs to another certificate than the first one"
+            ? "the private key does not match the first certificate"
             : NULL;
     ERR_clear_error();
     if (wrong) {

@@ -276,7 +276,7 @@ static void foresee_orders(const struct hm_https *https, uint64_t token, struct 
         if (is_for(zone, site) && !(is_wildcard(site) && is_wildcard(zone))) {
             hm_buf_printf(&names, "\n  %.*s%s", HM_TEXT(site),
                           is_wildcard(site) && !hm_https_find(https, ON, site)
-                              ? ": none yet, as that needs `--wildcard`"
+                              ? ": skipped, because a wildcard certificate requires `--wildcard`"
                               : "");
         }
     }
@@ -298,9 +298,10 @@ static const char *check_zone(struct hm_bytes zone, struct hm_bytes url)
 {
     static const char own[] = "letsencrypt.org";
     zone = is_wildcard(zone) ? parent_of(zone) : zone;
-    return !hm_name_is_domain(zone) ? "a zone is a domain name, such as corp.internal"
+    return !hm_name_is_domain(zone) ? "invalid zone: expected a domain name such as corp.internal"
            : !is_public(zone) && memmem(url.data, url.size, own, strlen(own))
-               ? "Let's Encrypt cannot see this zone: `--directory URL` names another authority"
+               ? "Let's Encrypt cannot issue certificates for a private zone. Specify another "
+                 "certificate authority with `--directory URL`"
                : NULL;
 }
 
@@ -314,44 +315,46 @@ void hm_orders_switch(struct hm_https *https, const struct hm_question *question
     struct hm_module_change changes[ZONES_MAX] = {hm_https_change(ON, zone, url, &arena)};
     size_t count = 1;
     zone.data = changes[0].key.data + strlen(ON); /* in lower case */
-    const char *wrong = question->body.size > SWITCH_MAX ? "the authority's address is too long"
+    const char *wrong = question->body.size > SWITCH_MAX ? "the ACME directory URL is too long"
                         : is_off || !zone.size           ? NULL
                                                          : check_zone(zone, url);
     if (wrong) {
         hm_https_refuse(https, question->token, HM_BAD_ARGUMENT, wrong);
     } else if (is_off && zone.size && !hm_https_find(https, ON, zone)) {
-        hm_https_refuse(https, question->token, HM_NOT_FOUND,
-                        "HTTPS was not switched on for this zone alone, so nothing changes: name "
-                        "it as in `hivemind https on`, or end all orders by `hivemind https off`");
-    } else if (!is_off && access(PROGRAM, X_OK) != 0) {
         hm_https_refuse(
             https, question->token, HM_NOT_FOUND,
-            "uacme is missing on this machine: `apt install uacme` on each one with nginx");
+            "cannot disable HTTPS for this zone: it was not enabled separately. Specify the zone "
+            "as you did for `hivemind https on`, or disable all zones with `hivemind https off`");
+    } else if (!is_off && access(PROGRAM, X_OK) != 0) {
+        hm_https_refuse(https, question->token, HM_NOT_FOUND,
+                        "cannot enable HTTPS: uacme is not installed on this machine. Run `apt "
+                        "install uacme` on every nginx machine");
     } else if (!is_off && !hm_https_is_ready(https, question->token)) {
         return;
     } else if (!is_off && is_wildcard(zone) && !has_zone(https, zone)) {
         hm_https_refuse(https, question->token, HM_NOT_FOUND,
-                        "only the zone's DNS servers can prove a wildcard, and those of this "
-                        "cluster do not have it: `hivemind dns zones` lists what they have");
+                        "cannot obtain a wildcard certificate: the DNS-01 challenge requires this "
+                        "cluster's DNS servers to serve the zone. Run `hivemind dns zones` to list "
+                        "the zones that they serve");
     } else if (question->number == HM_NGINX_ASK_SITES) {
         foresee_orders(https, question->token, zone);
     } else {
         const struct hm_module_record *old = hm_https_find(https, ON, zone);
         bool is_other =
             old && !is_off && !hm_bytes_equal(directory_of(old->value), directory_of(url));
-        hm_buf_printf(&https->told, "certificates are %sordered by this cluster%s%.*s%s",
-                      is_off ? "no longer " : "", zone.size ? " for " : "", HM_TEXT(zone),
-                      is_other
-                          ? " (those of the last authority stay until their renewal; `hivemind "
-                            "https renew SITE` replaces them at once)"
-                          : "");
+        hm_buf_printf(&https->told, "automatic HTTPS is %s%s%.*s%s",
+                      is_off ? "disabled" : "enabled", zone.size ? " for " : "", HM_TEXT(zone),
+                      is_other ? " (certificates from the previous CA stay in use until renewal; "
+                                 "to replace one now, run `hivemind https renew SITE`)"
+                               : "");
         struct hm_bytes other;
         for (size_t place = 0; is_off && !zone.size && count < ZONES_MAX &&
                                hm_https_next(https, ON, &place, &other);) {
             changes[count++] = hm_https_change(ON, other, url, &arena);
         }
         if (count == ZONES_MAX) {
-            hm_buf_append_text(&https->told, " (but for further zones, perhaps: run this again)");
+            hm_buf_append_text(&https->told,
+                               " (more zones may still be enabled: run this command again)");
         }
         hm_https_write(https, question->token, changes, count);
     }
@@ -367,9 +370,10 @@ void hm_orders_renew(struct hm_https *https, const struct hm_question *question)
     site.data = change.key.data + strlen(HM_HTTPS_ORDER); /* in lower case */
     if (!hm_https_find(https, HM_HTTPS_ORDER, site) || !hm_orders_authority(https, site) ||
         (!is_wildcard(site) && !hm_module_vhost(https->ctx, site, &service))) {
-        hm_https_refuse(https, question->token, HM_NOT_FOUND,
-                        "the cluster orders no certificate for this site: `hivemind https add` "
-                        "replaces one, and `hivemind https list` shows all");
+        hm_https_refuse(
+            https, question->token, HM_NOT_FOUND,
+            "cannot renew the certificate: automatic HTTPS does not manage this site. Replace the "
+            "certificate with `hivemind https add`, or check the name with `hivemind https list`");
         return;
     }
     if (!hm_https_is_ready(https, question->token)) {
@@ -380,11 +384,11 @@ void hm_orders_renew(struct hm_https *https, const struct hm_question *question)
     if (runs && record->value.data[0] != '+' && hm_https_find(https, HM_HTTPS_SITE, site)) {
         /* That may be only the question whether the certificate is due, which orders none. */
         hm_https_refuse(https, question->token, HM_BUSY,
-                        "the authority is being asked about this certificate: try again");
+                        "a request to the CA for this certificate is in progress: try again");
         return;
     }
-    hm_buf_printf(&https->told, "another certificate for %.*s is ordered%s", HM_TEXT(site),
-                  runs ? " already" : "");
+    hm_buf_printf(&https->told, "renewal of the certificate for %.*s %s", HM_TEXT(site),
+                  runs ? "is already in progress" : "requested");
     if (runs) {
         hm_module_reply(https->ctx, question->token,
                         &(struct hm_reply){.reason = hm_buf_view(&https->told)});
@@ -451,8 +455,8 @@ void hm_orders_written(struct hm_https *https, uint64_t write, const struct hm_r
     }
     if (!mkdtemp(order->directory) ||
         (order->opened = open(order->directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) {
-        hm_module_log(https->ctx, HM_LOG_WARN, "no order", "site=%s reason=\"/dev/shm: %s\"",
-                      order->site, strerror(errno));
+        hm_module_log(https->ctx, HM_LOG_WARN, "certificate request failed",
+                      "site=%s reason=\"/dev/shm: %s\"", order->site, strerror(errno));
         order->directory[0] = 0;
         return;
     }
@@ -586,7 +590,7 @@ static void end_order(struct hm_https *https)
     }
     /* Another node may reach the authority, and orders at once. */
     order->silent_until[order->authority] = is_silent ? hm_wall_ms() + ORDER_MS : 0;
-    const char *words = result.size ? hm_buf_text(&result) : "no answer";
+    const char *words = result.size ? hm_buf_text(&result) : "no response from the CA";
     /* Has nobody added or removed a certificate? */
     bool is_wanted = hm_https_find(https, HM_HTTPS_ORDER, hm_bytes_of_text(order->site));
     if (is_wanted && strncmp(words, "-----BEGIN", 10) == 0) {

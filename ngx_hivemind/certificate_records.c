@@ -253,7 +253,7 @@ void hm_https_tick(struct hm_https *https)
 /* ---- commands ---- */
 
 static const char missing[] =
-    "no certificate for this site; `hivemind https list` shows those that there are";
+    "no certificate found for this site. Run `hivemind https list` to list the certificates";
 
 void hm_https_refuse(const struct hm_https *https, uint64_t token, enum hm_status status,
                      const char *why)
@@ -266,11 +266,11 @@ bool hm_https_is_ready(struct hm_https *https, uint64_t token)
 {
     bool is_ready = hm_shared_secret_want(&https->secret, https->ctx);
     if (!is_ready) {
-        hm_https_refuse(
-            https, token, HM_BUSY, /* the command asks again */
-            "nginx's nodes have no key for certificates yet: try again; if all that had it are "
-            "gone for good, first remove what `hivemind https list` shows as not readable, and "
-            "`hivemind https off` where an authority wanted an account");
+        hm_https_refuse(https, token, HM_BUSY, /* the command asks again */
+                        "the nginx nodes do not have the certificate encryption key yet: try "
+                        "again. If all nodes that had the key are permanently lost, first remove "
+                        "the certificates that `hivemind https list` shows as not readable, and "
+                        "run `hivemind https off` if the CA uses external account binding");
     }
     return is_ready;
 }
@@ -369,17 +369,18 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     size_t more = HM_SUM(names.names, names.count, name,
                          !hm_https_find(https, HM_HTTPS_SITE, hm_bytes_of_text(*name)));
     if (told->size == 0 && names.count == 0) {
-        hm_buf_append_text(told, "the certificate names no site (subjectAltName)");
+        hm_buf_append_text(told, "the certificate has no DNS names in subjectAltName");
     } else if (names.count && facts.until_ms <= hm_wall_ms()) {
-        hm_buf_printf(told, "the certificate for %s has expired, on %.10s", names.names[0],
+        hm_buf_printf(told, "the certificate for %s expired on %.10s", names.names[0],
                       hm_time_format(facts.until_ms, until));
     } else if (names.count && !ordered && facts.from_ms > hm_wall_ms() + CLOCKS_APART_MS) {
         hm_buf_printf(told,
-                      "the certificate for %s is valid only from %s: add it then, or set this "
-                      "machine's clock",
+                      "the certificate for %s is not valid before %s. Add it after that time, or "
+                      "correct this machine's clock",
                       names.names[0], hm_time_format(facts.from_ms, until));
     } else if (names.count * sealed.size > CHANGE_BYTES_MAX) {
-        hm_buf_append_text(told, "that are too many names for its size: take one for *.DOMAIN");
+        hm_buf_append_text(told, "the certificate is too large to store for so many names. Use a "
+                                 "wildcard certificate for *.DOMAIN");
     } else if (!hm_https_has_room(https, more)) {
         hm_buf_append_text(told, HM_HTTPS_FULL);
     }
@@ -390,25 +391,32 @@ static void add_certificate(struct hm_https *https, struct hm_bytes sealed, uint
     hm_ms look = hm_orders_next_look(facts.from_ms, facts.until_ms), now = hm_wall_ms();
     if (ordered && look <= now) { /* else it would be ordered again and again */
         look = now + hm_min((facts.until_ms - facts.from_ms) / 3, 86400000);
-        hm_buf_printf(&next, "%llu 1 %s: due for renewal when it was new: is the clock right?",
-                      (unsigned long long)look, hm_module_name(https->ctx)->text);
+        hm_buf_printf(
+            &next,
+            "%llu 1 %s: the new certificate is already due for renewal: check the system clock",
+            (unsigned long long)look, hm_module_name(https->ctx)->text);
     } else if (ordered) {
         hm_buf_printf(&next, "%llu", (unsigned long long)look);
     }
-    hm_buf_printf(told, "certificate until %.10s", hm_time_format(facts.until_ms, until));
+    hm_buf_printf(told, "added a certificate valid until %.10s",
+                  hm_time_format(facts.until_ms, until));
+    size_t size_without_warnings = told->size;
     if (names.left_out) {
-        hm_buf_printf(told, ", %zu names left out that are no domain names or above %u,",
+        hm_buf_printf(told,
+                      ". Warning: skipped %zu names that are invalid or exceed the limit of %u",
                       names.left_out, HM_CERTIFICATE_NAMES_MAX);
     }
     if (names.is_alone) {
-        hm_buf_append_text(told, " without that of its issuer, which browsers need (take "
-                                 "fullchain.pem),");
+        hm_buf_append_text(told, ". Warning: the intermediate certificate that browsers need is "
+                                 "missing; add fullchain.pem instead");
     }
     if (has_exposed_key(https, &certificate, &names)) {
-        hm_buf_append_text(told, " with the private key that a revoked machine knows (get one with "
-                                 "a new key; this is the last warning),");
+        hm_buf_append_text(told, ". Warning (shown only once): a revoked machine has this private "
+                                 "key; get a certificate with a new key");
     }
-    hm_buf_append_text(told, " for");
+    /* The names come last, because a long reply is truncated. */
+    hm_buf_append_text(told,
+                       told->size > size_without_warnings ? ". The certificate is for" : " for");
     for (size_t i = 0; i < names.count; i++) {
         struct hm_bytes name = hm_bytes_of_text(names.names[i]);
         hm_buf_printf(told, "%s %s", i ? "," : "", names.names[i]);
@@ -447,7 +455,7 @@ static void remove_certificate(struct hm_https *https, const struct hm_question 
     }
     hm_buf_printf(&https->told,
                   site.size ? "certificate for %.*s removed"
-                            : "the next certificate is ordered by a new account%.*s",
+                            : "the next certificate request will use a new ACME account%.*s",
                   HM_TEXT(site));
     hm_https_write(https, question->token, changes, 2);
 }
@@ -457,15 +465,16 @@ static void export_certificate(const struct hm_https *https, const struct hm_que
     HM_LOCAL_KEY(text);
     if (!question->owner) {
         /* Other members cannot read the records, and must not get the keys in this way. */
-        hm_https_refuse(
-            https, question->token, HM_DENIED,
-            "only root gets a private key, on a machine whose nginx is a member: run this there");
+        hm_https_refuse(https, question->token, HM_DENIED,
+                        "permission denied: to export a private key, run this command as root on a "
+                        "machine whose nginx is a cluster member");
     } else if (question->body.size == 0) {
         hm_orders_export_account(https, &text);
         if (text.size == 0 && hm_https_find(https, HM_HTTPS_ACCOUNT, question->body)) {
             hm_https_refuse(https, question->token, HM_DENIED,
-                            "this nginx cannot read the account: run this at one that shows the "
-                            "certificates. If none can, only the authority can end the account");
+                            "this nginx node cannot decrypt the ACME account key. Run this command "
+                            "on a node that can read the certificates. If no node can, ask the CA "
+                            "to deactivate the account");
             return;
         }
         hm_module_reply(https->ctx, question->token,
@@ -489,14 +498,14 @@ void hm_https_asked(struct hm_https *https, const struct hm_question *question)
     /* The table has certificates from before the start, but not the account. */
     if ((question->number != HM_NGINX_ASK_EXPORT || question->body.size == 0) &&
         hm_shared_secret_is_sought(&https->secret, https->ctx)) {
-        hm_https_refuse(https, question->token, HM_BUSY, "nginx has just started: try again");
+        hm_https_refuse(https, question->token, HM_BUSY, "nginx is still starting: try again");
         return;
     }
     if (!https->write) {
         hm_buf_clear(&https->told);
     } else if (changes) {
         hm_https_refuse(https, question->token, HM_BUSY,
-                        "another certificate is being changed: try again");
+                        "another certificate change is in progress: try again");
         return;
     }
     if (question->number == HM_NGINX_ASK_CERTIFICATES) {

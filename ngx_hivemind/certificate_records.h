@@ -62,10 +62,10 @@ struct hm_https {
 #define HM_HTTPS_ON      "on "
 #define HM_HTTPS_VHOST   "" /* for hm_https_next: the virtual hosts of the cluster */
 
-#define HM_HTTPS_NOT_READABLE "not readable: it was sealed for nodes that are gone"
-#define HM_HTTPS_FULL                                                                          \
-    "1,000 sites have a certificate, which is the most: `hivemind https remove SITE..` makes " \
-    "room, as for one for *.DOMAIN"
+#define HM_HTTPS_NOT_READABLE "not readable: the nodes that could decrypt it are unavailable"
+#define HM_HTTPS_FULL                                                                         \
+    "limit of 1,000 certificates reached: run `hivemind https remove SITE..` to free space, " \
+    "and use a wildcard certificate for *.DOMAIN"
 
 /* NULL: there is none. */
 const struct hm_module_record *hm_https_find(const struct hm_https *https, const char *kind,

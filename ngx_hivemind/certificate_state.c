@@ -33,8 +33,9 @@ static bool tell_state(const struct hm_https *https, struct hm_bytes site,
     } else if (ends) {
         hm_buf_printf(state, "expires in %u days", (unsigned)(left / 86400000));
     } else {
-        hm_buf_append_text(state, is_announced(https, site) ? "served"
-                                                            : "no service has announced this site");
+        hm_buf_append_text(state, is_announced(https, site)
+                                      ? "served"
+                                      : "unused: no service has this virtual host");
     }
     return !ends && https->are_shown;
 }
@@ -52,10 +53,9 @@ static void list_site(json_t *list, struct hm_bytes site, const char *issuer, hm
 
 void hm_https_tell_states(const struct hm_https *https, uint64_t token)
 {
-    static const char add[] =
-        "hivemind https add FILE.pem  # `hivemind help own-certificates` says more",
-                      again[] = "hivemind https on  # with the same options, asks again at once",
-                      install[] = "apt install uacme  # on each machine with nginx";
+    static const char add[] = "hivemind https add FILE.pem  # see `hivemind help own-certificates`",
+                      again[] = "hivemind https on  # repeat with the same options to retry now",
+                      install[] = "apt install uacme  # on every nginx machine";
     const struct hm_module_record *record;
     struct hm_certificate_facts facts;
     struct hm_bytes site;
@@ -67,8 +67,9 @@ void hm_https_tell_states(const struct hm_https *https, uint64_t token)
         hm_buf_append_text(&state, read ? "" : HM_HTTPS_NOT_READABLE);
         bool good = read && tell_state(https, site, &facts, &state);
         if (hm_https_is_exposed(https, site)) {
-            hm_buf_append_text(&state,
-                               "; a revoked machine knows its key, so the next one needs another");
+            hm_buf_append_text(
+                &state,
+                "; a revoked machine has its private key, so the next certificate needs a new key");
             good = good && hm_https_find(https, HM_HTTPS_ORDER, site) &&
                    hm_orders_authority(https, site);
         }
@@ -88,15 +89,16 @@ void hm_https_tell_states(const struct hm_https *https, uint64_t token)
     for (size_t place = 0; hm_https_next(https, HM_HTTPS_VHOST, &place, &site);) {
         HM_LOCAL(hm_buf, state);
         bool misses = hm_orders_miss_program(https, site);
-        hm_buf_append_text(&state, misses ? "nobody has ordered it, and uacme is missing here"
-                                          : "only the zone's DNS servers can prove it");
+        hm_buf_append_text(&state, misses
+                                       ? "not requested: uacme is not installed on this machine"
+                                       : "not requested: a wildcard requires the DNS-01 challenge");
         if ((misses || site.data[0] == '*') && hm_orders_authority(https, site) &&
             !hm_https_find(https, HM_HTTPS_SITE, site) &&
             !hm_https_find(https, HM_HTTPS_ORDER, site)) {
             list_site(list, site, "", 0, &state,
-                      misses
-                          ? install
-                          : "hivemind https on --wildcard ZONE  # or `https add` one of your own");
+                      misses ? install
+                             : "hivemind https on --wildcard ZONE  # or add your own certificate "
+                               "with `https add`");
         }
     }
     HM_AUTO_FREE char *text = json_dumps(list, 0);

@@ -105,24 +105,21 @@ void hm_endpoint_counts_add(struct hm_endpoint_counts *counts, struct hm_endpoin
 
 /* ---- metrics ---- */
 
-static const struct hm_metric requests = {
-    "hivemind_nginx_requests_total",
-    "Requests sent to an endpoint; a request that is tried again counts again", HM_METRIC_COUNTER,
-    0};
+static const struct hm_metric requests = {"hivemind_nginx_requests_total",
+                                          "Requests sent to an instance, including retries",
+                                          HM_METRIC_COUNTER, 0};
 static const struct hm_metric errors = {
-    "hivemind_nginx_errors_total",
-    "Requests that an endpoint did not answer, or answered with a code from 500 on",
+    "hivemind_nginx_errors_total", "Requests to an instance that got no response or a 5xx status",
     HM_METRIC_COUNTER, 0};
 static const struct hm_metric seconds = {"hivemind_nginx_endpoint_seconds_total",
-                                         "Time that the answers of an endpoint took",
-                                         HM_METRIC_COUNTER, 3};
+                                         "Total response time of an instance", HM_METRIC_COUNTER,
+                                         3};
 static const struct hm_metric times = {"hivemind_nginx_response_seconds",
-                                       "Time that the answers of all endpoints took",
-                                       HM_METRIC_HISTOGRAM, 3};
+                                       "Response time of all instances", HM_METRIC_HISTOGRAM, 3};
 
-static const struct hm_metric waits = {"hivemind_nginx_waits_total",
-                                       "Requests that waited for an instance because none answered",
-                                       HM_METRIC_COUNTER, 0};
+static const struct hm_metric waits = {
+    "hivemind_nginx_waits_total", "Requests that had to wait because no instance was available",
+    HM_METRIC_COUNTER, 0};
 
 static void add_metrics(struct hm_metrics *metrics, const struct hm_endpoint_count *count,
                         const char *service, const char *endpoint)

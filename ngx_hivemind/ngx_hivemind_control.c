@@ -40,7 +40,8 @@ static int make_socket(ngx_conf_t *cf, const char *path)
     HM_LOCAL(hm_buf, why);
     int fd = hm_control_listen(path, &why);
     if (fd < 0) {
-        ngx_conf_log_error(NGX_LOG_WARN, cf, 0, "%*s; meanwhile commands cannot ask this node",
+        ngx_conf_log_error(NGX_LOG_WARN, cf, 0,
+                           "%*s; hivemind commands cannot connect to this node until that is fixed",
                            why.size, why.data);
     } else {
         fcntl(fd, F_SETFD, 0); /* inherited by the next binary in an upgrade, as all listening
@@ -57,8 +58,8 @@ ngx_int_t ngx_hivemind_add_control(ngx_conf_t *cf, struct ngx_hivemind_conf *con
     }
     if (conf->socket.len >= sizeof name.sun_path) {
         ngx_conf_log_error(NGX_LOG_EMERG, cf, 0,
-                           "the path of the control socket is longer than %uz bytes: \"%V\", "
-                           "\"socket\" names a shorter one",
+                           "the control socket path is longer than %uz bytes: \"%V\". Set a "
+                           "shorter path with the \"socket\" directive",
                            sizeof name.sun_path - 1, &conf->socket);
         return NGX_ERROR;
     }

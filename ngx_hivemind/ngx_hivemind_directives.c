@@ -34,10 +34,11 @@ static const char *why_key_is_bad(ngx_fd_t fd, struct hm_key *key, bool *for_gro
     struct stat stat;
     uint8_t text[256];
     if (fstat(fd, &stat) != 0 || !S_ISREG(stat.st_mode)) {
-        return "is no regular file: name one that `hivemind keygen` made";
+        return "is not a regular file: specify a file created by `hivemind keygen`";
     }
     if (stat.st_mode & S_IRWXO) {
-        return "can be reached by others: chmod 0600, or for a container's secret \"mode: 0440\"";
+        return "is accessible to other users: run chmod 0600, or set \"mode: 0440\" for a "
+               "container secret";
     }
     *for_group = (stat.st_mode & S_IRGRP) && stat.st_gid != 0;
     *owner = stat.st_uid;
@@ -46,8 +47,8 @@ static const char *why_key_is_bad(ngx_fd_t fd, struct hm_key *key, bool *for_gro
     enum hm_status status = size < 0 ? HM_IO : hm_key_parse(bytes, key);
     hm_wipe(text, sizeof text);
     return status == HM_OK ? NULL
-                           : "holds no key: 64 hex digits are expected, as `hivemind "
-                             "keygen` writes them";
+                           : "does not contain a valid key: expected 64 hex digits, as written by "
+                             "`hivemind keygen`";
 }
 
 /* Excludes the page of the key from core dumps: the master has the key as long as its cycle
@@ -67,8 +68,8 @@ static ngx_int_t read_key(ngx_conf_t *cf, struct ngx_hivemind_conf *conf)
         HM_LOCAL(hm_buf, path); /* perhaps the secret that the file was to have */
         hm_hide_secrets(&path, (const char *)conf->key_file.data);
         ngx_conf_log_error(NGX_LOG_EMERG, cf, why,
-                           why == ENOENT ? "cannot open the key file \"%*s\", `hivemind keygen -o` "
-                                           "makes one for a new cluster"
+                           why == ENOENT ? "cannot open the key file \"%*s\"; for a new cluster, "
+                                           "create it with `hivemind keygen -o`"
                                          : "cannot open the key file \"%*s\"",
                            path.size, path.data);
         return NGX_ERROR;
@@ -86,8 +87,8 @@ static ngx_int_t read_key(ngx_conf_t *cf, struct ngx_hivemind_conf *conf)
     ngx_memcpy(conf->loop_key, derived, sizeof conf->loop_key);
     if (for_group) {
         ngx_conf_log_error(NGX_LOG_WARN, cf, 0,
-                           "a group can read the key file \"%V\": chmod 0600, as nginx reads it "
-                           "before it gives up root",
+                           "the key file \"%V\" is group-readable: run chmod 0600 (nginx reads the "
+                           "file before it drops root privileges)",
                            &conf->key_file);
     }
     return NGX_OK;
@@ -99,7 +100,8 @@ static char *set_key_file(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_st
     /* As a file's name it would stand in the log. */
     if (hm_key_parse((struct hm_bytes){arguments[0].data, arguments[0].len}, &key) == HM_OK) {
         hm_key_wipe(&key);
-        return "has the key itself: write that into a file of mode 0600, and name the file";
+        return "expects a path, not the key itself: save the key in a file with mode 0600, and "
+               "specify that file";
     }
     conf->key_file = arguments[0];
     return ngx_conf_full_name(cf->cycle, &conf->key_file, 1) == NGX_OK ? NGX_CONF_OK
@@ -116,13 +118,13 @@ static char *set_join(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t 
 {
     ngx_uint_t count = cf->args->nelts - 1;
     if (conf->join.nelts + count > HM_NODE_JOIN_MAX) {
-        return "names too many peers";
+        return "lists too many addresses";
     }
     for (ngx_uint_t i = 0; i < count; i++) {
         if (!hm_conf_name_fits(HM_CONF_HOST, (char *)arguments[i].data)) {
             return refuse_argument(cf,
-                                   "\"join\" takes IP, NAME, IP:PORT, NAME:PORT or [IP6]:PORT with "
-                                   "spaces between them",
+                                   "\"join\" expects a space-separated list of IP, NAME, IP:PORT, "
+                                   "NAME:PORT or [IP6]:PORT",
                                    &arguments[i]);
         }
         char **peer = ngx_array_push(&conf->join);
@@ -151,7 +153,7 @@ static char *set_listen(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_
         addr = every_address((uint16_t)port);
     } else if (port != NGX_ERROR ||
                !hm_addr_parse((char *)arguments[0].data, HM_NGINX_PORT, &addr) || addr.port == 0) {
-        return refuse_argument(cf, "\"listen\" takes PORT, IP, IP:PORT or [IP6]:PORT",
+        return refuse_argument(cf, "\"listen\" expects PORT, IP, IP:PORT or [IP6]:PORT",
                                &arguments[0]);
     }
     conf->listen = addr;
@@ -162,9 +164,10 @@ static char *set_advertise(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_s
 {
     if (!hm_addr_parse((char *)arguments[0].data, 0, &conf->advertise) ||
         !hm_addr_is_unicast(&conf->advertise)) {
-        return refuse_argument(
-            cf, "\"advertise\" takes IP, IP:PORT or [IP6]:PORT at which others reach this node",
-            &arguments[0]);
+        return refuse_argument(cf,
+                               "\"advertise\" expects the IP, IP:PORT or [IP6]:PORT at which other "
+                               "nodes reach this node",
+                               &arguments[0]);
     }
     return NGX_CONF_OK;
 }
@@ -204,8 +207,10 @@ static char *set_name(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t 
     struct hm_name name;
     if (!hm_name_set(&name, (char *)arguments[0].data, arguments[0].len) ||
         !hm_name_is_label(&name)) {
-        return refuse_argument(cf, "\"name\" takes letters, digits and inner hyphens, at most 63",
-                               &arguments[0]);
+        return refuse_argument(
+            cf,
+            "\"name\" expects up to 63 letters, digits and hyphens, with no hyphen at either end",
+            &arguments[0]);
     }
     conf->name = name;
     return NGX_CONF_OK;
@@ -220,9 +225,9 @@ static char *set_sites(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t
 /* Release 0.6 takes this line, with the same warning, so an upgrade must not refuse it. */
 static char *set_table_size(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t *arguments)
 {
-    ngx_conf_log_error(
-        NGX_LOG_WARN, cf, 0,
-        "\"table_size\" has no effect any more, the table takes what it needs: remove the line");
+    ngx_conf_log_error(NGX_LOG_WARN, cf, 0,
+                       "\"table_size\" is obsolete and has no effect, because the routing table "
+                       "grows automatically: remove the directive");
     return NGX_CONF_OK;
 }
 
@@ -271,8 +276,8 @@ static char *read_line(ngx_conf_t *cf, ngx_command_t *command, void *data)
     hm_hide_secrets(&shown, name);
     ngx_conf_log_error(NGX_LOG_EMERG, cf, 0,
                        nearest ? "unknown directive \"%*s\" in \"hivemind\", did you mean \"%s\"?"
-                               : "unknown directive \"%*s\" in \"hivemind\", it takes key_file, "
-                                 "join, listen, advertise, state, name, sites and socket",
+                               : "unknown directive \"%*s\" in \"hivemind\", expected key_file, "
+                                 "join, listen, advertise, state, name, sites or socket",
                        shown.size, shown.data, nearest);
     return NGX_CONF_ERROR;
 }
@@ -320,9 +325,10 @@ static char *set_defaults(ngx_conf_t *cf, struct ngx_hivemind_conf *conf)
         bool set =
             hm_name_set(&conf->name, (char *)name.data, name.size) && hm_name_is_label(&conf->name);
         if (!set) {
-            ngx_conf_log_error(NGX_LOG_EMERG, cf, 0,
-                               "the host name \"%V\" makes no node name: give one by \"name\"",
-                               host);
+            ngx_conf_log_error(
+                NGX_LOG_EMERG, cf, 0,
+                "cannot derive a node name from the host name \"%V\": set the \"name\" directive",
+                host);
             return NGX_CONF_ERROR;
         }
     }

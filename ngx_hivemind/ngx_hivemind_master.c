@@ -175,7 +175,8 @@ void ngx_hivemind_begin(struct ngx_hivemind_conf *conf)
     if ((title == NULL && ((title = strdup("hivemind node")) == NULL ||
                            pthread_atfork(NULL, in_master, in_child) != 0)) ||
         sigprocmask(SIG_BLOCK, &blocked, NULL) != 0 || sigaction(SIGCONT, &wake, NULL) != 0) {
-        ngx_log_error(NGX_LOG_EMERG, conf->cycle->log, ngx_errno, "hivemind: no node runs");
+        ngx_log_error(NGX_LOG_EMERG, conf->cycle->log, ngx_errno,
+                      "hivemind: cannot start the node");
         return;
     }
     current = conf;

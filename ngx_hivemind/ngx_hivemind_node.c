@@ -185,8 +185,8 @@ static void on_written(uv_work_t *, int)
     if (node.file_status != HM_OK) {
         ngx_time_update();
         ngx_log_error(NGX_LOG_ERR, ngx_cycle->log, node.file_error,
-                      "hivemind: the routing table is not kept in \"%s\" (%s), tried again in %d "
-                      "s; an nginx that starts meanwhile begins with an older one",
+                      "hivemind: cannot save the routing table to \"%s\" (%s), retrying in %d s; "
+                      "if nginx restarts before then, it loads an older table",
                       node.failed_file->path, hm_status_text(node.file_status), RETRY_MS / 1000);
         hm_table_file_close(&node.file); /* the retry writes both files anew */
         hm_table_file_close(&node.certificates_file);
@@ -250,10 +250,10 @@ static void log_line(void *context, enum hm_log_level level, const char *line)
 static void no_node_runs(const struct hm_buf *why)
 {
     ngx_time_update();
-    ngx_log_error(
-        NGX_LOG_EMERG, ngx_cycle->log, 0,
-        "hivemind: no node runs, the routing table stays as it is, tried again in %d s: %*s",
-        RETRY_MS / 1000, why->size, why->data);
+    ngx_log_error(NGX_LOG_EMERG, ngx_cycle->log, 0,
+                  "hivemind: cannot start the node, keeping the current routing table and retrying "
+                  "in %d s: %*s",
+                  RETRY_MS / 1000, why->size, why->data);
     node.broken = true;
     hm_timer_set(node.start, RETRY_MS);
 }
@@ -304,14 +304,14 @@ static enum hm_status hand_over(int at, const char *path, const struct ngx_hivem
     bool may = gives || empty;
     done = done || (may && give_directory(copy, own.st_uid, user));
     if (!done && may) {
-        hm_buf_printf(why, "cannot give the directory %s to the user %s: %s", path, user->name,
-                      strerror(errno));
+        hm_buf_printf(why, "cannot change the owner of the directory %s to %s: %s", path,
+                      user->name, strerror(errno));
     }
     closedir(dir);
     if (!done && !may) {
         hm_buf_printf(why,
-                      "%s belongs to uid %u, and not to the node's user; if it has the files of a "
-                      "node that has ended: `chown -R --from=%u %s %s`",
+                      "%s is owned by uid %u, not by the node's user. If it contains the data of a "
+                      "stopped node, run `chown -R --from=%u %s %s`",
                       path, (unsigned)own.st_uid, (unsigned)own.st_uid, user->name, path);
     }
     return done ? HM_OK : HM_DENIED;
@@ -340,7 +340,7 @@ static enum hm_status take_data(const struct ngx_hivemind_conf *conf, int *lock,
         (void)setfsuid(0);
         if (status != HM_OK && status != HM_BUSY) {
             hm_buf_clear(why);
-            hm_buf_printf(why, "the owner of %s cannot write there", path);
+            hm_buf_printf(why, "the directory %s is not writable by its owner", path);
         }
     }
     if (status == HM_OK) {
@@ -398,7 +398,8 @@ static void start_feeder(struct ngx_hivemind_conf *conf, int lock)
     if (node.feeder == NULL) {
         no_node_runs(&error);
     } else {
-        ngx_log_error(NGX_LOG_NOTICE, ngx_cycle->log, 0, "hivemind: node %s runs", conf->name.text);
+        ngx_log_error(NGX_LOG_NOTICE, ngx_cycle->log, 0, "hivemind: node %s started",
+                      conf->name.text);
     }
 }
 
@@ -423,9 +424,9 @@ static hm_ms wait_for_other(const struct ngx_hivemind_conf *conf)
         node.impatient = true;
         ngx_time_update();
         ngx_log_error(NGX_LOG_ERR, ngx_cycle->log, 0,
-                      "hivemind: no node runs yet: another process has locked \"%V/node\", "
-                      "`lslocks` names it; unless this is an upgrade of nginx, end that process, "
-                      "or name another directory by \"state\"",
+                      "hivemind: cannot start the node yet: another process has locked \"%V/node\" "
+                      "(see `lslocks`). Unless nginx is being upgraded, stop that process, or set "
+                      "another directory with the \"state\" directive",
                       &conf->state);
     }
     return SELDOM_MS;
@@ -448,7 +449,7 @@ static void on_start(void *user)
         status = hm_writer_open(&node.certificates, &ngx_hivemind_certificates);
     }
     if (status != HM_OK) {
-        hm_buf_append_text(&why, "the routing table cannot be written");
+        hm_buf_append_text(&why, "cannot write the routing table");
     }
     if (status == HM_OK) {
         status = take_data(conf, &lock, &why);
@@ -484,7 +485,8 @@ void ngx_hivemind_run(struct ngx_hivemind_conf *conf)
     node.file.path = (const char *)conf->table_path.data;
     node.certificates_file.path = (const char *)conf->certificates_path.data;
     if (uv_loop_init(&node.loop) != 0) {
-        ngx_log_error(NGX_LOG_EMERG, ngx_cycle->log, 0, "hivemind: no event loop for the node");
+        ngx_log_error(NGX_LOG_EMERG, ngx_cycle->log, 0,
+                      "hivemind: cannot create the node's event loop");
         sleep(RETRY_MS / 1000);
         exit(1);
     }

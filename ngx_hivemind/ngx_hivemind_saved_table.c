@@ -23,8 +23,8 @@ static void make_table(ngx_cycle_t *cycle, const struct ngx_hivemind_conf *conf,
     }
     if (hm_table_create(table) != HM_OK || hm_writer_open(&writer, table) != HM_OK) {
         ngx_log_error(NGX_LOG_EMERG, cycle->log, ngx_errno,
-                      "hivemind: no memory for the table of \"%V\", which stays empty until nginx "
-                      "is restarted",
+                      "hivemind: cannot allocate memory for the table \"%V\"; the table stays "
+                      "empty until nginx is restarted",
                       path);
         hm_table_close(table);
         return;
@@ -32,10 +32,11 @@ static void make_table(ngx_cycle_t *cycle, const struct ngx_hivemind_conf *conf,
     enum hm_status status = ngx_hivemind_read_table(conf, &file, &writer);
     if (status != HM_OK && status != HM_NOT_FOUND) {
         ngx_log_error(NGX_LOG_WARN, cycle->log, status == HM_DAMAGED ? 0 : ngx_errno,
-                      "hivemind: the last table \"%V\" cannot be used%s: %s; the cluster "
-                      "tells what is missing",
-                      path, writer.routes ? " to its end" : "",
-                      status == HM_STALE ? "a newer release wrote it" : hm_status_text(status));
+                      "hivemind: cannot load the saved table \"%V\"%s: %s; the missing data will "
+                      "be fetched from the cluster",
+                      path, writer.routes ? " completely" : "",
+                      status == HM_STALE ? "it was written by a newer release"
+                                         : hm_status_text(status));
     }
     hm_table_file_close(&file);
     hm_writer_close(&writer);

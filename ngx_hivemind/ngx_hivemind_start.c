@@ -76,10 +76,11 @@ static void find_user(ngx_cycle_t *cycle, struct ngx_hivemind_conf *conf)
         conf->user = (struct ngx_hivemind_user){core->username, core->user, core->group};
     }
     if (geteuid() == 0 && core->user != 0 && conf->key_owner == core->user) {
-        ngx_log_error(NGX_LOG_WARN, cycle->log, 0,
-                      "nginx's workers can read the key file \"%V\", which belongs to their user: "
-                      "`chown root %V`, as nginx reads it before it gives up root",
-                      &conf->key_file, &conf->key_file);
+        ngx_log_error(
+            NGX_LOG_WARN, cycle->log, 0,
+            "the key file \"%V\" is owned by the worker user, so nginx workers can read it: run "
+            "`chown root %V` (nginx reads the file before it drops root privileges)",
+            &conf->key_file, &conf->key_file);
     }
 }
 
@@ -90,15 +91,16 @@ static char *init_conf(ngx_cycle_t *cycle, void *data)
         find_user(cycle, conf);
         ngx_hivemind_check_stream_servers(cycle);
         if (conf->sites == NGX_CONF_UNSET && !conf->has_sites) {
-            ngx_log_error(NGX_LOG_WARN, cycle->log, 0,
-                          "no upstream has \"hivemind vhost=$host\", but DNS leads the visitors of "
-                          "all the cluster's sites to this nginx: write \"sites off;\" into "
-                          "\"hivemind { }\", or \"sites on;\" if it has a server for each of them");
+            ngx_log_error(
+                NGX_LOG_WARN, cycle->log, 0,
+                "no upstream has \"hivemind vhost=$host\", but all virtual hosts of the cluster "
+                "resolve to this nginx. Add \"sites off;\" to \"hivemind { }\", or \"sites on;\" "
+                "if this nginx has a server block for every virtual host");
         }
     }
     if (conf->used_file && !conf->configured) {
         ngx_log_error(NGX_LOG_EMERG, cycle->log, 0,
-                      "this needs a \"hivemind { }\" block at the top level in %s:%ui",
+                      "a top-level \"hivemind { }\" block is required by the directive in %s:%ui",
                       conf->used_file, conf->used_line);
         return NGX_CONF_ERROR;
     }
@@ -128,9 +130,10 @@ static void make_counts(ngx_cycle_t *cycle)
     void *memory = mmap(NULL, sizeof *ngx_hivemind_counts, PROT_READ | PROT_WRITE,
                         MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     if (memory == MAP_FAILED) {
-        ngx_log_error(NGX_LOG_WARN, cycle->log, ngx_errno,
-                      "hivemind: no memory to count requests in: \"hivemind_status\" tells none, "
-                      "and each worker learns alone which endpoints fail");
+        ngx_log_error(
+            NGX_LOG_WARN, cycle->log, ngx_errno,
+            "hivemind: cannot allocate shared memory for request counters: \"hivemind_status\" "
+            "reports no counts, and each worker detects failed instances separately");
     } else {
         ngx_hivemind_counts = memory;
     }
@@ -141,23 +144,25 @@ static void make_counts(ngx_cycle_t *cycle)
 static void tell_shared_user(ngx_cycle_t *cycle, const struct ngx_hivemind_conf *conf,
                              ngx_uid_t workers)
 {
-    static const char *const danger = "so whoever breaks into one of nginx's workers can";
+    static const char *const danger = "so a compromised nginx worker can";
     if (workers == 0) {
         return;
     }
     if (geteuid() != 0) {
         ngx_log_error(NGX_LOG_WARN, cycle->log, 0,
-                      "hivemind: root has not started nginx, %s read the cluster key in \"%V\"",
+                      "hivemind: nginx was not started as root, %s read the cluster key in \"%V\"",
                       danger, &conf->key_file);
     } else if (!is_reachable(&conf->state)) {
         ngx_log_error(NGX_LOG_WARN, cycle->log, 0,
-                      "hivemind: the user " NODE_USER " may not enter the directory above \"%V\", "
-                      "%s stop the node: \"state\" has to name another one",
+                      "hivemind: the user " NODE_USER
+                      " cannot access the parent directory of \"%V\", %s stop the node. Set "
+                      "another directory with the \"state\" directive",
                       &conf->state, danger);
     } else if (strcmp(conf->user.name, NODE_USER) != 0) {
         ngx_log_error(NGX_LOG_WARN, cycle->log, 0,
-                      "hivemind: there is no user " NODE_USER ", %s stop the node: make it by "
-                      "`useradd --system " NODE_USER "`, and reload nginx",
+                      "hivemind: the user " NODE_USER
+                      " does not exist, %s stop the node. Run `useradd --system " NODE_USER
+                      "`, then reload nginx",
                       danger);
     }
 }
@@ -184,7 +189,8 @@ static ngx_int_t init_module(ngx_cycle_t *cycle)
     }
     if (!core->master) {
         ngx_log_error(NGX_LOG_WARN, cycle->log, 0,
-                      "\"master_process off\": no node runs, the routing table stays as it is");
+                      "the Hivemind node does not run with \"master_process off\", so the routing "
+                      "table is not updated");
     }
     ngx_hivemind_make_tables(cycle, conf);
     make_counts(cycle);

@@ -83,20 +83,22 @@ char *ngx_hivemind_set_upstream(ngx_conf_t *cf, struct ngx_hivemind_upstream *up
         return "is duplicate";
     }
     if (has_method) {
-        return "must stand before \"keepalive\" and without another balancing method";
+        return "must come before \"keepalive\" and cannot be combined with another load balancing "
+               "method";
     }
     if ((!service && !vhost) || argument.len == prefix) {
         ngx_conf_log_error(
             NGX_LOG_EMERG, cf, 0,
-            "\"hivemind\" in an upstream takes service=NAME or vhost=$host, not \"%V\"", &argument);
+            "\"hivemind\" in an upstream expects service=NAME or vhost=$host, not \"%V\"",
+            &argument);
         return NGX_CONF_ERROR;
     }
     ngx_str_t name = {argument.len - prefix, argument.data + prefix};
     if (!may_exist(name, vhost)) {
-        ngx_conf_log_error(NGX_LOG_EMERG, cf, 0, "nobody can announce \"%V\": %s", &argument,
-                           vhost ? "write a domain name, or one in variables"
-                                 : "a service has letters, digits, inner hyphens and underscores, "
-                                   "at most 63 characters, one letter at least");
+        ngx_conf_log_error(NGX_LOG_EMERG, cf, 0, "invalid name in \"%V\": %s", &argument,
+                           vhost ? "expected a domain name, which may contain variables"
+                                 : "a service name has up to 63 letters, digits, inner hyphens and "
+                                   "underscores, including at least one letter");
         return NGX_CONF_ERROR;
     }
     upstream->name = name;
@@ -210,12 +212,13 @@ void ngx_hivemind_log_nowhere(const struct ngx_hivemind_peer *peer, enum hm_stat
     bool is_known = hm_table_facts(&ngx_hivemind_table).current;
     if (status == HM_BUSY) {
         ngx_log_error(NGX_LOG_CRIT, peer->pc->log, 0,
-                      "hivemind: the routing table cannot be read (%s \"%V\")", kind, &peer->value);
+                      "hivemind: cannot read the routing table (%s \"%V\")", kind, &peer->value);
     } else if (status == HM_NOT_FOUND) {
-        ngx_log_error(
-            NGX_LOG_ERR, peer->pc->log, 0, "hivemind: %s%s%s has no endpoint (%s \"%V\")%s",
-            service->size ? "service \"" : "the cluster", service->text, service->size ? "\"" : "",
-            kind, &peer->value, is_known ? "" : " when this nginx last heard from the cluster");
+        ngx_log_error(NGX_LOG_ERR, peer->pc->log, 0,
+                      "hivemind: %s%s%s has no available instance (%s \"%V\")%s",
+                      service->size ? "service \"" : "the cluster", service->text,
+                      service->size ? "\"" : "", kind, &peer->value,
+                      is_known ? "" : ", according to the last known cluster state");
     }
 }
 
@@ -286,8 +289,8 @@ void ngx_hivemind_look_after(struct ngx_hivemind_peer *peer, bool is_connected, 
     }
     if (peer->conf->closes && is_taken_out(peer)) {
         ngx_log_error(NGX_LOG_ERR, peer->pool->log, 0,
-                      "hivemind: the cluster has taken %V out of service \"%s\": close=failing "
-                      "ends the connection",
+                      "hivemind: instance %V was removed from service \"%s\", closing the "
+                      "connection (close=failing)",
                       peer->pc->name, peer->target.service.text);
     } else if (peer->standing < HM_BALANCE_BRAKED || !(late || is_silent(peer, connection))) {
         return;

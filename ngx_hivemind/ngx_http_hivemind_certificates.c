@@ -41,8 +41,9 @@ static const struct hm_certificate *find_certificate(const char *name, ngx_log_t
         hm_ms until = hm_certificate_choose(&ngx_hivemind_certificates, asked, &text);
         place->until = until > now ? until : HM_NEVER;
         if (until && hm_certificate_read(hm_buf_view(&text), &place->certificate, &why) != HM_OK) {
-            ngx_log_error(NGX_LOG_ERR, log, 0, "hivemind: no certificate for \"%s\": %*s", name,
-                          why.size, why.data);
+            ngx_log_error(NGX_LOG_ERR, log, 0,
+                          "hivemind: cannot load the certificate for \"%s\": %*s", name, why.size,
+                          why.data);
         }
     }
     return place->certificate.leaf ? &place->certificate : &strangers;
@@ -71,7 +72,8 @@ ngx_int_t ngx_http_hivemind_follow_certificates(ngx_conf_t *cf,
         return NGX_OK;
     }
     if (strangers.leaf == NULL && !hm_certificate_make(&strangers)) {
-        ngx_conf_log_error(NGX_LOG_EMERG, cf, 0, "hivemind: no certificate can be made");
+        ngx_conf_log_error(NGX_LOG_EMERG, cf, 0,
+                           "hivemind: cannot generate the self-signed fallback certificate");
         return NGX_ERROR;
     }
     ngx_hivemind_need_block(cf);

@@ -101,8 +101,8 @@ static ngx_int_t end_loop(ngx_http_request_t *r, const char *service)
         return NGX_ERROR;
     }
     ngx_log_error(NGX_LOG_ERR, r->connection->log, 0,
-                  "hivemind: service \"%s\" is nginx itself, which has no \"server\" for \"%V\": "
-                  "write one, or announce the port of the application",
+                  "hivemind: proxy loop: service \"%s\" is nginx itself, which has no \"server\" "
+                  "block for \"%V\". Add that block, or announce the application's port",
                   service, &r->headers_in.server);
     return NGX_DECLINED;
 }

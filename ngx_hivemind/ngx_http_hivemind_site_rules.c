@@ -39,12 +39,14 @@ static bool allows_client(const ngx_connection_t *c, const struct hm_site *site,
         return true;
     }
     ngx_log_error(NGX_LOG_ERR, c->log, 0,
-                  "hivemind: \"%*s\" is not for %s%s; `hivemind announce "
-                  "--allow-from=NETWORK` lets others in. The rule outlasts its service, "
-                  "until the name is announced with --public",
+                  "hivemind: the IP allowlist of \"%*s\" denies access to %s%s. To allow more "
+                  "clients, use `hivemind announce --allow-from=NETWORK`. The allowlist applies "
+                  "even after the service is withdrawn, until the name is announced with --public",
                   site->name_size, site->name,
-                  is_addr ? HM_IP_TEXT(&addr) : "a visitor whom a proxy gives no address",
-                  is_gateway(&addr) ? ", the default gateway, which may bring anybody" : "");
+                  is_addr ? HM_IP_TEXT(&addr) : "a client whose address is hidden by a proxy",
+                  is_gateway(&addr)
+                      ? " (the default gateway, which may forward traffic from any client)"
+                      : "");
     return false;
 }
 

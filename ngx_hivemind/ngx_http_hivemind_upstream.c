@@ -348,8 +348,8 @@ static void keep_sites_apart(ngx_http_request_t *r, const struct upstream_conf *
         if (!told) {
             ngx_log_error(
                 NGX_LOG_ERR, r->connection->log, 0,
-                "hivemind: no answer is kept in the cache, as its key is the same for all "
-                "sites: write \"proxy_cache_key $scheme://$host$request_uri;\"");
+                "hivemind: responses are not cached, because the cache key is the same for all "
+                "virtual hosts. Set \"proxy_cache_key $scheme://$host$request_uri;\"");
         }
         told = true;
     }
@@ -404,16 +404,16 @@ static ngx_int_t init_upstream(ngx_conf_t *cf, ngx_http_upstream_srv_conf_t *us)
 {
     if (us->servers->nelts != 1) {
         ngx_log_error(NGX_LOG_EMERG, cf->log, 0,
-                      "upstream \"%V\" takes its servers from the cluster: \"server\" cannot stand "
-                      "beside \"hivemind\" in %s:%ui",
+                      "upstream \"%V\" gets its servers from the cluster: \"server\" cannot be "
+                      "combined with \"hivemind\" in %s:%ui",
                       &us->host, us->file_name, us->line);
         return NGX_ERROR;
     }
 #ifdef angie_version
     if (us->shm_zone) { /* Angie then reads each request's peer as one of round robin */
         ngx_log_error(NGX_LOG_EMERG, cf->log, 0,
-                      "upstream \"%V\": on Angie \"zone\" cannot stand beside \"hivemind\", which "
-                      "needs none; take it out in %s:%ui",
+                      "upstream \"%V\": on Angie, \"zone\" cannot be combined with \"hivemind\" "
+                      "and is not needed; remove it in %s:%ui",
                       &us->host, us->file_name, us->line);
         return NGX_ERROR;
     }
@@ -470,17 +470,17 @@ static ngx_int_t check_upstreams(ngx_conf_t *cf)
         if (upstream && upstream->value.value.data &&
             (!upstream->balances || is_sticky(cf, all[i]))) {
             ngx_log_error(NGX_LOG_EMERG, cf->log, 0,
-                          "upstream \"%V\" balances by \"hivemind\": remove the other method "
-                          "(least_conn, ip_hash, hash, random, sticky); \"hivemind\" itself takes "
-                          "sticky=COOKIE in %s:%ui",
+                          "upstream \"%V\" is load balanced by \"hivemind\": remove the other "
+                          "method (least_conn, ip_hash, hash, random, sticky); for sticky "
+                          "sessions, add sticky=COOKIE to \"hivemind\" in %s:%ui",
                           &all[i]->host, all[i]->file_name, all[i]->line);
             return NGX_ERROR;
         }
         for (ngx_uint_t before = 0; before < i; before++) {
             if (share_cookie(conf_of(all[before]), upstream)) {
                 ngx_log_error(NGX_LOG_EMERG, cf->log, 0,
-                              "upstreams \"%V\" and \"%V\" would take each other's cookie away: "
-                              "give \"sticky=%s\" another name in %s:%ui",
+                              "upstreams \"%V\" and \"%V\" would overwrite each other's cookie: "
+                              "change the name in \"sticky=%s\" in %s:%ui",
                               &all[before]->host, &all[i]->host, upstream->sticky.name,
                               all[i]->file_name, all[i]->line);
                 return NGX_ERROR;
@@ -531,12 +531,12 @@ static char *set_upstream(ngx_conf_t *cf, ngx_command_t *command, void *data)
         if (!ngx_hivemind_set_parameter(&upstream->common, *parameter) &&
             !ngx_http_hivemind_set_sticky(cf, &upstream->sticky, *parameter) &&
             !set_router(cf, upstream, *parameter)) {
-            ngx_conf_log_error(
-                NGX_LOG_EMERG, cf, 0,
-                "\"hivemind\" in an upstream takes wait=TIME, max_fails=NUMBER, fail_timeout=TIME, "
-                "close=failing, sticky=COOKIE, dataset=NAME, client=LATITUDE,LONGITUDE and delay=, "
-                "response=, distance= and errors=NUMBER behind the name, not \"%V\"",
-                parameter);
+            ngx_conf_log_error(NGX_LOG_EMERG, cf, 0,
+                               "\"hivemind\" in an upstream accepts the parameters wait=TIME, "
+                               "max_fails=NUMBER, fail_timeout=TIME, close=failing, sticky=COOKIE, "
+                               "dataset=NAME, client=LATITUDE,LONGITUDE, delay=NUMBER, "
+                               "response=NUMBER, distance=NUMBER and errors=NUMBER, not \"%V\"",
+                               parameter);
             return NGX_CONF_ERROR;
         }
     }

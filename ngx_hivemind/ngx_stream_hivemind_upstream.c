@@ -130,8 +130,8 @@ static char *set_upstream(ngx_conf_t *cf, ngx_command_t *command, void *data)
         ngx_str_t *parameter = (ngx_str_t *)cf->args->elts + i;
         if (!ngx_hivemind_set_parameter(&upstream->common, *parameter) || upstream->common.wait) {
             ngx_conf_log_error(NGX_LOG_EMERG, cf, 0,
-                               "\"hivemind\" in an upstream of \"stream\" takes close=failing, "
-                               "max_fails=NUMBER and fail_timeout=TIME behind the name, not \"%V\"",
+                               "\"hivemind\" in a \"stream\" upstream accepts the parameters "
+                               "close=failing, max_fails=NUMBER and fail_timeout=TIME, not \"%V\"",
                                parameter);
             return NGX_CONF_ERROR;
         }
@@ -158,11 +158,11 @@ static ngx_int_t check_build(ngx_conf_t *cf)
     if (ngx_hivemind_build && strcmp(ngx_hivemind_build, NGX_HIVEMIND_BUILD) == 0) {
         return NGX_OK;
     }
-    ngx_conf_log_error(
-        NGX_LOG_EMERG, cf, 0,
-        "ngx_stream_hivemind.so is of build " NGX_HIVEMIND_BUILD
-        ", ngx_hivemind.so of %s: install both from the same source, and restart nginx",
-        ngx_hivemind_build ? ngx_hivemind_build : "an older release");
+    ngx_conf_log_error(NGX_LOG_EMERG, cf, 0,
+                       "ngx_stream_hivemind.so (build " NGX_HIVEMIND_BUILD
+                       ") does not match ngx_hivemind.so (%s): install both modules from the same "
+                       "build, and restart nginx",
+                       ngx_hivemind_build ? ngx_hivemind_build : "an older release");
     return NGX_ERROR;
 }
 
@@ -178,8 +178,8 @@ static ngx_int_t check_upstreams(ngx_conf_t *cf)
         if (upstream && upstream->common.name.data &&
             (us->peer.init != init_peer || us->servers->nelts != 1)) {
             ngx_log_error(NGX_LOG_EMERG, cf->log, 0,
-                          "upstream \"%V\" takes its servers from the cluster: remove \"server\" "
-                          "and other methods (least_conn, hash, random) in %s:%ui",
+                          "upstream \"%V\" gets its servers from the cluster: remove \"server\" "
+                          "and other load balancing methods (least_conn, hash, random) in %s:%ui",
                           &us->host, us->file_name, us->line);
             return NGX_ERROR;
         }

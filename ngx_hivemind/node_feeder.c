@@ -88,8 +88,8 @@ static void look_at_networks(struct hm_feeder *feeder, const struct hm_addr *own
 static void write_lost_rule(struct hm_bytes site, struct hm_bytes networks)
 {
     struct hm_module_change change = {hm_name_of(HM_SCOPE_CLOSED), site, true, networks};
-    hm_module_log(only->https.ctx, HM_LOG_ERROR, "rule of --internal is given back to the cluster",
-                  "site=%.*s", HM_TEXT(site));
+    hm_module_log(only->https.ctx, HM_LOG_ERROR, "restoring lost IP allowlist", "site=%.*s",
+                  HM_TEXT(site));
     hm_module_write(only->https.ctx,
                     &(struct hm_module_write){.changes = &change, .changes_count = 1}, HM_NEVER);
 }
@@ -128,13 +128,14 @@ static bool on_serves(struct hm_module_ctx *ctx)
 
 static void on_status(struct hm_module_ctx *ctx)
 {
-    hm_clock_fact(&only->https.clock, ctx, "nginx.clock", "no certificate is ordered here");
+    hm_clock_fact(&only->https.clock, ctx, "nginx.clock",
+                  "this node does not request certificates");
     if (!only->left) { /* who takes nginx out of the cluster by its configuration gets no answer */
         hm_shared_secret_status(&only->https.secret, ctx);
     }
     if (only->ready && only->follow.count) {
         hm_module_fact(ctx, "nginx.table",
-                       "no memory: %zu services or virtual hosts stay as they were",
+                       "out of memory: %zu services or virtual hosts are not updated",
                        only->follow.count);
     } else {
         hm_module_fact(ctx, "nginx.table", "up to date");
@@ -145,9 +146,9 @@ static void on_status(struct hm_module_ctx *ctx)
     struct hm_name host = catalog ? hm_follow_refused(&only->follow, catalog) : (struct hm_name){0};
     if (host.size) {
         hm_module_fact(ctx, "nginx.refused",
-                       "addresses of %s that are for this machine alone, as those of its "
-                       "containers or of a VPN: write one of that network under `advertise` there, "
-                       "or announce the service here, with --address",
+                       "ignoring addresses of %s that are local to this machine, such as its "
+                       "container or VPN addresses. Set `advertise` on that node to an address in "
+                       "the shared network, or announce the service on this machine with --address",
                        host.text);
     }
 }
@@ -161,7 +162,8 @@ static void on_fini(struct hm_module_ctx *)
 static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
     if (strcmp(question->role, ROLE) != 0) {
-        struct hm_reply reply = {.status = HM_DENIED, .reason = hm_bytes_of_text("ask role " ROLE)};
+        struct hm_reply reply = {.status = HM_DENIED,
+                                 .reason = hm_bytes_of_text("send this request to role " ROLE)};
         hm_module_reply(ctx, question->token, &reply);
         return;
     }
@@ -311,7 +313,7 @@ static void on_late(void *user)
     if (node) {
         (void)hm_node_verdict(node, how, sizeof how);
     }
-    hm_buf_printf(&line, "not ready after %u s, the last table stays until then: %s",
+    hm_buf_printf(&line, "not ready after %u s, still using the last routing table: %s",
                   LATE_MS / 1000, how);
     on_log(feeder, HM_LOG_ERROR, hm_buf_view(&line));
 }
@@ -327,8 +329,9 @@ static void on_stopped(void *context, enum hm_status status, const char *why)
     if (!feeder->ending) {
         HM_LOCAL(hm_buf, line);
         hm_buf_printf(&line, "the node has %s: %s",
-                      status == HM_OK ? "left the cluster" : "ended, its last table stays",
-                      status == HM_OK ? "its last table stays until nginx is reloaded"
+                      status == HM_OK ? "left the cluster"
+                                      : "stopped, and nginx keeps the last routing table",
+                      status == HM_OK ? "nginx keeps the last routing table until it is reloaded"
                       : *why          ? why
                                       : hm_status_text(status));
         on_log(feeder, HM_LOG_ERROR, hm_buf_view(&line));

@@ -41,11 +41,11 @@ else
     to=silence
 fi
 words=$(sed -n 's/\\"/\x27/g; s/.*"detail": *"\([^"]*\).*/\1/p
-s/.*peer cert.*/the authority is not trusted: `hivemind help https`/p' said | tail -n 1)
+s/.*peer cert.*/the TLS certificate of the CA is not trusted: see `hivemind help https`/p' said | tail -n 1)
 if grep -q 'acme:error:dns"' said; then
-    record='an A or AAAA record that leads to nginx'
-    [ "$PROOF" = http-01 ] || record='NS records that lead to the DNS servers here'
-    words="the Internet does not know $name: at the domain's provider add $record"
+    record='an A or AAAA record that points to nginx'
+    [ "$PROOF" = http-01 ] || record='NS records that point to the DNS servers of this cluster'
+    words="the CA cannot resolve $name: add $record at your DNS provider"
 fi
 [ ! "$words" ] || printf '%s\n' "$words" >said
 mv said $to

@@ -118,9 +118,9 @@ void hm_table_metrics(const struct hm_table *table, const struct hm_endpoint_cou
                                               "1 when the routing table is complete",
                                               HM_METRIC_GAUGE, 0};
     static const struct hm_metric bytes = {"hivemind_nginx_table_bytes",
-                                           "Memory of the routing table", HM_METRIC_GAUGE, 0};
+                                           "Memory used by the routing table", HM_METRIC_GAUGE, 0};
     static const struct hm_metric changes = {"hivemind_nginx_table_changes_total",
-                                             "Changes of the routing table", HM_METRIC_COUNTER, 0};
+                                             "Changes to the routing table", HM_METRIC_COUNTER, 0};
     HM_LOCAL(hm_metrics, metrics);
     struct hm_table_facts facts = hm_table_facts(table);
     hm_metrics_add(&metrics, &complete, NULL, 0, facts.whole);

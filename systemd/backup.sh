@@ -30,10 +30,10 @@ has_names() { hivemind control backup --check "$1" 2>/dev/null | grep -qE '^role
 # The backup of an earlier cluster of this machine stays, beside that of the present one.
 save_control() {
     new=$here/control.new
-    why=$(timeout 1h hivemind control backup "$new" 2>&1) || fail "no backup: $why"
+    why=$(timeout 1h hivemind control backup "$new" 2>&1) || fail "backup failed: $why"
     cluster=$(about "$new" | head -n 1)
     before=$(about "$here/control.backup" | head -n 1)
-    [ -n "$cluster" ] || fail "no backup: what was written to $here cannot be read"
+    [ -n "$cluster" ] || fail "backup failed: cannot read the file that was just written to $here"
     if [ "${before:-$cluster}" != "$cluster" ]; then
         rm -rf "$here-$before"
         mv "$here" "$here-$before"
@@ -51,11 +51,11 @@ save_control() {
 save_key() {
     key=/var/lib/hivemind/$(about "$here/control.backup" | tail -n 1)/node.key
     dd if="$key" iflag=nofollow,nonblock bs=100 count=1 2>/dev/null | grep -xE '[0-9a-f]{64}' >"$here/key.new" ||
-        { rm "$here/key.new" && echo "$key is not in the backup: after a restore each machine may need \`hivemind join TOKEN\`" && return; }
+        { rm "$here/key.new" && echo "Warning: cannot read $key, so it is not in the backup. After a restore, each machine may need to run \`hivemind join TOKEN\`" && return; }
     if [ -e "$here/node.key" ] && ! cmp -s "$here/key.new" "$here/node.key" &&
         hivemind doctor 2>&1 | grep -v /var/lib/nginx/ | grep -q 'node.key is gone'; then
         rm "$here/key.new"
-        echo "$key is not the key of the running node: the backup keeps the earlier one"
+        echo "Warning: $key is not the key of the running node. The backup keeps the previous key."
         return
     fi
     mv "$here/key.new" "$here/node.key"
@@ -74,9 +74,9 @@ keep_larger() {
 
 # Any machine may say that it has role store, name datasets, and send rows for ever: the copy follows after six hours at most.
 save_rows() {
-    all=$(hivemind role list) || fail "no dataset is saved: nobody tells which roles there are"
+    all=$(hivemind role list) || fail "cannot back up datasets: \`hivemind role list\` failed"
     echo "$all" | grep -q '^store ' || return 0
-    all=$(hivemind store status) || fail "no dataset is saved: nobody tells which there are"
+    all=$(hivemind store status) || fail "cannot back up datasets: \`hivemind store status\` failed"
     end=$(($(date +%s) + 21600))
     lost=
     for dataset in $(echo "$all" | awk 'NR > 1 && NF > 2 && $1 ~ /^[A-Za-z0-9][A-Za-z0-9-]*$/ { print $1 }' | sort -u); do
@@ -84,7 +84,7 @@ save_rows() {
         [ ! -e "$here/rows-of-$dataset" ] || { lost="$lost $dataset" && continue; }
         left=$(((end - $(date +%s)) / 2))
         [ "$left" -gt 0 ] || left=1 # `timeout 0` has no end
-        touch "$here/failed.new" || fail "not saved: $dataset: $here takes no more files"
+        touch "$here/failed.new" || fail "cannot back up dataset $dataset: cannot create a file in $here"
         { timeout "$left" hivemind store export "$dataset" && rm "$here/failed.new"; } | gzip -1 | head -c "$(room)" >"$new"
         if [ ! -e "$here/failed.new" ] && gzip -t "$new" 2>/dev/null; then
             keep_larger "$here/store/$dataset.gz" "$new"
@@ -94,7 +94,7 @@ save_rows() {
             lost="$lost $dataset"
         fi
     done
-    [ -z "$lost" ] || fail "not saved:$lost: no replica answers, a restore has not ended (repeat \`hivemind init --restore ..\`), or $here has less than 1 GiB free"
+    [ -z "$lost" ] || fail "cannot back up these datasets:$lost. Either no replica responds, a restore is incomplete (repeat \`hivemind init --restore ..\`), or $here has less than 1 GiB free"
     find "$here/store" -name '*.gz' -mtime +7 -delete # of datasets that were dropped
 }
 
@@ -103,12 +103,12 @@ save_packages() {
     mkdir "$here/packages.new"
     if [ -d /srv/packages ]; then
         tar -c -C /srv/packages . | head -c "$(room)" | tar -x -C "$here/packages.new" 2>/dev/null ||
-            { rm -r "$here/packages.new" && fail "no packages in the backup: $here has less than 1 GiB free"; }
+            { rm -r "$here/packages.new" && fail "cannot back up the packages: $here has less than 1 GiB free"; }
     else
         (cd "$here/packages.new" && timeout 10m apt-get -qq -o APT::Sandbox::User=root -o Acquire::http::Timeout=10 download hivemind \
             libnginx-mod-http-hivemind) >/dev/null 2>&1 || {
             rmdir "$here/packages.new" 2>/dev/null || true
-            echo "no packages in the backup: apt finds none of hivemind's; copy them to /srv/packages"
+            echo "Warning: the backup contains no packages, because apt cannot download them. Copy the Hivemind packages to /srv/packages."
             return
         }
     fi
@@ -129,12 +129,12 @@ there() {
 # image. File `copied` names the place, and its time is that of the last copy there. A place on a disk of this system may be a
 # mount point without its disk: that copy does not count. The place may refuse hard links (exFAT) and owners (NFS).
 copy() {
-    case $COPY_TO in *[!A-Za-z0-9@:._/-]*) fail "COPY_TO=$COPY_TO: a path of letters, digits and ._- only" ;; esac
+    case $COPY_TO in *[!A-Za-z0-9@:._/-]*) fail "invalid COPY_TO=$COPY_TO: use only letters, digits and the characters @:._/-" ;; esac
     name=hivemind-$(about "$here/control.backup" | tac | xargs | tr ' ' -)
     seen=:
     case $COPY_TO in *:*) move=mv ;; *) move='mv -T' ;; esac # root follows no link there; the mv of a server may lack the option
     if grep -qsxF "$COPY_TO" "$here/copied"; then
-        seen="if [ ! -d $name ]; then echo 'the last copy is gone: is the place mounted? If somebody removed it: mkdir $name' >&2; exit 1; fi"
+        seen="if [ ! -d $name ]; then echo 'the previous copy is missing. Check that the destination is mounted. If the copy was deleted on purpose, run there: mkdir $name' >&2; exit 1; fi"
     fi
     [ -e "$here/copied" ] || touch -d @0 "$here/copied"
     cat /proc/sys/kernel/random/uuid >>"$here/id"
@@ -143,11 +143,11 @@ copy() {
         [ -e "$here/failed.new" ] ||
         ! why=$(there "[ ! -e $name ] || tail -n 1 $name/id | grep -qxFf - $name.new/id || $move $name before-$(date +%s)-$name || exit
             rm -rf $name.old; if [ -e $name ]; then $move $name $name.old || exit; fi; $move $name.new $name && rm -rf $name.old" 2>&1); then
-        case $why in *"Host key"* | *"Permission denied ("*) why="$why; \`ssh ${COPY_TO%%:*}\` as root has to work without a question" ;; esac
-        fail "the backup is not copied to $COPY_TO: ${why:-that takes too long}"
+        case $why in *"Host key"* | *"Permission denied ("*) why="$why; \`ssh ${COPY_TO%%:*}\` must work as root without any prompt" ;; esac
+        fail "cannot copy the backup to $COPY_TO: ${why:-timed out}"
     fi
     if stat -c %d / "$here" | grep -qxF "$(timeout -k 1 9 stat -c %d "$COPY_TO" 2>/dev/null)"; then
-        echo "$COPY_TO is on a disk of this system: is nothing mounted there?"
+        echo "Warning: $COPY_TO is on a local system disk. Check that the backup disk is mounted."
     else
         echo "$COPY_TO" >"$here/copied"
     fi
@@ -163,7 +163,7 @@ restore_rows() {
         begun=$here/rows-of-$dataset
         seconds=60 # until then the cluster knows who is gone
         until [ -e "$begun" ] || why=$(hivemind store create "$dataset" 2>&1 >/dev/null); do
-            has_store || fail "datasets have no rows: no machine has role store; \`hivemind role add store\`, then run this again"
+            has_store || fail "cannot restore datasets: no machine has the store role. Run \`hivemind role add store\`, then repeat this command."
             rows=$(hivemind store list "$dataset" --last 1 --format json 2>/dev/null) || rows=unknown
             case $rows in
             '[]') break ;;
@@ -172,13 +172,13 @@ restore_rows() {
             esac
             case $why in *"replicas are offline"*) hivemind store drop "$dataset" --yes >/dev/null 2>&1 || true ;; esac
             seconds=$((seconds - 1))
-            [ $seconds -gt 0 ] || fail "dataset $dataset has no rows yet: $why"
+            [ $seconds -gt 0 ] || fail "cannot restore dataset $dataset: $why"
             sleep 1
         done
         touch "$begun"
-        gzip -dc "$file" | hivemind store import "$dataset" >/dev/null || fail "dataset $dataset has not all of its rows: run this again"
+        gzip -dc "$file" | hivemind store import "$dataset" >/dev/null || fail "dataset $dataset was only partly restored. Repeat this command."
         rm "$begun"
-        echo "  dataset $dataset has its rows of $(date -r "$file" '+%F %R')" || true # others follow
+        echo "  restored dataset $dataset from the backup of $(date -r "$file" '+%F %R')" || true # others follow
     done
 }
 
@@ -189,7 +189,7 @@ for HIVEMIND_SOCKET in /run/hivemind/*.sock ''; do # none: the command says what
 done
 mkdir -p "$here/store"
 exec 9>"$here.lock" # two at once would take each other's files; any user could lock a directory
-flock -w 60 9 || fail "another backup or restore runs here: \`systemctl stop hivemind-backup\` ends a backup"
+flock -w 60 9 || fail "another backup or restore is running on this machine. To stop a backup, run \`systemctl stop hivemind-backup\`."
 if [ "$1" = rows ]; then
     restore_rows "$2"
     systemctl enable --quiet --now hivemind-backup.timer 2>/dev/null || true # who wants none masks it

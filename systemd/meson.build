@@ -1,14 +1,14 @@
 # Where systemd looks: below /usr/lib for a prefix of /usr, else below the prefix.
 units = {
   '': {
-    'about': 'The node of this machine: it runs /etc/hivemind/hivemind.yaml, which `hivemind init` writes.',
+    'about': 'The Hivemind node. It reads /etc/hivemind/hivemind.yaml, which `hivemind init` writes.',
     'description': 'Hivemind node',
     'condition': 'ConditionPathExists=/etc/hivemind/hivemind.yaml\n',
     'name': 'hivemind',
     'instance': '',
   },
   '@': {
-    'about': 'One of several nodes of this machine: hivemind@host.service runs /etc/hivemind/host.yaml.',
+    'about': 'Template for additional nodes on this machine: hivemind@host.service reads /etc/hivemind/host.yaml.',
     'description': 'Hivemind node (%i)',
     'condition': '',
     'name': '%i',

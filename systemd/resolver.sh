@@ -11,7 +11,7 @@ for place in systemd-resolved:/etc/systemd/resolved.conf.d dnsmasq:/etc/dnsmasq.
     if [ "$1" = back ]; then to=$from from=$from~; fi
     grep -qs "^# Forwards the cluster zones to the Hivemind DNS server" "$from" || continue
     if ! mv "$from" "$to" 2>/dev/null; then
-        echo "  $unit still asks this node for names; \`sudo $0 $1\` changes that"
+        echo "  cannot rename $from, so DNS forwarding in $unit is unchanged. Run \`sudo $0 $1\`."
     elif systemctl is-active --quiet "$unit" && systemctl restart "$unit"; then
         echo "  renamed $from to $to, and restarted $unit"
     fi

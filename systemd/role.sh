@@ -27,7 +27,7 @@ put() { # put FILE: writes standard input there, or leaves what was there: the d
     mkdir -p "${1%/*}"
     if ! { cat >"$1.new" && sync "$1.new" && mv "$1.new" "$1"; }; then
         rm -f "$1.new"
-        fail "nothing was changed: $1 cannot be written"
+        fail "nothing was changed: cannot write $1"
     fi
 }
 
@@ -63,10 +63,10 @@ await_voters() {
     for second in $(seq 60); do
         code=0
         status=$(hivemind control status 2>/dev/null) || code=$?
-        silent=$(echo "$status" | awk '$3 == "yes" && $4 == "unreachable" { print $1 ", which is an unreachable voter"; exit }')
+        silent=$(echo "$status" | awk '$3 == "yes" && $4 == "unreachable" { print "the unreachable voter " $1; exit }')
         [ "$code" != 5 ] || silent="a majority of the control nodes" # nobody knows then who is silent
         [ -n "$silent" ] || return 0
-        [ "$second" -gt 1 ] || echo "  waits for $silent"
+        [ "$second" -gt 1 ] || echo "  waiting for $silent"
         sleep 1
     done
     return 1
@@ -85,10 +85,10 @@ hand_over() {
     done
     [ -n "$members" ] || take_back
     if ! hivemind log add "role.$1" "$own" >/dev/null; then # for the day when it has the role again
-        [ -n "$members" ] || fail "this machine keeps the role, and needs: hivemind log add role.$1 $own"
+        [ -n "$members" ] || fail "cannot remove role $1 from this machine. To restore its membership in the role's log, run: hivemind log add role.$1 $own"
     fi
     [ -z "$members" ] || return 0
-    fail "nothing was changed: no other machine has all that role $1 keeps; run this again when $(echo "$carriers" | grep -vxF "$own" | xargs) runs"
+    fail "nothing was changed: no other machine has a complete copy of the data of role $1. Start $(echo "$carriers" | grep -vxF "$own" | xargs), then repeat this command."
 }
 
 # Prints what the node waits for, if that is `hivemind allow`.
@@ -96,7 +96,7 @@ waits() { hivemind status 2>/dev/null | head -n 1 | grep -F 'hivemind allow '; }
 
 restart() {
     if [ ! -d /run/systemd/system ]; then
-        echo "restart the node: no systemd runs here"
+        echo "systemd is not running: restart the node manually to apply the change"
         return
     fi
     systemctl daemon-reload # always: an earlier run may have been cut off before it
@@ -119,10 +119,10 @@ list)
     ;;
 forget)
     if hivemind members --all | awk '{ print $1 }' | grep -qix "$1"; then
-        fail "$1 is a member: \`hivemind leave\` there takes it out of the cluster"
+        fail "cannot forget $1: it is still a member. To remove it from the cluster, run \`hivemind leave\` on that machine."
     fi
-    [ -n "$(hivemind events --host "$1")" ] || fail "no machine $1 was in the cluster lately: \`hivemind events\` names those that were"
-    hivemind emit hivemind.forget "$1" >/dev/null && echo "$1 is not missed any more"
+    [ -n "$(hivemind events --host "$1")" ] || fail "machine $1 not found in the recent events. Run \`hivemind events\` to see the machine names."
+    hivemind emit hivemind.forget "$1" >/dev/null && echo "$1 is no longer reported as missing"
     exit
     ;;
 rights)
@@ -131,11 +131,11 @@ rights)
     exit
     ;;
 esac
-case "$verb $* " in add*" nginx "*) fail "nginx is a node of its own: install libnginx-mod-http-hivemind, then run \`sudo hivemind init --roles nginx\`" ;; esac
-[ "$(id -u)" = 0 ] || fail "only root changes the roles of a machine: \`sudo hivemind role $verb $*\`"
-[ -e /etc/hivemind/hivemind.yaml ] || fail "this machine has no node: \`hivemind join -\` sets it up with roles, then \`hivemind role $verb $*\` goes on"
+case "$verb $* " in add*" nginx "*) fail "cannot add the nginx role here, because nginx runs a separate node: install libnginx-mod-http-hivemind, then run \`sudo hivemind init --roles nginx\`" ;; esac
+[ "$(id -u)" = 0 ] || fail "changing roles requires root. Run \`sudo hivemind role $verb $*\`"
+[ -e /etc/hivemind/hivemind.yaml ] || fail "this machine has no node. Set it up with \`hivemind join -\`, then run \`hivemind role $verb $*\`"
 ! grep -qsvE '^(#|roles: \[)' "$file" ||
-    fail "$file has lines of yours, and this command writes it anew: move them to another file beside it, then run this again"
+    fail "$file was edited by hand, and this command would overwrite it. Move your settings to another file in the same directory, then repeat this command."
 own=$(hivemind control status --local --format json 2>/dev/null | sed -n 's/.*"reported_by": "\(.*\)".*/\1/p')
 voters=$(voters) # if this machine is one, else empty
 echo "$voters" | grep -qxF "${own:-?}" || voters=
@@ -150,13 +150,13 @@ for role; do
     add,*" $role "*) ;;
     add,*) [ -n "$place" ] || after="$after $role" ;;
     *) [ "$role" != control ] || [ -n "$own" ] || ! has control ||
-        fail "this machine may vote, and its node does not run: \`sudo systemctl start hivemind\`, then run this again"
+        fail "cannot remove the control role: the node is not running and may be a voter. Run \`sudo systemctl start hivemind\`, then repeat this command."
         status=$(hivemind status 2>/dev/null) || true
         only=$(echo "$status" | sed -n "s/^ *unreplicated *\(dataset .*\)/\1/p" | head -n 1)
         [ "$role" != store ] || [ -z "$only" ] || fail "$only"
         [ "$role" != store ] || [ -n "$status" ] || ! has store ||
-            fail "this machine may have the last copy of a dataset, and its node does not run: \`sudo systemctl start hivemind\`, then run this again"
-        [ -z "$place" ] || fail "role $role stands in $place, which this command does not change: take it out there, then run this again"
+            fail "cannot remove the store role: the node is not running and may have the last copy of a dataset. Run \`sudo systemctl start hivemind\`, then repeat this command."
+        [ -z "$place" ] || fail "role $role is set in $place, which this command does not edit. Remove the role from that file, then repeat this command."
         after=$(for one in $after; do [ "$one" = "$role" ] || echo "$one"; done | xargs) ;;
     esac
 done
@@ -168,13 +168,13 @@ if ! said=$(hivemind check-config 2>&1 >/dev/null); then
 fi
 case "$(systemctl is-active hivemind 2>/dev/null), $said, $after" in
 active,*"require a restart"*) ;;
-active,*", $before") [ "$verb" = add ] || fail "no role $* here: \`hivemind role list\` tells who has it"
+active,*", $before") [ "$verb" = add ] || fail "this machine does not have role $*. Run \`hivemind role list\` to see which machines do."
     waits || echo "nothing to change"
     exit ;;
 esac # a node that does not answer is restarted, too
 if [ -n "$voters" ] && ! await_voters; then
     take_back
-    fail "nothing was changed: the control plane would stand still while this node restarts, without $silent; \`hivemind doctor\` says whether to start or to replace that first"
+    fail "nothing was changed: without $silent, the control plane would have no quorum while this node restarts. Run \`hivemind doctor\` to see which node to start or replace first."
 fi
 for role; do hand_over "$role"; done
 if has vip; then
@@ -189,10 +189,10 @@ if [ -n "$voters" ] && ! has control; then
         now=$(voters)
         if [ -n "$now" ] && ! echo "$now" | grep -qxF "$own"; then
             successor=$(echo "$now" | grep -vxF "$voters" | head -n 1)
-            if [ -n "$successor" ]; then echo "$successor votes in place of $own"; else echo "$own votes no more"; fi
+            if [ -n "$successor" ]; then echo "$successor replaced $own as a voter"; else echo "$own is no longer a voter"; fi
             exit
         fi
         sleep 1
     done
-    echo "$own votes until another control node can take its place, and then ends that by itself: \`sudo hivemind role add control\` on another machine"
+    echo "$own remains a voter until another control node replaces it. Run \`sudo hivemind role add control\` on another machine."
 fi

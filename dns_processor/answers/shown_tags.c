@@ -8,13 +8,13 @@
 
 static const struct hm_conf_key keys[] = {
     {"tags", HM_CONF_TEXT, HM_CONF_LIST, .required = true,
-     .help = "at most 8 tags, such as `public`"},
+     .help = "up to 8 tags, such as `public`"},
 };
 const struct hm_conf_schema hm_dns_show_schema = {
     keys, HM_COUNT(keys),
-    "An instance of a service has names in the zone if the service has one of the tags there; a "
-    "host if it has one itself, or an instance that is shown; a virtual host if its service has "
-    "such an instance."};
+    "Limits the zone to tagged services and hosts. An instance is published if it has one of the "
+    "tags. A host is published if it has one of the tags or runs a published instance. A virtual "
+    "host is published if its service has a published instance."};
 
 bool hm_dns_shows(const struct hm_dns_shown_tags *shown, const struct hm_name *tags, uint32_t count)
 {
@@ -71,7 +71,8 @@ void hm_dns_show_option(const struct hm_conf_node *zone, struct hm_buf *value,
     for (const struct hm_conf_node *at = hm_conf_first(show, "tags"); at; at = at->next) {
         if (shown.count == HM_DNS_SHOWN_TAGS_MAX) {
             hm_conf_error(errors, &at->origin,
-                          "tags: more than %u: give what the zone is to show one tag in common",
+                          "tags: more than %u tags: use one common tag for everything that the "
+                          "zone publishes",
                           HM_DNS_SHOWN_TAGS_MAX);
             return;
         }
@@ -79,8 +80,8 @@ void hm_dns_show_option(const struct hm_conf_node *zone, struct hm_buf *value,
     }
     if (!hm_dns_has_cluster(zone)) {
         hm_conf_error(errors, &show->origin,
-                      "show: the zone has no services and hosts: add `cluster` to its `sources`, "
-                      "or remove `show`");
+                      "show: the zone does not publish services or hosts: add `cluster` to its "
+                      "`sources`, or remove `show`");
     }
     HM_SORT(shown.tags, shown.count, compare_tags);
     for (uint32_t i = 0; i < shown.count; i++) {

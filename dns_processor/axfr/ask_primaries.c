@@ -97,8 +97,9 @@ static bool is_newer(struct hm_dns_refresh *refresh, uint32_t serial)
     } else {
         refresh->is_earlier = true;
         hm_buf_printf(&refresh->why,
-                      "%s%s: it has serial %u, which is earlier than %u here, and is taken when "
-                      "the zone expires; `hivemind dns transfer %s` takes it at once",
+                      "%s%s: the primary's serial %u is lower than the local serial %u, so its "
+                      "zone is ignored until the local copy expires. To transfer it now, run "
+                      "`hivemind dns transfer %s`",
                       refresh->why.size ? "; " : "",
                       HM_ADDR_TEXT(&refresh->primaries.addresses[refresh->asked]), serial, own,
                       HM_DNS_NAME_TEXT(&refresh->zone));

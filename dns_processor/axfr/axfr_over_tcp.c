@@ -27,7 +27,7 @@ struct connection {
     hm_ms until;
 };
 
-static const char silent[] = "the server does not answer in time";
+static const char silent[] = "the server did not respond in time";
 
 /* Waits until the socket is ready for `events`. Returns NULL, or the reason of an error. */
 static const char *wait_for(const struct connection *connection, short events)
@@ -39,8 +39,8 @@ static const char *wait_for(const struct connection *connection, short events)
     } while (ready < 0 && errno == EINTR);
     return ready < 0                         ? strerror(errno)
            : ready == 0                      ? silent
-           : fds[1].revents                  ? "this node is being stopped"
-           : hm_now_ms() > connection->until ? "the transfer takes more than 10 minutes"
+           : fds[1].revents                  ? "this node is stopping"
+           : hm_now_ms() > connection->until ? "the transfer took more than 10 minutes"
                                              : NULL;
 }
 
@@ -57,7 +57,7 @@ static const char *receive(const struct connection *connection, uint8_t *out, si
             return strerror(errno);
         }
         if (got == 0) {
-            return "the server closed the connection before the zone was whole";
+            return "the server closed the connection before the transfer was complete";
         }
         out += got > 0 ? got : 0;
         size -= got > 0 ? (size_t)got : 0;
@@ -85,7 +85,7 @@ static const char *transfer(struct hm_dns_axfr *axfr, const struct connection *c
         size = wrong ? 0 : hm_dns_get16(head);
         wrong = wrong ? wrong : receive(connection, message, size);
         total += size;
-        wrong = total > BYTES_MAX ? "the zone has more than 64 MiB" : wrong;
+        wrong = total > BYTES_MAX ? "the zone exceeds the limit of 64 MiB" : wrong;
         if (!wrong && !hm_dns_axfr_read(axfr, message, size, (uint64_t)time(NULL), errors)) {
             break;
         }
@@ -96,11 +96,11 @@ static const char *transfer(struct hm_dns_axfr *axfr, const struct connection *c
 /* Why there is no connection, and the way out. */
 static const char *explain(int error)
 {
-    return error == ECONNREFUSED ? "connection refused: no DNS server listens there over TCP, or a "
-                                   "firewall refuses it"
+    return error == ECONNREFUSED ? "connection refused: no DNS server is listening on that TCP "
+                                   "port, or a firewall rejects the connection"
            : error == EHOSTUNREACH || error == ENETUNREACH
-               ? "no route to that address: it is wrong, the machine is off, or a firewall refuses "
-                 "it"
+               ? "no route to the server: the address is wrong, the machine is down, or a firewall "
+                 "rejects the connection"
                : strerror(error);
 }
 
@@ -132,7 +132,8 @@ static const char *connect_to(const struct connection *connection,
     }
     const char *wrong = wait_for(connection, POLLOUT);
     if (wrong == silent) {
-        return "no connection: the machine is off, or a firewall drops what goes to this TCP port";
+        return "connection timed out: the machine is down, or a firewall drops traffic to this TCP "
+               "port";
     }
     if (!wrong && getsockopt(connection->fd, SOL_SOCKET, SO_ERROR, &error, &error_size) == 0 &&
         error) {

@@ -176,7 +176,7 @@ struct hm_dns_image *hm_dns_received_image(struct hm_dns_received *received,
                                            const struct hm_dns_image *before, const char **why)
 {
     if (received->bytes > ZONE_BYTES_MAX) {
-        *why = "the zone takes more than 256 MiB of memory";
+        *why = "the zone needs more than 256 MiB of memory";
         return NULL;
     }
     if (received->soa.size == 0) {
@@ -197,7 +197,7 @@ struct hm_dns_image *hm_dns_received_image(struct hm_dns_received *received,
     hm_free(room.sets);
     hm_free(room.rdata);
     if (!image) {
-        *why = "the changes are none of the zone that is here";
+        *why = "the incremental transfer does not match the local copy of the zone";
         return NULL;
     }
     /* Look-ups go up to the apex, so it must exist. */

@@ -10,7 +10,7 @@ static int run_commit(struct hm_cli *cli)
                                   (struct hm_dns_forget_ask){.timeout_ms = hm_cli_timeout_ms(cli)},
                                   zone, &answer);
     if (code == EXIT_OK) {
-        hm_dns_command_changed(cli, zone, "as in this node's file", answer.index);
+        hm_dns_command_changed(cli, zone, "committed with this node's configuration", answer.index);
     }
     return code;
 }
@@ -18,12 +18,12 @@ static int run_commit(struct hm_cli *cli)
 const struct hm_cli_command hm_dns_command_commit = {
     .name = "commit",
     .words = "ZONE",
-    .help = "commit a zone as this node's configuration says",
-    .doc = "Commit the settings, records and zone file that this node's configuration names for a "
-           "zone. A reload commits what has changed in the file since it was read; this is for a "
-           "file that has been different before, as `hivemind status` tells.\v"
-           "Exits with 0 when that is committed, 3 when the file does not name the zone, 5 when "
-           "the control plane has no quorum.",
+    .help = "commit this node's configuration of a zone to the cluster",
+    .doc = "Commit a zone's settings, records and zone file from this node's configuration to the "
+           "cluster. A reload commits only changes made since the configuration was last read. Use "
+           "this command when `hivemind status` reports that the configuration differs from the "
+           "committed zone.\vExit status: 0 if the zone was committed, 3 if the zone is not in the "
+           "configuration, 5 if the control plane has no quorum.",
     .example = "corp.internal",
     .run = run_commit,
 };

@@ -33,7 +33,8 @@ static int ask_keys(struct hm_cli *cli, const struct hm_dnssec_take *wanted,
     sodium_memzero(ask.data, ask.size);
     if (code == EXIT_OK &&
         !hm_dnssec_state_read((struct hm_bytes){answer.body, answer.size}, state)) {
-        code = hm_cli_failed(cli, HM_BAD_BYTES, "what the dns node said was no state of keys");
+        code = hm_cli_failed(cli, HM_BAD_BYTES,
+                             "invalid response from the DNS node: expected the DNSSEC key state");
     } else if (code == EXIT_OK && wanted->ask.wish == HM_DNSSEC_TELL && *answer.reason &&
                !hm_cli_option(cli, KEY_LOST)) {
         code = hm_cli_failed(cli, HM_CONFLICT, "%s", answer.reason);
@@ -93,8 +94,9 @@ static int run_ds(struct hm_cli *cli)
     }
     const char *reverse = hm_cli_word(cli, 1) ? hm_cli_word(cli, 1) : "";
     if (reverse[0] && hm_dns_name_parse(reverse, &name) != HM_OK) {
-        return hm_cli_misused(cli, "a zone is a domain name such as 10.in-addr.arpa, not '%s'",
-                              reverse);
+        return hm_cli_misused(
+            cli, "invalid reverse zone '%s': expected a domain name such as 10.in-addr.arpa",
+            reverse);
     }
     int code = ask_keys(cli,
                         &(struct hm_dnssec_take){.ask = {.zone = hm_bytes_of_text(zone),
@@ -111,11 +113,11 @@ static int run_ds(struct hm_cli *cli)
 const struct hm_cli_command hm_dns_command_ds = {
     .name = "ds",
     .words = "ZONE [REVERSE]",
-    .help = "the DS record by which others know a signed zone's key",
-    .doc = "The DS record of a signed zone, for its parent zone, or as the trust anchor of "
-           "resolvers where it has none. REVERSE: that of a reverse zone, such as 10.in-addr.arpa, "
-           "which the same key signs.\v"
-           "Exits with 3 when the zone is not signed.",
+    .help = "print the DS record of a signed zone",
+    .doc = "Print the DS record of a signed zone. Add the record to the parent zone or, if there "
+           "is no parent zone, configure it as a trust anchor on your resolvers. With REVERSE, "
+           "print the DS record of one of the zone's reverse zones, such as 10.in-addr.arpa, which "
+           "is signed with the same key.\vExit status: 3 if the zone is not signed.",
     .example = "corp.internal",
     .run = run_ds,
 };
@@ -161,26 +163,29 @@ static void tell_stage(struct hm_cli *cli, const char *zone, const struct hm_dns
     open_json(cli, zone, state);
     switch (state->stage) {
     case HM_DNSSEC_STEADY:
-        hm_cli_say(cli, "%s has one key", zone);
+        hm_cli_say(cli, "Zone %s has one key. No rollover is in progress.", zone);
         break;
     case HM_DNSSEC_PUBLISHED:
-        hm_cli_say(cli, "%s has another key, which signs from %s on: run this again then", zone,
-                   print_time(state->since + HM_DNSSEC_PUBLISH_S, text));
+        hm_cli_say(cli,
+                   "Published a new key for %s. It starts signing at %s. Run this command again "
+                   "after that time.",
+                   zone, print_time(state->since + HM_DNSSEC_PUBLISH_S, text));
         break;
     case HM_DNSSEC_PENDING:
         hm_cli_say(cli,
-                   "the new key of %s signs. Give this record to the parent zone in place of the "
-                   "old DS record, and run this again when it is there:",
+                   "The new key of %s is signing. Replace the old DS record in the parent zone "
+                   "with this record, then run this command again:",
                    zone);
         tell_ds(cli, state, name);
         hm_cli_say(cli,
-                   "if this machine cannot see the parent zone, or resolvers have the record as "
-                   "their trust anchor, run `hivemind dns rollover %s --skip-ds-check` then",
+                   "If this machine cannot query the parent zone, or if resolvers use the record "
+                   "as a trust anchor, run this instead:\n"
+                   "  hivemind dns rollover %s --skip-ds-check",
                    zone);
         break;
     default:
-        hm_cli_say(cli, "the old key of %s goes at %s; there is nothing more to do", zone,
-                   print_time(state->since + HM_DNSSEC_RETIRE_S, text));
+        hm_cli_say(cli, "The old key of %s will be removed at %s. No further action is needed.",
+                   zone, print_time(state->since + HM_DNSSEC_RETIRE_S, text));
         break;
     }
     hm_cli_json_close(cli);
@@ -189,21 +194,23 @@ static void tell_stage(struct hm_cli *cli, const char *zone, const struct hm_dns
 static int forget_keys(struct hm_cli *cli, const char *zone, struct hm_dnssec_state *state)
 {
     uint32_t key_count = state->key_count;
-    if (!hm_cli_confirms(cli, "If the zone's old key is lost, it gets another one. As long as the "
-                              "parent zone has a DS record of the old one, resolvers then take all "
-                              "answers for forged.")) {
+    if (!hm_cli_confirms(
+            cli,
+            "If the zone's old key is lost, a new key is generated. DNSSEC validation then fails "
+            "for the whole zone for as long as the parent zone has the old DS record.")) {
         return EXIT_FAILED;
     }
     int code = ask_zone(cli, zone, HM_DNSSEC_RESTART, state);
     if (code == EXIT_OK && state->key_count < key_count) {
         hm_cli_say(cli,
-                   "the new key of %s is forgotten; the old one and its DS record stay. If no DNS "
-                   "server can read that either, run this again",
+                   "Discarded the new key of %s. The old key and its DS record remain valid. If no "
+                   "DNS server can read the old key either, run this command again.",
                    zone);
     } else if (code == EXIT_OK) {
         hm_cli_say(cli,
-                   "the old key of %s is forgotten; `hivemind dns ds %s` prints the record of the "
-                   "new one as soon as there is one",
+                   "Discarded the old key of %s. When the new key has been generated, print its DS "
+                   "record with:\n"
+                   "  hivemind dns ds %s",
                    zone, zone);
     }
     if (code == EXIT_OK) {
@@ -221,9 +228,9 @@ static int take_key(struct hm_cli *cli, const char *zone, struct hm_dnssec_state
     ask.secret = (struct hm_bytes){
         secret, hm_dns_command_signing_key(cli, hm_cli_option(cli, KEY_FILE), secret, &code)};
     if (ask.secret.size &&
-        hm_cli_confirms(
-            cli, "The zone is signed with that key at once, and its present one goes. Resolvers "
-                 "that know the zone by the present one take all answers for forged.")) {
+        hm_cli_confirms(cli,
+                        "The imported key replaces the zone's current key immediately. DNSSEC "
+                        "validation will fail on resolvers that trust only the current key.")) {
         code = ask_keys(cli, &ask, state);
     }
     sodium_memzero(secret, sizeof secret);
@@ -263,24 +270,24 @@ static int run_roll(struct hm_cli *cli)
 
 static const struct hm_cli_option roll_options[] = {
     {"skip-ds-check", KEY_TRUSTED, NULL,
-     "The new DS record is where the old one was: do not ask the parent zone"},
+     "Assume that the new DS record is published, without querying the parent zone"},
     {"lost", KEY_LOST, NULL,
-     "No dns node can read the old key any more: forget it, and begin with another one"},
+     "Discard a key that no DNS node can read, and start over with a new key"},
     {"key", KEY_FILE, "FILE",
-     "Sign with the key that the zone had on another server: the file of BIND's tools, "
-     "Kcorp.example.+015+04711.private, with the one that ends in .key beside it"},
-    {"yes", 'y', NULL, "Do not ask: for scripts"},
+     "Import the zone's key from another server. FILE is a BIND private key file, such as "
+     "Kcorp.example.+015+04711.private, with its .key file in the same directory"},
+    {"yes", 'y', NULL, "Do not prompt for confirmation"},
     {0},
 };
 
 const struct hm_cli_command hm_dns_command_roll = {
     .name = "rollover",
     .words = "ZONE",
-    .help = "give a signed zone another key, step by step",
-    .doc = "Give a signed zone another key. It takes some steps, with times between them in which "
-           "caches forget the old one: run this command again when it says so, until it has "
-           "nothing more for you to do.\v"
-           "Exits with 3 when the zone is not signed.",
+    .help = "replace the DNSSEC key of a signed zone",
+    .doc = "Replace the DNSSEC key of a signed zone. A key rollover has several steps, with "
+           "waiting periods in which cached records expire. Run this command again when its output "
+           "tells you to, until it reports that no further action is needed.\vExit status: 3 if "
+           "the zone is not signed.",
     .example = "corp.internal",
     .options = roll_options,
     .run = run_roll,

@@ -103,7 +103,7 @@ static bool change_name(struct import *import, const struct hm_dns_list_name *th
     if (there && !hm_cli_option(import->cli, REPLACE)) {
         if (!merge(there, name, &merged)) {
             fprintf(stderr,
-                    "%.*s has records here that cannot stand beside those of the file, such as a "
+                    "%.*s has existing records that conflict with the imported records, such as a "
                     "CNAME\n",
                     HM_TEXT(name->name));
             return false;
@@ -153,15 +153,17 @@ static int find_changes(struct import *import)
         new += order >= 0;
     }
     if (wrong) {
-        return hm_cli_failed(import->cli, HM_DENIED,
-                             "nothing is imported: `hivemind dns remove` removes such records, "
-                             "--replace all that are not in the file");
+        return hm_cli_failed(
+            import->cli, HM_DENIED,
+            "nothing was imported. Remove the conflicting records with `hivemind dns remove`, or "
+            "use --replace to remove all records that are not in the source");
     }
     if (import->name_count > HM_DNS_OWN_NAMES_MAX) {
-        return hm_cli_failed(import->cli, HM_FULL,
-                             "nothing is imported: the zone would have %zu names with records, and "
-                             "%u are the most; a zone file can have more",
-                             import->name_count, HM_DNS_OWN_NAMES_MAX);
+        return hm_cli_failed(
+            import->cli, HM_FULL,
+            "nothing was imported: the zone would have %zu names with static records, and the "
+            "limit is %u. For a larger zone, add the zone file to `sources`",
+            import->name_count, HM_DNS_OWN_NAMES_MAX);
     }
     return EXIT_OK;
 }
@@ -349,13 +351,16 @@ static void tell_serial(struct import *import)
 {
     uint32_t serial = import->content.serial;
     if (hm_cli_option(import->cli, DRY_RUN)) {
-        hm_cli_say(import->cli, "The zone has serial %u.", serial);
+        hm_cli_say(import->cli, "The source zone has serial %u.", serial);
     } else if (raise_serial(import)) {
-        hm_cli_say(import->cli, "The zone had serial %u; the next ones here are later.", serial);
+        hm_cli_say(import->cli,
+                   "The source zone had serial %u. The cluster continues with a higher serial.",
+                   serial);
     } else {
         hm_cli_say(import->cli,
-                   "The zone had serial %u: raise it here by `hivemind dns serial %s %u`.", serial,
-                   import->zone, serial + 1);
+                   "The source zone had serial %u. To continue with a higher serial, run:\n"
+                   "  hivemind dns serial %s %u",
+                   serial, import->zone, serial + 1);
     }
 }
 
@@ -367,44 +372,45 @@ static void tell_left_out(struct import *import)
     }
     if (content->has_serial || content->apex_ns || content->signatures) {
         hm_cli_say(import->cli,
-                   "Left out, since the DNS servers make them themselves: SOA, %zu NS of the "
-                   "zone's own name%s, %zu of DNSSEC.",
-                   content->apex_ns, content->apex_ns ? " (--nameservers takes them)" : "",
+                   "Skipped records that the DNS servers generate: SOA, %zu apex NS%s, %zu DNSSEC.",
+                   content->apex_ns, content->apex_ns ? " (use --nameservers to import them)" : "",
                    content->signatures);
     }
     if (content->signatures) {
-        hm_cli_say(import->cli, "The zone was signed. While its parent zone has a DS record, "
-                                "resolvers believe no answer from here without that key: see "
-                                "`hivemind dns rollover --help`.");
+        hm_cli_say(
+            import->cli,
+            "Warning: the source zone was signed. While the parent zone has its DS record, DNSSEC "
+            "validation fails unless you import the key. See `hivemind dns rollover --help`.");
     }
     if (content->outside) {
-        hm_cli_say(import->cli, "Left out: %zu records of names outside the zone.",
-                   content->outside);
+        hm_cli_say(import->cli, "Skipped %zu records outside the zone.", content->outside);
     }
     if (content->below_dname) {
-        hm_cli_say(import->cli,
-                   "Left out: %zu name%s below a DNAME record, where nobody would find them.",
+        hm_cli_say(import->cli, "Skipped %zu name%s hidden by a DNAME record.",
                    content->below_dname, content->below_dname == 1 ? "" : "s");
     }
     if (content->is_alias) {
-        hm_cli_say(import->cli, "The zone becomes an alias: the DNAME record at its own name hides "
-                                "all names below, also services. Secondaries need `sources: "
-                                "[records]`, and `nameservers` outside of it.");
+        hm_cli_say(import->cli,
+                   "Warning: the zone becomes an alias. The DNAME record at the apex hides all "
+                   "names in the zone, including services. If the zone has secondaries, set "
+                   "`sources: [records]` and use `nameservers` outside the zone.");
     }
     if (content->addresses) {
-        hm_cli_say(import->cli, "Records that lead to an address, as MX and CNAME cannot: %zu.",
+        hm_cli_say(import->cli,
+                   "Warning: %zu records, such as MX or CNAME, have an IP address as their target "
+                   "instead of a name.",
                    content->addresses);
     }
     hm_dns_command_warn_of_forwarders(import->cli, import->zone, content->leaving);
     if (content->shortened) {
-        hm_cli_say(import->cli, "%zu records had a TTL of more than a week: it is a week now.",
+        hm_cli_say(import->cli, "Reduced the TTL of %zu records to the maximum of one week.",
                    content->shortened);
     }
 }
 
 static void say_hidden(struct import *import, bool json)
 {
-    static const char of_cluster[] = " of the cluster, which supplies ";
+    static const char of_cluster[] = " of the cluster, which generates ";
     struct hm_bytes rest = hm_buf_view(&import->hidden);
     struct hm_bytes line;
     struct hm_bytes before = {0};
@@ -412,15 +418,15 @@ static void say_hidden(struct import *import, bool json)
         if (hm_bytes_equal(line, before)) {
             continue; /* it is about the whole zone */
         }
-        hm_cli_say(import->cli, "Not answered now: %.*s", HM_TEXT(line));
+        hm_cli_say(import->cli, "Not served: %.*s", HM_TEXT(line));
         if (json) {
             hm_cli_json_text(import->cli, NULL, line.data, line.size);
         }
     }
     if (import->hidden.size &&
         memmem(import->hidden.data, import->hidden.size, of_cluster, sizeof of_cluster - 1)) {
-        hm_cli_say(import->cli, "With `sources: [records, cluster]` in the zone's configuration, "
-                                "records come before what the cluster has.");
+        hm_cli_say(import->cli, "To give static records precedence over the cluster's records, set "
+                                "`sources: [records, cluster]` in the zone's configuration.");
     }
 }
 
@@ -488,7 +494,8 @@ static int read_source(struct import *import, const char *source, struct hm_conf
         return transfer(import, source, &server, errors);
     }
     if (hm_cli_option(import->cli, TSIG)) {
-        return hm_cli_misused(import->cli, "--tsig is for the address of a server, not for a file");
+        return hm_cli_misused(import->cli,
+                              "--tsig requires SOURCE to be a server address, not a file");
     }
     hm_dns_file_read(&reader, source, &import->content.zone, NULL, &import->arena, errors);
     return EXIT_OK;
@@ -507,10 +514,10 @@ static int read_content(struct import *import)
         fwrite(text.data, 1, text.size, stderr);
     }
     if (code == EXIT_OK && !wrong && !import->content.name_count && !import->content.has_serial) {
-        return hm_cli_failed(import->cli, HM_BAD_CONFIG, "%s has no records of the zone %s",
+        return hm_cli_failed(import->cli, HM_BAD_CONFIG, "%s contains no records for zone %s",
                              hm_cli_word(import->cli, 0), import->zone);
     }
-    return wrong ? hm_cli_failed(import->cli, HM_BAD_CONFIG, "nothing is imported") : code;
+    return wrong ? hm_cli_failed(import->cli, HM_BAD_CONFIG, "nothing was imported") : code;
 }
 
 static void end_import(struct import *import)
@@ -541,8 +548,8 @@ static void add_replaced(struct import *import, const struct hm_dns_list_name *a
         if (!adds_up && (!set || set->rdata != later.sets[i].rdata)) {
             HM_LOCAL(hm_buf, line);
             hm_buf_printf(&line,
-                          "%.*s has %s records by `dns add`, and `records` of the zone's "
-                          "configuration come first",
+                          "%.*s has %s records from `dns add`, but `records` in the zone's "
+                          "configuration takes precedence",
                           HM_TEXT(added->name), HM_DNS_TYPE_TEXT(later.sets[i].type));
             add_hidden(import, &line);
         }
@@ -614,27 +621,26 @@ static int run_import(struct hm_cli *cli)
 }
 
 static const struct hm_cli_option options[] = {
-    {"dry-run", DRY_RUN, NULL, "Only tell what would change"},
-    {"replace", REPLACE, NULL, "Remove all other records that were added to the zone"},
+    {"dry-run", DRY_RUN, NULL, "Show what would change, without changing anything"},
+    {"replace", REPLACE, NULL, "Remove all static records that are not in the source"},
     {"nameservers", SERVERS, NULL,
-     "Also take the NS records of the zone's own name, beside those of the cluster"},
+     "Also import the NS records at the zone apex, in addition to the cluster's own"},
     {"tsig", TSIG, "KEY",
-     "Sign the transfer with a key of `hivemind dns key`, on a node with role dns"},
+     "Sign the transfer with this TSIG key (see `hivemind dns key`). Works only on a DNS node"},
     {0},
 };
 
 const struct hm_cli_command hm_dns_command_import = {
     .name = "import",
     .words = "SOURCE ZONE",
-    .help = "move a zone here, from a file or another server",
-    .doc = "Add the records of another server's zone to a zone here. SOURCE is a zone file (master "
-           "file), or the address of a server that allows this machine to transfer the zone "
-           "(AXFR). What the DNS servers make themselves is left out: SOA, NS records of the "
-           "zone's own name, signatures. All is checked before anything changes.\v"
-           "Exits with 0 when all is committed, 1 when its records cannot stand beside those that "
-           "are there, 2 when the source is wrong, 3 when there is no such zone, 5 when the "
-           "control plane has no quorum. Importing a file again changes nothing, so a command that "
-           "was interrupted can be repeated.",
+    .help = "import a zone from a file or another server",
+    .doc = "Import records into an existing zone. SOURCE is a zone file (master file), or the "
+           "address of a server that allows zone transfers (AXFR) to this machine. Records that "
+           "the DNS servers generate are skipped: SOA, NS at the zone apex, and DNSSEC signatures. "
+           "All records are validated before anything changes. The import is idempotent, so you "
+           "can repeat an interrupted command.\vExit status: 0 if all records were committed, 1 if "
+           "they conflict with existing records, 2 if the source is invalid, 3 if the zone does "
+           "not exist, 5 if the control plane has no quorum.",
     .example = "corp.zone corp.internal",
     .options = options,
     .run = run_import,

@@ -23,7 +23,8 @@ static bool read_name(struct hm_cli *cli, const char *word, char out[HM_DNS_NAME
 {
     struct hm_dns_name name;
     if (hm_dns_name_parse(word, &name) != HM_OK || name.size == 1) {
-        (void)hm_cli_misused(cli, "a key is called by a domain name such as ns2, not '%s'", word);
+        (void)hm_cli_misused(cli, "invalid key name '%s': expected a domain name such as ns2",
+                             word);
         return false;
     }
     hm_dns_name_format(&name, out);
@@ -46,7 +47,8 @@ static int ask_node(struct hm_cli *cli, struct hm_dns_key_ask *ask, struct hm_cl
 
 static void tell_change(struct hm_cli *cli, const char *name, const char *change, uint64_t index)
 {
-    hm_cli_say(cli, "key %s is %s, committed at %llu", name, change, (unsigned long long)index);
+    hm_cli_say(cli, "key %s %s, committed (log index %llu)", name, change,
+               (unsigned long long)index);
     hm_dns_command_json(cli, NULL,
                         json_pack("{s:s, s:I}", "key", name, "index", (json_int_t)index));
 }
@@ -72,10 +74,10 @@ static size_t read_secret(struct hm_cli *cli, const char *path, uint8_t out[HM_D
                sodium_base642bin(out, HM_DNS_TSIG_SECRET_MAX, text, got, " \r\n\t", &size, NULL,
                                  sodium_base64_VARIANT_ORIGINAL) != 0 ||
                size < SECRET_LEAST) {
-        *code =
-            hm_cli_failed(cli, HM_BAD_ARGUMENT,
-                          "%s does not hold a secret of %u to %u bytes in base64, and nothing else",
-                          path, SECRET_LEAST, HM_DNS_TSIG_SECRET_MAX);
+        *code = hm_cli_failed(cli, HM_BAD_ARGUMENT,
+                              "invalid secret in %s: the file must contain only a base64-encoded "
+                              "secret of %u to %u bytes",
+                              path, SECRET_LEAST, HM_DNS_TSIG_SECRET_MAX);
         size = 0;
     }
     if (file && file != stdin) {
@@ -100,7 +102,8 @@ static int run_add(struct hm_cli *cli)
     enum hm_dns_tsig_algorithm number = HM_DNS_TSIG_SHA256;
     if (algorithm && !hm_dns_tsig_algorithm_parse(algorithm, &number)) {
         return hm_cli_misused(
-            cli, "the algorithm is hmac-sha256, hmac-sha384 or hmac-sha512, not '%s'", algorithm);
+            cli, "invalid algorithm '%s': expected hmac-sha256, hmac-sha384 or hmac-sha512",
+            algorithm);
     }
     ask.name = hm_bytes_of_text(name);
     ask.algorithm = (uint8_t)number;
@@ -117,21 +120,21 @@ static int run_add(struct hm_cli *cli)
 
 static const struct hm_cli_option add_options[] = {
     {"algorithm", KEY_ALGORITHM, "NAME",
-     "How messages are signed: hmac-sha256 (default), hmac-sha384 or hmac-sha512"},
+     "Signature algorithm: hmac-sha256 (default), hmac-sha384 or hmac-sha512"},
     {"secret-file", KEY_SECRET, "FILE",
-     "The secret, in base64, as another server has it; - is standard input. Without it the key has "
-     "a random one"},
+     "Read an existing base64-encoded secret from FILE (- for standard input). By default, a "
+     "random secret is generated"},
     {0},
 };
 
 const struct hm_cli_command hm_dns_command_key_add = {
     .name = "key add",
     .words = "NAME",
-    .help = "add a key for signed messages",
-    .doc = "Add a key for signed messages (TSIG), by which all DNS servers of the cluster know "
-           "others, and are known. Both sides call it by the same name.\v"
-           "Exits with 0 when it is committed, 1 when there is one of that name, 5 when the "
-           "control plane has no quorum.",
+    .help = "add a TSIG key",
+    .doc = "Add a TSIG key. All DNS servers of the cluster can use the key to authenticate zone "
+           "transfers, notifications and dynamic updates. The key must have the same name on both "
+           "sides.\vExit status: 0 if the key was committed, 1 if the name is already in use, 5 if "
+           "the control plane has no quorum.",
     .example = "ns2",
     .options = add_options,
     .run = run_add,
@@ -157,17 +160,17 @@ static int run_remove(struct hm_cli *cli)
 }
 
 static const struct hm_cli_option remove_options[] = {
-    {"force", KEY_FORCE, NULL, "Also when settings of a zone name the key"},
+    {"force", KEY_FORCE, NULL, "Remove the key even if a zone's settings use it"},
     {0},
 };
 
 const struct hm_cli_command hm_dns_command_key_remove = {
     .name = "key remove",
     .words = "KEY",
-    .help = "remove a key for signed messages",
-    .doc = "Remove a key for signed messages. What others sign by it is refused from then on.\v"
-           "Exits with 0 when that is committed, 1 when `transfer` or `update` of a zone names it, "
-           "3 when there is no such key, 5 when the control plane has no quorum.",
+    .help = "remove a TSIG key",
+    .doc = "Remove a TSIG key. Messages signed with the key are refused from then on.\vExit "
+           "status: 0 if the change was committed, 1 if a zone's `transfer` or `update` setting "
+           "uses the key, 3 if the key does not exist, 5 if the control plane has no quorum.",
     .example = "ns2",
     .options = remove_options,
     .run = run_remove,
@@ -188,7 +191,8 @@ static int ask_keys(struct hm_cli *cli, struct hm_dns_key_ask *ask, struct hm_ar
                out->items[i].secret.size <= HM_DNS_TSIG_SECRET_MAX;
     }
     if (code == EXIT_OK && !read) {
-        code = hm_cli_failed(cli, HM_BAD_BYTES, "what the dns node said was no list of keys");
+        code = hm_cli_failed(cli, HM_BAD_BYTES,
+                             "invalid response from the DNS node: expected a list of keys");
     }
     return code;
 }
@@ -219,9 +223,9 @@ static int run_list(struct hm_cli *cli)
 
 const struct hm_cli_command hm_dns_command_key_list = {
     .name = "key list",
-    .help = "which keys for signed messages there are",
-    .doc = "Which keys for signed messages there are. One is not readable while no DNS server "
-           "lives that knows the secret by which it is sealed.",
+    .help = "list the TSIG keys",
+    .doc = "List the TSIG keys. Keys are stored encrypted. A key is shown as not readable while no "
+           "running DNS server can decrypt it.",
     .run = run_list,
 };
 
@@ -272,12 +276,14 @@ static int show_key(struct hm_cli *cli, const char *name, struct hm_arena *arena
     int code = ask_keys(cli, &ask, arena, &list);
     *item = code == EXIT_OK ? list.items : NULL;
     if (code == EXIT_OK && list.items_count == 0) {
-        code = hm_cli_failed(cli, HM_NOT_FOUND,
-                             "no key %s; `hivemind dns key list` shows those that there are", name);
+        code =
+            hm_cli_failed(cli, HM_NOT_FOUND,
+                          "key %s not found. Run `hivemind dns key list` to list the keys", name);
     } else if (code == EXIT_OK && !(*item)->readable) {
-        code = hm_cli_failed(
-            cli, HM_NOT_READY,
-            "no DNS server lives that could read key %s: see `hivemind help tsig-keys`", name);
+        code = hm_cli_failed(cli, HM_NOT_READY,
+                             "cannot read key %s: no running DNS server can decrypt it. See "
+                             "`hivemind help tsig-keys`",
+                             name);
     }
     return code;
 }
@@ -293,7 +299,8 @@ int hm_dns_command_key(struct hm_cli *cli, const char *word, struct hm_dns_tsig_
     int code = show_key(cli, name, &arena, &item);
     if (code == EXIT_OK &&
         (hm_dns_name_parse(name, &out->name) != HM_OK || item->secret.size > sizeof out->secret)) {
-        code = hm_cli_failed(cli, HM_BAD_BYTES, "what the dns node said was no key");
+        code =
+            hm_cli_failed(cli, HM_BAD_BYTES, "invalid response from the DNS node: expected a key");
     }
     if (code == EXIT_OK) {
         out->algorithm = item->algorithm;
@@ -314,7 +321,7 @@ static int run_export(struct hm_cli *cli)
         chosen++;
     }
     if (chosen == FORMATS) {
-        return hm_cli_misused(cli, "keys are written for bind, knot or nsd, not for '%s'", server);
+        return hm_cli_misused(cli, "invalid server type '%s': expected bind, knot or nsd", server);
     }
     if (!read_name(cli, hm_cli_word(cli, 0), name)) {
         return EXIT_USAGE;
@@ -328,16 +335,17 @@ static int run_export(struct hm_cli *cli)
 
 static const struct hm_cli_option export_options[] = {
     {"server-type", KEY_FOR, "SERVER",
-     "Whose configuration it is for: bind (default; nsupdate and dig read it, too), knot, nsd"},
+     "Output format: bind (default, also read by nsupdate and dig), knot or nsd"},
     {0},
 };
 
 const struct hm_cli_command hm_dns_command_key_export = {
     .name = "key export",
     .words = "KEY",
-    .help = "print a key for signed messages, for another server",
-    .doc = "Print a key with its secret as another DNS server's configuration has it. For root "
-           "alone, and on a node with role dns only: others cannot read keys.",
+    .help = "print a TSIG key for use on another server",
+    .doc = "Print a TSIG key, including its secret, in the configuration format of another DNS "
+           "server. Run this command as root on a node with the dns role. Other nodes cannot "
+           "decrypt keys.",
     .example = "ns2",
     .options = export_options,
     .run = run_export,

@@ -42,7 +42,8 @@ static void tell_shown(struct hm_cli *cli, const json_t *answer, struct hm_buf *
     hm_dns_command_json(cli, "shown_tags", json_incref(json_object_get(answer, "shown_tags")));
     for (size_t i = 0; i < json_array_size(tags); i++) {
         const char *tag = json_string_value(json_array_get(tags, i));
-        hm_buf_printf(out, "%s%s", i ? " or " : "; it shows only services and hosts with the tag ",
+        hm_buf_printf(out, "%s%s",
+                      i ? " or " : "; the zone publishes only services and hosts with the tag ",
                       tag ? tag : "");
     }
 }
@@ -60,16 +61,16 @@ static void tell_source(struct hm_cli *cli, const json_t *answer)
     put_text(cli, answer, "service");
     tell_shown(cli, answer, &shown);
     if (!*zone) {
-        hm_cli_say(cli, "source: none, it is in no zone of the dns nodes");
+        hm_cli_say(cli, "source: none, the name is not in any zone of the cluster");
     } else if (strcmp(holder, "none") == 0) {
-        hm_cli_say(cli, "source: zone %s, which has nobody and no records there%.*s", zone,
-                   HM_TEXT(shown));
+        hm_cli_say(cli, "source: zone %s, which has no service, host or record with this name%.*s",
+                   zone, HM_TEXT(shown));
     } else if (strcmp(holder, "zone") == 0) {
         hm_cli_say(cli, "source: zone %s itself", zone);
     } else if (strcmp(holder, "secondary") == 0) {
-        hm_cli_say(cli, "source: zone %s, as it was taken from its primary", zone);
+        hm_cli_say(cli, "source: secondary zone %s, transferred from its primary", zone);
     } else if (strcmp(holder, "delegation") == 0) {
-        hm_cli_say(cli, "source: zone %s, which other DNS servers have", zone);
+        hm_cli_say(cli, "source: zone %s, which is delegated to other DNS servers", zone);
     } else if (*records_of) {
         hm_cli_say(cli, "source: records of %s in zone %s", records_of, zone);
     } else {
@@ -103,7 +104,7 @@ int hm_dns_command_explain(struct hm_cli *cli, const char *name, const char *typ
     json_auto_t *ask = json_pack("{s:s, s:s}", "name", name, "type", type);
     HM_AUTO_FREE char *text = ask ? json_dumps(ask, JSON_COMPACT) : NULL;
     if (!text) {
-        return hm_cli_misused(cli, "name and type are text in UTF-8");
+        return hm_cli_misused(cli, "NAME and TYPE must be valid UTF-8");
     }
     int code = hm_cli_ask(cli, HM_DNS_ASK_WHY, text, strlen(text), 0, &answer);
     *told = code ? NULL : json_loadb((const char *)answer.body, answer.size, 0, NULL);
@@ -130,15 +131,16 @@ static int run_query(struct hm_cli *cli)
 
 static const struct hm_cli_option options[] = {
     {"trace", KEY_TRACE, NULL,
-     "Tell where the answer comes from, and of each instance why it is in it or not"},
+     "Show the source of the answer, and why each instance is included or omitted"},
     {0},
 };
 
 const struct hm_cli_command hm_dns_command_query = {
     .name = "query",
     .words = "NAME [TYPE]",
-    .help = "what is answered to a DNS query, and why",
-    .doc = "What a dns node answers to a query for NAME and TYPE (A) now. Filters are not asked.",
+    .help = "show and explain the answer to a DNS query",
+    .doc = "Show the answer that a DNS node currently returns for NAME and TYPE (default: A). "
+           "Filters are not applied.",
     .example = "web.corp.internal A",
     .options = options,
     .run = run_query,

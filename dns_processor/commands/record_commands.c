@@ -49,7 +49,9 @@ static void warn_of_nothing(struct hm_cli *cli, uint16_t type, struct hm_bytes r
     const char *text = HM_DNS_NAME_TEXT(&name);
     if (hm_dns_command_explain(cli, text, "A", &told) == EXIT_OK &&
         strcmp(hm_json_text_at(told, "code"), "NXDOMAIN") == 0) {
-        hm_cli_say(cli, "nothing is at %s yet, where it leads: that is a name, not an address",
+        hm_cli_say(cli,
+                   "Warning: the target %s does not exist yet. The target must be a name, not an "
+                   "IP address.",
                    text);
     }
 }
@@ -109,7 +111,7 @@ static int ask_edit(struct hm_cli *cli, size_t place, struct hm_dns_edit_ask *as
         code = hm_cli_ask(cli, HM_DNS_ASK_EDIT, body.data, body.size, ask->timeout_ms, &answer);
     }
     if (code == EXIT_OK) {
-        hm_cli_say(cli, "%s in zone %s: committed at %llu", name, zone,
+        hm_cli_say(cli, "%s in zone %s: committed (log index %llu)", name, zone,
                    (unsigned long long)answer.index);
         hm_cli_json_object(cli, NULL);
         hm_cli_json_text(cli, "zone", zone, strlen(zone));
@@ -128,8 +130,9 @@ static int ask_records(struct hm_cli *cli, uint8_t kind)
 {
     struct hm_dns_edit_ask ask = {.kind = kind};
     if (!hm_dns_own_read_ttl(hm_cli_word(cli, 2), &ask.ttl)) {
-        return hm_cli_misused(cli, "a TTL is a time of up to a week, such as 3600 or 1h, not '%s'",
-                              hm_cli_word(cli, 2));
+        return hm_cli_misused(
+            cli, "invalid TTL '%s': expected a duration of up to one week, such as 3600 or 1h",
+            hm_cli_word(cli, 2));
     }
     return ask_edit(cli, 3, &ask);
 }
@@ -143,13 +146,12 @@ const struct hm_cli_command hm_dns_command_add = {
     .name = "add",
     .words = "ZONE NAME TTL TYPE DATA",
     .help = "add a record to a zone",
-    .doc = "Add a record to a zone, for all DNS servers that serve it. NAME is within the zone, @ "
-           "is the zone's own; TYPE and DATA are as in a master file: names without a last dot are "
-           "within the zone, unless they end in its name. Records of one type at one name have one "
-           "TTL, the last that was given.\v"
-           "Exits with 0 when it is committed, also if it was there already, 1 when the name has "
-           "something that it cannot stand beside, 3 when there is no such zone, 5 when the "
-           "control plane has no quorum.",
+    .doc = "Add a static record to a zone, on all DNS servers that serve the zone. NAME is "
+           "relative to the zone, and @ is the zone apex. TYPE and DATA use zone file syntax: a "
+           "name without a trailing dot is relative to the zone, unless it ends in the zone's "
+           "name. Records with the same name and type share the most recently specified TTL.\vExit "
+           "status: 0 if the record was committed or already exists, 1 if it conflicts with "
+           "existing records, 3 if the zone does not exist, 5 if the control plane has no quorum.",
     .example = "corp.internal mail 3600 MX \"10 mx1\"",
     .run = run_add,
 };
@@ -162,13 +164,11 @@ static int run_set(struct hm_cli *cli)
 const struct hm_cli_command hm_dns_command_set = {
     .name = "set",
     .words = "ZONE NAME TTL TYPE DATA..",
-    .help = "replace the records of a type at a name",
-    .doc = "Give a name these records of a type, in place of all that were added there: in one "
-           "step, so that nobody finds the name without any. The words are those of `hivemind dns "
-           "add`, with one DATA for each record.\v"
-           "Exits with 0 when that is committed, 1 when the name has something that the records "
-           "cannot stand beside, 3 when there is no such zone, 5 when the control plane has no "
-           "quorum.",
+    .help = "replace all records of one name and type",
+    .doc = "Atomically replace all static records that have this name and type. The arguments are "
+           "the same as for `hivemind dns add`, with one DATA argument for each record.\vExit "
+           "status: 0 if the records were committed, 1 if they conflict with existing records, 3 "
+           "if the zone does not exist, 5 if the control plane has no quorum.",
     .example = "corp.internal www 5m A 10.0.0.25 10.0.0.26",
     .run = run_set,
 };
@@ -181,10 +181,10 @@ static int run_remove(struct hm_cli *cli)
 const struct hm_cli_command hm_dns_command_remove = {
     .name = "remove",
     .words = "ZONE NAME [TYPE [DATA]]",
-    .help = "remove records that were added to a zone",
-    .doc = "Remove records that were added to a zone: one, all of a type, or all of a name.\v"
-           "Exits with 0 when that is committed, 3 when there are none, 5 when the control plane "
-           "has no quorum.",
+    .help = "remove static records from a zone",
+    .doc = "Remove static records from a zone: one record, all records of a name and type, or all "
+           "records of a name.\vExit status: 0 if the change was committed, 3 if no record "
+           "matches, 5 if the control plane has no quorum.",
     .example = "corp.internal mail MX",
     .run = run_remove,
 };
@@ -247,8 +247,8 @@ int hm_dns_command_names(struct hm_cli *cli, const char *zone,
         names = (struct hm_dns_names){0};
         if (code == EXIT_OK &&
             !hm_dns_names_read((struct hm_bytes){answer.body, answer.size}, &arena, &names)) {
-            code =
-                hm_cli_failed(cli, HM_BAD_BYTES, "what the dns node said was no list of records");
+            code = hm_cli_failed(cli, HM_BAD_BYTES,
+                                 "invalid response from the DNS node: expected a list of records");
         }
         for (uint32_t i = 0; code == EXIT_OK && i < names.items_count; i++) {
             each(context, &names.items[i]);
@@ -278,10 +278,10 @@ static int run_list(struct hm_cli *cli)
 const struct hm_cli_command hm_dns_command_list = {
     .name = "list",
     .words = "ZONE",
-    .help = "which records were added to a zone",
-    .doc = "Which records were added to a zone, and which of them are not answered, since the "
-           "cluster has their name. What the cluster itself supplies is not among them: `hivemind "
-           "services` and `hivemind members` show that.",
+    .help = "list the static records of a zone",
+    .doc = "List the static records of a zone, and report records that are not served because the "
+           "cluster uses the same name. Records generated by the cluster are not listed; see "
+           "`hivemind services` and `hivemind members`.",
     .example = "corp.internal",
     .run = run_list,
 };

@@ -22,15 +22,15 @@ static int run_serial(struct hm_cli *cli)
         return EXIT_USAGE;
     }
     if (!read_serial(hm_cli_word(cli, 1), &ask.serial)) {
-        return hm_cli_misused(cli, "'%s' is no serial: a number up to %u", hm_cli_word(cli, 1),
-                              UINT32_MAX);
+        return hm_cli_misused(cli, "invalid serial '%s': expected a number up to %u",
+                              hm_cli_word(cli, 1), UINT32_MAX);
     }
     ask.zone = hm_bytes_of_text(zone);
     hm_dns_serial_ask_write(&ask, &body);
     int code = hm_cli_ask(cli, HM_DNS_ASK_SERIAL, body.data, body.size, ask.timeout_ms, &answer);
     if (code == EXIT_OK) {
-        hm_cli_say(cli, "%s has serial %u or a later one: committed at %llu", zone, ask.serial,
-                   (unsigned long long)answer.index);
+        hm_cli_say(cli, "%s now has serial %u or higher: committed (log index %llu)", zone,
+                   ask.serial, (unsigned long long)answer.index);
         hm_dns_command_json(cli, NULL,
                             json_pack("{s:s, s:I, s:I}", "zone", zone, "serial",
                                       (json_int_t)ask.serial, "index", (json_int_t)answer.index));
@@ -42,11 +42,11 @@ const struct hm_cli_command hm_dns_command_serial = {
     .name = "serial",
     .words = "ZONE N",
     .help = "raise the serial of a zone",
-    .doc =
-        "Raise the serial of a zone: for one that moved here from another server, above the serial "
-        "that its secondaries know. By itself it starts at Unix time, and rises with each change.\v"
-        "Exits with 0 when that is committed, 1 when secondaries would take N for an older serial "
-        "(RFC 1982), 3 when there is no such zone, 5 when the control plane has no quorum.",
+    .doc = "Raise the serial of a zone. After you migrate a zone from another server, raise the "
+           "serial above the value that its secondaries have. By default, the serial starts at the "
+           "Unix time and increases with each change.\vExit status: 0 if the change was committed, "
+           "1 if secondaries would treat N as an older serial (RFC 1982), 3 if the zone does not "
+           "exist, 5 if the control plane has no quorum.",
     .example = "corp.internal 2026122201",
     .run = run_serial,
 };

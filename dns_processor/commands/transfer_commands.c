@@ -33,11 +33,10 @@ static int run_notify(struct hm_cli *cli)
 const struct hm_cli_command hm_dns_command_transfer = {
     .name = "transfer",
     .words = "ZONE",
-    .help = "take a zone from its primary server at once",
-    .doc =
-        "Take a zone that another server has from there at once, on every dns node, also when "
-        "its serial there is the same or an earlier one.\v"
-        "Exits with 0 when the node that was asked has it; `hivemind dns zones` shows the others.",
+    .help = "transfer a secondary zone from its primary now",
+    .doc = "Transfer a secondary zone from its primary now, on every DNS node, even if the "
+           "primary's serial is the same or lower.\vExit status: 0 if the node that handled the "
+           "command received the zone. Run `hivemind dns zones` to check the other nodes.",
     .example = "partner.example",
     .run = run_transfer,
 };
@@ -45,9 +44,9 @@ const struct hm_cli_command hm_dns_command_transfer = {
 const struct hm_cli_command hm_dns_command_notify = {
     .name = "notify",
     .words = "ZONE",
-    .help = "tell the secondaries of a zone to look for changes",
-    .doc = "Notify the secondary servers that the settings of a zone name, as after a change. "
-           "`hivemind dns zones` shows which of them have answered.",
+    .help = "send NOTIFY to the secondaries of a zone",
+    .doc = "Send a NOTIFY message to the secondaries listed in the zone's settings. Run `hivemind "
+           "dns zones` to see which secondaries responded.",
     .example = "corp.internal",
     .run = run_notify,
 };

@@ -191,7 +191,8 @@ static int run_zones(struct hm_cli *cli)
         list = (struct hm_dns_list){0};
         if (code == EXIT_OK &&
             !hm_dns_list_read((struct hm_bytes){answer.body, answer.size}, &arena, &list)) {
-            code = hm_cli_failed(cli, HM_BAD_BYTES, "what the dns node said was no list of zones");
+            code = hm_cli_failed(cli, HM_BAD_BYTES,
+                                 "invalid response from the DNS node: expected a list of zones");
         }
         for (uint32_t i = 0; code == EXIT_OK && i < list.zones_count; i++) {
             put_zone(cli, &list.zones[i], contents, transfers);
@@ -210,13 +211,13 @@ static int run_zones(struct hm_cli *cli)
 
 static const struct hm_cli_command zones = {
     .name = "zones",
-    .help = "which zones there are, what they have, who names them, and how they are transferred",
+    .help = "list the zones and the status of their transfers",
     .doc =
-        "Which zones the cluster has agreed on, and the dns nodes whose configuration names them; "
-        "of those that the asked dns node serves also the serial, the number of names, and for how "
-        "long it has had the records as they are. Below that, how transfers stand on each dns "
-        "node: of a zone that another server has, when a primary confirmed it and when it expires; "
-        "of other zones, which secondary was notified of the last change, and what it took.",
+        "List the committed zones and the DNS nodes that configure each zone. For zones that the "
+        "responding DNS node serves, the list also shows the serial, the number of names, and the "
+        "time since the last change. A second table shows the transfer status on each DNS node. "
+        "For a secondary zone, it shows the last refresh and the expiry time. For other zones, it "
+        "shows which secondaries were notified and which serial they transferred.",
     .run = run_zones,
 };
 
@@ -231,7 +232,8 @@ bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MA
     name = name ? name : &parsed;
     if (hm_dns_name_parse(word, name) != HM_OK || name->size == 1 ||
         strlen(hm_dns_name_format(name, text)) > HM_DOMAIN_MAX) {
-        (void)hm_cli_misused(cli, "a zone is a domain name such as corp.internal, not '%s'", word);
+        (void)hm_cli_misused(cli, "invalid zone '%s': expected a domain name such as corp.internal",
+                             word);
         return false;
     }
     memcpy(out, text, strlen(text) + 1);
@@ -240,7 +242,7 @@ bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MA
 
 void hm_dns_command_changed(struct hm_cli *cli, const char *zone, const char *how, uint64_t index)
 {
-    hm_cli_say(cli, "%s is %s, committed at %llu", zone, how, (unsigned long long)index);
+    hm_cli_say(cli, "zone %s is %s (log index %llu)", zone, how, (unsigned long long)index);
     hm_dns_command_json(cli, NULL,
                         json_pack("{s:s, s:I}", "zone", zone, "index", (json_int_t)index));
 }
@@ -279,7 +281,7 @@ static int run_forget(struct hm_cli *cli)
     }
     code = hm_dns_command_ask(cli, HM_DNS_ASK_FORGET, now, zone, &answer);
     if (code == EXIT_OK) {
-        hm_dns_command_changed(cli, zone, "forgotten", answer.index);
+        hm_dns_command_changed(cli, zone, "deleted", answer.index);
     }
     return code;
 }
@@ -292,13 +294,13 @@ static const struct hm_cli_option forget_options[] = {
 static const struct hm_cli_command forget = {
     .name = "forget",
     .words = "ZONE",
-    .help = "forget a zone that no dns node names any more",
-    .doc = "Forget a zone that no dns node names any more: its settings, and that virtual hosts "
-           "may be in it. Take it out of dns.zones of every dns node first, and reload them.\v"
-           "Exits with 0 when that is committed, 1 when a node still names it, 3 when there is no "
-           "such zone, 5 when the control plane has no quorum. Virtual hosts that were granted in "
-           "it stay with their services. To forget a zone while it is named would be in vain: who "
-           "names a zone founds it.",
+    .help = "delete a zone that no DNS node configures",
+    .doc = "Delete a zone from the cluster, including its settings and static records. New virtual "
+           "hosts can no longer be claimed in the zone, but existing virtual hosts stay with their "
+           "services. First remove the zone from dns.zones on every DNS node and reload those "
+           "nodes, because a node that configures the zone would create it again.\vExit status: 0 "
+           "if the change was committed, 1 if a node still configures the zone, 3 if the zone does "
+           "not exist, 5 if the control plane has no quorum.",
     .example = "old.corp.internal",
     .options = forget_options,
     .run = run_forget,
@@ -329,8 +331,8 @@ static const struct hm_cli_command *const list[] = {&zones,
 
 const struct hm_commands hm_commands = {
     .abi = HM_COMMANDS_ABI,
-    .help = "the zones that the cluster has agreed on, records that were added to them, and keys",
-    .doc = "The zones that the cluster has agreed on, records that were added to them, and keys "
-           "for signed messages. Any member can be asked: it passes on to a node with role dns.",
+    .help = "manage DNS zones, static records and keys",
+    .doc = "Manage DNS zones, static records, TSIG keys and DNSSEC keys. Any member accepts these "
+           "commands and forwards them to a node with the dns role.",
     .list = list,
 };

@@ -9,19 +9,19 @@
 static const char *const actions[] = {"refuse", "drop", NULL};
 
 static const struct hm_conf_key keys[] = {
-    {"allow", HM_CONF_PREFIX, HM_CONF_LIST, .absent = "everybody whom `deny` does not name",
-     .help = "clients that get answers"},
+    {"allow", HM_CONF_PREFIX, HM_CONF_LIST, .absent = "all clients that are not in `deny`",
+     .help = "networks that may send queries"},
     {"deny", HM_CONF_PREFIX, HM_CONF_LIST,
-     .help = "clients that get none, also where `allow` has them"},
+     .help = "networks that may not send queries; takes precedence over `allow`"},
     {"zones", HM_CONF_TEXT, HM_CONF_LIST, .absent = "all names",
-     .help = "names at and below these are meant, others are answered to everybody"},
+     .help = "apply the ACL only to these domains and their subdomains"},
     {"action", HM_CONF_CHOICE, .choices = actions, .fallback = "refuse",
-     .help = "what the others get: REFUSED, or nothing"},
+     .help = "how to handle denied queries: respond with REFUSED, or drop them"},
 };
 const struct hm_conf_schema hm_dns_acl_schema = {
     keys, HM_COUNT(keys),
-    "Answers clients by their address. Secondaries that `transfer` of a zone permits can take it "
-    "in any case."};
+    "Allows or denies queries by client address. Does not restrict zone transfers that a zone's "
+    "`transfer` setting permits."};
 
 struct acl {
     struct hm_dns_prefixes allow;
@@ -46,12 +46,13 @@ static void init_acl(void *state, const struct hm_conf_node *settings,
         zone->size = (uint8_t)hm_dns_wire_name(at->text, zone->wire);
         if (zone->size < 2) {
             hm_conf_error(errors, &at->origin,
-                          "zones: '%s' is no domain name such as corp.internal", at->text);
+                          "zones: '%s' is not a valid domain name, such as corp.internal",
+                          at->text);
         }
     }
     if (acl->allow.count + acl->deny.count == 0) {
         hm_conf_error(errors, &settings->origin,
-                      "acl names nobody: write allow or deny, such as allow: [10.0.0.0/8]");
+                      "acl is empty: set allow or deny, such as allow: [10.0.0.0/8]");
     }
 }
 

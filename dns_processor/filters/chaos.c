@@ -7,12 +7,12 @@
 
 static const struct hm_conf_key keys[] = {
     {"version", HM_CONF_TEXT, .min = 1, .max = 255, .fallback = "hivemind",
-     .help = "what version.bind and version.server are"},
+     .help = "the text returned for version.bind and version.server"},
     {"name", HM_CONF_TEXT, .min = 1, .max = 255, .absent = "the node's name",
-     .help = "what hostname.bind and id.server are"},
+     .help = "the text returned for hostname.bind and id.server"},
 };
 const struct hm_conf_schema hm_dns_chaos_schema = {
-    keys, HM_COUNT(keys), "Answers questions about the server itself, of class CH and type TXT."};
+    keys, HM_COUNT(keys), "Answers CH TXT queries for the server's name and version."};
 
 /* A TXT record of one string. */
 struct text {

@@ -8,8 +8,9 @@
 #include <endian.h>
 
 const struct hm_conf_schema hm_dns_cookies_schema = {
-    .help = "Gives clients cookies, by which they prove their address: `rrl` does not limit them. "
-            "All nodes of the cluster accept them."};
+    .help =
+        "Enables DNS cookies, which show that a client's address is not spoofed. `rrl` does not "
+        "limit clients with a valid cookie. A cookie is valid on all nodes of the cluster."};
 
 #define OPTION      10
 #define CLIENT_SIZE 8

@@ -14,12 +14,12 @@ static const struct hm_conf_key keys[] = {
     {"socket", HM_CONF_PATH, .one_of = "receiver", .required = true,
      .help = "the Unix socket of the receiver"},
     {"address", HM_CONF_ADDRESS, .one_of = "receiver", .required = true,
-     .help = "the receiver's address; its port is 6000 unless written"},
+     .help = "the receiver's TCP address; the default port is 6000"},
 };
 const struct hm_conf_schema hm_dns_dnstap_schema = {
     keys, HM_COUNT(keys),
-    "Sends AUTH_QUERY and AUTH_RESPONSE. What the receiver does not take in time is lost; the "
-    "log tells how much."};
+    "Sends AUTH_QUERY and AUTH_RESPONSE messages. If the receiver is too slow, messages are "
+    "dropped and their number is logged."};
 
 #define PORT            6000
 #define PATH_BYTES_MAX  (sizeof((struct sockaddr_un *)0)->sun_path - 1)
@@ -67,7 +67,7 @@ static void init_dnstap(void *state, const struct hm_conf_node *settings,
     };
     if (to.path && strlen(to.path) > PATH_BYTES_MAX) {
         hm_conf_error(errors, &hm_conf_get(settings, "socket")->origin,
-                      "the path of a Unix socket has at most %zu bytes", PATH_BYTES_MAX);
+                      "the Unix socket path is longer than %zu bytes", PATH_BYTES_MAX);
         return;
     }
     tap->stream = hm_frame_stream_new(&to, place->threads);
@@ -157,7 +157,7 @@ static void tell_state(void *state, struct hm_module_ctx *ctx)
     int error = hm_frame_stream_start(tap->stream) ? hm_frame_stream_error(tap->stream) : EAGAIN;
     if (error != tap->error) {
         hm_module_log(ctx, error ? HM_LOG_WARN : HM_LOG_INFO,
-                      error ? "dnstap receiver not reached" : "dnstap receiver connected",
+                      error ? "dnstap receiver unreachable" : "dnstap receiver connected",
                       error ? "reason=\"%s\"" : "%s", error ? strerror(error) : "");
         tap->error = error;
     }
@@ -165,7 +165,7 @@ static void tell_state(void *state, struct hm_module_ctx *ctx)
     tap->quiet -= tap->quiet > 0;
     if (tap->quiet == 0 && lost != tap->lost) {
         hm_module_log(ctx, HM_LOG_WARN, "dnstap messages lost",
-                      "count=%llu reason=\"the receiver did not take them in time\"",
+                      "count=%llu reason=\"the receiver is too slow or unreachable\"",
                       (unsigned long long)(lost - tap->lost));
         tap->lost = lost;
         tap->quiet = TICKS_A_MISSING;

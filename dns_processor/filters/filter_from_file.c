@@ -7,12 +7,13 @@
 #include <dlfcn.h>
 
 static const struct hm_conf_key keys[] = {
-    {"file", HM_CONF_PATH, .required = true, .live = true, .help = "the shared object"},
+    {"file", HM_CONF_PATH, .required = true, .live = true,
+     .help = "path of the filter's shared object"},
     {"settings", HM_CONF_TEXT, HM_CONF_LISTS, .names = HM_CONF_TEXT, .live = true,
-     .help = "what the filter itself describes"},
+     .help = "settings passed to the filter; see its documentation"},
 };
 const struct hm_conf_schema hm_dns_outside_schema = {
-    keys, HM_COUNT(keys), "A filter that is no part of hivemind, written with `hivemind/dns.h`."};
+    keys, HM_COUNT(keys), "A third-party filter, built with `hivemind/dns.h`."};
 
 struct hm_dns_outside {
     struct hm_conf *settings;
@@ -39,8 +40,7 @@ static const struct hm_dns_filter *open_filter(const struct hm_conf_node *file,
 {
     void *handle = dlopen(file->text, RTLD_NOW | RTLD_LOCAL);
     if (!handle) {
-        hm_conf_error(errors, &file->origin, "filter %s cannot be loaded: %s", file->text,
-                      dlerror());
+        hm_conf_error(errors, &file->origin, "cannot load filter %s: %s", file->text, dlerror());
         return NULL;
     }
     const struct hm_dns_filter *filter = dlsym(handle, "hm_dns_filter");
@@ -48,11 +48,12 @@ static const struct hm_dns_filter *open_filter(const struct hm_conf_node *file,
     if (!filter) {
         hm_conf_error(
             errors, &file->origin,
-            "%s is no filter: it does not export hm_dns_filter (hivemind/dns.h tells how)",
+            "%s is not a DNS filter: it does not export hm_dns_filter (see hivemind/dns.h)",
             file->text);
     } else if (number == 0 || number > HM_DNS_FILTER_NUMBER) {
         hm_conf_error(errors, &file->origin,
-                      "filter %s is built for interface %u, this hivemind has %u: build it anew",
+                      "filter %s was built for interface version %u, but this release has version "
+                      "%u: rebuild the filter",
                       file->text, number, HM_DNS_FILTER_NUMBER);
     } else {
         return whole(filter);

@@ -3,16 +3,16 @@
 
 #include <hivemind/dns.h>
 
-#define HM_DNS_PLUGINS(X)                                                                         \
-    X(acl, "answers clients by their address, for all names or those of some zones")              \
-    X(rrl, "limits the answers to a network, so that a flood with forged addresses harms nobody") \
-    X(cookies,                                                                                    \
-      "gives clients DNS cookies (RFC 7873, RFC 9018), by which they prove their address")        \
-    X(log, "logs queries, or a sample of them")                                                   \
-    X(dnstap, "sends queries and answers to a receiver of dnstap")                                \
-    X(chaos, "answers version.bind, hostname.bind and id.server, of class CH")                    \
-    X(nsid, "tells clients that ask for it which server has answered (RFC 5001)")                 \
-    X(near, "has clients answered with the addresses of a data centre near them")
+#define HM_DNS_PLUGINS(X)                                                                  \
+    X(acl, "allows or denies queries by client address, for all names or for some zones")  \
+    X(rrl, "limits the response rate per network, to mitigate DNS amplification attacks")  \
+    X(cookies,                                                                             \
+      "enables DNS cookies (RFC 7873, RFC 9018), which protect against spoofed addresses") \
+    X(log, "logs queries, or a sample of them")                                            \
+    X(dnstap, "sends queries and responses to a dnstap receiver")                          \
+    X(chaos, "answers CH queries for version.bind, hostname.bind and id.server")           \
+    X(nsid, "adds the server's name to responses on request (NSID, RFC 5001)")             \
+    X(near, "returns the addresses of the data center nearest to the client")
 
 #define X(name, help)                                          \
     extern const struct hm_conf_schema hm_dns_##name##_schema; \

@@ -11,11 +11,11 @@
 
 static const struct hm_conf_key keys[] = {
     {"sample", HM_CONF_TEXT, .fallback = "100%",
-     .help = "which part of the queries, chosen by chance: `1%`, `0.1%`"},
+     .help = "percentage of queries to log, chosen at random, such as `1%` or `0.1%`"},
 };
 const struct hm_conf_schema hm_dns_log_schema = {
     keys, HM_COUNT(keys),
-    "Logs queries, 1,000 a second at most; the log tells how many more there were."};
+    "Logs up to 1,000 queries per second, and the number of queries above that limit."};
 
 #define RING            512u /* a power of two */
 #define LINES_A_TICK    200u
@@ -67,7 +67,7 @@ static void init_log(void *state, const struct hm_conf_node *settings,
     log->below = read_part(sample->text);
     if (log->below == 0) {
         hm_conf_error(errors, &sample->origin,
-                      "sample is a part of all queries from above 0%% to 100%%, such as 1%%");
+                      "sample must be a percentage above 0%% and up to 100%%, such as 1%%");
     }
     log->threads = place->threads;
     log->rings = hm_alloc(place->threads, sizeof *log->rings);
@@ -146,7 +146,8 @@ static void write_lines(void *state, struct hm_module_ctx *ctx)
     }
     if (++log->ticks % TICKS_A_MISSING == 0 && lost != log->lost) {
         hm_module_log(ctx, HM_LOG_WARN, "dns queries not logged",
-                      "count=%u reason=\"there were too many: lower sample\"", lost - log->lost);
+                      "count=%u reason=\"too many queries: reduce the sample setting\"",
+                      lost - log->lost);
         log->lost = lost;
     }
 }

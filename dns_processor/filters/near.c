@@ -6,11 +6,11 @@
 
 static const struct hm_conf_key keys[] = {
     {"clients", HM_CONF_PREFIX, HM_CONF_LISTS, .names = HM_CONF_LABEL, .required = true,
-     .help = "for each data centre the clients that are near it, as in {sto: [10.9.0.0/16]}"}};
+     .help = "the client networks near each data center, such as {sto: [10.9.0.0/16]}"}};
 const struct hm_conf_schema hm_dns_near_schema = {
     keys, 1,
-    "Answers for names of a federation with what another data centre offers, while it offers "
-    "something."};
+    "Answers queries for global names with the addresses of the client's nearest data center, as "
+    "long as that data center offers any."};
 
 struct site {
     uint8_t label[1 + HM_DNS_WIRE_NAME_MAX]; /* "_sto", with its size before it */

@@ -5,11 +5,12 @@
 
 static const struct hm_conf_key keys[] = {
     {"name", HM_CONF_TEXT, .min = 1, .max = HM_NAME_MAX, .absent = "the node's name",
-     .help = "what clients are told"},
+     .help = "the server identifier returned to clients"},
 };
 const struct hm_conf_schema hm_dns_nsid_schema = {
     keys, HM_COUNT(keys),
-    "Tells clients that ask for it which server has answered, as `dig +nsid` does."};
+    "Adds the server's name to the response if the client requests it, for example with `dig "
+    "+nsid`."};
 
 #define OPTION 3
 

@@ -12,20 +12,22 @@
 
 static const struct hm_conf_key keys[] = {
     {"responses_per_second", HM_CONF_INTEGER, .min = 1, .max = 1000000, .required = true,
-     .help = "answers of one kind to one network: with records, without, \"no such name\", errors"},
+     .help = "limit for each client network, counted separately for answers, NODATA, NXDOMAIN and "
+             "errors"},
     {"slip", HM_CONF_INTEGER, .min = 0, .max = 10, .fallback = "2",
-     .help = "beyond that every so many-th answer sends the client to TCP; 0: none"},
+     .help = "above the limit, send every Nth response truncated so that the client retries over "
+             "TCP; 0 drops all"},
     {"exempt", HM_CONF_PREFIX, HM_CONF_LIST,
-     .help = "networks without a limit, such as those of your resolvers"},
+     .help = "networks that are not limited, such as your resolvers"},
     {"ipv4_bits", HM_CONF_INTEGER, .min = 8, .max = 32, .fallback = "24",
-     .help = "how large a network is"},
+     .help = "prefix length that groups IPv4 clients into a network"},
     {"ipv6_bits", HM_CONF_INTEGER, .min = 16, .max = 64, .fallback = "56",
-     .help = "the same for IPv6"},
+     .help = "prefix length that groups IPv6 clients into a network"},
 };
 const struct hm_conf_schema hm_dns_rrl_schema = {
     keys, HM_COUNT(keys),
-    "Limits what a flood with forged addresses sends to others. Clients over TCP, and those "
-    "that `cookies` knows, have no limit."};
+    "Response rate limiting, which mitigates amplification attacks with spoofed addresses. TCP "
+    "clients and clients with a valid cookie (see `cookies`) are not limited."};
 
 #define ROWS 2u
 #define ROW  32768u

@@ -20,7 +20,7 @@ bool hm_dns_is_occluded(const struct hm_dns_zone_records *records, const struct 
     char text[HM_DNS_NAME_TEXT_BYTES];
     const char *found = NULL;
     if (type == HM_DNS_NS && name->wire[0] == 1 && name->wire[1] == '*') {
-        hm_buf_append_text(why, "NS records of a wildcard give no name to other servers");
+        hm_buf_append_text(why, "a wildcard cannot be delegated with NS records");
         return true;
     }
     while (!found && hm_dns_name_labels_before(&at, zone) > 0) {
@@ -29,11 +29,11 @@ bool hm_dns_is_occluded(const struct hm_dns_zone_records *records, const struct 
         struct hm_dns_own own = {0};
         (void)records->find(records->context, hm_dns_own_name(&at, zone, text), &arena, &own);
         if (is_below && hm_dns_own_find(&own, HM_DNS_DNAME)) {
-            found = "a DNAME record, which names all below it otherwise";
+            found = "a DNAME record, which redirects all names below it";
         } else if (hm_dns_own_find(&own, HM_DNS_NS) &&
                    !stands_at_cut(records, name, type, is_below)) {
-            found = "NS records, so that it and names below it are other servers'; only addresses "
-                    "of these stand there";
+            found = "NS records, which delegate it and all names below it; only glue addresses are "
+                    "allowed there";
         }
         if (found) {
             hm_buf_printf(why, "%s has %s", hm_dns_name_format(&at, text), found);

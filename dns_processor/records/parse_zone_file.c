@@ -21,11 +21,11 @@
  * such as HTTPS or APL, counts as ten or more, because it takes so much longer to read. */
 #define HM_DNS_ZONE_FILE_RECORDS_MAX 1000000u
 
-#define TOO_LARGE "the files of the zone have more than 64 MiB"
-#define TOO_MANY  "the files of the zone have more than 1,000,000 records"
-#define NO_TEXT                                                                       \
-    "a byte 0: this is no text. `named-compilezone -f raw -F text -o TEXT ZONE FILE`" \
-    " makes one of what BIND's secondaries keep"
+#define TOO_LARGE "the zone files exceed the limit of 64 MiB"
+#define TOO_MANY  "the zone files exceed the limit of 1,000,000 records"
+#define NO_TEXT                                                                               \
+    "not a text file: found a NUL byte. `named-compilezone -f raw -F text -o TEXT ZONE FILE`" \
+    " converts BIND's raw format to text"
 #define WINDOWS_AGE    "[AGE:" /* a host confirmed the record then; a number and ']' follow */
 #define FIRST_DOCUMENT 1000u   /* errors here are printed after those in configuration files */
 
@@ -200,7 +200,7 @@ static void read_origin(struct reading *reading, struct file *file, char *rest)
 {
     const char *word = take_word(&rest);
     if (hm_dns_name_parse_below(word, &file->origin, &file->origin) != HM_OK) {
-        hm_conf_error(reading->errors, &file->at, "$ORIGIN: this is no domain name");
+        hm_conf_error(reading->errors, &file->at, "$ORIGIN: invalid domain name");
     }
 }
 
@@ -209,7 +209,8 @@ static void read_default_ttl(struct reading *reading, struct file *file, char *r
     const char *word = take_word(&rest);
     int64_t ttl = hm_dns_parse_time(word);
     if (ttl < 0) {
-        hm_conf_error(reading->errors, &file->at, "$TTL: this is no time such as 3600 or 1h");
+        hm_conf_error(reading->errors, &file->at,
+                      "$TTL: invalid duration: expected a value such as 3600 or 1h");
     } else {
         reading->ttl_default = ttl;
     }
@@ -228,13 +229,13 @@ static void include(struct reading *reading, struct file *file, char *rest)
     size_t size = strlen(name);
     bool quoted = size >= 2 && name[0] == '"' && name[size - 1] == '"';
     if (name[0] == '\0') {
-        hm_conf_error(reading->errors, &file->at, "$INCLUDE: name the file");
+        hm_conf_error(reading->errors, &file->at, "$INCLUDE: missing file name");
     } else if (word[0] && hm_dns_name_parse_below(word, &file->origin, &origin) != HM_OK) {
         hm_conf_error(reading->errors, &file->at,
-                      "$INCLUDE: behind the file stands no domain name");
+                      "$INCLUDE: invalid domain name after the file name");
     } else if (file->depth == HM_DNS_ZONE_FILE_DEPTH_MAX) {
         hm_conf_error(reading->errors, &file->at,
-                      "$INCLUDE: more than %u files include each other: is one its own part?",
+                      "$INCLUDE: nested more than %u levels deep: check for an include loop",
                       HM_DNS_ZONE_FILE_DEPTH_MAX);
     } else {
         char *path = hm_arena_alloc(reading->arena, folder + size + 1, 1);
@@ -255,7 +256,7 @@ static void generate(struct reading *reading, struct file *file, char *rest)
     HM_LOCAL(hm_buf, record);
     const char *wrong = hm_dns_generate_range_parse(take_word(&rest), &range)
                             ? NULL
-                            : "$GENERATE: the first word is no range such as 1-9 or 0-8/2";
+                            : "$GENERATE: invalid range: expected a value such as 1-9 or 0-8/2";
     size_t found = reading->errors->count + reading->errors->dropped;
     if (!wrong && reading->records + (range.last - range.first) / range.step >=
                       HM_DNS_ZONE_FILE_RECORDS_MAX) { /* before any of them takes time */
@@ -266,7 +267,7 @@ static void generate(struct reading *reading, struct file *file, char *rest)
          number += range.step) {
         hm_buf_clear(&record);
         if (!hm_dns_generate(rest, number, &record)) {
-            wrong = "$GENERATE: write $ for the number, or a form of it as ${OFFSET,WIDTH,BASE}";
+            wrong = "$GENERATE: invalid substitution: expected $ or ${OFFSET,WIDTH,BASE}";
             break;
         }
         reading->bytes += record.size;
@@ -300,7 +301,7 @@ static void read_directive(struct reading *reading, struct file *file, const cha
         }
     }
     hm_conf_error(reading->errors, &file->at,
-                  "this is none of $ORIGIN, $TTL, $INCLUDE and $GENERATE");
+                  "unknown directive: expected $ORIGIN, $TTL, $INCLUDE or $GENERATE");
 }
 
 /* ---- records ---- */
@@ -316,7 +317,7 @@ static const char *read_head(struct reading *reading, struct file *file, char **
             *ttl = hm_dns_parse_time(word);
             if (*ttl < 0) {
                 hm_conf_error(reading->errors, &file->at,
-                              "this is no TTL such as 3600 or 1h, nor a type");
+                              "expected a TTL (such as 3600 or 1h) or a record type");
                 return NULL;
             }
         } else if (strcasecmp(word, "IN") != 0 && strcasecmp(word, "CLASS1") != 0 &&
@@ -326,7 +327,8 @@ static const char *read_head(struct reading *reading, struct file *file, char **
     }
     for (size_t i = 0; i < HM_COUNT(others); i++) {
         if (strcasecmp(word, others[i]) == 0) {
-            hm_conf_error(reading->errors, &file->at, "class %s: only IN is served", others[i]);
+            hm_conf_error(reading->errors, &file->at, "class %s is not supported, only IN",
+                          others[i]);
             return NULL;
         }
     }
@@ -362,7 +364,7 @@ static bool read_data(struct reading *reading, struct file *file, const char *ty
     good = good &&
            (is_proof(record->type) || hm_dns_own_check(record->type, rdata->data, rdata->size));
     if (!good) {
-        hm_buf_append_text(&error, error.size ? "" : "a zone has no records of this type");
+        hm_buf_append_text(&error, error.size ? "" : "this record type is not allowed in a zone");
         hm_conf_error(reading->errors, &file->at, "%.*s", HM_TEXT(error));
     }
     return good;
@@ -393,12 +395,13 @@ static void read_record(struct reading *reading, struct file *file, const char *
         return;
     }
     if (owner && hm_dns_name_parse_below(owner, &file->origin, &reading->owner) != HM_OK) {
-        hm_conf_error(reading->errors, &file->at, "the line begins with no domain name");
+        hm_conf_error(reading->errors, &file->at, "invalid owner name");
         return;
     }
     if (reading->owner.size == 0) {
-        hm_conf_error(reading->errors, &file->at,
-                      "no name: the line begins with a space, and no record stands before it");
+        hm_conf_error(
+            reading->errors, &file->at,
+            "missing owner name: the line begins with a space, and there is no previous record");
         return;
     }
     const char *type = read_head(reading, file, &rest, &ttl);
@@ -411,7 +414,9 @@ static void read_record(struct reading *reading, struct file *file, const char *
         ttl = find_ttl(reading, &record, ttl);
         record.ttl = (uint32_t)ttl;
         if (ttl < 0) {
-            hm_conf_error(reading->errors, &file->at, "no TTL: write one, or $TTL 1h before");
+            hm_conf_error(
+                reading->errors, &file->at,
+                "missing TTL: add one to the record, or add a line such as $TTL 1h before it");
         } else {
             reading->reader->take(reading->reader->context, &record, reading->errors);
         }
@@ -462,7 +467,7 @@ static void read_file(struct reading *reading, const char *path, const struct hm
     };
     if (reading->files++ == HM_DNS_ZONE_FILES_MAX) {
         stop_reading(reading, from,
-                     "$INCLUDE: the zone has more than 1,000 files: is one its own part?");
+                     "$INCLUDE: the zone has more than 1,000 files: check for an include loop");
         return;
     }
     size_t most = HM_DNS_ZONE_FILE_BYTES_MAX - reading->bytes;
@@ -476,10 +481,11 @@ static void read_file(struct reading *reading, const char *path, const struct hm
         barred = barred->parent;
     }
     if (!wrong && barred) {
-        hm_conf_error(reading->errors, from,
-                      "$INCLUDE: not all who may read %s may read %s: give both the same owner, "
-                      "group and mode, or let everybody read the second (chmod o+r)",
-                      barred->at.file, path);
+        hm_conf_error(
+            reading->errors, from,
+            "$INCLUDE: %s is readable by users who cannot read %s. Give both files the same owner, "
+            "group and mode, or make the included file world-readable (chmod o+r)",
+            barred->at.file, path);
     } else if (wrong) {
         struct hm_conf_origin itself = {.file = path};
         hm_conf_error(reading->errors, from ? from : &itself, "%s%s%s", from ? path : "",

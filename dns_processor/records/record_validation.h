@@ -5,8 +5,9 @@
 #include "core/base/bytes.h"
 
 /* Reason for a refusal, to follow the name of the type. */
-#define HM_DNS_FORM_WHY                                                                          \
-    "data is malformed: for this one record, other servers such as BIND would refuse the whole " \
+#define HM_DNS_FORM_WHY                                                                       \
+    "data is malformed: because of this record, other servers such as BIND would reject the " \
+    "whole "                                                                                  \
     "zone"
 
 /* True if the data is valid. It must be complete, without compressed names. Always true for types

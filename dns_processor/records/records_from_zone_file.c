@@ -84,7 +84,7 @@ void hm_dns_content_take(void *context, const struct hm_dns_file_record *record,
     if (!hm_dns_own_takes(record->type) ||
         (is_apex &&
          (record->type == HM_DNS_CNAME || (content->takes_all && record->type == HM_DNS_DNAME)))) {
-        hm_conf_error(errors, &record->at, "a %s record cannot stand there",
+        hm_conf_error(errors, &record->at, "a %s record is not allowed at this name",
                       hm_dns_type_text(record->type, type));
         return;
     }
@@ -96,11 +96,10 @@ void hm_dns_content_take(void *context, const struct hm_dns_file_record *record,
     }
     bool is_address = leads_to_address(record, &content->zone);
     if (is_address && content->takes_all) {
-        hm_conf_error(
-            errors, &record->at,
-            "the %s record leads to a name, not to an address: give that an A record, and "
-            "write its name here",
-            hm_dns_type_text(record->type, type));
+        hm_conf_error(errors, &record->at,
+                      "the target of the %s record must be a name, not an IP address: create an A "
+                      "record for the address, and use its name",
+                      hm_dns_type_text(record->type, type));
         return;
     }
     content->bytes += record->rdata.size + 1; /* as added_records.h writes it, with its size */
@@ -178,7 +177,8 @@ static void add_name(struct hm_dns_content *content, const struct hm_dns_content
         hm_conf_error(errors, &first->at, "%.*s has more than %u types, or %u KiB of records",
                       HM_TEXT(first->name), HM_DNS_OWN_TYPES_MAX, HM_DNS_OWN_BYTES_MAX >> 10);
     } else if (cname && (own.count > 1 || cname->count > 1)) {
-        hm_conf_error(errors, &first->at, "%.*s has a CNAME and other records: it stands alone",
+        hm_conf_error(errors, &first->at,
+                      "%.*s has a CNAME, which cannot coexist with other records",
                       HM_TEXT(first->name));
     } else if (dname && dname->count > 1) {
         hm_conf_error(errors, &first->at, "%.*s has two DNAME records", HM_TEXT(first->name));

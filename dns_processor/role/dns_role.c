@@ -114,7 +114,7 @@ static void read_settings(struct hm_dns *dns, const struct hm_conf_node *section
         dns->settings.threads = threads;
     }
     HM_EACH(left_out.items, left_out.count, error) {
-        hm_module_log(dns->ctx, HM_LOG_ERROR, "record left out", "at=%s:%u reason=\"%s\"",
+        hm_module_log(dns->ctx, HM_LOG_ERROR, "record skipped", "at=%s:%u reason=\"%s\"",
                       error->at.file, error->at.line, error->text);
     }
     hm_dns_zones_set(&dns->zones, &dns->settings, reload);

@@ -78,7 +78,8 @@ static void tell_strangers(struct hm_dns *dns)
             snprintf(key, sizeof key, "failing dc %.63s", name);
             if (!HM_FIND(list->sites, list->sites_count, site, hm_name_is(&site->name, name))) {
                 hm_module_fact(dns->ctx, key,
-                               "the filter `near` names it, and it is no member; hivemind dc list");
+                               "listed in the `near` filter, but not a member of the federation; "
+                               "hivemind dc list");
             }
         }
     }

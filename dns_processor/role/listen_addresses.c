@@ -109,12 +109,13 @@ static enum hm_status open_address(struct hm_dns *dns, struct refused *one, stru
     enum hm_status status = hm_dns_server_open(dns->server, addr, told ? NULL : error);
     one->taken_at = status == HM_BUSY ? now : 0;
     if (status == HM_OK && hm_dns_machine_has(addr)) {
-        hm_module_log(dns->ctx, HM_LOG_INFO, "dns listens", "addr=%s", HM_ADDR_TEXT(addr));
+        hm_module_log(dns->ctx, HM_LOG_INFO, "dns listening", "addr=%s", HM_ADDR_TEXT(addr));
     } else if (status == HM_OK) {
-        hm_module_log(dns->ctx, HM_LOG_WARN, "dns address is not here yet",
-                      "addr=%s next=\"answers when it comes\"", HM_ADDR_TEXT(addr));
+        hm_module_log(dns->ctx, HM_LOG_WARN, "dns address not assigned yet",
+                      "addr=%s next=\"serves queries when this machine gets the address\"",
+                      HM_ADDR_TEXT(addr));
     } else if (!told) {
-        hm_module_log(dns->ctx, HM_LOG_WARN, "dns does not listen", "addr=%s reason=\"%.*s\"",
+        hm_module_log(dns->ctx, HM_LOG_WARN, "dns cannot listen", "addr=%s reason=\"%.*s\"",
                       HM_ADDR_TEXT(addr), HM_TEXT(*error));
     }
     return status;
@@ -132,7 +133,7 @@ static void close_gone(struct hm_dns_server *server, const struct hm_addr *addre
 
 static void tell_silence(struct hm_module_ctx *ctx, const struct hm_buf *error)
 {
-    hm_module_log(ctx, HM_LOG_ERROR, "dns does not answer", "reason=\"%.*s\"", HM_TEXT(*error));
+    hm_module_log(ctx, HM_LOG_ERROR, "dns server cannot start", "reason=\"%.*s\"", HM_TEXT(*error));
 }
 
 /* Opens and closes sockets to match the wanted addresses. An address that another process uses, or
@@ -180,7 +181,7 @@ static void open_loopback(struct hm_dns *dns)
 {
     if (!hm_addr_is_loopback(hm_module_address(dns->ctx)) &&
         hm_dns_server_open(dns->server, &loopback, NULL) == HM_OK) {
-        hm_module_log(dns->ctx, HM_LOG_INFO, "dns listens", "addr=%s", HM_ADDR_TEXT(&loopback));
+        hm_module_log(dns->ctx, HM_LOG_INFO, "dns listening", "addr=%s", HM_ADDR_TEXT(&loopback));
     }
 }
 
@@ -367,12 +368,12 @@ static void tell_silent(struct hm_dns *dns)
         append_address(&refused, &listening->refused[i].addr);
     }
     if (absent.size) {
-        hm_module_fact(dns->ctx, "dns.listen.absent", "%.*s: this machine does not have it now",
-                       HM_TEXT(absent));
+        hm_module_fact(dns->ctx, "dns.listen.absent",
+                       "%.*s: not currently assigned to this machine", HM_TEXT(absent));
     }
     if (refused.size) {
         hm_module_fact(dns->ctx, "dns.listen.refused",
-                       "%.*s: another program has it; `hivemind doctor` names it",
+                       "%.*s: in use by another process; run `hivemind doctor` to identify it",
                        HM_TEXT(refused));
     }
 }

@@ -3,19 +3,18 @@
 
 static const struct hm_metric queries = {
     "hivemind_dns_queries_total",
-    "Answered questions by zone, type and response code; what is rare is (other)",
+    "Answered queries by zone, type and response code; rare values are grouped as (other)",
     HM_METRIC_COUNTER, 0};
 static const struct hm_metric over_tcp = {"hivemind_dns_tcp_queries_total",
-                                          "Questions that came over TCP", HM_METRIC_COUNTER, 0};
-static const struct hm_metric truncated = {"hivemind_dns_truncated_total",
-                                           "Answers that were cut off and sent the asker to TCP",
-                                           HM_METRIC_COUNTER, 0};
+                                          "Queries received over TCP", HM_METRIC_COUNTER, 0};
+static const struct hm_metric truncated = {
+    "hivemind_dns_truncated_total", "Truncated responses, which make the client retry over TCP",
+    HM_METRIC_COUNTER, 0};
 static const struct hm_metric dropped = {"hivemind_dns_dropped_total",
-                                         "Packets that are no question and got no answer",
+                                         "Packets dropped because they are not valid queries",
                                          HM_METRIC_COUNTER, 0};
 static const struct hm_metric withheld = {"hivemind_dns_filter_dropped_total",
-                                          "Questions that a filter left without an answer",
-                                          HM_METRIC_COUNTER, 0};
+                                          "Queries dropped by a filter", HM_METRIC_COUNTER, 0};
 
 /* The label for names outside our zones; it is no valid zone name. */
 static const char *zone_text(const struct hm_dns_zone_numbers *zones, size_t zone,

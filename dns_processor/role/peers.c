@@ -99,7 +99,7 @@ void hm_dns_ask_peers(struct hm_dns *dns, const struct hm_question *question,
     uint64_t number;
     if (peers->count >= hm_dns_room_for(dns, question, ASKING_MAX)) {
         hm_dns_reply(dns, question->token, HM_BUSY,
-                     "other commands wait for the dns nodes: try again");
+                     "too many commands are waiting for the DNS nodes: try again");
         json_decref(found);
         return;
     }

@@ -66,7 +66,8 @@ static struct command *add_command(struct hm_dns *dns, const struct hm_question 
 {
     struct hm_dns_replies *replies = dns->replies;
     if (replies->count >= hm_dns_room_for(dns, question, COMMANDS_MAX)) {
-        hm_dns_reply(dns, question->token, HM_BUSY, "other commands wait for this node: try again");
+        hm_dns_reply(dns, question->token, HM_BUSY,
+                     "too many commands are waiting for this node: try again");
         return NULL;
     }
     struct command *command = &replies->items[replies->count++];
@@ -137,8 +138,8 @@ static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_repl
         hm_dns_reply(dns, token, HM_CONFLICT, "%s", then->conflict);
     } else if (result->status == HM_NO_QUORUM) {
         hm_dns_reply(dns, token, HM_NO_QUORUM,
-                     "not known to be committed: the control plane did not answer in time, or has "
-                     "no quorum; %s",
+                     "cannot confirm that the change was committed: the control plane timed out or "
+                     "has no quorum; %s",
                      then->check);
     } else {
         hm_module_reply(dns->ctx, token,

@@ -25,10 +25,10 @@ static const struct hm_conf_key keys[] = {
     HM_DNS_PLUGINS(X)
 #undef X
         {"plugin", HM_CONF_MAP, .child = &hm_dns_outside_schema, .one_of = "filter",
-         .required = true, .live = true, .help = "a filter of your own"},
+         .required = true, .live = true, .help = "a custom filter, loaded from a shared object"},
 };
 const struct hm_conf_schema hm_dns_filters_schema = {
-    keys, HM_COUNT(keys), "One filter: it sees queries and their answers."};
+    keys, HM_COUNT(keys), "A filter, which processes queries and their responses."};
 
 /* Finds the filter and the settings of a list item. NULL, with errors in `errors`: there is
  * none. */

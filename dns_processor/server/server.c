@@ -222,8 +222,8 @@ enum hm_status hm_dns_server_run(struct hm_dns_server *server, struct hm_buf *er
         server->known = start_threads(server);
     }
     if (!server->known) {
-        hm_buf_append_text(
-            error, "no thread can be started: lower dns.threads, or raise the limit of processes");
+        hm_buf_append_text(error,
+                           "cannot start a thread: reduce dns.threads, or raise the process limit");
         return HM_IO;
     }
     return HM_OK;
@@ -265,7 +265,7 @@ enum hm_status hm_dns_server_start(const struct hm_dns_server_config *config, st
     struct hm_dns_server *server = server_new(config);
     enum hm_status status = HM_OK;
     if (server->stop_fd < 0 || (config->updater && server->tcp.late_fd < 0)) {
-        hm_buf_printf(error, "no event descriptor: %s", strerror(errno));
+        hm_buf_printf(error, "cannot create an event descriptor: %s", strerror(errno));
         status = HM_IO;
     }
     for (size_t i = 0; i < config->listen_count && status == HM_OK; i++) {

@@ -34,15 +34,15 @@ static void explain(const struct hm_addr *addr, bool tcp, int code, struct hm_bu
         const char *name = known ? hm_buf_text(&holder) : "a process of another user";
         hm_buf_printf(error, " is in use by %s", name);
         if (strncmp(name, "systemd-resolve", strlen("systemd-resolve")) == 0) {
-            hm_buf_append_text(error, " (systemd-resolved's stub: DNSStubListener=no in "
-                                      "/etc/systemd/resolved.conf ends it)");
+            hm_buf_append_text(error, " (to disable systemd-resolved's stub listener, set "
+                                      "DNSStubListener=no in /etc/systemd/resolved.conf)");
         }
     } else if (code == EACCES) {
         hm_buf_append_text(error, " needs CAP_NET_BIND_SERVICE, root, or a port above 1023");
     } else {
         hm_buf_printf(error, " cannot be opened: %s", strerror(code));
     }
-    hm_buf_append_text(error, "; dns.listen can name the addresses to use");
+    hm_buf_append_text(error, "; set dns.listen to choose the addresses");
     errno = code;
 }
 

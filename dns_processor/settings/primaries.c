@@ -5,14 +5,15 @@
 
 static const struct hm_conf_key keys[] = {
     {"from", HM_CONF_ADDRESS, HM_CONF_LIST, .required = true,
-     .help = "the servers that have the zone, asked in this order; the port is 53 unless written"},
+     .help = "the primary servers, tried in this order; the default port is 53"},
     {"tsig", HM_CONF_DOMAIN, .absent = "none",
-     .help = "the key that signs transfers and notifications, as `hivemind dns key add` names it"},
+     .help = "name of the TSIG key that signs transfers and notifications (see `hivemind dns key "
+             "add`)"},
 };
 const struct hm_conf_schema hm_dns_primaries_schema = {
     keys, HM_COUNT(keys),
-    "The zone is another server's. Each DNS server of the cluster that serves it takes it "
-    "from there by AXFR and IXFR."};
+    "Makes the zone a secondary zone. Each DNS server that serves the zone transfers it from a "
+    "primary with AXFR and IXFR."};
 
 const struct hm_conf_node *hm_dns_primaries_find(const struct hm_conf_node *zone)
 {
@@ -32,16 +33,15 @@ static void check_others(const struct hm_conf_node *zone, const struct hm_conf_n
                                          "none_healthy", "records", "dnssec",  "compat",
                                          "update",       "soa"};
     if (hm_conf_get(zone, "sources")->count > 1) {
-        hm_conf_error(
-            errors, &source->origin,
-            "sources: a zone that is taken from another server has no other source, since "
-            "that server counts its serial: put other records into a zone below it");
+        hm_conf_error(errors, &source->origin,
+                      "sources: a secondary zone cannot have other sources, because the primary "
+                      "controls its serial: put additional records into a subzone");
     }
     for (size_t i = 0; i < HM_COUNT(theirs); i++) {
         if (hm_conf_is_set(zone, theirs[i])) {
             hm_conf_error(errors, &hm_conf_get(zone, theirs[i])->origin,
-                          "%s: the zone is taken from another server, which decides that: remove "
-                          "this line",
+                          "%s: not allowed in a secondary zone, whose contents come from the "
+                          "primary: remove this setting",
                           theirs[i]);
         }
     }
@@ -64,7 +64,7 @@ void hm_dns_primaries_option(const struct hm_conf_node *zone, struct hm_buf *val
     }
     if (tsig && hm_dns_name_parse(tsig, &key) != HM_OK) {
         hm_conf_error(errors, &hm_conf_get(secondary, "tsig")->origin,
-                      "tsig: '%s' is too long for a key's name", tsig);
+                      "tsig: the key name '%s' is too long", tsig);
     }
     hm_put_varint(value, from->count);
     for (const struct hm_conf_node *at = from->first; at; at = at->next) {

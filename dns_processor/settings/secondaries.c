@@ -12,19 +12,18 @@
 #define NOTIFY_MAX 16u
 
 static const struct hm_conf_key keys[] = {
-    {"to", HM_CONF_TEXT, HM_CONF_LIST, .absent = "any address, with the key",
-     .help = "addresses and prefixes from which the zone may be taken, such as 10.0.0.53 and "
-             "10.0.1.0/24"},
+    {"to", HM_CONF_TEXT, HM_CONF_LIST, .absent = "any address that signs with the key",
+     .help =
+         "addresses and networks that may transfer the zone, such as 10.0.0.53 and 10.0.1.0/24"},
     {"tsig", HM_CONF_DOMAIN, HM_CONF_LIST, .absent = "none",
-     .help = "the key that signs transfers and notifications, as `hivemind dns key add` names it, "
-             "or several, of which each will do. With `to`, a secondary needs both"},
-    {"notify", HM_CONF_ADDRESS, HM_CONF_LIST, .absent = "the single addresses of `to`",
-     .help = "who is told at once when records of the zone have changed; the port is 53 unless "
-             "written"},
+     .help = "names of the TSIG keys that may sign transfers and notifications (see `hivemind dns "
+             "key add`). If `to` is also set, a secondary must match both settings"},
+    {"notify", HM_CONF_ADDRESS, HM_CONF_LIST, .absent = "the individual addresses in `to`",
+     .help = "servers that receive a NOTIFY message when the zone changes; the default port is 53"},
 };
 const struct hm_conf_schema hm_dns_transfer_schema = {
     keys, HM_COUNT(keys),
-    "Secondaries of a zone and of its reverse zones, which take it by AXFR and IXFR."};
+    "The secondaries that may transfer the zone and its reverse zones with AXFR and IXFR."};
 
 /* ---- from the configuration ---- */
 
@@ -54,7 +53,8 @@ static struct hm_conf_node read_to(const struct hm_conf_node *transfer, struct h
         struct hm_conf_node *node = &nodes[list.count];
         HM_LOCAL(hm_buf, why);
         if (list.count == TO_MAX) {
-            hm_conf_error(errors, &at->origin, "to: more than %u: write prefixes", TO_MAX);
+            hm_conf_error(errors, &at->origin, "to: more than %u entries: use network prefixes",
+                          TO_MAX);
             break;
         }
         if (!read_prefix(node, at->text, arena, &why)) {
@@ -98,8 +98,8 @@ static size_t read_notify(const struct hm_conf_node *transfer, const struct hm_c
     }
     if (count > NOTIFY_MAX) {
         hm_conf_error(errors, &(is_set ? written : transfer)->origin,
-                      "more than %u secondaries to notify: name fewer in `notify`, of which others "
-                      "can take the zone",
+                      "more than %u secondaries to notify: list fewer in `notify`, and let the "
+                      "others transfer the zone from those",
                       NOTIFY_MAX);
     }
     HM_SORT(*out, count, compare_addresses);
@@ -115,7 +115,7 @@ static bool read_key(const struct hm_conf_node *transfer, size_t i, struct hm_dn
         at = at->next;
     }
     if (at && hm_dns_name_parse(at->text, out) != HM_OK) {
-        hm_conf_error(errors, &at->origin, "tsig: '%s' is too long for a key's name", at->text);
+        hm_conf_error(errors, &at->origin, "tsig: the key name '%s' is too long", at->text);
     }
     return at != NULL;
 }
@@ -131,7 +131,7 @@ void hm_dns_secondaries_more_option(const struct hm_conf_node *zone, struct hm_b
     }
     if (count > KEYS_MAX) {
         hm_conf_error(errors, &hm_conf_get(transfer, "tsig")->origin,
-                      "tsig: more than %u keys: give several secondaries the same", KEYS_MAX);
+                      "tsig: more than %u keys: share a key between several secondaries", KEYS_MAX);
     }
 }
 
@@ -149,8 +149,9 @@ void hm_dns_secondaries_option(const struct hm_conf_node *zone, struct hm_buf *v
     struct hm_conf_node to = read_to(transfer, &arena, errors);
     bool has_key = read_key(transfer, 0, &key, errors);
     if (hm_conf_get(transfer, "to")->count == 0 && !has_key) {
-        hm_conf_error(errors, &transfer->origin,
-                      "transfer: name the secondaries in `to`, their key in `tsig`, or both");
+        hm_conf_error(
+            errors, &transfer->origin,
+            "transfer: set `to` (the secondaries' addresses), `tsig` (their key), or both");
     }
     size_t notify_count = read_notify(transfer, &to, &arena, &notify, errors);
     hm_dns_prefixes_init(&prefixes, &to);

@@ -12,28 +12,29 @@
 
 static const struct hm_conf_key keys[] = {
     {"listen", HM_CONF_ADDRESS, HM_CONF_LIST,
-     .absent = "every address of the machine but loopback ones, port 53 where that is free",
-     .help = "where questions are taken, by UDP and TCP; the port is 53 unless written, and the "
-             "machine need not have the address yet"},
+     .absent = "port 53 on every non-loopback address where the port is free",
+     .help = "addresses to listen on for UDP and TCP queries; the default port is 53. An address "
+             "does not have to be assigned to the machine yet"},
     {"zones", HM_CONF_MAP, HM_CONF_LIST, .child = &hm_dns_zone_schema, .required = true,
      .live = true,
-     .help = "the zones that this node serves. The first node that names a zone founds it in the "
-             "cluster with these settings; later ones are committed by a reload"},
+     .help = "the zones that this node serves. The first node that configures a zone creates it in "
+             "the cluster with these settings. Later changes are committed by a reload"},
     {"vhosts_allow", HM_CONF_DOMAIN, HM_CONF_LIST, .unit = "or wildcard", .absent = "each zone",
      .live = true,
-     .help = "domains in which virtual hosts may be claimed, and wildcards that may be; committed "
-             "with the zones"},
+     .help = "domains in which services may claim virtual hosts, and wildcards that they may "
+             "claim; committed together with the zones"},
     {"filters", HM_CONF_MAP, HM_CONF_LIST, .child = &hm_dns_filters_schema, .live = true,
-     .help = "what sees every query and its answer, in this order"},
-    {"threads", HM_CONF_INTEGER, .min = 1, .max = HM_DNS_THREADS_MAX,
-     .absent = "one for each processor", .help = "threads that answer over UDP"},
+     .help = "filters that process every query and its response, in this order"},
+    {"threads", HM_CONF_INTEGER, .min = 1, .max = HM_DNS_THREADS_MAX, .absent = "one per CPU",
+     .help = "number of threads that answer UDP queries"},
     {"udp_payload", HM_CONF_SIZE, .min = HM_DNS_UDP_MIN, .max = HM_DNS_UDP_MAX,
      .fallback = HM_AS_TEXT(HM_DNS_UDP_DEFAULT),
-     .help = "the largest answer over UDP; what is larger goes over TCP"},
+     .help = "maximum size of a UDP response; larger responses require TCP"},
     {"tcp_connections", HM_CONF_INTEGER, .min = 1, .max = 10000, .fallback = "256",
-     .help = "open TCP connections; one more closes the one that was silent for longest"},
+     .help = "maximum number of open TCP connections; at the limit, a new connection closes the "
+             "longest-idle connection"},
     {"tcp_idle", HM_CONF_DURATION, .min = 100, .max = 600 * 1000, .fallback = "10s",
-     .help = "how long a TCP connection may ask nothing"},
+     .help = "idle timeout for TCP connections"},
 };
 
 const struct hm_conf_schema hm_dns_schema = {keys, HM_COUNT(keys), "The DNS server of role `dns`."};
@@ -68,7 +69,7 @@ static void check_twice(const struct hm_conf_node *list, const struct hm_dns_set
         }
         hm_conf_error(errors,
                       twice[i].reverse ? &hm_conf_get(zone, "reverse")->origin : &zone->origin,
-                      "%szone '%s' is there twice: remove one", twice[i].reverse ? "reverse " : "",
+                      "duplicate %szone '%s': remove one entry", twice[i].reverse ? "reverse " : "",
                       HM_DNS_NAME_TEXT(&twice[i].name));
     }
 }
@@ -94,8 +95,8 @@ static void check_hosts(const struct hm_conf_node *list, const struct hm_dns_set
             const char *of = settings->zones[j].name;
             if (takes_hosts(zone, of)) {
                 hm_conf_error(errors, &node->origin,
-                              "zone '%s' would take the names of the hosts in zone '%s', "
-                              "NAME.host.%s: call it otherwise, or remove one",
+                              "zone '%s' conflicts with the host names of zone '%s' "
+                              "(NAME.host.%s): rename or remove one of the zones",
                               zone, of, of);
                 break;
             }
@@ -112,15 +113,15 @@ static void read_zones(const struct hm_conf_node *section, struct hm_dns_setting
     out->zones = hm_arena_alloc(&out->arena, list->count, sizeof *out->zones);
     for (const struct hm_conf_node *at = list->first; at; at = at->next) {
         if (out->zone_count == HM_DNS_ZONES_MAX) {
-            hm_conf_error(errors, &at->origin, "more than %u zones: remove what follows",
+            hm_conf_error(errors, &at->origin, "more than %u zones: remove the excess entries",
                           HM_DNS_ZONES_MAX);
             return;
         }
         of_cluster += hm_dns_has_cluster(at);
         if (of_cluster > HM_DNS_CLUSTER_ZONES_MAX) {
             hm_conf_error(errors, &at->origin,
-                          "more than %u zones with names of the cluster: write `sources: "
-                          "[records]` into those that need none",
+                          "more than %u zones publish cluster names: set `sources: [records]` in "
+                          "zones that do not need them",
                           HM_DNS_CLUSTER_ZONES_MAX);
             return;
         }
@@ -146,8 +147,8 @@ void hm_dns_settings_read(const struct hm_conf_node *section, const struct hm_co
     if (!section || hm_conf_get(section, "zones")->count == 0) {
         struct hm_conf_origin nowhere = {0};
         hm_conf_error(errors, root ? &hm_conf_get(root, "roles")->origin : &nowhere,
-                      "role dns needs a section 'dns' with its zones, such as dns: {zones: [{name: "
-                      "corp.internal}]}");
+                      "the dns role requires a 'dns' section with at least one zone, such as dns: "
+                      "{zones: [{name: corp.internal}]}");
         return;
     }
     bool threads_set = hm_conf_is_set(section, "threads");

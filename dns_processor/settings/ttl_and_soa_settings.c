@@ -10,16 +10,16 @@
 
 static const struct hm_conf_key ttl_keys[] = {
     {"service", HM_CONF_DURATION, .min = 0, .max = HM_DNS_TTL_MAX * 1000, .fallback = "5s",
-     .help = "how long others keep the addresses of services and virtual hosts"},
+     .help = "TTL of service and virtual host records"},
     {"host", HM_CONF_DURATION, .min = 0, .max = HM_DNS_TTL_MAX * 1000, .fallback = "60s",
-     .help = "how long they keep those of hosts, and PTR records"},
+     .help = "TTL of host and PTR records"},
     {"zone", HM_CONF_DURATION, .min = 1000, .max = HM_DNS_TTL_MAX * 1000, .fallback = "1h",
-     .help = "how long they keep SOA and NS records and the nameservers' addresses"},
+     .help = "TTL of SOA and NS records, and of nameserver addresses"},
     {"negative", HM_CONF_DURATION, .min = 0, .max = 86400 * 1000, .fallback = "5s",
-     .help = "how long they remember that a name or record is not there"},
+     .help = "TTL of negative answers (NXDOMAIN and NODATA)"},
 };
-const struct hm_conf_schema hm_dns_ttl_schema = {
-    ttl_keys, HM_COUNT(ttl_keys), "Times to live, by kind of record, in whole seconds."};
+const struct hm_conf_schema hm_dns_ttl_schema = {ttl_keys, HM_COUNT(ttl_keys),
+                                                 "TTLs by kind of record, in whole seconds."};
 
 static uint32_t seconds(const struct hm_conf_node *map, const char *name,
                         struct hm_conf_errors *errors)
@@ -27,7 +27,7 @@ static uint32_t seconds(const struct hm_conf_node *map, const char *name,
     hm_ms ms = hm_conf_duration(map, name);
     if (ms % 1000) {
         hm_conf_error(errors, &hm_conf_get(map, name)->origin,
-                      "%s is %llums, but DNS counts whole seconds: write %llus", name,
+                      "%s is %llums, but a TTL must be whole seconds: use %llus", name,
                       (unsigned long long)ms, (unsigned long long)ms / 1000 + 1);
     }
     return (uint32_t)(ms / 1000);
@@ -49,18 +49,18 @@ const struct hm_dns_soa_settings hm_dns_soa_defaults = {
 
 static const struct hm_conf_key keys[] = {
     {"contact", HM_CONF_TEXT, .absent = "hostmaster@ZONE",
-     .help = "the mail address of who looks after the zone"},
+     .help = "email address of the zone's administrator"},
     {"refresh", HM_CONF_DURATION, .min = 1000, .max = 28 * DAY_MS, .fallback = "1m",
-     .help = "how often secondaries look for changes of which nobody has told them"},
+     .help = "how often secondaries check for changes if they receive no NOTIFY"},
     {"retry", HM_CONF_DURATION, .min = 1000, .max = 28 * DAY_MS, .fallback = "10s",
-     .help = "how soon they try again when no server answers"},
+     .help = "how long secondaries wait before they retry a failed refresh"},
     {"expire", HM_CONF_DURATION, .min = 1000, .max = 365 * DAY_MS, .fallback = "7d",
-     .help = "how long they answer for the zone without hearing from its servers"},
+     .help = "how long secondaries keep serving the zone without a successful refresh"},
 };
 const struct hm_conf_schema hm_dns_soa_schema = {
     keys, HM_COUNT(keys),
-    "The SOA record of a zone and of its reverse zones, in whole seconds. `ttl` has how long "
-    "others keep it, and what is not there."};
+    "The SOA record of the zone and its reverse zones. Times are in whole seconds. The record's "
+    "TTL and the negative TTL are set under `ttl`."};
 
 /* Reads a mail address: the part before the @ is the first label, whatever dots it has (RFC 1035,
  * section 8). */
@@ -86,15 +86,16 @@ void hm_dns_soa_option(const struct hm_conf_node *zone, struct hm_buf *value,
     const char *text = hm_conf_text(soa, "contact");
     if (text && !read_contact(text, &contact)) {
         hm_conf_error(errors, &hm_conf_get(soa, "contact")->origin,
-                      "contact: '%s' is no mail address such as admin@corp.example", text);
+                      "contact: '%s' is not a valid email address, such as admin@corp.example",
+                      text);
     }
     for (size_t i = 0; i < 3; i++) {
         times[i] = (uint32_t)((hm_conf_duration(soa, keys[1 + i].name) + 999) / 1000);
     }
     if (times[2] <= times[0] + times[1]) {
         hm_conf_error(errors, &hm_conf_get(soa, "expire")->origin,
-                      "expire: %u s are over before secondaries have looked twice, after %u s: "
-                      "they would stop answering",
+                      "expire: %u s must be longer than refresh plus retry (%u s), or the zone "
+                      "expires on secondaries before they retry",
                       times[2], times[0] + times[1]);
     }
     hm_wire_put_bytes(value, hm_dns_name_bytes(&contact));

@@ -13,18 +13,19 @@
 
 static const struct hm_conf_key keys[] = {
     {"tsig", HM_CONF_DOMAIN, .required = true,
-     .help = "the key that signs the updates, as `hivemind dns key add` names it"},
+     .help = "name of the TSIG key that signs the updates (see `hivemind dns key add`)"},
     {"names", HM_CONF_TEXT, HM_CONF_LIST, .absent = "all names of the zone",
-     .help = "names within the zone, or whole ones with a final dot in its reverse zones. A label "
-             "`*` stands for any number of labels, also none: `_acme-challenge.*` are all names "
-             "that begin so, and `*.dev` is dev with all below it"},
+     .help = "names that the key may update: relative to the zone, or fully qualified with a "
+             "trailing dot for its reverse zones. A `*` label matches zero or more labels: "
+             "`_acme-challenge.*` matches every name that starts with that label, and `*.dev` "
+             "matches dev and its subdomains"},
     {"types", HM_CONF_TEXT, HM_CONF_LIST, .absent = "all types",
-     .help = "types of records, such as TXT"},
+     .help = "record types that the key may update, such as TXT"},
 };
 const struct hm_conf_schema hm_dns_update_schema = {
     keys, HM_COUNT(keys),
-    "What may be changed by DNS UPDATE with a key: records that people add. What the cluster "
-    "or a file supplies stays as it is."};
+    "Permits dynamic updates (DNS UPDATE) signed with a key. Updates can change only static "
+    "records, not records from the cluster or from a file."};
 
 /* ---- from the configuration ---- */
 
@@ -57,13 +58,13 @@ static bool read_name(const struct hm_conf_node *word, const struct hm_dns_name 
     if (hm_dns_name_parse_in(word->text, zone, out) != HM_OK ||
         (hm_dns_name_labels_before(out, zone) < 0 && hm_dns_name_labels_before(out, &arpa) < 0)) {
         hm_conf_error(errors, &word->origin,
-                      "names: '%s' is no name within the zone, such as _acme-challenge.*, or @ for "
-                      "the zone's own",
+                      "names: '%s' is not a name in the zone: use a name such as "
+                      "_acme-challenge.*, or @ for the zone apex",
                       word->text);
         return false;
     }
     if (!has_one_star(out)) {
-        hm_conf_error(errors, &word->origin, "names: '%s' has more than one *: leave one",
+        hm_conf_error(errors, &word->origin, "names: '%s' has more than one *: only one is allowed",
                       word->text);
         return false;
     }
@@ -75,7 +76,7 @@ static uint16_t read_type(const struct hm_conf_node *word, struct hm_conf_errors
     uint16_t type = hm_dns_type_read(word->text);
     if (!hm_dns_own_takes(type)) {
         hm_conf_error(errors, &word->origin,
-                      "types: '%s' is no type of records that can be added, such as TXT",
+                      "types: '%s' is not a record type that can be updated, such as TXT",
                       word->text);
     }
     return type;
@@ -99,8 +100,8 @@ static void put_words(const struct hm_conf_node *list, const struct hm_dns_name 
     for (const struct hm_conf_node *word = list->first; word; word = word->next) {
         if (count == WORDS_MAX) {
             hm_conf_error(errors, &word->origin,
-                          "%s: more than %u: write another grant for the rest", list->key->name,
-                          WORDS_MAX);
+                          "%s: more than %u entries: move the rest to another `update` entry",
+                          list->key->name, WORDS_MAX);
             break;
         }
         if (zone) {
@@ -130,12 +131,13 @@ void hm_dns_grants_option(const struct hm_conf_node *zone, struct hm_buf *value,
     for (const struct hm_conf_node *grant = list->first; grant; grant = grant->next) {
         struct hm_dns_name key = {0};
         if (count == GRANTS_MAX) {
-            hm_conf_error(errors, &grant->origin, "update: more than %u: join some", GRANTS_MAX);
+            hm_conf_error(errors, &grant->origin,
+                          "update: more than %u entries: combine some of them", GRANTS_MAX);
             break;
         }
         if (hm_dns_name_parse(hm_conf_text(grant, "tsig"), &key) != HM_OK) {
             hm_conf_error(errors, &hm_conf_get(grant, "tsig")->origin,
-                          "tsig: '%s' is too long for a key's name", hm_conf_text(grant, "tsig"));
+                          "tsig: the key name '%s' is too long", hm_conf_text(grant, "tsig"));
         }
         hm_wire_put_bytes(&grants[count], hm_dns_name_bytes(&key));
         put_words(hm_conf_get(grant, "names"), &name, &arena, &grants[count], errors);

@@ -44,8 +44,9 @@ static void read_sources(const struct hm_conf_node *zone, struct hm_buf *value,
     const char *own = NULL;
     for (const struct hm_conf_node *at = list->first; at; at = at->next) {
         if (at->schema && !hm_conf_is_set(at, "file")) {
-            hm_conf_error(errors, &at->origin,
-                          "sources: name one, as {file: /etc/hivemind/corp.zone}");
+            hm_conf_error(
+                errors, &at->origin,
+                "sources: empty entry: specify a source such as {file: /etc/hivemind/corp.zone}");
         }
         /* In this option a file counts as `records`; its exact precedence is in the option
          * `file`. */
@@ -58,7 +59,7 @@ static void read_sources(const struct hm_conf_node *zone, struct hm_buf *value,
         own = strcmp(word, "records") == 0 ? kind : own;
     }
     if (value->size && !hm_dns_sources_read(hm_buf_view(value), &sources)) {
-        hm_conf_error(errors, &list->first->origin, "sources: name each of them once");
+        hm_conf_error(errors, &list->first->origin, "sources: list each source only once");
     }
     if (sources == HM_DNS_SOURCES_CLUSTER_RECORDS) {
         hm_buf_clear(value);
@@ -77,8 +78,8 @@ static void read_dnssec(const struct hm_conf_node *zone, struct hm_buf *value,
     if (hm_dnssec_algorithm_find(hm_bytes_of_text(algorithm)) == HM_DNSSEC_ECDSAP256SHA256 &&
         !hm_p256_is_there()) {
         hm_conf_error(errors, &hm_conf_get(dnssec, "algorithm")->origin,
-                      "algorithm: %s needs " HM_P256_LIBRARY
-                      ": install Debian's package libgnutls30 on all dns nodes",
+                      "algorithm: %s requires " HM_P256_LIBRARY
+                      ": install the Debian package libgnutls30 on all DNS nodes",
                       algorithm);
     }
     if (hm_conf_is_set(dnssec, "key_lifetime")) {

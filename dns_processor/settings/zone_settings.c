@@ -32,76 +32,80 @@ static const char *const compat_words[] = {"consul", NULL};
 static const char *const source_words[] = {"cluster", "records", NULL};
 static const struct hm_conf_key source_keys[] = {
     {"file", HM_CONF_PATH, .absent = "none",
-     .help = "a zone file (master file), which is read at the start and by a reload"},
+     .help = "a zone file (master file), read at startup and on reload"},
     {"secondary", HM_CONF_MAP, .child = &hm_dns_primaries_schema, .absent = "none",
-     .help = "another server has the zone, all of which is taken from there"},
+     .help = "transfer the whole zone from a primary server"},
 };
 static const struct hm_conf_schema source_schema = {
     .keys = source_keys,
     .count = HM_COUNT(source_keys),
-    .help = "A source besides the words `cluster` and `records`: `{file: "
-            "/etc/hivemind/corp.zone}`, whose records are committed as the zone's other settings "
-            "are, at most 4 MiB; or alone `{secondary: {from: [10.0.0.1]}}`.",
+    .help =
+        "A source other than `cluster` and `records`. `{file: /etc/hivemind/corp.zone}` loads a "
+        "zone file of up to 4 MiB, which is committed with the zone's other settings. `{secondary: "
+        "{from: [10.0.0.1]}}` transfers the zone from a primary, and must be the only source.",
 };
 
 static const char *const algorithm_words[] = {"ed25519", "ecdsap256sha256", NULL};
 static const char *const denial_words[] = {"nsec", "compact", NULL};
 static const struct hm_conf_key dnssec_keys[] = {
     {"algorithm", HM_CONF_CHOICE, .choices = algorithm_words, .fallback = "ed25519",
-     .help = "of the zone's key; `ecdsap256sha256` is for registrars and resolvers that take no "
-             "Ed25519, and needs GnuTLS"},
+     .help = "signing algorithm. Use `ecdsap256sha256`, which requires GnuTLS, if your registrar "
+             "or resolvers do not support Ed25519"},
     {"denial", HM_CONF_CHOICE, .choices = denial_words, .fallback = "nsec",
-     .help = "how it is proved that a name is not there: `nsec` by the names beside it, so that "
-             "anybody can list all; `compact` by a signature for each such query. That costs time, "
-             "and a zone with `transfer` cannot have it"},
+     .help = "how to prove that a name does not exist. `nsec` lets anyone enumerate the zone. "
+             "`compact` prevents that by signing each negative answer, which uses more CPU time "
+             "and cannot be combined with `transfer`"},
     {"key_lifetime", HM_CONF_DURATION, .min = 30ll * 86400 * 1000, .max = 3650ll * 86400 * 1000,
-     .absent = "the key is replaced by `hivemind dns rollover` alone",
-     .help = "how old a key gets before another one takes its place; people still have to give its "
-             "DS record to the parent zone"},
+     .absent = "the key is replaced only by `hivemind dns rollover`",
+     .help = "key age at which a rollover starts automatically; you must still add the new DS "
+             "record to the parent zone"},
 };
 static const struct hm_conf_schema dnssec_schema = {dnssec_keys, HM_COUNT(dnssec_keys),
-                                                    "The zone is signed."};
+                                                    "DNSSEC signing of the zone."};
 
 static const struct hm_conf_key zone_keys[] = {
     {"name", HM_CONF_TEXT, /* no host name: as _msdcs.corp.example */
-     .required = true, .help = "the zone, such as `corp.internal`"},
+     .required = true, .help = "name of the zone, such as `corp.internal`"},
     {"nameservers", HM_CONF_IP, HM_CONF_LISTS, .names = HM_CONF_DOMAIN,
-     .absent = "the living dns nodes that name the zone, where they listen; at most 13",
-     .help = "the zone's name servers with their addresses, the first one the primary: a name "
-             "without a dot is within the zone, others are whole, and may be outside"},
-    {"ttl", HM_CONF_MAP, .child = &hm_dns_ttl_schema, .help = "times to live"},
+     .absent = "up to 13 live DNS nodes that configure the zone, at their listen addresses",
+     .help =
+         "the zone's nameservers and their addresses, with the primary first. A name without a dot "
+         "is relative to the zone. Other names are fully qualified and may be outside the zone"},
+    {"ttl", HM_CONF_MAP, .child = &hm_dns_ttl_schema, .help = "TTLs of the generated records"},
     {"soa", HM_CONF_MAP, .child = &hm_dns_soa_schema,
-     .help = "contact and times in the SOA record"},
+     .help = "contact address and timers of the SOA record"},
     {"reverse", HM_CONF_PREFIX, HM_CONF_LIST,
-     .help = "prefixes whose addresses get PTR records, to the hosts' names in this zone"},
+     .help =
+         "networks for which PTR records are generated, pointing to the host names in this zone"},
     {"max_answers", HM_CONF_INTEGER, .min = 1, .max = HM_DNS_ANSWERS_MAX,
      .fallback = HM_AS_TEXT(HM_DNS_ANSWERS), .unit = "addresses",
-     .help = "the most addresses in one answer; the next answer has others"},
+     .help = "maximum number of addresses in one answer; successive answers rotate through all "
+             "addresses"},
     {"none_healthy", HM_CONF_CHOICE, .choices = none_healthy_words, .fallback = "all",
      .help = "what to answer when no instance of a service is healthy"},
     {"sources", HM_CONF_CHOICE, HM_CONF_LIST, .choices = source_words, .child = &source_schema,
      .absent = "cluster, records",
-     .help = "where the zone's records come from: services, hosts and virtual hosts of the "
-             "cluster; records that are added; a zone file; another server. Where several have a "
-             "type at one name the first one wins"},
+     .help = "where the zone's records come from: the cluster's services, hosts and virtual hosts; "
+             "static records; a zone file; or a primary server. If several sources have records "
+             "with the same name and type, the first source takes precedence"},
     {"show", HM_CONF_MAP, .child = &hm_dns_show_schema, .absent = "all",
-     .help = "which services, hosts and virtual hosts of the cluster the zone has names for"},
+     .help = "which services, hosts and virtual hosts the zone publishes"},
     {"host_names", HM_CONF_FLAG, .fallback = "yes",
-     .help = "HOST.ZONE is the host, as HOST.host.ZONE is, if no service, site or record has that "
-             "name"},
+     .help = "also publish each host as HOST.ZONE, in addition to HOST.host.ZONE, unless a "
+             "service, virtual host or static record has that name"},
     {"records", HM_CONF_TEXT, HM_CONF_LIST,
-     .help = "records of at most 50 names, each as `mail 3600 MX 10 mx1`; `hivemind dns add` adds "
-             "others"},
+     .help = "static records for up to 50 names, such as `mail 3600 MX 10 mx1`; use `hivemind dns "
+             "add` for more"},
     {"dnssec", HM_CONF_MAP, .child = &dnssec_schema, .absent = "the zone is not signed",
-     .help = "`{}` signs the zone, so that resolvers can tell forged answers; `hivemind dns ds` "
-             "prints what its parent zone needs for that"},
+     .help = "set to `{}` to sign the zone with DNSSEC; `hivemind dns ds` prints the DS record for "
+             "the parent zone"},
     {"transfer", HM_CONF_MAP, .child = &hm_dns_transfer_schema, .absent = "none",
-     .help = "secondaries, which take the zone by AXFR and IXFR"},
+     .help = "secondaries that may transfer the zone with AXFR and IXFR"},
     {"update", HM_CONF_MAP, HM_CONF_LIST, .child = &hm_dns_update_schema, .absent = "none",
-     .help = "who may change records of the zone by DNS UPDATE (RFC 2136), and which"},
-    {"compat", HM_CONF_CHOICE, .choices = compat_words, .absent = "it has its own names alone",
-     .help = "the zone also has Consul's names, such as `web.service.consul`, as soon as all DNS "
-             "servers that name it say so"},
+     .help = "which keys may change which records with dynamic updates (RFC 2136)"},
+    {"compat", HM_CONF_CHOICE, .choices = compat_words, .absent = "no Consul names",
+     .help = "also serve Consul-style names, such as `web.service.consul`; takes effect when all "
+             "DNS servers of the zone have this setting"},
 };
 const struct hm_conf_schema hm_dns_zone_schema = {zone_keys, HM_COUNT(zone_keys),
                                                   "A zone that this node serves."};
@@ -151,14 +155,14 @@ static void read_addresses(const struct hm_conf_node *list, struct hm_arena *are
     for (const struct hm_conf_node *at = list->first; at; at = at->next) {
         if (out->addresses_count == HM_ZONE_ADDRESSES_MAX) {
             hm_conf_error(errors, &at->origin,
-                          "more than %u addresses of one nameserver: remove what follows",
+                          "more than %u addresses for one nameserver: remove the excess entries",
                           HM_ZONE_ADDRESSES_MAX);
             return;
         }
         if (!hm_addr_is_unicast(&at->addr)) {
             hm_conf_error(errors, &at->origin,
-                          "nameservers: nobody can be reached at %s: write the address of a dns "
-                          "node, or remove it",
+                          "nameservers: %s is not a unicast address: use the address of a DNS "
+                          "node, or remove the entry",
                           HM_IP_TEXT(&at->addr));
             continue;
         }
@@ -175,7 +179,8 @@ static void read_nameservers(const struct hm_conf_node *zone, const struct hm_dn
     for (const struct hm_conf_node *at = table->first; at; at = at->next) {
         struct hm_dns_name name;
         if (out->nameservers_count == HM_ZONE_NAMESERVERS_MAX) {
-            hm_conf_error(errors, &at->origin, "more than %u nameservers: remove what follows",
+            hm_conf_error(errors, &at->origin,
+                          "more than %u nameservers: remove the excess entries",
                           HM_ZONE_NAMESERVERS_MAX);
             return;
         }
@@ -205,20 +210,21 @@ static void read_reverse(const struct hm_conf_node *zone, struct hm_arena *arena
     out->reverse = hm_arena_alloc(arena, list->count, sizeof *out->reverse);
     for (const struct hm_conf_node *at = list->first; at; at = at->next) {
         if (out->reverse_count == HM_ZONE_PREFIXES_MAX) {
-            hm_conf_error(errors, &at->origin, "more than %u prefixes: remove what follows",
+            hm_conf_error(errors, &at->origin, "more than %u prefixes: remove the excess entries",
                           HM_ZONE_PREFIXES_MAX);
             return;
         }
         if (at->integer < 1) {
-            hm_conf_error(errors, &at->origin,
-                          "a reverse zone for all addresses: write a prefix of at least 1 bit");
+            hm_conf_error(
+                errors, &at->origin,
+                "a reverse zone cannot cover all addresses: use a prefix length of at least 1");
             continue;
         }
         zones += hm_dns_prefix_zones(&at->addr, (unsigned)at->integer);
         if (zones > REVERSE_MAX) {
             hm_conf_error(errors, &at->origin,
-                          "these prefixes come to more than %u reverse zones: write them so that "
-                          "they end where a label does, as /8, /16 or /24",
+                          "these prefixes need more than %u reverse zones: use prefix lengths on a "
+                          "label boundary, such as /8, /16 or /24",
                           REVERSE_MAX);
             return;
         }
@@ -240,7 +246,7 @@ static void read_vhosts_allow(const struct hm_conf_node *section, struct hm_byte
     for (const struct hm_conf_node *at = list->first; at; at = at->next) {
         struct hm_dns_name name;
         if (count == HM_ZONE_VHOSTS_ALLOW_MAX) {
-            hm_conf_error(errors, &at->origin, "more than %u domains: remove what follows",
+            hm_conf_error(errors, &at->origin, "more than %u domains: remove the excess entries",
                           HM_ZONE_VHOSTS_ALLOW_MAX);
             break;
         }
@@ -296,13 +302,14 @@ static bool read_line(char *line, const char *zone, const struct hm_dns_name *or
     const char *type_text = take_word(&line);
     if (hm_dns_name_parse_in(text, origin, &out->name) != HM_OK ||
         hm_dns_name_labels_before(&out->name, origin) < 0) {
-        hm_buf_printf(error, "'%s' is no name within the zone", text);
+        hm_buf_printf(error, "'%s' is not a name in the zone", text);
     } else if (!hm_dns_own_read_ttl(ttl_text, &out->ttl)) {
-        hm_buf_printf(error, "'%s' is no TTL of up to a week, such as 3600 or 1h", ttl_text);
+        hm_buf_printf(error, "invalid TTL '%s': expected up to one week, such as 3600 or 1h",
+                      ttl_text);
     } else if (hm_dns_text_type(type_text, &out->type, error) == HM_OK &&
                hm_dns_text_read(zone, type_text, line, rdata, error) == HM_OK &&
                !hm_dns_own_check(out->type, rdata->data, rdata->size)) {
-        hm_buf_printf(error, "%s records cannot be added there", type_text);
+        hm_buf_printf(error, "%s records are not allowed here", type_text);
     }
     out->rdata = hm_buf_view(rdata);
     return error->size == 0;
@@ -326,14 +333,14 @@ static void read_records(const struct hm_conf_node *zone, const struct hm_dns_na
                       out->name, origin, &record, &rdata, &error)) {
             hm_dns_content_take(&content, &record, found);
         } else {
-            hm_conf_error(found, &at->origin, "records: %.*s; a record is NAME TTL TYPE DATA",
+            hm_conf_error(found, &at->origin, "records: %.*s; the format is NAME TTL TYPE DATA",
                           HM_TEXT(error));
         }
     }
     hm_dns_content_finish(&content, errors);
     if (content.name_count > HM_DNS_FILE_NAMES_MAX) {
         hm_conf_error(errors, &list->origin,
-                      "records: more than %u names: add others by `hivemind dns add`",
+                      "records: more than %u names: add the rest with `hivemind dns add`",
                       HM_DNS_FILE_NAMES_MAX);
         content.name_count = 0;
     }
@@ -369,7 +376,7 @@ void hm_dns_record_of(const struct hm_conf_node *section, const struct hm_conf_n
     if (!has_room(&name)) {
         hm_conf_error(
             errors, &zone->origin,
-            "zone '%s' is too long a name: host.ZONE and NAME.host.ZONE must be names too",
+            "the zone name '%s' is too long: NAME.host.ZONE must also be a valid domain name",
             out->name);
         return;
     }

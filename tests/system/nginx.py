@@ -346,49 +346,49 @@ def test_bad_directives(nginx):
     http_head = "http {\naccess_log off; client_body_temp_path %(dir)s/t1;\n"
     cases = [
         ("hivemind { jion 1.2.3.4; }", 'unknown directive "jion" in "hivemind", did you mean "join"?', 4),
-        ("hivemind { frobnicate; }", 'in "hivemind", it takes key_file, join, listen,', 4),
+        ("hivemind { frobnicate; }", 'in "hivemind", expected key_file', 4),
         ("hivemind {\n}", '"hivemind" needs a "key_file", such as "key_file /etc/', 5),
         ("hivemind { key_file; }", 'invalid number of arguments in "key_file"', 4),
-        ("hivemind { key_file /nonexistent; }", 'cannot open the key file "/nonexistent", `hivemind keygen', 4),
-        ("hivemind {\nkey_file %(dir)s/open; }", "can be reached by others: chmod 0600, or for a container's secret "
+        ("hivemind { key_file /nonexistent; }", 'cannot open the key file "/nonexistent"; for a new cluster, create it with `hivemind keygen', 4),
+        ("hivemind {\nkey_file %(dir)s/open; }", "is accessible to other users: run chmod 0600, or set "
          '"mode: 0440"', 5),
         ("hivemind {\nkey_file %(dir)s/nokey; }", "does not contain a valid key", 5),
-        ("hivemind { listen here; }", '"listen" takes PORT', 4),
+        ("hivemind { listen here; }", '"listen" expects PORT', 4),
         ("hivemind { listen 1; listen 2; }", '"listen" directive is duplicate', 4),
-        ("hivemind { join 10.0.0.1, 10.0.0.2; }", 'with spaces between them, not "10.0.0.1,"', 4),
+        ("hivemind { join 10.0.0.1, 10.0.0.2; }", '[IP6]:PORT, not "10.0.0.1,"', 4),
         ("hivemind { join a [::1]:9610 b:9\n[::1]:99999; }", 'not "[::1]:99999"', 5),
         ("hivemind { state %(dir)s/open; }", "cannot use the directory %(dir)s/open: Not a "
          "directory; use a different data directory (`data_dir`, or `state` in nginx)", 4),
         ("hivemind { state %(dir)s/open/state; }", "cannot create the directory %(dir)s/open/state: "
          "Not a directory; name another", 4),
-        ("hivemind { advertise moon; }", '"advertise" takes IP', 4),
-        ("hivemind { advertise 0.0.0.0:9611; }", 'others reach this node, not "0.0.0.0:9611"', 4),
+        ("hivemind { advertise moon; }", '"advertise" expects', 4),
+        ("hivemind { advertise 0.0.0.0:9611; }", 'reach this node, not "0.0.0.0:9611"', 4),
         ("hivemind { sites maybe; }", 'invalid value "maybe" in "sites" directive', 4),
-        ("hivemind { name -x; }", '"name" takes letters', 4),
-        ("hivemind { name " + "0123456789abcdef" * 4 + "; }", 'at most 63, not "(hidden)"', 4),  # perhaps the key
+        ("hivemind { name -x; }", '"name" expects', 4),
+        ("hivemind { name " + "0123456789abcdef" * 4 + "; }", ', not "(hidden)"', 4),  # perhaps the key
         ("hivemind { key_file " + "0123456789abcdef" * 3 + "; }", '(hidden)", `hivemind keygen', 4),
         ("hivemind { key_file=" + "0123456789abcdef" * 4 + "; }", 'unknown directive "key_file=(hidden)"', 4),
-        (block.replace("state", f"socket /{'x' * 120}; state"), '"socket" names a shorter one', 4),
+        (block.replace("state", f"socket /{'x' * 120}; state"), 'control socket path is longer', 4),
         (block + block, '"hivemind" directive is duplicate', 5),
-        (block + http_head + "upstream a {\nhivemind servce=x;\n}}", "takes service=NAME or vhost=", 8),
-        (block + http_head + "upstream a {\nhivemind service=not_one!;\n}}", "a service has letters, digits", 8),
+        (block + http_head + "upstream a {\nhivemind servce=x;\n}}", "expects service=NAME or vhost=", 8),
+        (block + http_head + "upstream a {\nhivemind service=not_one!;\n}}", "a service name has", 8),
         *((block + http_head + f"upstream a {{\nhivemind service=x {rule};\n}}}}",
-           f'behind the name, not "{rule}"', 8)
+           f'NUMBER, not "{rule}"', 8)
           for rule in ["max_fails=x", "max_fails=", "fail_timeout=soon", "wait=long", "backup", "delay=", "errors=-1",
                        "distance=near", "dataset=a/b", "client=59.3", "client=north,east", "clients=$a",
                        "sticky=", "sticky=a=b", "sticky=$name", "sticky=" + "x" * 64]),
         *((block + http_head + f"upstream a {{ hivemind {first} sticky=srv; }}\nupstream b {{ hivemind service=y sticky=SRV; }}}}",
-           'upstreams "a" and "b" would take each other\'s cookie away', 8) for first in ["service=x", "vhost=$host"]),
-        (block + http_head + "upstream a {\nhivemind vhost=no_name..x;\n}}", "write a domain name", 8),
+           'upstreams "a" and "b" would overwrite', 8) for first in ["service=x", "vhost=$host"]),
+        (block + http_head + "upstream a {\nhivemind vhost=no_name..x;\n}}", "expected a domain name", 8),
         (block + http_head + "upstream a { keepalive 2;\nhivemind service=x;\n}}",
-         'must stand before "keepalive"', 8),
+         'must come before "keepalive"', 8),
         (block + http_head + "upstream a { hivemind service=x;\nserver 127.0.0.1:1;\n}}",
-         '"server" cannot stand beside "hivemind"', 7),
+         '"server" cannot be combined with "hivemind"', 7),
         *((block + http_head + f"upstream a {{ hivemind service=x;\n{method}; }}}}",
-           'upstream "a" balances by "hivemind": remove the other method', 7)
+           'upstream "a" is load balanced by "hivemind"', 7)
           for method in ["least_conn", "ip_hash", "hash $uri", "random", "keepalive 2; least_conn",
                          "least_conn; keepalive 2", "sticky cookie id"]),
-        (http_head + "upstream a {\nhivemind service=x;\n}}", 'needs a "hivemind { }" block', 7),
+        (http_head + "upstream a {\nhivemind service=x;\n}}", '"hivemind { }" block is required', 7),
     ]
     (nginx.dir / "open").write_text("ab" * 32)
     (nginx.dir / "open").chmod(0o644)
@@ -421,8 +421,8 @@ def test_example(nginx):
         run = subprocess.run([NGINX, "-t", "-p", nginx.dir, "-c", nginx.dir / "example.conf"],
                              stderr=subprocess.PIPE, text=True)
         expect(run.returncode, 0, run.stderr)
-        expect("DNS leads the visitors of all the cluster's sites" in run.stderr, warned, run.stderr)
-    expect("a group can read the key" in run.stderr, (nginx.dir / "key").stat().st_gid != 0, run.stderr)
+        expect("resolve to this nginx" in run.stderr, warned, run.stderr)
+    expect("is group-readable" in run.stderr, (nginx.dir / "key").stat().st_gid != 0, run.stderr)
 
 
 def test_unreachable_state(nginx):
@@ -432,7 +432,7 @@ def test_unreachable_state(nginx):
     (nginx.dir / "closed").mkdir(mode=0o700)
     nginx.write(CONFIG.replace("state %(state)s;", "state %(dir)s/closed/state;"))
     nginx.start()
-    until("it is said", lambda: "no node runs, the routing table stays as it is" in nginx.log())
+    until("it is said", lambda: "the routing table is not updated" in nginx.log())
     nginx.stop()
     (nginx.dir / "error.log").unlink()
     nginx.write(CONFIG)
@@ -443,11 +443,11 @@ def test_routes(nginx, ports):
     expect((status["services"], status["complete"]), ([], False), "an empty table")
     expect(nginx.get("/", "shop.example")[0], 502, "a virtual host that may exist")
     expect(nginx.get("/app")[0], 502, "an unknown service")
-    assert 'has no endpoint (service "web") when this nginx last heard from the cluster' in nginx.log()
+    assert 'has no available instance (service "web"), according to the last known' in nginx.log()
     assert 'upstream: "http://app/app"' in nginx.log(), "the group stands for the endpoint"
     expect(nginx.feed(endpoint(ports[0], state="draining")), "ok")
     expect(nginx.get("/app")[0], 502, "nothing but draining endpoints")
-    assert 'hivemind: service "web" has no endpoint (service "web") while' in nginx.log()
+    assert 'hivemind: service "web" has no available instance (service "web") while' in nginx.log()
     expect(nginx.get("/", "shop.example")[0], 404, "an unknown virtual host")
     expect(nginx.feed(endpoint(ports[0]), endpoint(ports[1], service="api"),
                       endpoint(ports[2], state="suspect"), "vhost Shop.Example web",
@@ -690,7 +690,7 @@ def test_reload(nginx, ports):
             load.more()
             expect(nginx.feed(endpoint(ports[2]), "vhost shop.example web"), "ok")
         load.more()
-    assert '"table_size" has no effect any more' in nginx.log()
+    assert '"table_size" is obsolete' in nginx.log()
     expect(nginx.get("/app"), (200, str(ports[2])))
     until("datagrams", nginx.echo)
 
@@ -738,8 +738,8 @@ def test_accidents_with_files(nginx, ports):
             reload(nginx)
             load.more()
             expect(nginx.feed(endpoint(ports[0]), "vhost shop.example web"), "ok")
-            until("the write has ended", lambda: not table.is_dir() or "is not kept in" in nginx.log())
-    assert "is not kept in" in nginx.log(), "what a directory in its place does"
+            until("the write has ended", lambda: not table.is_dir() or "cannot save the routing table" in nginx.log())
+    assert "cannot save the routing table" in nginx.log(), "what a directory in its place does"
     reload(nginx)
     expect(nginx.feed(endpoint(ports[3]), "vhost shop.example web"), "ok")
     assert table.is_file()

@@ -117,12 +117,12 @@ def check_wildcard(nginx, other, cluster, ports, https, pages, pass_time):
         account.write_text(f"kid-1:{ACCOUNT}\n")
         on = "on", "--yes", "--directory", nginx.authority.url, "--eab", account, "--wildcard"
         try:
-            assert "do not have it: `hivemind dns zones`" in https(*on, "other.example")
+            assert "cannot obtain a wildcard" in https(*on, "other.example")
             # The first order is cut off, and has left its record.
             nodes[0].ask("dns add", "wild.example", "_acme-challenge", 0, "TXT", "left")
             nginx.authority.processes[0].send_signal(signal.SIGSTOP)
             said = https(*on, "Wild.example")
-            assert "are:\n  *.wild.example\n" in said and "certificates are ordered" in said, said
+            assert ":\n  *.wild.example\n" in said and "HTTPS is enabled" in said, said
             until("it is ordered", lambda: "asks the authority" in https("list"))
             cut = [node_pid(one) for one in (nginx, other)]
             for one in nginx, other:
@@ -138,7 +138,7 @@ def check_wildcard(nginx, other, cluster, ports, https, pages, pass_time):
             assert "secret" not in https("list") + (nginx.authority.dir / "log").read_text()
             until("no proof is left", lambda: "_acme-challenge" not in nodes[0].ask("dns list", "wild.example").stdout)
             nodes[0].ask("dns add", "wild.example", "_acme-challenge.led", 60, "CNAME", "elsewhere.example.")
-            assert "certificates are ordered" in https(*on, "led.wild.example")
+            assert "HTTPS is enabled" in https(*on, "led.wild.example")
             until("the reason is told", lambda: "CNAME" in https("list"))
             https("add", nginx_https.Authority(nginx.dir / "own").make("own", "secret.wild.example", days="1"))
             until("its own one is shown, which curl does not trust", lambda: pages("secret.wild.example") == [None] * 2)
@@ -146,7 +146,7 @@ def check_wildcard(nginx, other, cluster, ports, https, pages, pass_time):
             expect(pages("secret.wild.example"), [str(ports[1])] * 2, "that has expired")
             assert "has expired" not in https("list")
             pass_time(-DAY)
-            assert "no longer" in https("off", "--wildcard", "wild.example") and "no longer" in https("off", "--wildcard", "led.wild.example")
+            assert "disabled" in https("off", "--wildcard", "wild.example") and "disabled" in https("off", "--wildcard", "led.wild.example")
         except BaseException:
             print((nginx.authority.dir / "log").read_text()[-3000:], https("list"))
             raise
@@ -172,7 +172,7 @@ def check_pauses(nginx, https, clock, pass_time):
         said = pool.submit(https, "renew", "shop.example")
         concurrent.futures.wait([said], timeout=1)
         nginx.authority.processes[0].send_signal(signal.SIGCONT)
-    assert "is ordered, committed" in said.result(), said.result()
+    assert "requested, committed" in said.result(), said.result()
     for count in range(1, 6):
         def pause(count=count):
             tries = re.findall(rf"order shop\.example is \+(\d+) {count} \S+: ", events(nginx))
@@ -215,18 +215,18 @@ def check_full(nginx, cluster, ports, https):
     maker = nginx_https.Authority(nginx.dir / "maker")
     numbers = itertools.count()
     for size in 100, 10, 1:
-        while "certificate until" in https("add", maker.make("many", *(f"s{next(numbers)}.example" for _ in range(size)))):
+        while "added a certificate" in https("add", maker.make("many", *(f"s{next(numbers)}.example" for _ in range(size)))):
             pass
-    assert "certificate until" in https("add", maker.make("many", "s7.example"))
-    assert "1,000 sites have a certificate" in https("add", maker.make("many", "fresh.example"))
+    assert "added a certificate" in https("add", maker.make("many", "s7.example"))
+    assert "limit of 1,000 certificates" in https("add", maker.make("many", "fresh.example"))
     before = cpu_time(nginx)
     assert https("list").count("\n") > 1000
     assert cpu_time(nginx) - before < 0.5, "the node answers nobody else meanwhile"
     certificate = visit(nginx, "shop.example", "/", "-w", "%{certs}")
-    assert "certificates are ordered" in https("on", "--yes", "--directory", nginx.authority.url)
+    assert "HTTPS is enabled" in https("on", "--yes", "--directory", nginx.authority.url)
     until("the one whose orders had failed is renewed", lambda: visit(nginx, "shop.example", "/", "-w", "%{certs}") not in (None, certificate))
     cluster.publish(f"web {ports[0]} shop.example late {ports[0]} late.shop.example")
-    until("it says why", lambda: re.search(r"order late.shop.example is .*1,000 sites have a certificate", events(nginx)))
+    until("it says why", lambda: re.search(r"order late.shop.example is .*limit of 1,000 certificates", events(nginx)))
 
 
 def test_orders(nginx, cluster, ports):
@@ -285,24 +285,24 @@ def test_orders(nginx, cluster, ports):
         nginx.authority = other.authority = Authority(nginx.dir / "acme", nginx.values["proof"])
         on = "on", "--yes", "--directory", nginx.authority.url
         until("the added one is removed, whose key is lost", lambda: "no certificate" in https("remove", "*.wiki.example", to=other))
-        until("both have the key", lambda: "certificates are ordered" in https(*on, "--zone", "none.example", to=other))
+        until("both have the key", lambda: "HTTPS is enabled" in https(*on, "--zone", "none.example", to=other))
         said = https("on", "--yes", "--zone", "none.example")
-        assert "those of the last authority stay" in said and "virtual hosts: none" in said, said
-        assert "not switched on for this zone alone" in https("off", "--zone", "nome.example")
-        assert "no longer ordered by this cluster for none.example" in https("off", "--zone", "none.example")
-        assert "a zone is a domain name" in https("on", "--yes", "--zone", "nonsense..x")
-        assert "`--directory URL` names another authority" in https("on", "--yes", "--zone", "home.arpa")
+        assert "previous CA" in said and "virtual hosts: none" in said, said
+        assert "not enabled separately" in https("off", "--zone", "nome.example")
+        assert "HTTPS is disabled for none.example" in https("off", "--zone", "none.example")
+        assert "invalid zone" in https("on", "--yes", "--zone", "nonsense..x")
+        assert "`--directory URL`" in https("on", "--yes", "--zone", "home.arpa")
         nginx.stop()
         said = https(*on, to=other)
-        assert "certificates are ordered" in said and "use --zone" in said, said
-        until("it says so", lambda: "third-nginx: the authority is not trusted: `hivemind help https`" in https("list", to=other))
+        assert "HTTPS is enabled" in said and "use --zone" in said, said
+        until("it says so", lambda: "third-nginx: the TLS certificate of the CA is not trusted" in https("list", to=other))
         assert '"fix": "hivemind https on' in https("list", "--format", "json", to=other), "doctor names it"
         nginx.start()
         until("both have HTTPS", lambda: pages("shop.example") == [str(ports[0])] * 2)
         assert plain("shop.example") == ["200 "] * 2, "another nginx may have no certificate yet"
         assert https("export", "shop.example").endswith(" KEY-----\n"), "nothing follows the PEM text"
         said = https(*on, "--zone", "Example")
-        assert "certificates are ordered" in said and "are:\n  blocked.example\n  shop.example\n" in said, said
+        assert "HTTPS is enabled" in said and ":\n  blocked.example\n  shop.example\n" in said, said
         until("the authority's words are told", lambda: "forbidden by policy" in https("list"))
         https(*on, "--zone", "Example")
         until("it is asked again at once", lambda: '"fix": "hivemind https on' in https("list", "--format", "json"))
@@ -315,7 +315,7 @@ def test_orders(nginx, cluster, ports):
         ordered = re.findall("order .* third-nginx", events(nginx))
         other.start()
         certificates = pages("shop.example", "-w", "%{certs}")
-        until("it says so", lambda: "no certificate is ordered here" in subprocess.run(
+        until("it says so", lambda: "does not request certificates" in subprocess.run(
             [HIVEMIND, "status", "--socket", other.dir / "node.sock"], capture_output=True, text=True, check=False).stdout)
         expect(pages("shop.example", "-w", "%{certs}"), certificates)
         other.stop()
@@ -353,12 +353,12 @@ def test_orders(nginx, cluster, ports):
 
         def knows_authorities(count):  # a command is answered when its change is committed, and the node may have that later
             until("the node has the change", lambda: https("export", "").split("\n")[0].count("://") == count)
-        assert "no longer" in https("off")
+        assert "disabled" in https("off")
         knows_authorities(0)
         said = https("account", "rotate")
         assert "cannot rotate the ACME account" in said and "`hivemind https on`" in said, said
         for zone in (), ("--zone", "example"):
-            until("it is on again", lambda zone=zone: "certificates are ordered" in https(*on, *zone))
+            until("it is on again", lambda zone=zone: "HTTPS is enabled" in https(*on, *zone))
         knows_authorities(2)
         # One authority ends it, and the next one does not: the command says where orders fail now.
         (waits / "busy/uacme").write_text("#!/bin/sh\nmkdir once\n")
@@ -380,9 +380,9 @@ def test_orders(nginx, cluster, ports):
         (nginx.dir / "uacme").chmod(0o644)
         for _ in range(2):
             said = https("account", "rotate")
-            assert "ordered by a new account" in said, said
+            assert "new ACME account" in said, said
         cluster.publish(f"web {ports[0]} shop.example lone {ports[1]} lone.example")
-        until("who lacks uacme is told", lambda: re.search("^lone.example .*uacme is missing here", https("list"), re.M))
+        until("who lacks uacme is told", lambda: re.search("^lone.example .*uacme is not installed", https("list"), re.M))
         (nginx.dir / "uacme").chmod(0o755)
 
         # A reload, and the end of the node that orders.
@@ -472,9 +472,9 @@ def test_orders(nginx, cluster, ports):
             return not asked.exists()
         until("it was asked about all", is_done, 60)
         nginx.authority.processes[0].send_signal(signal.SIGSTOP)
-        assert "another certificate for shop.example is ordered" in https("renew", "Shop.example")
+        assert "renewal of the certificate for shop.example" in https("renew", "Shop.example")
         until("the authority is asked for another one", lambda: "asks the authority" in https("list"))
-        assert "is ordered already" in https("renew", "shop.example")
+        assert "already in progress" in https("renew", "shop.example")
         expect(pages("shop.example", "-w", "%{certs}"), certificates)
         nginx.authority.processes[0].send_signal(signal.SIGCONT)
         until("it is there", lambda: not set(certificates) & set(pages("shop.example", "-w", "%{certs}")))
@@ -507,13 +507,13 @@ def test_orders(nginx, cluster, ports):
         until("both pause", lambda: len(set(re.findall(r"order anew\.example is .* (\S+): silent", events(nginx)))) == 2)
         silent.unlink()
         said = https("account", "rotate")
-        assert "ordered by a new account" in said, said
+        assert "new ACME account" in said, said
         until("the pause ends with the account", lambda: pages("anew.example") == [str(ports[1])] * 2)
         pass_time(60)
         until("both redirect there", lambda: plain("ahead.example") == ["307 https://ahead.example/?a"] * 2)
         check_greedy(nginx, cluster, ports, https, pages)
         check_pauses(nginx, https, clock, pass_time)
-        assert "no longer" in https("off")
+        assert "disabled" in https("off")
         until("none redirects", lambda: plain("shop.example") == ["200 "] * 2)
         clock.write_text("0")  # as that of the DNS servers
         check_wildcard(nginx, other, cluster, ports, https, pages, pass_time)

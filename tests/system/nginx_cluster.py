@@ -183,7 +183,7 @@ def test_own_user(nginx, cluster, ports):
     nginx.write(f"user daemon;\n{CONFIG}")
     said = subprocess.run(nginx.command("-t"), check=True, stderr=subprocess.PIPE, text=True).stderr
     shutil.chown(nginx.dir / "key", "root")
-    assert f"workers can read the key file \"{nginx.dir}/key\"" in said, said
+    assert f"the key file \"{nginx.dir}/key\" is owned by the worker user" in said, said
     for user in "root", "daemon", "bin":
         nginx.write(f"user {user};\n{CONFIG}")
         old = node_pid(nginx)
@@ -275,7 +275,7 @@ def test_leaves(nginx, cluster, ports):
     remove = [HIVEMIND, "https", "remove", "*.wiki.example", *command[2:]]  # of test_https: it would be lost
     until("there is none", lambda: subprocess.run(remove, check=False, capture_output=True).returncode == 3)
     until("it is a member, and leaves", lambda: subprocess.run(command, check=False, capture_output=True, timeout=15).returncode == 0)
-    until("it is told", lambda: "its last table stays until nginx is reloaded" in nginx.log())
+    until("it is told", lambda: "the node has left the cluster" in nginx.log())
     status = subprocess.run([HIVEMIND, "status", *command[2:]], check=False, capture_output=True, text=True, timeout=15)
     assert "left the cluster" in status.stdout, status
     expect(nginx.get("/", "shop.example"), (200, str(ports[0])))
@@ -354,12 +354,12 @@ def test_links_in_the_state(nginx, cluster, ports):
     linked("of-root", lambda state: (state / "node").symlink_to(other), "cannot open the directory %s/node",
            "root")  # nginx's user may have moved it there
     linked("hard", lambda state: ((state / "node").mkdir(), (state / "node" / "lock").hardlink_to(other / "lock")),
-           "the owner of %s/node cannot write there")
+           "%s/node is not writable")
     nginx.values["state"] = state = str(other / "node")
     subprocess.run(["mount", "-t", "tmpfs", "-o", "ro", "none", state], check=True)
     nginx.write(CONFIG)
     nginx.start()
-    until("the reason", lambda: f"cannot give the directory {state} to the user {NODE_USER}: Read-only" in nginx.log())
+    until("the reason", lambda: f"cannot change the owner of the directory {state} to {NODE_USER}: Read-only" in nginx.log())
     nginx.stop()
     subprocess.run(["umount", state], check=True)
     nginx.values["state"] = before
@@ -445,7 +445,7 @@ def test_few_rights(nginx, cluster, ports):
         until("the next node", lambda old=old: node_pid(nginx) not in (None, old))
         follows(nginx, cluster, ports[0])
         nginx.stop()
-        assert "cannot be used" not in nginx.log()[before:], "the last table"
+        assert "cannot load the saved table" not in nginx.log()[before:], "the last table"
     nginx.start()
 
 

@@ -143,23 +143,23 @@ def test_certificates(hivemind, nginx, cluster, ports):
 
     # What cannot be right is refused, and says why.
     shop, wiki = authority.make("shop", "Shop.example", "www.shop.example"), authority.make("wiki", "*.wiki.example")
-    until("both can read keys", lambda: all("no certificate in it" in ask("add", authority.dir / "shop.key", node=one)[1]
+    until("both can read keys", lambda: all("no certificate found:" in ask("add", authority.dir / "shop.key", node=one)[1]
                                             for one in both))
-    assert "has expired, on 20" in https("add", authority.make("old", "shop.example", days="-1"), code=2)
-    assert "is valid only from 2090-01-01" in https("add", authority.postdate("shop", "20900101000000Z"), code=2)
-    assert "belongs to another certificate" in https("add", authority.dir / "shop.crt", authority.dir / "wiki.key", code=2)
-    assert "no private key in it" in https("add", authority.dir / "shop.crt", code=2)
-    assert "names no site" in https("add", authority.dir / "root.pem", authority.dir / "root.key", code=2)
+    assert "expired on 20" in https("add", authority.make("old", "shop.example", days="-1"), code=2)
+    assert "is not valid before 2090-01-01" in https("add", authority.postdate("shop", "20900101000000Z"), code=2)
+    assert "does not match" in https("add", authority.dir / "shop.crt", authority.dir / "wiki.key", code=2)
+    assert "no unencrypted private key" in https("add", authority.dir / "shop.crt", code=2)
+    assert "no DNS names" in https("add", authority.dir / "root.pem", authority.dir / "root.key", code=2)
     assert "cannot read /nonexistent" in https("add", "/nonexistent", code=1)
-    assert "no certificate for this site; `hivemind https list`" in https("remove", "shop.example", code=3)
+    assert "no certificate found for this site" in https("remove", "shop.example", code=3)
     alone = authority.make("alone", "shop.example", extension="authorityInfoAccess=caIssuers;URI:http://ca.example/issuer")
-    assert "take fullchain.pem" in https("add", alone), "certbot's cert.pem lacks the certificate that browsers need"
+    assert "fullchain.pem" in https("add", alone), "certbot's cert.pem lacks the certificate that browsers need"
 
     said = https("add", shop, node=other)
-    assert said.startswith("certificate until 20") and "for shop.example, www.shop.example, committed (log index" in said, said
+    assert said.startswith("added a certificate valid until 20") and "for shop.example, www.shop.example, committed" in said, said
     said = [line.split(maxsplit=4) for line in https("list").splitlines()[1:]]
     expect([(line[0], line[4]) for line in said],
-           [("shop.example", "served"), ("www.shop.example", "no service has announced this site")])
+           [("shop.example", "served"), ("www.shop.example", "unused: no service has this virtual host")])
     until("both have it", lambda: pages("shop.example") == [str(ports[0])] * 2)
     shown = subprocess.run(["openssl", "s_client", "-connect", f"127.0.0.1:{nginx.values['https']}", "-servername", "shop.example."],
                            stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False).stdout

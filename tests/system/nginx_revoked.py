@@ -62,8 +62,8 @@ def test_nginx_is_revoked(cluster, stack):
         roots.write((own.dir / "root.pem").read_text())
     done(control, "announce", "web", str(port), "--vhost", SITES[0], "--vhost", SITES[1])
     added = own.make("own", "own.example")
-    until("it is added", lambda: "certificate until" in https(first, "add", added))
-    assert "are ordered" in https(first, "on", "--yes", "--directory", authority.url)
+    until("it is added", lambda: "added a certificate" in https(first, "add", added))
+    assert "HTTPS is enabled" in https(first, "on", "--yes", "--directory", authority.url)
 
     def serves(nginx):
         nginx.authority = authority
@@ -97,15 +97,15 @@ def test_nginx_is_revoked(cluster, stack):
     until("it has a new private key", lambda: key_of(first) != old)
     assert secrets(first)[1:] == stolen == secrets(thief) and key_of(thief) == old
     assert not has_account() and accounts() == ["1", "2"]
-    assert re.findall(r"(\S+) .*revoked machine knows", https(first, "list")) == ["own.example"]
+    assert re.findall(r"(\S+) .*revoked machine has", https(first, "list")) == ["own.example"]
 
     away.start()
     until("it has the new certificate", lambda: key_of(away) == key_of(first))
-    assert "private key that a revoked machine knows" in https(away, "add", added)
-    assert "certificate until" in https(away, "add", own.make("next", "own.example"))
+    assert "a revoked machine has this private key" in https(away, "add", added)
+    assert "added a certificate" in https(away, "add", own.make("next", "own.example"))
     until("nothing is exposed", lambda: "revoked" not in https(first, "list"))
     assert (authority.dir / "log").read_text().count("Issued certificate") == 2
-    assert "by a new account" in https(first, "account", "rotate")
+    assert "new ACME account" in https(first, "account", "rotate")
 
 
 def test_image_from_before_the_keys(cluster, stack):
@@ -134,7 +134,7 @@ def test_no_other_name_of_the_role_gets_its_secret(cluster, stack):
     back = add_nginx(cluster, stack, "back", waits=False, more="sites off;")
     until("it is allowed", lambda: control.ask("allow", "back", "nginx", "no-sites").returncode == 0)
     front = add_nginx(cluster, stack, "front")
-    until("it is added", lambda: "certificate until" in https(front, "add", nginx_https.Authority(
+    until("it is added", lambda: "added a certificate" in https(front, "add", nginx_https.Authority(
         cluster.dir / "own").make("own", "own.example")))
     until("both have the secret", lambda: list((back.dir / "state").rglob("nginx-keys")))
     for role in "nginx", "no-sites":
@@ -153,7 +153,7 @@ def test_the_thief_deletes_records(cluster, stack):
     first.authority = Authority(cluster.dir / "acme", first.values["proof"])
     stack.callback(first.authority.stop)
     done(control, "announce", "web", str(port), "--vhost", SITES[0], "--vhost", SITES[1])
-    until("it is on", lambda: "are ordered" in https(first, "on", "--yes", "--directory", first.authority.url))
+    until("it is on", lambda: "HTTPS is enabled" in https(first, "on", "--yes", "--directory", first.authority.url))
     until("it serves", lambda: all(visit(first, site) == str(port) for site in SITES), 60)
     stolen, old, thief = secrets(first), https(first, "export", SITES[0]), admit_puppet(cluster, "nginx")
     thief.do(WRITE, "https", f"order {SITES[1]}", "99999999999999")

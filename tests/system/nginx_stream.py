@@ -127,26 +127,26 @@ def test_refusals(nginx):
         run = subprocess.run([*nginx.command("-t"), "-c", nginx.dir / "bad"], stderr=subprocess.PIPE, text=True)
         assert run.returncode == 1 and re.search(message, run.stderr), (message, run.stderr)
 
-    for wrong, message in [("hivemind db", "takes service=NAME"), ("hivemind service=a!", "nobody can announce"),
-                           *((f"hivemind service=db {word}", f'"stream" takes close=failing.* not "{word}"')
+    for wrong, message in [("hivemind db", "expects service=NAME"), ("hivemind service=a!", "invalid name"),
+                           *((f"hivemind service=db {word}", f'"stream" upstream accepts .*close=failing.* not "{word}"')
                              for word in ("close=all", "wait=1s", "sticky=a")),
-                           ("least_conn; hivemind service=db", "without another balancing method"),
-                           *((f"hivemind service=db; {more}", 'remove "server" and other methods .* in .*bad:')
+                           ("least_conn; hivemind service=db", "another load balancing method"),
+                           *((f"hivemind service=db; {more}", 'remove "server" and other load balancing methods .* in .*bad:')
                              for more in ("least_conn", "hash $remote_addr", "server 127.0.0.1:1"))]:
         refused(BOTH.replace("hivemind vhost=$ssl_preread_server_name", wrong), message)
-    refused(LOAD + "events { } stream { upstream a { hivemind service=db; } }", 'needs a "hivemind { }" block')
+    refused(LOAD + "events { } stream { upstream a { hivemind service=db; } }", '"hivemind { }" block is required')
     code = pathlib.Path(MODULE).read_bytes()
     build = re.search(rb"\d+\.\d+\.\d+-[0-9a-f]{12}", code)[0]
     other = build[:-12] + b"0" * 12
     for old, new, message in (build, other, other.decode()), (b"ngx_hivemind_build\0", b"ngx_hivemind_other\0", "an older release"):
         (nginx.dir / "other.so").write_bytes(code.replace(old, new))
-        refused(BOTH.replace("%(module)s", "%(dir)s/other.so"), f"is of build {build.decode()}, ngx_hivemind.so of {message}: install both")
+        refused(BOTH.replace("%(module)s", "%(dir)s/other.so"), f"(build {build.decode()}) does not match ngx_hivemind.so ({message}): install both")
     (nginx.dir / "error.log").unlink()
 
 
 def test_tcp(nginx, one, two):
     expect(Session(nginx, "plain").port(), None, "no instance")
-    assert 'hivemind: service "db" has no endpoint' in nginx.log()
+    assert 'hivemind: service "db" has no available instance' in nginx.log()
     dead = free_ports(2)
     nginx.feed(db(one.port), db(two.port), *map(db, dead))
     expect({Session(nginx, "plain").port() for _ in range(40)}, {one.port, two.port})
@@ -221,7 +221,7 @@ def test_tls(nginx, one, two):
     nginx.feed(db(port), "closed mail.example db")
     expect([ask_by_name(nginx, "mail.example", source) for source in ("127.0.0.1", "127.0.0.2")], [None, "mail.example"])
     expect(Session(nginx, "tls", b"GET / HTTP/1.0\r\n\r\n").port(), None, "by its service")
-    assert '"mail.example" is not for 127.0.0.1' in nginx.log() and '"db" is not for 127.0.0.1' in nginx.log()
+    assert '"mail.example" denies access to 127.0.0.1' in nginx.log() and '"db" denies access to 127.0.0.1' in nginx.log()
 
 
 def test_close(nginx, one, two):
@@ -258,7 +258,7 @@ def test_close(nginx, one, two):
         until(f"{lines} end them", lambda: not are_open(closing[:1] + closing[2:]))
         expect(len(are_open(plain)), 4, "off by default")
         closing, plain = begin()
-    said = f'has taken 127.0.0.1:{one.port} out of service "db": close=failing ends the connection [a-z ]*, client'
+    said = f'127.0.0.1:{one.port} was removed from service "db", closing the connection .close=failing. [a-z ]*, client'
     expect(len(re.findall(said, nginx.log())), 3 * 6, "each at once, also those with a rate limit")
     # With vhost= sessions follow the name, although their instance lives on.
     both = db(one.port), endpoint(one.port, "renamed"), endpoint(two.port, "new")

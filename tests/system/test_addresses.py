@@ -281,7 +281,7 @@ def test_all_follow():
         until("it is ready", control.is_healthy)
         assert control.facts()["dns.listen.absent"].startswith("10.9.0.53:53: ")
         notes = control.json("doctor", "-c", control.file)["notes"]
-        assert any("contains 10.9.0.53:53: this machine does not have it now" in note["what"] for note in notes), notes
+        assert any("contains 10.9.0.53:53: not currently assigned" in note["what"] for note in notes), notes
 
         config = cluster.dir / "nginx.conf"
         config.write_text(f"""load_module {BUILD}/nginx/ngx_hivemind.so; user root; daemon off; events {{ }}

@@ -479,14 +479,14 @@ def test_what_is_around_the_daily_backup():
             return sorted(one.name for one in (here / path).iterdir())
 
         far = f"nas:{here}/nas"
-        assert "not saved: lost: no replica answers" in save(far, "a1")
+        assert "cannot back up these datasets: lost." in save(far, "a1")
         assert files("var/backups/hivemind/store") == ["blog.gz"] and not (here / "var/blog.gz").exists()
         assert files("nas/hivemind-n1-a1/store") == ["blog.gz"]
         os.chown(here / "var/backups/hivemind/id", 1, 1)
         save(far, "a1")
         assert (here / "nas/hivemind-n1-a1/id").stat().st_uid == 0, "NFS does not let root give files an owner"
         assert (here / "nas/hivemind-n1-a1/control.backup").stat().st_nlink == 1, "exFAT and many shares have no hard links"
-        assert "`hivemind role add store`, then run this again" in save(far, "a1", "rows /var/backups/hivemind", GONE=f"{here}/gone"), \
+        assert "`hivemind role add store`" in save(far, "a1", "rows /var/backups/hivemind", GONE=f"{here}/gone"), \
             "the only machine with the role is a member of the restored cluster for some seconds"
         save(far, "a1", ROWS="row " + os.urandom(100).hex())
         os.utime(here / "var/backups/hivemind/store/blog.gz", (0, 0))  # its machine was away for weeks
@@ -508,19 +508,19 @@ def test_what_is_around_the_daily_backup():
         assert clock.exists(), "who takes over the node is root by the name that it gives itself"
         (here / "var/backups/hivemind/rows-of-blog").touch()
         os.utime(here / "var/backups/hivemind/store/blog.gz", (0, 0))
-        assert "not saved: blog lost: " in save(far, "a1") and files("nas/hivemind-n1-a1/store") == ["before", "blog.gz"], \
+        assert "cannot back up these datasets: blog lost." in save(far, "a1") and files("nas/hivemind-n1-a1/store") == ["before", "blog.gz"], \
             "a restore of blog was interrupted: its rows are in the backup alone"
         save(far, "b2")
         assert files("nas") == ["hivemind-n1-a1", "hivemind-n1-b2"], "the backup of the cluster before is still there"
         assert files("var/backups") == ["hivemind", "hivemind-a1", "hivemind.lock"]
-        assert f"is not copied to {far}: " in save(far, "b2", ROOM="0")
+        assert f"cannot copy the backup to {far}: " in save(far, "b2", ROOM="0")
         assert (here / "nas/hivemind-n1-b2/control.backup").read_text() == "b2\n" and len(files("nas")) == 2
-        assert "`ssh nas` as root has to work" in save(far, "b2", WHY="Host key verification failed."), "as with each new place"
-        assert f"is not copied to {far}: that takes too long" in save(far, "b2", SILENT="yes")
+        assert "`ssh nas` must work as root" in save(far, "b2", WHY="Host key verification failed."), "as with each new place"
+        assert f"cannot copy the backup to {far}: timed out" in save(far, "b2", SILENT="yes")
         for lock, is_own in ("var/backups", False), ("var/backups/hivemind.lock", True):
             with subprocess.Popen(["flock", here / lock, "sh", "-c", "echo; read end"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as other:
                 other.stdout.readline()
-                assert ("another backup or restore runs here" in save(far, "b2")) == is_own, "any user may lock the directory"
+                assert ("another backup or restore" in save(far, "b2")) == is_own, "any user may lock the directory"
                 other.communicate()
         assert (here / "var/backups/hivemind.lock").stat().st_mode & 0o777 == 0o600
         shutil.rmtree(here / "var/backups/hivemind")
@@ -543,11 +543,11 @@ def test_what_is_around_the_daily_backup():
         (here / "shared/hivemind-n1-b2").mkdir()
         for second in range(int(time.time()), int(time.time()) + 60):
             (here / f"shared/before-{second}-hivemind-n1-b2").symlink_to("elsewhere")
-        assert "is not copied" in save(f"{here}/shared", "b2") and not files("shared/elsewhere"), "root has followed a link"
+        assert "cannot copy" in save(f"{here}/shared", "b2") and not files("shared/elsewhere"), "root has followed a link"
         (here / "nas").rename(here / "disk")
-        assert "is not copied" in save(far, "b2") and not (here / "nas").exists()
+        assert "cannot copy" in save(far, "b2") and not (here / "nas").exists()
         (here / "nas").mkdir()
-        assert "is the place mounted?" in save(far, "b2") and not files("nas")
+        assert "previous copy is missing" in save(far, "b2") and not files("nas")
 
 
 def test_what_is_newer_than_the_backup():

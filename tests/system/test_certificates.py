@@ -127,7 +127,7 @@ def test_script():
                 ("ok", "", "certificate\nkey\n"),
                 ("no DNS server", r'"detail": "no \"proof\" is there"', "no 'proof' is there\n"),
                 ("unknown", '{"type": "urn:ietf:params:acme:error:dns", "detail": "NXDOMAIN looking up TXT"}',
-                 "the Internet does not know example.org: at the domain's provider add NS records that lead to the DNS servers here\n")):
+                 "the CA cannot resolve example.org: add NS records that point to the DNS servers of this cluster at your DNS provider\n")):
             order = pathlib.Path(place, f"hivemind-acme-{len(proved)}")
             order.mkdir()
             env = {**os.environ, "DIR": str(order), "SITE": "*.example.org", "URL": "https://ca", "PROOF": "dns-01", "HAS": "", "EAB": "ID:KEY",

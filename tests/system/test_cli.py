@@ -432,10 +432,10 @@ def test_modules_are_asked():
                         "dns: {zones: [{name: a.test}, {name: A.test}]}\n")
         said = expect(2, "check-config", file,
                       said=f"{file}:3:11: voters is 4, but must be an odd number").stderr
-        assert f"{file}:4:31: zone 'a.test' is there twice" in said, said
+        assert f"{file}:4:31: duplicate zone 'a.test'" in said, said
         file.write_text(f"key_file: {valid_key()}\nroles: [dns]\n")
-        expect(2, "check-config", file, said=f"{file}:2:1: role dns needs a section 'dns' with "
-               "its zones, such as dns: {zones: [{name: corp.internal}]}")
+        expect(2, "check-config", file, said=f"{file}:2:1: the dns role requires a 'dns' section with "
+               "at least one zone, such as dns: {zones: [{name: corp.internal}]}")
         # The example is one.
         file.write_text(f"key_file: {valid_key()}\nroles: [dns]\ndns: {{zones: [{{name: corp.internal}}]}}\n")
         expect(0, "check-config", file)

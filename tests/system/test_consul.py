@@ -838,12 +838,12 @@ def test_dns_names():
             assert "source: service web in zone consul\n" in told and re.search(r"\na +\S+:8080 +yes", told), told
         assert "source: host in zone consul\n" in first.ask("dns query", "a.node.consul", "--trace").stdout
         done = first.ask("dns add", "consul", "web.service", "1m", "SRV", "0 0 1 x")
-        assert "is a service of the cluster, which supplies its SRV records" in done.stderr, done
+        assert "is a service of the cluster, which generates its SRV records" in done.stderr, done
         servers[1] = second
         node = cluster.add("b", other, "dns", f"join: ['127.0.0.1:{own}']\n" + section(second, "")).start()
         until("nobody has them", lambda: answers("web.service.consul") == (NXDOMAIN, []))
         assert answers("web.consul")[0] == NOERROR
-        assert "without Consul's names until all" in first.facts()["dns.zone.consul"]
+        assert "Consul names are not served" in first.facts()["dns.zone.consul"]
         node.file.write_text(node.text.replace("name: consul", "name: consul, compat: consul"))
         node.signal(signal.SIGHUP)
         until("all have them", has_names)
@@ -868,7 +868,7 @@ def test_dns_names_stay():
             assert done.returncode == 1 and f"is a {what} of the cluster" in done.stderr, done
         for name in ("service", "node", "web.service"):
             done = node.ask("dns add", "consul", name, 60, "NS", "x.")
-            assert done.returncode == 1 and "names of the cluster's hosts and services" in done.stderr, done
+            assert done.returncode == 1 and "reserved for the cluster's hosts and services" in done.stderr, done
 
 
 if __name__ == "__main__":

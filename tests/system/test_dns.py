@@ -73,11 +73,11 @@ def test_a_reload_commits_the_file():
         founded = until("all agree", lambda: len(set(servers.ttls())) == 1 and servers.ttls()[0])
         assert founded in (5, 7)
         odd = 2 if founded == 5 else 0
-        until("it says so", lambda: "not as in the file (ttl.service" in servers.zone(odd))
+        until("it says so", lambda: "differs from the configuration (ttl.service" in servers.zone(odd))
         assert f"{12 - founded}s in the file, {founded}s committed" in servers.zone(odd)
-        assert servers.nodes[odd].logged('msg="zone differs"')
+        assert servers.nodes[odd].logged('msg="zone configuration differs"')
         for i in {0, 1, 2} - {odd} - ({1} if founded == 7 else set()):
-            assert servers.zone(i).startswith("as in the file, committed at "), servers.zone(i)
+            assert servers.zone(i).startswith("matches the configuration (log index "), servers.zone(i)
         before = until("one serial", servers.one_serial)
 
         # Another file changes nothing before it is reloaded, and then the answers of all.
@@ -85,7 +85,7 @@ def test_a_reload_commits_the_file():
         assert servers.ttls() == [founded] * 3 and servers.one_serial() == before
         servers.rewrite(1, section(servers.dns[1], "9s"))
         until("all answer so", lambda: servers.ttls() == [9, 9, 9])
-        until("it is agreed", lambda: servers.zone(1).startswith("as in the file"))
+        until("it is agreed", lambda: servers.zone(1).startswith("matches the configuration"))
         until("the others differ", lambda: "5s in the file, 9s committed" in servers.zone(0))
         after = until("one serial", servers.one_serial)
         assert after > before
@@ -99,7 +99,7 @@ def test_a_reload_commits_the_file():
         until("it answers", lambda: servers.ttls() == [9, 9, 9])
         until("it says so", lambda: "3s in the file, 9s committed" in servers.zone(1))
         notes = servers.nodes[1].json("doctor", "-c", servers.nodes[1].file)["notes"]
-        assert any("`hivemind dns commit corp.internal` commits" in note["what"] for note in notes), notes
+        assert any("`hivemind dns commit corp.internal`" in note["what"] for note in notes), notes
         until("one serial", servers.one_serial)
         # A reload for other reasons commits nothing: that would take back what others have changed since.
         for node in servers.nodes:
@@ -109,10 +109,10 @@ def test_a_reload_commits_the_file():
                   node.log.read_text().count('msg="configuration read"') > before)
         assert servers.ttls() == [9, 9, 9]
         done = servers.nodes[1].ask("dns commit", "corp.internal")
-        assert done.returncode == 0 and "is as in this node's file" in done.stdout, done
+        assert done.returncode == 0 and "is committed" in done.stdout, done
         until("all answer so", lambda: servers.ttls() == [3, 3, 3])
         until("one serial", servers.one_serial)
-        assert "whose file is to be committed" in servers.control.ask("dns commit", "corp.internal").stderr
+        assert "does not have the dns role" in servers.control.ask("dns commit", "corp.internal").stderr
         assert servers.nodes[1].ask("dns commit", "lab.internal").returncode == 3
 
 
@@ -160,8 +160,8 @@ def test_zone_that_shows_tags():
                            "_web._tcp.example.org. SRV 10 100 80 h1.host.example.org."])
         until("secondaries get the same", lambda: whole() == with_web)
         told = host.ask("dns query", "db.example.org", "--trace").stdout
-        assert "it shows only services and hosts with the tag public" in told, told
-        assert "it has none of the tags that the zone shows" in told, told
+        assert "publishes only services and hosts with the tag public" in told, told
+        assert "has none of the tags" in told, told
 
         def common_serial():
             """The serial of both servers' transfers, if they agree. Only then is it in both IXFR histories."""
@@ -185,7 +185,7 @@ def test_zone_that_shows_tags():
         # Another server's file ends it.
         servers.rewrite(1, split(servers.dns[1]).replace("show: {tags: [public]}, ", ""))
         until("all is shown", lambda: codes("db.example.org", "c1.host.example.org") == [NOERROR] * 2)
-        until("the other file differs", lambda: "not as in the file (show)" in servers.zone(0, "example.org"))
+        until("the other file differs", lambda: "differs from the configuration (show)" in servers.zone(0, "example.org"))
 
 
 def test_a_bad_file_changes_nothing():
@@ -196,10 +196,10 @@ def test_a_bad_file_changes_nothing():
         twice = section(server, "9s") + "    - name: Corp.Internal\n"
         servers.rewrite(0, "log_level: debug\n" + twice)
         line = servers.nodes[0].text[:servers.nodes[0].text.index("    - name: Corp")].count("\n") + 1
-        place = f"{servers.nodes[0].file}:{line}:7: zone 'corp.internal' is there twice"
+        place = f"{servers.nodes[0].file}:{line}:7: duplicate zone 'corp.internal'"
         until("the finding is told", lambda: servers.nodes[0].logged(place))
         assert servers.nodes[0].logged("invalid configuration, reload skipped")
-        assert servers.ttls() == [5] and servers.zone(0).startswith("as in the file")
+        assert servers.ttls() == [5] and servers.zone(0).startswith("matches the configuration")
         done = hivemind("check-config", servers.nodes[0].file)
         assert done.returncode == 2 and place in done.stderr, done
         # Another zone comes and goes without a restart.
@@ -220,7 +220,7 @@ def test_virtual_hosts_outside_are_refused():
         assert announce(host, "shop", 80, "--vhost", "buy.corp.internal").returncode == 0
         until("it is served", lambda: ask(server, "buy.corp.internal", A)[0] == NOERROR)
         # What is refused changes nothing, and says what to do. A dns node is asked about it, and the control node knows it.
-        for vhost, way in (("shop.example", "write `vhosts_allow: [corp.internal, shop.example]` under `dns:`"),
+        for vhost, way in (("shop.example", "`vhosts_allow: [corp.internal, shop.example]` under `dns:`"),
                            ("web", "did you mean web.corp.internal?"), ("(a).example", "is not a valid lowercase domain name\n")):
             done = announce(host, "web", 81, "--vhost", vhost)
             assert done.returncode == 1 and f"{vhost} is " in done.stderr, done
@@ -311,20 +311,20 @@ def test_a_zone_that_nobody_names_is_forgotten():
 
         # While it is named nothing happens, and who names it is told.
         done = host.ask("dns forget", "lab.internal", "--yes")  # passed on to a dns node
-        assert done.returncode == 1 and "still named by d2, d3: " in done.stderr, done
+        assert done.returncode == 1 and "still configured on d2, d3. " in done.stderr, done
         told, others = ([(z["zone"], z["index"], z["configured_by"]) for z in node.json("dns zones")] for node in (host, d1))
         assert told == others
         servers.rewrite(1, section(servers.dns[1]))
         until("one is left", lambda: namers("lab.internal") == [["d3"]])
         done = d1.ask("dns forget", "lab.internal", "--yes")
-        assert done.returncode == 1 and "still named by d3: " in done.stderr, done
+        assert done.returncode == 1 and "still configured on d3. " in done.stderr, done
         assert ask(servers.dns[2], "www.lab.internal", A)[0] == NOERROR
         # A node that is gone stands in nobody's way; nothing is done without a yes.
         d3.kill()
         until("it is removed", lambda: all("d3" not in node.members() for node in (host, d1)))
         done = d1.ask("dns forget", "Lab.internal.")
         assert done.returncode == 1 and "nothing was changed" in done.stderr, done
-        assert "d3 named it and failed" in done.stdout and namers("lab.internal") == [["d3"]], done
+        assert "d3 had the zone configured and failed" in done.stdout and namers("lab.internal") == [["d3"]], done
         done = host.ask("dns forget", "Lab.internal.", "--yes", "--format", "json")
         assert done.returncode == 0 and '"zone": "lab.internal"' in done.stdout, done
         until("it is gone", lambda: namers("lab.internal") == [])
@@ -335,7 +335,7 @@ def test_a_zone_that_nobody_names_is_forgotten():
             done.stderr, done
         assert d1.ask("dns forget", "lab.internal", "--yes").returncode == 3
         done = host.ask("dns forget", "lab.internal", "--yes")
-        assert done.returncode == 3 and "no zone lab.internal is committed" in done.stderr, done
+        assert done.returncode == 3 and "zone lab.internal does not exist" in done.stderr, done
         # One that comes back with it in its file founds it.
         d3.start()
         until("it is founded", lambda: namers("lab.internal") == [["d3"]])
@@ -437,7 +437,7 @@ def test_no_quorum_at_the_start():
         third.start()
         until("three voters", lambda: servers.control.facts().get("control.voters") == "3")
         servers.rewrite(0, section(server) + "    - name: old.internal\n")
-        until("it is committed", lambda: servers.zone(0, "old.internal").startswith("as in the file"))
+        until("it is committed", lambda: servers.zone(0, "old.internal").startswith("matches the configuration"))
         servers.rewrite(0, section(server))
         until("nobody names it", lambda: node.json("dns zones")[1] ==
               {"zone": "old.internal", "index": node.json("dns zones")[1]["index"], "configured_by": []})
@@ -449,11 +449,11 @@ def test_no_quorum_at_the_start():
               lambda: ask(server, "web.lab.internal", A)[0] == SERVFAIL)
         assert servers.zone(0, "lab.internal") == "not committed yet: not served"
         done = node.ask("dns forget", "old.internal", "--yes", "--timeout", "500ms")
-        assert done.returncode == 5 and "not known to be committed" in done.stderr, done
+        assert done.returncode == 5 and "cannot confirm" in done.stderr, done
         assert ask(server, "x.corp.internal", A)[0] == NXDOMAIN  # as it is committed
         second.start()
-        until("both are committed", lambda: servers.zone(0).startswith("as in the file") and
-              servers.zone(0, "lab.internal").startswith("as in the file"))
+        until("both are committed", lambda: servers.zone(0).startswith("matches the configuration") and
+              servers.zone(0, "lab.internal").startswith("matches the configuration"))
         until("the new one is answered", lambda: ask(server, "web.lab.internal", A)[0] == NXDOMAIN)
 
 
@@ -484,21 +484,21 @@ def test_query_tells_why():
         assert announce(servers.control, "db", 81, "--vhost", "b.corp.internal", "--address", "10.1.0.5").returncode == 0
         until("the other one leads there", lambda: "A 10.1.0.5\n" in query("b.corp.internal").stdout)
         told = query("shop.corp.internal", "A", "--trace").stdout
-        assert re.search(r"10.1.0.5:81 +no +it was announced for other virtual hosts", told), told
+        assert re.search(r"10.1.0.5:81 +no +announced for other virtual hosts", told), told
         assert "A 10.1.0.5" not in told and "A 10.1.0.5\n" in query("db.corp.internal").stdout, told
         assert query("x.corp.internal").stdout == "no records: NXDOMAIN\n"
-        assert "in no zone" in query("example.com", "TXT", "--trace").stdout
+        assert "not in any zone" in query("example.com", "TXT", "--trace").stdout
         for node in servers.control, *servers.nodes:
             until("one who serves the zone tells", lambda n=node: "source: zone lab.internal itself\n" in
                   n.ask("dns query", "lab.internal", "SOA", "--trace").stdout)
         until("the doctor names a zone that d1 lacks", lambda: "note: dns-zones: zone lab.internal: answered by d2, "
               "but not by d1" in servers.control.ask("doctor").stdout)
         told = query("_db._tcp.corp.internal", "A", "--trace").stdout
-        assert "records of other types" in told and "max_answers" not in told, told
+        assert "other record types" in told and "max_answers" not in told, told
         soa = query("corp.internal", "SOA").stdout
         assert re.fullmatch(r"corp\.internal\. 3600 IN SOA \S+\. hostmaster\.corp\.internal\. \d+( \d+){4}\n", soa), soa
         done = query("db.corp.internal", "nonsense")
-        assert done.returncode != 0 and "no type of record" in done.stderr, done
+        assert done.returncode != 0 and "invalid record type" in done.stderr, done
         servers.nodes[1].kill()
         until("nobody answers for its zone any more", lambda: "no DNS server serves zone lab.internal" in
               servers.control.ask("doctor").stdout)

@@ -71,7 +71,7 @@ def test_import_answers_as_nsd():
         directory = pathlib.Path(folder)
         (node,), (server,) = start(cluster)
         done = node.ask("dns import", write_files(directory), ZONE)
-        assert done.returncode == 0 and "serial 2024010101; the next ones here are later" in done.stdout, done
+        assert done.returncode == 0 and "serial 2024010101. The cluster continues" in done.stdout, done
         until("the serial has risen", lambda: 2024010102 <= (serial(server, ZONE) or 0) < 2024010200)
         port = free_ports(1)[0]
         nsd = Nsd(directory, port, FILE)
@@ -154,9 +154,9 @@ def test_import_changes():
         until("the rest is answered", lambda: ask(server, f"web.{ZONE}", 15)[0] == NOERROR)
 
         path.write_text("$TTL 1h\nnew A 10.0.0.1\nwww A 10.0.0.1\n")
-        assert "www has records here that cannot stand beside" in imports(code=1)
+        assert "www has existing records that conflict" in imports(code=1)
         path.write_text("$TTL 1h\nnew A 10.0.0.1\nbad A 10.0.0\n")
-        assert f"{path}:3:1: this is no data of a A record" in imports(code=2)
+        assert f"{path}:3:1: this is not valid A record data" in imports(code=2)
         path.write_bytes(b"\0\0\0\2 ) (\n")  # as BIND's secondaries keep a zone
         assert "named-compilezone -f raw" in imports(code=2)
         path.write_text("$TTL 1h\n" + "".join(f"h{i} A 10.0.0.1\n" for i in range(10001)))
@@ -180,7 +180,7 @@ def test_import_changes():
         assert commits == [(256, 0), (44, 212), (0, 88)], commits
         for text in "", "; Transfer failed.\n", "www.other.example. 60 A 10.0.0.1\n":
             path.write_text(text)  # a download that failed, another zone: that would remove all records
-            assert "has no records of the zone" in imports("--replace", code=2)
+            assert "contains no records for zone" in imports("--replace", code=2)
 
 
 def test_export_is_loaded():
@@ -239,28 +239,28 @@ a.old A 10.0.0.5
 mail A 10.0.0.6
 """)
         expected = [f"lab.{ZONE} MX", f"x.lab.{ZONE} A", f"y.x.lab.{ZONE} TXT", f"*.wild.{ZONE} NS",
-                    f"www.dev.{ZONE} is in zone dev.{ZONE}"]
+                    f"www.dev.{ZONE} belongs to zone dev.{ZONE}"]
         for options in ("--dry-run",), ():
             told = node.json("dns import", path, ZONE, *options)["not_served"]
             assert sorted(line.split(":")[0].split(",")[0] for line in told) == sorted(expected), told
         text = node.ask("dns list", ZONE).stdout
-        assert all(text.count(f"Not answered now: {line}") == 1 for line in expected) and text.count("Not answered") == 5, text
+        assert all(text.count(f"Not served: {line}") == 1 for line in expected) and text.count("Not served") == 5, text
         assert "a.old" not in text, text
         for words, why in ((("lab", 60, "MX", "10 a"), f"lab.{ZONE} has NS records"),
-                           (("www.dev", 60, "MX", "10 a"), f"is in zone dev.{ZONE}"),
+                           (("www.dev", 60, "MX", "10 a"), f"belongs to zone dev.{ZONE}"),
                            (("mail2", 60, "MX", "10 a"), ""),
-                           (("mail2", 60, "NS", "ns.lab"), "has MX records, which nobody would find")):
+                           (("mail2", 60, "NS", "ns.lab"), "has MX records, which the new record would hide")):
             done = node.ask("dns add", ZONE, *words)
             assert (done.returncode == 0) == (not why) and why in done.stderr, (words, done)
         path.write_text("$TTL 1h\na MX 10 192.0.2.25\nb MX 10 192.0.2.25.\nc CNAME 4.lab\n")
         told = node.ask("dns import", path, ZONE, "--dry-run").stdout
-        assert "lead to an address, as MX and CNAME cannot: 1." in told, told
+        assert "1 records, such as MX or CNAME, have an IP address" in told, told
         path.write_text("$TTL 1h\nmail SSHFP 1 1 00\n")
         assert f"mail.{ZONE}: the SSHFP data is malformed" in node.ask("dns import", path, ZONE).stderr
         path.write_text("$TTL 1h\n@ DNAME other.example.\n")
         told = node.ask("dns import", path, f"dev.{ZONE}").stdout
-        assert "becomes an alias" in told and "Not answered" not in told + node.ask("dns list", f"dev.{ZONE}").stdout, told
-        assert "cannot stand there" in node.ask("dns add", ZONE, "@", 60, "DNAME", "other.example.").stderr
+        assert "becomes an alias" in told and "Not served" not in told + node.ask("dns list", f"dev.{ZONE}").stdout, told
+        assert "at the zone apex" in node.ask("dns add", ZONE, "@", 60, "DNAME", "other.example.").stderr
 
 
 def test_warning_for_records_that_leave_the_zone():
@@ -326,26 +326,26 @@ def test_file_is_a_source():
         for text in "", "$ORIGIN other.example.\na 1h A 10.0.0.1\n":  # a failed download, and the wrong file
             path.write_text(text)
             done = system.hivemind("check-config", nodes[0].file)
-            assert done.returncode != 0 and f"has no records of the zone {ZONE}" in done.stderr + done.stdout, done
+            assert done.returncode != 0 and f"contains no records for zone {ZONE}" in done.stderr + done.stdout, done
         path.write_text("@ 1h SOA . . 1 1 1 1 1\n")
         assert system.hivemind("check-config", nodes[0].file).returncode == 0, "the way out"
         path.write_text(changed + "bad A 10.0.0\n")
         done = system.hivemind("check-config", nodes[0].file)
         assert done.returncode != 0 and f"{path}:" in done.stderr + done.stdout and "10.0.0" in done.stderr + done.stdout, done
         nodes[0].signal(signal.SIGHUP)
-        until("it is told", lambda: nodes[0].logged("is no data of a A record"))
+        until("it is told", lambda: nodes[0].logged("is not valid A record data"))
         assert addresses(servers[0], "new") == ["10.0.0.4"]
         assert nodes[0].stop() == 0  # with a broken file it starts: what is committed stays
         nodes[0].start()
         until("the content before is answered", lambda: addresses(servers[0], "new") == ["10.0.0.4"])
-        assert "not read, as it has errors" in nodes[0].facts()[f"dns.file.{ZONE}"]
+        assert "not loaded" in nodes[0].facts()[f"dns.file.{ZONE}"]
 
         path.write_text(FILE)
         nodes[0].file.write_text(nodes[0].text.replace("[cluster, records, {file", "[cluster, {file").replace("}]}]}", "}, records]}]}"))
         nodes[0].signal(signal.SIGHUP)
         until("the file comes first", lambda: addresses(servers[1], "last") == ["10.0.0.9"])
         done = nodes[1].ask("dns add", ZONE, "mail", 60, "A", "10.0.0.1")
-        assert done.returncode == 1 and "by the configuration" in done.stderr, done
+        assert done.returncode == 1 and "in the zone's configuration" in done.stderr, done
 
         assert nodes[1].ask("dns commit", ZONE).returncode == 0
         for server in servers:
@@ -382,7 +382,7 @@ def test_files_of_other_servers():
         until("one more is delegated", lambda: dig(dns, "www.one-more", "A")[2][1])
 
         system.os.mkfifo(pipe := pathlib.Path(folder) / "pipe")
-        for include, why in (cluster.key, f"{path}:4:1: $INCLUDE: not all who may read {path} may read {cluster.key}: give both the same owner"), (pipe, f"{pipe}: not a regular file"):
+        for include, why in (cluster.key, f"{path}:4:1: $INCLUDE: {path} is readable by users who cannot read {cluster.key}"), (pipe, f"{pipe}: not a regular file"):
             path.write_text(f"{text}$INCLUDE {include}\n")
             node.signal(signal.SIGHUP)
             until("it is told", lambda w=why: node.logged(w.split(": ", 1)[1]))
@@ -399,7 +399,7 @@ def test_many_zones():
                     "".join(f"    - {{name: z{i}.example{sources}}}\n" for i in range(count)))
         refused = cluster.add("refused", control, "control, dns", write(65, ""))
         done = system.hivemind("check-config", refused.file)
-        assert done.returncode and "more than 64 zones with names of the cluster: write `sources" in done.stderr, done
+        assert done.returncode and "more than 64 zones publish cluster names" in done.stderr, done
         node = cluster.add("n1", control, "control, dns, store", write(400, ", sources: [{file: /nowhere}]")).start()
         until("the last one is served", lambda: serial(("127.0.0.1", dns), "z399.example"))
         facts = node.facts()
@@ -416,7 +416,7 @@ def test_many_zones():
         before = other.log.read_text().count('"zone committed"')
         other.signal(signal.SIGHUP)
         until("all are committed again", lambda: other.log.read_text().count('"zone committed"') >= before + 400)
-        assert "9s" not in "".join(line for line in other.log.read_text().splitlines() if "zone differs" in line)
+        assert "9s" not in "".join(line for line in other.log.read_text().splitlines() if "zone configuration differs" in line)
 
 
 def test_reload_adds_zones():
@@ -455,9 +455,9 @@ def test_one_broken_file():
         node = cluster.add("n1", control, "control, host, dns", "control: {bootstrap: true}\ndns: {listen: "
                            f"['127.0.0.1:{dns}'], threads: 1, zones: [{', '.join(zones)}]}}\n").start()
         until("the good one is answered", lambda: (ask(("127.0.0.1", dns), "a.good.internal", A) or (0, []))[1])
-        assert "not read" in node.facts()["dns.file.broken.internal"]
+        assert "not loaded" in node.facts()["dns.file.broken.internal"]
         done = node.ask("announce", "a", 80)  # a name of the file
-        assert "a.good.internal has A records of its own" in done.stderr, done
+        assert "a.good.internal has static A records" in done.stderr, done
         assert node.logged('reason="a.good.internal is a service of the cluster'), "and not: added records are no source"
 
 

@@ -76,10 +76,10 @@ def test_findings():
     with Cluster() as cluster:
         place = len("  - ") + 1
         for text, column, finding in (
-                ("acl: {zones: [corp.internal]}", 0, "acl names nobody"),
-                ("log: {sample: 1}", 6, "sample is a part of all queries"),
+                ("acl: {zones: [corp.internal]}", 0, "acl is empty"),
+                ("log: {sample: 1}", 6, "sample must be a percentage"),
                 ("rrl: {slip: 2}", 0, "responses_per_second"),
-                ("plugin: {file: /nowhere.so}", 9, "filter /nowhere.so cannot be loaded"),
+                ("plugin: {file: /nowhere.so}", 9, "cannot load filter /nowhere.so"),
                 ("rll: {slip: 2}", 0, "did you mean 'rrl'"),
                 ("{nsid: {}, chaos: {}}", 11, "mutually exclusive"),
                 ("{}", 0, "acl")):

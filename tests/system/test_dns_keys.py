@@ -99,7 +99,7 @@ def test_every_server_knows_a_key():
         # The control node has all records, and cannot read this one.
         assert first.stop() == 0
         done = control.ask("dns key export", "ns2")
-        assert done.returncode == 1 and "only on a node with role dns" in done.stderr, done
+        assert done.returncode == 1 and "on a node with the dns role" in done.stderr, done
         raw = base64.b64decode(secret)
         files = [path for path in control.data.rglob("*") if path.is_file()]
         assert files and not any(raw in path.read_bytes() or secret.encode() in path.read_bytes() for path in files)
@@ -168,9 +168,9 @@ def test_all_servers_are_replaced():
         assert done.returncode == 1 and "only root" in done.stderr and not done.stdout, done
         path.write_text("short")
         done = node.ask("dns key add", "new", "--secret-file", path)
-        assert done.returncode == 2 and "in base64" in done.stderr, done
+        assert done.returncode == 2 and "base64" in done.stderr, done
         done = node.ask("dns key add", "old")
-        assert done.returncode == 1 and "there is a key old" in done.stderr, done
+        assert done.returncode == 1 and "key old already exists" in done.stderr, done
 
         done = node.ask("leave")
         assert done.returncode == 1 and "only this machine has the secret of role dns" in done.stderr, done
@@ -183,7 +183,7 @@ def test_all_servers_are_replaced():
         until("it says so", lambda: "not readable" in node.facts().get("dns.keys", ""))
         assert "not readable" in node.ask("dns key list").stdout
         done = node.ask("dns key add", "new", "--timeout", "1s")
-        assert done.returncode != 0 and "remove these keys" in done.stderr, done
+        assert done.returncode != 0 and "remove the existing keys" in done.stderr, done
         assert node.ask("dns key remove", "old").returncode == 0
         add(node, "new")
         key = servers.export("new")

@@ -82,7 +82,7 @@ def test_many_zones():
         zones += "  - {name: consul, compat: consul}\n"
         node = cluster.add("n1", port, "control, dns", "control: {bootstrap: true}\n"
                            f"dns:\n  listen: ['127.0.0.1:{dns}']\n  threads: 1\n  zones:\n{zones}").start()
-        until("all are committed", lambda: node.facts().get("dns.zones") == "1500 more, as in the file", WAIT_S)
+        until("all are committed", lambda: node.facts().get("dns.zones") == "1500 more, all matching the configuration", WAIT_S)
         check(node, "first start")
         cluster.add("n2", port_2, "dns", f"join: ['127.0.0.1:{port}']\n"
                     f"dns:\n  listen: ['127.0.0.1:{dns_2}']\n  threads: 1\n  zones:\n{zones}").start()

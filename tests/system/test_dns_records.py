@@ -294,26 +294,26 @@ def test_on_every_server():
         for words, code, why in [
                 (("web", 60, "A", "10.0.0.9"), 1, "is a service of the cluster"),
                 (("_web._tcp", 60, "SRV", "1 1 1 db"), 1, "is a service of the cluster"),
-                (("db", 60, "CNAME", "web"), 1, "a CNAME stands alone"),
+                (("db", 60, "CNAME", "web"), 1, "a CNAME cannot coexist"),
                 (("x.example.org.", 60, "A", "10.0.0.9"), 64, "is outside zone corp.internal"),
-                (("x", 60, "A", "10.0.0"), 64, "is no data of a A record"),
-                (("x", 60, "NOPE", "1"), 64, "is no type of record"),
-                (("x", "soon", "A", "10.0.0.9"), 64, "a TTL is a time"),
-                (("@", 60, "CNAME", "x"), 64, "cannot stand there"),
+                (("x", 60, "A", "10.0.0"), 64, "is not valid A record data"),
+                (("x", 60, "NOPE", "1"), 64, "is not a record type"),
+                (("x", "soon", "A", "10.0.0.9"), 64, "invalid TTL"),
+                (("@", 60, "CNAME", "x"), 64, "at the zone apex"),
                 (("b\u00fccher", 60, "A", "10.0.0.9"), 64, "xn--"),
                 (("x", 60, "SOA", "a b 1 1 1 1 1"), 64, "cannot be added")]:
             done = nodes[1].ask("dns add", ZONE, *words)
             assert why in done.stderr and done.returncode != 0, (words, code, done)
         for data, warns in ("10 db", False), ("10 192.0.2.25", True), ("10 mail.example.org.", False):
             done = nodes[1].ask("dns add", ZONE, "mx", 60, "MX", data)
-            assert done.returncode == 0 and (f"nothing is at 192.0.2.25.{ZONE}" in done.stdout) == warns, done
+            assert done.returncode == 0 and (f"the target 192.0.2.25.{ZONE}" in done.stdout) == warns, done
         done = nodes[1].ask("dns set", ZONE, "mx", 60, "MX", "10 192.0.2.26", "20 db")
-        assert done.returncode == 0 and done.stdout.count("nothing is at ") == 1, done
+        assert done.returncode == 0 and done.stdout.count("does not exist yet") == 1, done
         done = nodes[1].ask("dns add", ZONE, "s1._domainkey", 60, "TXT", f'"v=DKIM1; p={"x" * 400}"')
         assert done.returncode == 0, done
         assert nodes[1].json("dns list", ZONE)[-1]["data"].count('" "') == 1
         done = nodes[1].ask("dns remove", ZONE, "nobody")
-        assert done.returncode == 3 and "no such record" in done.stderr, done
+        assert done.returncode == 3 and "no such static record" in done.stderr, done
         # In one step: one event, and a CNAME, which could not stand beside another, takes the other's place.
         before = nodes[0].json("dns list", ZONE)
         done = nodes[1].ask("dns set", ZONE, "db", "1h", "A", "10.0.0.3", "10.0.0.4", "10.0.0.3")
@@ -325,9 +325,9 @@ def test_on_every_server():
             assert nodes[0].ask("dns set", ZONE, "alias", 60, "CNAME", target).returncode == 0
         told = [one["data"] for one in nodes[0].json("dns list", ZONE) if one["name"] == "alias"]
         assert told == ["caa"] or told == [f"caa.{ZONE}."], told
-        for words, why in [(("db", 60, "A", "10.0.0.5", "10.0.0"), "is no data of a A record"),
+        for words, why in [(("db", 60, "A", "10.0.0.5", "10.0.0"), "is not valid A record data"),
                            (("db", 60, "A"), "expected ZONE NAME TTL TYPE DATA.."),
-                           (("alias", 60, "CNAME", "db", "caa"), "can have one only"),
+                           (("alias", 60, "CNAME", "db", "caa"), "only one is allowed"),
                            (("web", 60, "A", "10.0.0.9"), "is a service of the cluster")]:
             done = nodes[1].ask("dns set", ZONE, *words)
             assert done.returncode != 0 and why in done.stderr, (words, done)
@@ -336,7 +336,7 @@ def test_on_every_server():
         answers("db", NXDOMAIN)
         assert nodes[0].stop() == 0
         done = nodes[1].ask("dns add", ZONE, "db", 60, "A", "10.0.0.9", "--timeout", "1s")
-        assert done.returncode == 5 and "not known to be committed" in done.stderr, done
+        assert done.returncode == 5 and "cannot confirm" in done.stderr, done
 
 
 def test_name_servers_of_ones_own():
@@ -379,8 +379,8 @@ def test_name_servers_of_ones_own():
         assert node.ask("dns add", ZONE, "late", 60, "A", "10.0.0.1").returncode == 0
         assert node.ask("dns add", ZONE, "late", 60, "TXT", "x").returncode == 0
         reload("provider.example.']", "provider.example.', 'late 1h A 10.0.0.2']")
-        until("what was added gives way", lambda: "Not answered now: late has A records by `dns add`" in node.ask("dns list", ZONE).stdout)
-        assert node.ask("dns list", ZONE).stdout.count("Not answered") == 1, "NS records of the zone's own name add up"
+        until("what was added gives way", lambda: "Not served: late has A records from `dns add`" in node.ask("dns list", ZONE).stdout)
+        assert node.ask("dns list", ZONE).stdout.count("Not served") == 1, "NS records of the zone's own name add up"
         reload("records: ['@ 1h NS ns.provider.example.', 'late 1h A 10.0.0.2'], nameservers: {", "nameservers: {ns.other.example: 192.0.2.1, ")
         until("the one outside", lambda: names() == ["ns.other.example.", own])
         assert ask(server, f"ns.other.example.{ZONE}", A)[0] == NXDOMAIN
@@ -396,9 +396,9 @@ def test_serials_are_raised():
         for server in servers:
             until("the serial is raised", lambda s=server: wanted <= serial(s, ZONE) < wanted + 100)
         done = nodes[1].ask("dns serial", ZONE, wanted - 1)
-        assert done.returncode != 0 and "would take" in done.stderr, done
+        assert done.returncode != 0 and "would not treat" in done.stderr, done
         done = nodes[1].ask("dns serial", "nobody.internal", 1)
-        assert done.returncode == 3 and "no zone" in done.stderr, done
+        assert done.returncode == 3 and "does not exist" in done.stderr, done
 
 
 def test_a_service_takes_a_name():
@@ -408,21 +408,21 @@ def test_a_service_takes_a_name():
         for record in "mail 60 A 10.0.0.9", "mail 60 AAAA fd00::9", "mail 60 MX 10 mail":
             add(node, record)
         until("the records are answered", lambda: ask(server, f"mail.{ZONE}", A)[1])
-        assert "Not answered" not in node.ask("dns list", ZONE).stdout
+        assert "Not served" not in node.ask("dns list", ZONE).stdout
         done = node.ask("announce", "mail", 25)
-        assert done.returncode == 0 and f"mail.{ZONE} has A, AAAA records of its own" in done.stderr, done
+        assert done.returncode == 0 and f"mail.{ZONE} has static A, AAAA records" in done.stderr, done
         add(node, "old 60 DNAME mail")
         done = node.ask("announce", "web", 25, "--vhost", f"a.site.{ZONE}", "--vhost", f"a.old.{ZONE}")
-        assert done.returncode == 0 and "of its own" not in done.stderr, done
-        assert f"nobody finds a.old.{ZONE}: old.{ZONE} has a DNAME record" in done.stderr, done
+        assert done.returncode == 0 and "has static" not in done.stderr, done
+        assert f"a.old.{ZONE} does not resolve: old.{ZONE} has a DNAME record" in done.stderr, done
         told = node.json("dns query", f"a.old.{ZONE}", "A", "--trace")
         assert told["records_of"] == f"old.{ZONE}" and " IN DNAME " in told["records"][0], told
         done = node.ask("dns add", ZONE, "site", 60, "DNAME", "mail")
         assert done.returncode != 0 and f"virtual hosts below site.{ZONE}" in done.stderr, done
         until("the service is answered", lambda: ask(server, f"mail.{ZONE}", A)[1][0][2] != bytes([10, 0, 0, 9]))
         assert ask(server, f"mail.{ZONE}", AAAA) == (NOERROR, [])
-        until("it is logged", lambda: node.logged(f'msg="records not answered" module=dns zone={ZONE}'))
-        assert f"Not answered now: mail.{ZONE} is a service of the cluster" in node.ask("dns list", ZONE).stdout
+        until("it is logged", lambda: node.logged(f'msg="records not served" module=dns zone={ZONE}'))
+        assert f"Not served: mail.{ZONE} is a service of the cluster" in node.ask("dns list", ZONE).stdout
         assert node.ask("withdraw", "mail").returncode == 0
         until("the records are answered again", lambda: ask(server, f"mail.{ZONE}", AAAA)[1])
 
@@ -431,7 +431,7 @@ def test_a_service_takes_a_name():
             add(node, record)
         until("the page at a provider is answered", lambda: ask(server, ZONE, 16)[1])
         done = node.ask("announce", "shop", 25, "--vhost", ZONE)
-        assert done.returncode == 0 and f" {ZONE} has A records of its own" in done.stderr, done
+        assert done.returncode == 0 and f" {ZONE} has static A records" in done.stderr, done
         until("the site is answered", lambda: [one[2] for one in ask(server, ZONE, A)[1]] != [bytes([192, 0, 2, 9])])
         until("it is logged", lambda: node.logged(f'reason="{ZONE} is a virtual host of the cluster'))
         for kind in 2, 6, 15, 16:  # NS, SOA, MX, TXT
@@ -462,7 +462,7 @@ def test_delegations_give_way():
         for name in ("x.shop", "a.b"):
             until("the virtual host is answered", lambda n=name: ask(server, f"{n}.{ZONE}", A)[1])
         for name, why in (("api", "is a service of the cluster"), ("shop", "virtual hosts below"), ("b", "virtual hosts below"),
-                          ("host", "names of the cluster's hosts"), ("x._tcp", "names of the cluster's hosts")):
+                          ("host", "reserved for the cluster's hosts"), ("x._tcp", "reserved for the cluster's hosts")):
             done = node.ask("dns add", ZONE, name, 60, "NS", "ns.new.example.")
             assert done.returncode == 1 and why in done.stderr, (name, done)
         assert node.stop() == 0

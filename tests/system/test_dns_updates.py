@@ -141,7 +141,7 @@ def test_names_of_addresses():
         assert update("admin", 77) == "NOERROR"
         until("it has a name", lambda: names("127.0.0.77") == [f"laptop.{ZONE}."])
         assert update("acme", 78) == update("admin", 1) == "REFUSED"
-        for name, kind, data, why in ((1, "PTR", "x.", "address of a host of the cluster"), (9, "NS", "x.", "are not delegated")):
+        for name, kind, data, why in ((1, "PTR", "x.", "address of a host in the cluster"), (9, "NS", "x.", "cannot delegate")):
             done = node.ask("dns add", net, name, "1h", kind, data)
             assert done.returncode == 1 and why in done.stderr, done
         assert node.ask("dns add", net, 80, "1h", "PTR", f"printer.{ZONE}.").returncode == 0
@@ -150,7 +150,7 @@ def test_names_of_addresses():
         file = cluster.dir / "reverse"
         file.write_text(f"$TTL 60\n@ SOA a b 1 1 1 1 1\n@ NS ns.old.example.\n81 PTR old.{ZONE}.\n1 PTR one.{ZONE}.\n82 CNAME 80\n")
         done = node.ask("dns import", file, net)
-        assert done.returncode == 0 and "address of a host of the cluster" in done.stdout + done.stderr, done
+        assert done.returncode == 0 and "address of a host in the cluster" in done.stdout + done.stderr, done
         for address, name in ("127.0.0.80", "printer"), ("127.0.0.81", "old"), ("fd00::5", "six"):
             until("it has a name", lambda a=address, n=name: names(a) == [f"{n}.{ZONE}."])
         until("the alias leads there", lambda: (names("127.0.0.82") or [""])[-1] == f"printer.{ZONE}.")

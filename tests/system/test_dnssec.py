@@ -218,7 +218,7 @@ def test_another_key():
         assert node.ask("announce", "web", "8080").returncode == 0
         set_clock(13)
         until("the key is too old", lambda: stage(below) == "published")
-        until("so is the other", lambda: "has another key" in node.ask("dns rollover", ZONE).stdout)
+        until("so is the other", lambda: "Published a new key" in node.ask("dns rollover", ZONE).stdout)
         resolver = unbound(server, free_ports(1)[0], pathlib.Path(directory), ds, cache_s=0)
         try:
             until("unbound answers", resolver.answers)
@@ -237,7 +237,7 @@ def test_another_key():
             assert node.ask("dns ds", below).stdout == second
             # Resolvers have the record of this one, so nobody can look whether they have the new one.
             assert "DS record" in node.facts()[f"dns.signed.{ZONE}"]
-            until("that is believed", lambda: "nothing more to do" in node.ask("dns rollover", ZONE, "--skip-ds-check").stdout)
+            until("that is believed", lambda: "No further action" in node.ask("dns rollover", ZONE, "--skip-ds-check").stdout)
             check(resolver, server, "web", "A")
         finally:
             resolver.stop()
@@ -283,13 +283,13 @@ def test_key_of_another_server():
             node, server, before = start(cluster, dnssec=dnssec)
             key, other = make("-f", "KSK"), make()
             done = node.ask("dns rollover", ZONE, "--key", f"{other}.private", "--yes")
-            assert done.returncode != 0 and "the one that the DS record refers to" in done.stderr, done
+            assert done.returncode != 0 and "the key that the DS record refers to" in done.stderr, done
             done = node.ask("dns rollover", ZONE, "--key", f"{directory}/k.private", "--yes")
-            assert done.returncode != 0 and "k.key, which is to have the key's DNSKEY record: No such file" in done.stderr, done
+            assert done.returncode != 0 and "k.key, which must contain the key's DNSKEY record: No such file" in done.stderr, done
             stranger = make("-f", "KSK")
             pathlib.Path(f"{stranger}.private").write_text(pathlib.Path(f"{key}.private").read_text())
             done = node.ask("dns rollover", ZONE, "--key", f"{stranger}.private", "--yes")
-            assert done.returncode != 0 and re.search("key beside it|belong together", done.stderr), done
+            assert done.returncode != 0 and re.search("not match", done.stderr), done
             assert node.ask("dns ds", ZONE).stdout.strip() == before
             public = pathlib.Path(f"{key}.key")
             record = public.read_text()
@@ -319,7 +319,7 @@ def test_a_new_key_needs_a_quorum():
         for other in others:
             other.signal(signal.SIGSTOP)
         done = node.ask("dns rollover", ZONE, "--timeout", "3s")
-        assert done.returncode == 5 and "not known to be committed" in done.stderr and "0.1" not in done.stderr, done
+        assert done.returncode == 5 and "cannot confirm" in done.stderr and "0.1" not in done.stderr, done
 
 
 def test_doctor_asks_the_parent():
@@ -360,12 +360,12 @@ def test_doctor_asks_the_parent():
         for server in "127.0.0.1:1", f"127.0.0.1:{own[1]}":
             found, note = look(server)
             assert not found and "--resolver" in note, (found, note)
-        assert "another key" in node.ask("dns rollover", ZONE).stdout
+        assert "new key" in node.ask("dns rollover", ZONE).stdout
         clock.write_text(str(int(-12.9 * 86400)))
         second = until("the other key signs", lambda: (now := node.ask("dns ds", ZONE).stdout.strip()) != record and now)
         found, note = look()
         assert not found and second in note, (found, note)
-        assert "nothing more to do" in node.ask("dns rollover", ZONE, "--skip-ds-check").stdout
+        assert "No further action" in node.ask("dns rollover", ZONE, "--skip-ds-check").stdout
         found, note = look()
         assert "removed at 20" in found and second in found and not note, (found, note)
         have(second)
@@ -450,7 +450,7 @@ def test_p256():
         assert "; negative response, fully validated" in delv(server, ds, "nothing", "A")
         node.file.write_text(node.text.replace("{algorithm: ecdsap256sha256}", "{}"))
         node.signal(signal.SIGHUP)
-        until("it tells", lambda: "another algorithm" in node.facts().get(f"dns.signed.{ZONE}", ""))
+        until("it tells", lambda: "algorithm differs" in node.facts().get(f"dns.signed.{ZONE}", ""))
         assert node.ask("dns ds", ZONE).stdout.strip() == ds
         done = node.ask("dns rollover", ZONE)
         assert done.returncode == 1 and "--lost" in done.stderr, done
@@ -490,9 +490,9 @@ def test_ds_is_of_the_zone():
     with Cluster() as cluster:
         node, _, _ = start(cluster, "{name: open.example}")
         until("the other zone is there", lambda: "open.example" in node.ask("dns zones").stdout)
-        for words, why in (("corp.internl",), "no such zone"), (("open.example",), "is not signed"), \
-                ((ZONE, "example.com"), "none of that zone's reverse zones"), \
-                ((ZONE, "126.in-addr.arpa"), "none of that zone's reverse zones"):
+        for words, why in (("corp.internl",), "does not exist"), (("open.example",), "is not signed"), \
+                ((ZONE, "example.com"), "not one of the zone's reverse zones"), \
+                ((ZONE, "126.in-addr.arpa"), "not one of the zone's reverse zones"):
             done = node.ask("dns ds", *words)
             assert done.returncode == 3 and why in done.stderr and not done.stdout, (words, done)
         assert node.ask("dns ds", ZONE, "127.in-addr.arpa.").stdout.startswith("127.in-addr.arpa. IN DS ")
@@ -519,8 +519,8 @@ def test_wrong_clocks():
                             f"dns: {{listen: ['127.0.0.1:{dns}'], threads: 1, zones: [{{name: {ZONE}}}]}}\n")
         other.start(env(right))
         until("the only control node has signed for later", lambda: (counts_from(dns) or year) > year)
-        assert "do not count yet" in other.facts()[f"dns.signatures.{ZONE}"]
-        assert f"{ZONE} do not count yet" in other.ask("doctor", "-c", other.file).stdout
+        assert "are not valid yet" in other.facts()[f"dns.signatures.{ZONE}"]
+        assert f"{ZONE} are not valid yet" in other.ask("doctor", "-c", other.file).stdout
         wrong.write_text("0")
         until("that is mended", lambda: counts_from(dns) in (year, year + 1))
         assert f"dns.signatures.{ZONE}" not in other.facts()
@@ -536,17 +536,17 @@ def test_lost_keys():
     """A server that cannot sign any more says so, and there is a way out."""
     with Cluster() as cluster:
         node, server, ds = start(cluster)
-        assert "by key" in node.facts()[f"dns.signed.{ZONE}"]
+        assert "with key" in node.facts()[f"dns.signed.{ZONE}"]
         done = node.ask("dns rollover", ZONE, "--lost", "--yes")
         assert done.returncode != 0 and "is not lost" in done.stderr, done
         assert node.ask("dns ds", ZONE).stdout.strip() == ds
         node.kill()
         (node.data / "dns-keys").unlink()
         node.start()
-        until("it knows", lambda: "cannot read its keys" in node.facts().get(f"dns.signed.{ZONE}", ""))
+        until("it knows", lambda: "cannot read the zone's keys" in node.facts().get(f"dns.signed.{ZONE}", ""))
         assert dig(server[1], "ns1", "A", "+norecurse")[0] == "SERVFAIL"
         told = system.hivemind("doctor", "-c", node.file).stdout
-        assert "answers SERVFAIL" in told and f"hivemind dns rollover {ZONE} --lost" in told, told
+        assert "SERVFAIL" in told and f"hivemind dns rollover {ZONE} --lost" in told, told
         until("that is believed", lambda: node.ask("dns rollover", ZONE, "--lost", "--yes").returncode == 0)
         until("there is another key", lambda: node.ask("dns ds", ZONE).stdout.strip() not in ("", ds))
         until("it signs", lambda: len(signatures(server[1], "ns1", "A")) == 2)

@@ -56,13 +56,13 @@ def test_receivers_of_debian():
 
             def told(event, count, log=node.log):
                 until(f"{event}, {count} times", lambda: log.read_text().count(f"dnstap receiver {event}") == count)
-            told("not reached", 1)
+            told("unreachable", 1)
             first = Capture(place, cluster.dir / f"{node.name}-first")
             try:
                 told("connected", 1)
             finally:
                 first.stop()
-            told("not reached", 2)
+            told("unreachable", 2)
             assert ask(server, "between.corp.internal", A, tcp=True)[0] == NXDOMAIN
             second = Capture(place, cluster.dir / f"{node.name}-second")
             try:

@@ -66,13 +66,13 @@ def test_certificates():
         def texts():
             return ["TEXT" in dc.node().ask("dns query", "_acme-challenge.example", "TXT").stdout for dc in dcs]
         ask = dcs[0].node().ask
-        until("certificates are ordered", lambda: "are ordered" in ask("https on", "--yes", "--directory", "https://ca").stdout, 30)
+        until("certificates are ordered", lambda: "HTTPS is enabled" in ask("https on", "--yes", "--directory", "https://ca").stdout, 30)
         until("both show the proof", lambda: proofs() == ["TOKEN.HASH"] * 2)
         assert proofs("OTHER") == [""] * 2
         (place / "seen").touch()
         until("none does when the order is over", lambda: proofs() == [""] * 2)
         (place / "seen").unlink()
-        says(ask("https on", "--yes", "--directory", "https://ca", "--wildcard", "example"), "are ordered")
+        says(ask("https on", "--yes", "--directory", "https://ca", "--wildcard", "example"), "HTTPS is enabled")
         until("both have the record", lambda: texts() == [True] * 2)
         (place / "seen").touch()
         until("none has it when the order is over", lambda: texts() == [False] * 2)

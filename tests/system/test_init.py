@@ -315,7 +315,7 @@ def test_a_lost_cluster_comes_back():
             one.write("/etc/hivemind/backup.conf", "COPY_TO=nas:/nowhere/../proc\n")
             one.run("chmod +x /usr/local/bin/ssh; systemctl start hivemind-backup", check=False)
             said = one.run("hivemind doctor", check=False).stdout
-            assert "the last backup failed: the backup is not copied to nas:/nowhere/../proc: " in said, said
+            assert "the last backup failed: cannot copy the backup to nas:/nowhere/../proc: " in said, said
             assert "last successful copy: never" in said, said
             one.run("mv /var/backups/hivemind/packages /etc/hivemind/backup.conf /root")
             said = one.run("hivemind doctor", check=False).stdout
@@ -407,7 +407,7 @@ def test_a_lost_cluster_comes_back():
         done = three.run("hivemind init --restore /root/hivemind-one", check=False)
         assert "wrote /etc/hivemind/conf.d/roles.yaml\n" in done.stdout and "host, vip, control and names are running" in done.stdout, done
         assert "roles: [vip, control, names]\n" in three.read("/etc/hivemind/conf.d/roles.yaml")
-        assert "no machine has role store; `hivemind role add store`, then run this again" in done.stderr, done
+        assert "no machine has the store role" in done.stderr, done
         timers = [host.run("systemctl is-enabled hivemind-backup.timer", check=False).stdout for host in (one, three)]
         assert "daily backups are disabled" in three.run("hivemind doctor", check=False).stdout
         assert timers == ["enabled\n", "disabled\n"], "a backup without its rows would take the place of the one with them"
@@ -422,7 +422,7 @@ def test_interrupted_role():
         roles, rights = "/etc/hivemind/conf.d/roles.yaml", "/etc/systemd/system/hivemind.service.d/vip.conf"
         one.run("ln -s gone /etc/hivemind/conf.d/a.yaml; ! hivemind role add names && rm /etc/hivemind/conf.d/a.yaml && grep vip /etc/hivemind/conf.d/roles.yaml")
         done = one.run("trap '' XFSZ; ulimit -f 0; hivemind role add names", check=False)
-        assert done.returncode == 1 and f"nothing was changed: {roles} cannot be written" in done.stderr, done
+        assert done.returncode == 1 and f"nothing was changed: cannot write {roles}" in done.stderr, done
         assert "[vip]" in one.read(roles)
         one.run(f"cp {rights} /root; hivemind role remove vip; cp /root/vip.conf {rights}; hivemind role add vip")
         assert "cap_net_admin" in one.run("systemctl show -p AmbientCapabilities hivemind").stdout

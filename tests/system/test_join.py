@@ -529,8 +529,8 @@ def test_a_lost_control_node_is_replaced():
         until("all three vote", lambda: len(voters(first)) == 3)
         for words, said in {"add vip dc": "nothing was changed: /etc/hivemind/hivemind.yaml:9:1: role dc needs key: write dc: ",
                             "add vap": "nothing was changed: /etc/hivemind/conf.d/roles.yaml:2:9: unknown role 'vap': did you mean 'vip'?",
-                            "remove vip": "no role vip here",
-                            "remove dns": "role dns stands in /etc/hivemind/hivemind.yaml:9, "}.items():
+                            "remove vip": "does not have role vip",
+                            "remove dns": "role dns is set in /etc/hivemind/hivemind.yaml:9, "}.items():
             done = lost.run(f"hivemind role {words}", check=False)
             assert done.returncode == 1 and said in done.stderr, (words, done)
             assert not (lost.root / "etc/hivemind/conf.d/roles.yaml").exists(), words
@@ -542,7 +542,7 @@ def test_a_lost_control_node_is_replaced():
         lost.run("rm -r /etc/hivemind/hivemind.d; systemctl restart hivemind")
         until("all three vote again", lambda: len(voters(first)) == 3)
         done = lost.run("hivemind role add vip store; systemctl stop hivemind; hivemind role remove store", check=False)
-        assert "may have the last copy of a dataset, and its node does not run" in done.stderr, done
+        assert "may have the last copy of a dataset" in done.stderr, done
         lost.run("systemctl start hivemind; rm /etc/systemd/system/hivemind.service.d/vip.conf; hivemind role remove store | true; "
                  "hivemind announce old 8081")  # nobody reads that vip.conf is written again
         said = first.run("hivemind role list").stdout
@@ -555,8 +555,8 @@ def test_a_lost_control_node_is_replaced():
             print("\n".join(said.splitlines()[:12]))
             assert "control node m2 (10.9.0.2:9610) " in said and "another machine" in said, said
         assert "old" in first.run("hivemind services 2>&1").stdout
-        assert "m1 is a member: " in first.run("hivemind forget m1", check=False).stderr
-        assert "no machine m22 was in the cluster" in first.run("hivemind forget m22", check=False).stderr
+        assert "m1: it is still a member" in first.run("hivemind forget m1", check=False).stderr
+        assert "machine m22 not found" in first.run("hivemind forget m22", check=False).stderr
         first.run("hivemind forget m2")
         until("its services are not missed", lambda: "old" not in first.run("hivemind services 2>&1").stdout)
         done = first.run("hivemind token create --like m5", check=False)
@@ -576,7 +576,7 @@ def test_a_lost_control_node_is_replaced():
         until("it is back, and votes for the third",
               lambda: voters(first) == [first.address, lost.address, fourth.address], 60)
         said = waits.communicate(timeout=60)[0]
-        assert waits.returncode == 0 and "waits for m3, which votes and is silent" in said, said
+        assert waits.returncode == 0 and "waiting for the unreachable voter m3" in said, said
         assert "CAP_NET_ADMIN" in fourth.run("systemctl show -p AmbientCapabilities hivemind").stdout.upper(), "vip is in its file"
         third.start()
         until("all four are members", lambda: len(controls(first)) == 4, 60)
@@ -589,7 +589,7 @@ def test_a_lost_control_node_is_replaced():
         fourth.run("hivemind names register printer --owner alice")
         third.run("systemctl stop hivemind")
         done = fourth.run("hivemind role remove names", check=False)
-        assert "nothing was changed: no other machine has all that role names keeps; run this again when m3 runs" in done.stderr, done
+        assert "nothing was changed: no other machine has a complete copy of the data of role names. Start m3," in done.stderr, done
         assert fourth.run("hivemind names check printer").stdout == "alice\n"
         third.run("systemctl start hivemind")
         until("it learns the names", lambda: "learner" in first.run("hivemind log members role.names").stdout)
@@ -600,15 +600,15 @@ def test_a_lost_control_node_is_replaced():
         # A vote goes only where another control node takes it. The list of roles may have a line for each.
         path = "/etc/hivemind/hivemind.yaml"
         done = lost.run("hivemind role remove control", check=False)
-        assert f"role control stands in {path}:9, which this command does not change: take it out there" in done.stderr, done
+        assert f"role control is set in {path}:9" in done.stderr, done
         own = lost.read(path)
         lost.write(path, own.replace("roles: [control, dns, host, http]", "roles:\n  - control\n  - dns\n  - host\n  - http"))
         assert lost.run("hivemind role add dns http").stdout == "nothing to change\n"
         lost.write(path, own.replace("control, ", ""))
         said = lost.run("hivemind role remove control").stdout
-        assert "m3 votes in place of m2" in said and voters(first) == [first.address, third.address, fourth.address], said
+        assert "m3 replaced m2" in said and voters(first) == [first.address, third.address, fourth.address], said
         third.write(path, third.read(path).replace("control, ", ""))
-        assert "m3 votes until another control node can take its place" in third.run("hivemind role remove control").stdout
+        assert "m3 remains a voter" in third.run("hivemind role remove control").stdout
 
         # A machine that takes the place of a silent voter does not wait for it.
         first.cut_power()

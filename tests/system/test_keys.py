@@ -825,7 +825,7 @@ def test_a_host_leaves_room_for_commands_at_a_dns_server():
             server_id = server.facts()["id"]
             for _ in range(60):
                 asker.ask_role("dns", server_id, served, b"9" * 15, 5000)
-            assert b"other commands wait for this node" in asker.exactly(int.from_bytes(asker.exactly(4), "little"))
+            assert b"too many commands" in asker.exactly(int.from_bytes(asker.exactly(4), "little"))
 
 
 main()

@@ -97,7 +97,7 @@ def test_dns_server_is_revoked():
         exposed = until("the zone has a second key", lambda: second_key(old))
         assert secrets(first)[1:] == stolen == secrets(thief)
         cluster.add_key(first, "later")
-        assert first.facts()["dns.keys.exposed"].endswith("keys office")
+        assert first.facts()["dns.keys.exposed"].endswith(": office")
 
         # After another revocation a second key that does not sign yet is replaced.
         done(control, "revoke", "--undo", "d3")
@@ -112,13 +112,13 @@ def test_dns_server_is_revoked():
         assert len(keys(first)) == 2 and secrets(first)[0] not in secrets(thief)
         cluster.add_key(first, "last")
         cluster.pass_time(3 * 3600)
-        until("the new key signs", lambda: "parent zone is to get" in first.facts()[f"dns.signed.{ZONE}"])
+        until("the new key signs", lambda: "must be added to the parent zone" in first.facts()[f"dns.signed.{ZONE}"])
 
         # A server that has only the stolen secret, as the thief, reads nothing new, and serves the rest.
         shown = keys(first)
         first.stop()
         away.start()
-        until("it has the records", lambda: "by the old key" in away.facts().get(f"dns.signed.{ZONE}", "") and keys(away) == shown)
+        until("it has the records", lambda: "with the old key" in away.facts().get(f"dns.signed.{ZONE}", "") and keys(away) == shown)
         assert cluster.knows(away, "office") and not cluster.knows(away, "later") and not cluster.knows(away, "last")
         server = "127.0.0.1", away.dns_port
         cluster.clock.write_text("0")  # as that of unbound
@@ -127,7 +127,7 @@ def test_dns_server_is_revoked():
             until("unbound answers", resolver.answers)
             check(resolver, server, "ns1", "A")
             first.start()
-            until("it has all", lambda: cluster.knows(away, "last") and "parent zone is to get" in away.facts()[f"dns.signed.{ZONE}"])
+            until("it has all", lambda: cluster.knows(away, "last") and "must be added to the parent zone" in away.facts()[f"dns.signed.{ZONE}"])
             check(resolver, server, "ns1", "A")
         finally:
             resolver.stop()
@@ -142,7 +142,7 @@ def test_a_server_that_still_asks_calls_no_key_lost():
         second.start()
         told = until("it has the zone", lambda: second.facts().get(f"dns.signed.{ZONE}"))
         first.signal(signal.SIGCONT)
-        assert "asks the other DNS servers" in told, told
+        assert "from the other DNS servers" in told, told
         until("it has the keys", lambda: cluster.knows(second, "office"))
 
 
@@ -173,7 +173,7 @@ def test_signatures_are_renewed_without_the_new_secret():
         until("the zone has a second key", lambda: keys(lost) - old, 60)
         lost.kill()
         last.start()
-        until("it signs", lambda: "by the old key" in last.facts().get(f"dns.signed.{ZONE}", ""))
+        until("it signs", lambda: "with the old key" in last.facts().get(f"dns.signed.{ZONE}", ""))
 
         def expiry():
             return re.findall(r"(\d{14}) \d{14}", " ".join(dig(last.dns_port, "@", "SOA", "+dnssec")[2]))
@@ -184,7 +184,7 @@ def test_signatures_are_renewed_without_the_new_secret():
         assert done(last, "dns ds", ZONE).strip() == cluster.ds
         assert "--lost" in last.facts()[f"failing key {ZONE}"]
         lost_key = keys(last) - old
-        assert "its DS record stay" in done(last, "dns rollover", ZONE, "--lost", "--yes")
+        assert "its DS record remain" in done(last, "dns rollover", ZONE, "--lost", "--yes")
         until("the replacement begins again", lambda: keys(last) - old - lost_key, 60)
         assert old < keys(last) and done(last, "dns ds", ZONE).strip() == cluster.ds
 
@@ -201,8 +201,8 @@ def test_no_ds_record_of_a_lost_key():
         lost.kill()
         last.start()
         for command in "dns ds", "dns rollover":
-            until("it is refused", lambda: "would make the zone bogus" in last.ask(command, ZONE).stderr, 60)
-        assert "is forgotten" in done(last, "dns rollover", ZONE, "--lost", "--yes")
+            until("it is refused", lambda: "would break DNSSEC validation" in last.ask(command, ZONE).stderr, 60)
+        assert "Discarded" in done(last, "dns rollover", ZONE, "--lost", "--yes")
 
 
 def test_lost_key_is_forgotten_by_a_server_without_the_zone():
@@ -218,14 +218,14 @@ def test_lost_key_is_forgotten_by_a_server_without_the_zone():
         lost.kill()
         last.start()
         other.start()
-        told = until("it is forgotten", lambda: re.search(".* is forgotten.*", other.ask("dns rollover", ZONE, "--lost", "--yes").stdout), 60)[0]
-        assert "its DS record stay" in told, told
+        told = until("it is forgotten", lambda: re.search("Discarded.*", other.ask("dns rollover", ZONE, "--lost", "--yes").stdout), 60)[0]
+        assert "its DS record remain" in told, told
         assert until("it answers", lambda: last.ask("dns ds", ZONE).stdout.strip()) == cluster.ds
-        until("the TSIG key stops the next one", lambda: "it gets no new key" in last.facts().get(f"failing key {ZONE}", ""))
+        until("the TSIG key stops the next one", lambda: "cannot generate a new key" in last.facts().get(f"failing key {ZONE}", ""))
 
 
 def test_lost_key_is_forgotten_by_a_new_server():
-    """It has no secret at all, while another one signs by the old key."""
+    """It has no secret at all, while another one signs with the old key."""
     with Servers() as cluster:
         lost, last = cluster.begin(2)
         last.stop()
@@ -235,8 +235,8 @@ def test_lost_key_is_forgotten_by_a_new_server():
         last.start()
         new = cluster.node("d3", "dns").start()
         allow_what_it_says(cluster.control, new)
-        told = until("it is forgotten", lambda: re.search(".* is forgotten.*", new.ask("dns rollover", ZONE, "--lost", "--yes").stdout), 60)[0]
-        assert "its DS record stay" in told, told
+        told = until("it is forgotten", lambda: re.search("Discarded.*", new.ask("dns rollover", ZONE, "--lost", "--yes").stdout), 60)[0]
+        assert "its DS record remain" in told, told
         until("the new server signs, too", lambda: keys(new), 90)
         assert done(new, "dns ds", ZONE).strip() == cluster.ds
 
@@ -277,7 +277,7 @@ def test_restore_from_before_the_revocation():
         until("it is back", new.start().is_healthy)
         until("it has the state", lambda: new.facts().get("dns.complete") == "yes")
         told = refused(new, "dns commit", ZONE)
-        assert "would end its signatures" in told, told
+        assert "would disable DNSSEC" in told, told
         assert keys(new) == old
         done(server, "dns commit", ZONE)
 

@@ -182,7 +182,7 @@ def test_life_of_a_package():
         one.run("rm -r /var/lib/hivemind/second/store /var/lib/hivemind/second/lock; systemctl start hivemind@second")
         assert "web" in services(), "the package stays while it has the last copy"
         said = one.run("apt-get remove -y hivemind 2>&1").stdout
-        assert said.count("left the cluster, committed") == 1 and "one stops without having left" in said, said
+        assert said.count("left the cluster, committed") == 1 and "stopping node one although" in said, said
         assert "node one is the whole control plane" in said, said
         assert "hivemind\n" not in one.run("cat /proc/[0-9]*/comm", check=False).stdout
         assert not (one.root / forwards[1:]).exists(), "look-ups would wait for the node"

@@ -178,7 +178,7 @@ def test_dns_at_every_address():
                            "dns: {zones: [{name: home.arpa}]}\n", host="10.9.0.1")
         with hold("10.9.0.1"):  # by a DNS server that was installed since the last start
             until("the other roles run", node.start().is_healthy)
-            assert "10.9.0.1:53: another program has it" in node.ask("status").stdout
+            assert "10.9.0.1:53: in use by another process" in node.ask("status").stdout
         ports = itertools.count(1)
 
         def answers(address):
@@ -191,10 +191,10 @@ def test_dns_at_every_address():
             assert answers("10.9.0.1")
         until("the other one is free", lambda: answers("10.9.0.2"), 60)
         assert answers("10.9.0.1") and answers("10.9.0.3")
-        told = [line for line in node.log.read_text().splitlines() if "dns does not listen" in line]
+        told = [line for line in node.log.read_text().splitlines() if "dns cannot listen" in line]
         assert len(told) == 2, told  # each address once
-        assert re.search(r"addr=10\.9\.0\.2:53 .* is in use by python3 \(pid \d+\); dns.listen can name "
-                         "the addresses to use", told[1]), told
+        assert re.search(r"addr=10\.9\.0\.2:53 .* is in use by python3 \(pid \d+\); set dns.listen "
+                         "to choose", told[1]), told
         net.remove("10.9.0.3/24")
 
         def is_free():

@@ -278,7 +278,7 @@ def test_prometheus():
                   file.replace("- name: corp.internal\n", "- name: corp.internal\n" + recipe.next("yaml")))
 
         def committed():
-            return re.findall(r"as in the file, committed at (\d+)", one.run("hivemind status").stdout)
+            return re.findall(r"matches the configuration \(log index (\d+)", one.run("hivemind status").stdout)
         before = committed()
         recipe.run(one)
         until("the limit is committed", lambda: committed() and committed() != before)

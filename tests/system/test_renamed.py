@@ -146,7 +146,7 @@ def test_backup_and_restore():
                                   check=False, env={**ENVIRONMENT, "PATH": f"{here}/bin:{os.environ['PATH']}"})
 
         done = run("backup")
-        assert done.returncode == 1 and "no backup" in done.stderr, done  # no node is running
+        assert done.returncode == 1 and "backup failed" in done.stderr, done  # no node is running
         port, dns = free_ports(2)
         node = cluster.add("a", port, "control, dns", "control: {bootstrap: true}\n"
                            f"dns: {{listen: ['127.0.0.1:{dns}'], zones: [{{name: saved.test}}]}}\n").start()

@@ -186,7 +186,7 @@ def test_a_copy_that_cannot_be_removed_is_not_served():
         until("it is gone", lambda: "d1" not in c1.members())
         done(c1, "allow --undo d1 dns")
         server.process.send_signal(signal.SIGCONT)
-        until("it knows", lambda: server.logged("zones ended") and not is_served(server, "web"))
+        until("it knows", lambda: server.logged("stopped serving zones") and not is_served(server, "web"))
         cluster.admit("d2", "dns")
         assert not is_served(server, "web") and not server.logged("access to records withdrawn")
         copy.rmdir()

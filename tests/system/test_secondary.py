@@ -80,7 +80,7 @@ class Primary:
 
 
 class Nsd(Primary):
-    program, form, how = "nsd", "nsd", "whole"
+    program, form, how = "nsd", "nsd", "full"
 
     def configure(self, port, secondaries, key):
         (self.directory / "conf").write_text(f"""
@@ -246,7 +246,7 @@ def follow(kind):
                 [(node.name, f"127.0.0.1:{port}", 4) for node in nodes], told
             assert all(one["expires"] > one["time"] and "problem" not in one for one in told if "from" in one), told
             text = nodes[1].ask("dns zones").stdout
-            assert re.search(rf"^{ZONE} +n1 +from 127.0.0.1:{port} +4 +confirmed \d+ s ago, expires in \d d$",
+            assert re.search(rf"^{ZONE} +n1 +from 127.0.0.1:{port} +4 +refreshed \d+ s ago, expires in \d d$",
                              text, re.M), text
 
 
@@ -274,7 +274,7 @@ def test_primary_dies():
             (node,), (server,) = add_nodes(cluster, ports, 1)
             until("the zone is there", lambda: serial(server, ZONE) == 2)
             done = node.ask("dns serial", ZONE, 9)
-            assert done.returncode and "taken from another server, with its serial: raise it there" in done.stderr, done
+            assert done.returncode and "raise the serial on its primary" in done.stderr, done
             (file,) = until("it is on disk", lambda: list(node.data.glob("dns/secondary-" + "[0-9a-f]" * 16)))
             primary.stop()
             node.kill()
@@ -287,7 +287,7 @@ def test_primary_dies():
             assert f"mail.{ZONE}. 300 IN A 10.0.0.25" in done.stdout, ("the last records are still to be had", done.stderr)
             (told,) = node.json("dns zones")[0]["transfers"]
             assert told["node"] == "n1" and told["from"] == f"127.0.0.1:{ports[1]}", told
-            assert "has expired" in told["state"] and f"127.0.0.1:{ports[1]}: " in told["problem"], told
+            assert "expired" in told["state"] and f"127.0.0.1:{ports[1]}: " in told["problem"], told
             found = json.loads(node.ask("doctor", "-c", node.file, "--format", "json").stdout)["findings"]
             found = next(one for one in found if one["check"] == "dns-transfers")
             assert ZONE in found["what"] and f"127.0.0.1:{ports[1]}: " in found["what"] and found["fix"], found
@@ -300,7 +300,7 @@ def test_primary_dies():
             gone.write_bytes(file.read_bytes())
             file.write_bytes(file.read_bytes()[:-99] + bytes(99))
             node.start()
-            until("a damaged file is told", lambda: node.logged(f'file={file} reason="it is damaged'))
+            until("a damaged file is told", lambda: node.logged(f'file={file} reason="the file is corrupt'))
             until("the zone is transferred", lambda: ask(server, f"mail.{ZONE}", A)[0] == NOERROR)
             assert not gone.exists()
             until("it is on disk again", file.exists)
@@ -348,25 +348,25 @@ dns:
             tells(f"the server does not have key {KEY} (BADKEY)")
         other = re.sub(r'secret: "?.', lambda found: found[0][:-1] + ("B" if found[0][-1] == "A" else "A"), key)
         with running(Knot, port, [], other):
-            tells(f"the server has another secret for key {KEY}")
+            tells(f"the server has a different secret for key {KEY}")
         with running(Knot, port, [], key, times="1 1 1w") as primary:
             clock.write_text("-1200")
-            tells("BADTIME): set the one that is wrong")
+            tells("BADTIME): correct the wrong clock")
             clock.write_text("0")
             until("the zone is there", lambda: not problem() and serial(("127.0.0.1", dns), ZONE) == 1 or tries_again())
             primary.change(RECORDS)
             until("the change is there", lambda: serial(("127.0.0.1", dns), ZONE) == 2 or tries_again())
             sites = [word for site in ("www", "new.wild", "shop") for word in ("--vhost", f"{site}.{ZONE}")]
             told = node.ask("announce", "web", "80", *sites).stderr
-            assert f"nobody finds shop.{ZONE}: zone {ZONE} is taken from another server" in told and told.count("nobody") == 1, told
+            assert f"shop.{ZONE} does not resolve: {ZONE} is a secondary zone" in told and told.count("does not resolve") == 1, told
         notification = query(ZONE, SOA)
         reply = send(("127.0.0.1", dns), notification[:2] + b"\x24\0" + notification[4:], source="127.0.0.9")
         assert reply[3] & 15 == 5, reply
         until("it is told who notifies", lambda: node.logged(f"zone={ZONE} from=127.0.0.9"))
         with running(Nsd, port, [], node.ask("dns key export", KEY, "--server-type", "nsd").stdout, times="1 1 1w"):
-            tells("it has serial 1, which is earlier than 2 here, and is taken when the zone expires")
+            tells("serial 1 is lower than the local serial 2")
         tells("connection refused")
-        for word in "refused", "BADKEY", "another secret", "BADTIME", "it has serial 1":
+        for word in "refused", "BADKEY", "BADSIG", "BADTIME", "serial 1 is lower":
             assert node.logged(f'"127.0.0.1:{port}: ') and word in node.log.read_text(), word
 
 
@@ -386,7 +386,7 @@ def test_two_primaries():
 
             done = node.ask("dns import", f"127.0.0.1:{ports[0]}", ZONE, "--format", "json")
             (told,) = json.loads(done.stdout)["not_served"]
-            assert "is taken from another server" in told, told
+            assert "is a secondary zone" in told, told
             node.file.write_text(re.sub(r"sources: .*?}}]", "sources: [records]", node.file.read_text()))
             node.signal(signal.SIGHUP)
 
@@ -410,7 +410,7 @@ def test_primary_is_gone_for_good():
         for node in nodes:
             node.file.write_text(re.sub(r"sources: .*?}}]", "sources: [records]", node.file.read_text()))
             node.signal(signal.SIGHUP)
-            until("it says what would be lost", lambda at=node: at.logged(f"`hivemind dns import FILE {ZONE}` keep them"))
+            until("it says what would be lost", lambda at=node: at.logged(f"`hivemind dns import FILE {ZONE}`"))
         saved = cluster.dir / "saved"
         saved.write_text(nodes[0].ask("dns export", ZONE).stdout)
         assert all(serial(server, ZONE) == 2026122401 for server in servers), "it is still the copy"
@@ -444,7 +444,7 @@ def test_serial_goes_back():
             set_back(2100000000)
             found = until("it is taken", lambda: (now := serial(server, ZONE)) != 4000000001 and [now])
             assert found == [2100000001], found
-            assert node.logged("it has serial 2100000001, which is earlier than 4000000001 here"), node.log.read_text()
+            assert node.logged("serial 2100000001 is lower than the local serial 4000000001"), node.log.read_text()
             set_back(0)
             done = until("it is taken by command", lambda: (done := node.ask("dns transfer", ZONE)).returncode == 0 and done)
             assert f"{ZONE} has serial 1, from 127.0.0.1:{port}" in done.stdout, done
@@ -491,7 +491,7 @@ def follow_signed(policy, proved=True, alike=True):
             finally:
                 resolver.stop()
             done = node.ask("dns import", f"127.0.0.1:{port}", ZONE, "--dry-run")
-            assert "The zone was signed" in done.stdout and "`sources: [records]`" in done.stdout, done
+            assert "zone was signed" in done.stdout and "`sources: [records]`" in done.stdout, done
             assert "DNSSEC" not in node.facts().get(f"dns.transfer.{ZONE}", "")
 
 
@@ -522,11 +522,11 @@ def test_settings():
     """What cannot be is told with its place."""
     with Cluster() as cluster:
         path = cluster.dir / "node.yaml"
-        for zone, told in (("sources: [records, {secondary: {from: [10.0.0.1]}}]", "has no other source"),
+        for zone, told in (("sources: [records, {secondary: {from: [10.0.0.1]}}]", "cannot have other sources"),
                            ("sources: [{secondary: {tsig: ns2}}]", "from is missing"),
                            (f"sources: [{{secondary: {{from: {['10.0.0.1'] * 17}}}}}]", "more than 16"),
-                           ("sources: [{}]", "name one"),
-                           ("sources: [{secondary: {from: [10.0.0.1]}}], dnssec: {}", "dnssec: the zone is taken"),
+                           ("sources: [{}]", "empty entry"),
+                           ("sources: [{secondary: {from: [10.0.0.1]}}], dnssec: {}", "dnssec: not allowed in a secondary zone"),
                            ("sources: [{secondary: {from: ['10.0.0.1', '[fd00::1]:5353'], tsig: ns2}}]", "")):
             path.write_text(f"key_file: {cluster.key}\nname: n1\nroles: [dns]\ndns: {{zones: [{{name: {ZONE}, {zone}}}]}}\n")
             done = system.hivemind("check-config", path)

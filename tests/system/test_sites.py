@@ -215,7 +215,7 @@ def test_redirect():
             assert host.ask("undrain").returncode == 0
 
         # The name of a service comes first in DNS.
-        clash = "t.example is a site of service turn, but DNS leads there to the instances of service t,"
+        clash = "t.example is a virtual host of service turn, but the name resolves to the instances of service t "
         assert clash in announce(two, "t", other)
         assert clash in announce(one, "turn", other, "--vhost", "blue.example", "--redirect", "t.example")
         assert announce(two, "t", other, "--vhost", "t.example", code=1).count(clash) == 1
@@ -248,7 +248,7 @@ def test_who_is_inside():
         for source in VISITOR, VISITOR_6, "172.32.0.9", GATEWAY, GATEWAY_6:
             sites.answer("403", INTRA, source=source)
         log = (proxy.dir / "log").read_text()
-        assert f'"{INTRA}" is not for {VISITOR};' in log and f"{GATEWAY}, the default gateway" in log, log
+        assert f'"{INTRA}" denies access to {VISITOR}.' in log and f"{GATEWAY} (the default gateway" in log, log
         sites.answer("403", f"www.{INTRA}", source=VISITOR)
         sites.answer(f"308 http://{INTRA}/", f"www.{INTRA}")
         sites.answer("200 proof", INTRA, "/proof", VISITOR)
@@ -488,7 +488,7 @@ def test_rules_outlast_a_restore():
             assert [first.get(site, source=VISITOR) for site in (own, INTRA)] == ["403", "403"]
             return control.ask("events").stdout.count("vhosts_closed") == 2
         until("the rules are back", is_back, 40)
-        assert "given back to the cluster" in (first.dir / "log").read_text()
+        assert "restoring lost IP allowlist" in (first.dir / "log").read_text()
 
         # A second restore has the same epoch, and nginx meets it at its next start.
         first.stop()

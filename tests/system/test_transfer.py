@@ -307,17 +307,17 @@ def test_who_may():
         for way in "+tcp", "+notcp":
             until("the difference alone", lambda w=way: take(w, ZONE, f"IXFR={before}") == [record])
         assert take(ZONE, "AXFR") == sorted([*whole, record])
-        assert "taken" in node.facts()[f"dns.transfer.{ZONE}.127.0.0.1"]
+        assert "transferred" in node.facts()[f"dns.transfer.{ZONE}.127.0.0.1"]
         later = before + 1000000
         assert take(ZONE, f"IXFR={later}") == []
         assert f"`hivemind dns serial {ZONE} {later + 1}`" in node.facts()[f"dns.transfer.{ZONE}.127.0.0.1"]
         told = next(one for one in node.json("dns zones")[0]["transfers"] if one["zone"] == ZONE)
-        assert told["to"] == "127.0.0.1" and told["serial"] == later and "takes no changes" in told["state"], told
+        assert told["to"] == "127.0.0.1" and told["serial"] == later and "ignores changes" in told["state"], told
         until("it is logged, too", lambda: node.logged(f"hivemind dns serial {ZONE} {later + 1}"))
-        for client, why in ("127.0.0.1", "not signed with the key"), ("127.0.0.2", "not name this address"):
+        for client, why in ("127.0.0.1", "not signed with a key"), ("127.0.0.2", "address is not listed"):
             until(f"it is logged that {client} is refused", lambda c=client, w=why: re.search(
                 rf'msg="dns transfer refused".* client={re.escape(c)} zone={ZONE} reason=".*{w}', node.log.read_text()))
-        until("it is logged that a zone has no secondaries", lambda: node.logged("zone=other.internal reason=\"no zone of this name"))
+        until("it is logged that a zone has no secondaries", lambda: node.logged("zone=other.internal reason=\"no zone with this name"))
         assert node.log.read_text().count("zone=other.internal reason") == 1
         assert node.ask("dns serial", ZONE, later + 1).returncode == 0
         until("it takes changes", lambda: take(ZONE, f"IXFR={later}"))
@@ -336,7 +336,7 @@ def test_who_may():
         assert soa("-k", key) and not soa() and not soa("-k", key, "-b", "127.0.0.2")
 
         done = node.ask("dns key remove", KEY)
-        assert done.returncode == 1 and f"`transfer` of zone {ZONE} names key {KEY}" in done.stderr, done
+        assert done.returncode == 1 and f"`transfer` of zone {ZONE} uses key {KEY}" in done.stderr, done
         assert node.ask("dns key remove", KEY, "--force").returncode == 0
         until("it is missing", lambda: f"`hivemind dns key add {KEY}`" in
               node.facts().get(f"dns.zone.{ZONE}.transfer.{KEY}", ""))
@@ -416,7 +416,7 @@ dns:
             until(f"{name} gets it", lambda n=name: transferred(dns, "127.0.0.1", cluster.dir / n))
         assert not transferred(dns, "127.0.0.1", cluster.dir / "other") and not transferred(dns, "127.0.0.1")
         done = node.ask("dns key remove", "k8s")
-        assert done.returncode == 1 and f"`transfer` of zone {ZONE} names key k8s" in done.stderr, done
+        assert done.returncode == 1 and f"`transfer` of zone {ZONE} uses key k8s" in done.stderr, done
 
 
 def test_soa_and_long_differences():
@@ -460,7 +460,7 @@ dns:
         node.text = node.text.replace("expire: 21d", "expire: 1h")
         node.file.write_text(node.text)
         done = system.hivemind("check-config", node.file)
-        assert done.returncode != 0 and "before secondaries have looked twice" in done.stderr, done
+        assert done.returncode != 0 and "longer than refresh plus retry" in done.stderr, done
 
 
 def test_after_a_standstill():

@@ -547,7 +547,7 @@ TEST(test_serials)
     ask_role(&running, HM_DNS_ASK_SERIAL, &ask);
     hm_module.written(&running.ctx, running.ctx.writes, &(struct hm_reply){.status = HM_NO_QUORUM});
     hm_put_u8(&running.ctx.answer, 0);
-    assert_non_null(strstr((const char *)running.ctx.answer.data, "not known to be committed"));
+    assert_non_null(strstr((const char *)running.ctx.answer.data, "cannot confirm"));
     /* A later one is the zone's from then on, also across the end of the numbers. */
     for (int i = 0; i < 3; i++) {
         serial += INT32_MAX;

@@ -88,7 +88,7 @@ TEST(test_first_key)
     assert_true(holds(hm_buf_view(&running.ctx.body), "ns2"));
     assert_false(holds(hm_buf_view(&running.ctx.body), "0123"));
     ask_key(&running, HM_DNS_KEY_ADD, "ns2");
-    expect_answer(&running, "there is a key ns2");
+    expect_answer(&running, "key ns2 already exists");
 
     /* Its bytes under another name are no key. */
     struct hm_bytes copy = hm_bytes_copy(record->value);

@@ -160,39 +160,39 @@ TEST(test_findings)
                     "- {name: b.internal}\n"
                     "- {name: A.Internal}\n"
                     "- {name: 10.in-addr.arpa}\n",
-                    "dns.yaml:2:22: reverse zone '10.in-addr.arpa' is there twice: remove one\n"
-                    "dns.yaml:2:22: reverse zone '11.in-addr.arpa' is there twice: remove one\n"
-                    "dns.yaml:4:3: zone 'a.internal' is there twice: remove one\n");
+                    "dns.yaml:2:22: duplicate reverse zone '10.in-addr.arpa': remove one entry\n"
+                    "dns.yaml:2:22: duplicate reverse zone '11.in-addr.arpa': remove one entry\n"
+                    "dns.yaml:4:3: duplicate zone 'a.internal': remove one entry\n");
     expect_findings("zones: [{name: a.internal, reverse: [128.0.0.0/1, 10.0.0.0/9, 32.0.0.0/4]}]\n",
-                    "dns.yaml:1:63: these prefixes come to more than 256 reverse zones: write them "
-                    "so that they end where a label does, as /8, /16 or /24\n");
-    expect_findings("zones:\n"
-                    "- {name: host.corp.internal}\n"
-                    "- {name: corp.internal}\n"
-                    "- {name: web-1.Host.corp.internal}\n"
-                    "- {name: ghost.corp.internal}\n",
-                    "dns.yaml:2:3: zone 'host.corp.internal' would take the names of the hosts in "
-                    "zone 'corp.internal', NAME.host.corp.internal: call it otherwise, or remove "
-                    "one\n"
-                    "dns.yaml:4:3: zone 'web-1.host.corp.internal' would take the names of the "
-                    "hosts in zone 'corp.internal', NAME.host.corp.internal: call it otherwise, or "
-                    "remove one\n");
+                    "dns.yaml:1:63: these prefixes need more than 256 reverse zones: use prefix "
+                    "lengths on a label boundary, such as /8, /16 or /24\n");
+    expect_findings(
+        "zones:\n"
+        "- {name: host.corp.internal}\n"
+        "- {name: corp.internal}\n"
+        "- {name: web-1.Host.corp.internal}\n"
+        "- {name: ghost.corp.internal}\n",
+        "dns.yaml:2:3: zone 'host.corp.internal' conflicts with the host names of zone "
+        "'corp.internal' (NAME.host.corp.internal): rename or remove one of the zones\n"
+        "dns.yaml:4:3: zone 'web-1.host.corp.internal' conflicts with the host names of zone "
+        "'corp.internal' (NAME.host.corp.internal): rename or remove one of the zones\n");
     expect_findings("zones: [{name: a.internal, ttl: {service: 500ms, host: 0s, zone: 1500ms}}]\n",
-                    "dns.yaml:1:34: service is 500ms, but DNS counts whole seconds: write 1s\n"
-                    "dns.yaml:1:60: zone is 1500ms, but DNS counts whole seconds: write 2s\n");
+                    "dns.yaml:1:34: service is 500ms, but a TTL must be whole seconds: use 1s\n"
+                    "dns.yaml:1:60: zone is 1500ms, but a TTL must be whole seconds: use 2s\n");
     expect_findings("zones: [{name: a.internal, nameservers: {ns1: [10.0.0.1, 0.0.0.0]}}]\n",
-                    "dns.yaml:1:58: nameservers: nobody can be reached at 0.0.0.0: write the "
-                    "address of a dns node, or remove it\n");
-    expect_findings("zones:\n"
-                    "- {name: a.internal, show: {tags: [public, '']}}\n"
-                    "- {name: c.internal, show: {tags: [x]}, sources: [records]}\n"
-                    "- {name: d.internal, show: {tags: [a, b, c, d, e, f, g, h, A, i]}}\n",
-                    "dns.yaml:2:44: tags: '' is not a tag: use 1 to 63 bytes of text without "
-                    "control characters\n"
-                    "dns.yaml:3:22: show: the zone has no services and hosts: add `cluster` to its "
-                    "`sources`, or remove `show`\n"
-                    "dns.yaml:4:60: tags: more than 8: give what the zone is to show one tag in "
-                    "common\n");
+                    "dns.yaml:1:58: nameservers: 0.0.0.0 is not a unicast address: use the "
+                    "address of a DNS node, or remove the entry\n");
+    expect_findings(
+        "zones:\n"
+        "- {name: a.internal, show: {tags: [public, '']}}\n"
+        "- {name: c.internal, show: {tags: [x]}, sources: [records]}\n"
+        "- {name: d.internal, show: {tags: [a, b, c, d, e, f, g, h, A, i]}}\n",
+        "dns.yaml:2:44: tags: '' is not a tag: use 1 to 63 bytes of text without "
+        "control characters\n"
+        "dns.yaml:3:22: show: the zone does not publish services or hosts: add `cluster` to its "
+        "`sources`, or remove `show`\n"
+        "dns.yaml:4:60: tags: more than 8 tags: use one common tag for everything that the zone "
+        "publishes\n");
 }
 
 TEST(test_from_a_bootstrap_to_answers)
@@ -553,10 +553,10 @@ TEST(test_a_claim_in_vain_is_told)
     commit(&running);
     change(&running, HM_CHANGE_VHOST, "corp.internal");
     change(&running, HM_CHANGE_VHOST, "other.corp.internal");
-    assert_false(was_logged(&running, "virtual host not answered"));
+    assert_false(was_logged(&running, "virtual host not served"));
     change(&running, HM_CHANGE_VHOST, "shop.corp.internal");
-    assert_true(was_logged(&running, "virtual host not answered vhost=shop.corp.internal "
-                                     "service=web reason=\"a nameserver has that name\""));
+    assert_true(was_logged(&running, "virtual host not served vhost=shop.corp.internal "
+                                     "service=web reason=\"a nameserver has the same name\""));
     stop(&running);
 }
 
@@ -570,7 +570,7 @@ TEST(test_a_fenced_node_answers_nothing)
     complete(&running);
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 9 IN A 10.0.0.5");
     change(&running, HM_CHANGE_ENDED, "");
-    assert_true(was_logged(&running, "zones ended reason=\"this node is fenced"));
+    assert_true(was_logged(&running, "stopped serving zones reason=\"this node is fenced"));
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_SERVFAIL, NULL);
     expect_fact(&running, "dns.complete=no: fenced\n");
     change(&running, HM_CHANGE_SERVICE, "web");
@@ -618,17 +618,21 @@ TEST(test_what_is_committed_is_served)
     put_listening_namer(&running, "corp.internal d1", RECORDS("127.0.0.1"));
     complete(&running);
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 9 IN A 10.0.0.5");
-    expect_fact(&running, "dns.zone.corp.internal=as committed at 1, not as in the file "
+    expect_fact(&running, "dns.zone.corp.internal=served as committed at log index 1, which "
+                          "differs from the configuration "
                           "(ttl.service 5s in the file, 9s committed; ttl.host ");
-    expect_fact(&running, "; nameservers; vhosts_allow): take that over into the file; "
-                          "`hivemind dns commit corp.internal` commits what the file has\n");
-    assert_true(was_logged(&running, "zone differs zone=corp.internal is=\"as committed at 1"));
+    expect_fact(
+        &running,
+        "; nameservers; vhosts_allow): update the configuration to match; "
+        "to apply this node's configuration instead, run `hivemind dns commit corp.internal`\n");
+    assert_true(was_logged(&running, "zone configuration differs zone=corp.internal state=\"served "
+                                     "as committed at log index 1"));
     hm_buf_clear(&running.ctx.logs);
     /* It is told again when something else is committed, and only then. */
     change(&running, HM_CHANGE_ALL, "");
-    assert_false(was_logged(&running, "zone differs"));
+    assert_false(was_logged(&running, "zone configuration differs"));
     put_zone(&running, "corp.internal", 8, NULL);
-    assert_true(was_logged(&running, "zone differs"));
+    assert_true(was_logged(&running, "zone configuration differs"));
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 8 IN A 10.0.0.5");
     /* Nothing is written but by a reload that changes the zone in the file. */
     assert_int_equal(running.ctx.writes, 0);
@@ -638,11 +642,11 @@ TEST(test_what_is_committed_is_served)
     reload(&running, "zones: [{name: corp.internal, ttl: {service: 3s}}]\n");
     assert_int_equal(dns->settings.threads, 4);
     assert_int_equal(running.ctx.writes, 1);
-    assert_false(was_logged(&running, "zone differs"));
+    assert_false(was_logged(&running, "zone configuration differs"));
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 8 IN A 10.0.0.5");
     commit(&running);
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 3 IN A 10.0.0.5");
-    expect_fact(&running, "dns.zone.corp.internal=as in the file, committed at 5\n");
+    expect_fact(&running, "dns.zone.corp.internal=matches the configuration (log index 5)\n");
     /* `hivemind dns commit` of what is committed already is answered without another write. */
     struct hm_buf body = {0};
     hm_dns_forget_ask_write(&(struct hm_dns_forget_ask){.zone = hm_bytes_of_text("corp.internal")},
@@ -657,7 +661,7 @@ TEST(test_what_is_committed_is_served)
                             &body);
     ask_role(&running, HM_DNS_ASK_FORGET, &body);
     hm_put_u8(&running.ctx.answer, 0);
-    assert_non_null(strstr((char *)running.ctx.answer.data, "first have the DS record removed"));
+    assert_non_null(strstr((char *)running.ctx.answer.data, "first remove the DS record"));
     stop(&running);
 }
 
@@ -794,7 +798,7 @@ TEST(test_what_others_committed_may_be_anything)
     complete(&running);
     expect(&running, "web.a.internal", LDNS_RR_TYPE_A, LDNS_RCODE_SERVFAIL, NULL);
     expect(&running, "web.b.internal", LDNS_RR_TYPE_A, LDNS_RCODE_SERVFAIL, NULL);
-    expect_fact(&running, "dns.zone.a.internal=what is committed at 1 cannot be read");
+    expect_fact(&running, "dns.zone.a.internal=cannot read the settings committed at log index 1");
     assert_int_equal(running.ctx.writes, 0);
     /* Two zones with one reverse zone: the first has it. */
     put_zone(&running, "a.internal", 5, &ten);
@@ -802,11 +806,11 @@ TEST(test_what_others_committed_may_be_anything)
     expect(&running, "5.0.0.10.in-addr.arpa", LDNS_RR_TYPE_PTR, 0,
            "5.0.0.10.in-addr.arpa. 0 IN PTR h1.host.a.internal.");
     expect(&running, "web.b.internal", LDNS_RR_TYPE_A, 0, "web.b.internal. 5 IN A 10.0.0.5");
-    expect_fact(&running, "; without its reverse zones, which another zone has\n");
+    expect_fact(&running, "; its reverse zones are not served");
     /* A reload replaces what nobody can read. */
     put_record(&running, HM_DNS_SCOPE_ZONES, "a.internal", hm_bytes_of_text("not settings"));
     expect(&running, "web.a.internal", LDNS_RR_TYPE_A, 0, "web.a.internal. 5 IN A 10.0.0.5");
-    expect_fact(&running, " cannot be read: served as before that; a reload");
+    expect_fact(&running, ": served with the previous settings; reload");
     reload(&running, "zones: [{name: a.internal}, {name: b.internal}]\n");
     commit(&running);
     expect(&running, "web.a.internal", LDNS_RR_TYPE_A, 0, "web.a.internal. 5 IN A 10.0.0.5");
@@ -844,16 +848,16 @@ TEST(test_a_port_in_use)
     uint16_t port = free_port();
     start(&running, port, "zones: [{name: corp.internal}]\n");
     start(&second, port, "zones: [{name: a.internal}]\n");
-    assert_true(was_logged(&second, "dns does not listen"));
+    assert_true(was_logged(&second, "dns cannot listen"));
     stop(&running);
     for (int i = 0; i < 10; i++) { /* the other program may only be starting again */
         second.ctx.now += 1000;
         hm_module.tick(&second.ctx, second.ctx.now);
-        assert_false(was_logged(&second, "dns listens"));
+        assert_false(was_logged(&second, "dns listening"));
     }
     second.ctx.now += 30000;
     hm_module.tick(&second.ctx, second.ctx.now);
-    assert_true(was_logged(&second, "dns listens"));
+    assert_true(was_logged(&second, "dns listening"));
     stop(&second);
 }
 

@@ -170,7 +170,7 @@ TEST(test_who_is_slower_tries_again)
     hm_module.written(&running.ctx, running.ctx.writes, &conflict);
     running.ctx.now += 1000;
     hm_module.tick(&running.ctx, running.ctx.now);
-    expect_answer(&running, "somebody else has just changed that name");
+    expect_answer(&running, "changed concurrently");
     hm_buf_fini(&value);
     hm_arena_fini(&arena);
     stop(&running);
@@ -218,7 +218,7 @@ TEST(test_nginx_proves_names)
     ask_proof(&running, "host", "add corp.internal word");
     expect_answer(&running, denied);
     ask_proof(&running, "nginx", "add other.example word");
-    expect_answer(&running, "_acme-challenge.other.example is in no zone");
+    expect_answer(&running, "_acme-challenge.other.example is not in any zone");
     ask_proof(&running, "nginx", "add corp.internal");
     expect_answer(&running, not_found);
     assert_int_equal(running.ctx.writes, writes);
@@ -422,9 +422,9 @@ TEST(test_an_export_goes_on_behind_a_name)
     } rows[] = {
         {BYTES(""), "status=0 "},
         {BYTES("\x01x\x00"), "status=0 "},
-        {BYTES("\x3fx\x00"), "that asks for no zone"}, /* it does not end */
-        {BYTES("\x01x"), "that asks for no zone"},
-        {BYTES("\x80"), "that asks for no zone"},
+        {BYTES("\x3fx\x00"), "malformed zone request"}, /* it does not end */
+        {BYTES("\x01x"), "malformed zone request"},
+        {BYTES("\x80"), "malformed zone request"},
     };
     struct running running = {0};
     struct hm_dns_name zone = dns_name("corp.internal");
@@ -459,7 +459,7 @@ TEST(test_a_full_zone)
     expect(&running, "n9999.corp.internal", LDNS_RR_TYPE_A, 0,
            "n9999.corp.internal. 60 IN A 10.0.0.7");
     ask_add(&running, "more", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
-    expect_answer(&running, "has 10000 names with records, which is the most");
+    expect_answer(&running, "has 10000 names with static records and has reached the limit");
     uint64_t writes = running.ctx.writes;
     ask_add(&running, "n7", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
     assert_int_equal(running.ctx.writes, writes + 1);
@@ -481,19 +481,21 @@ TEST(test_the_first_source_wins)
            "web.corp.internal. 60 IN MX 10 mx.corp.internal.");
     expect(&running, "api.corp.internal", LDNS_RR_TYPE_CNAME, 0,
            "api.corp.internal. 60 IN CNAME web.corp.internal.");
-    expect_fact(&running, "dns.zone.corp.internal=as in the file, committed at ");
+    expect_fact(&running, "dns.zone.corp.internal=matches the configuration (log index ");
     ask_add(&running, "web", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
     expect_answer(&running, "web.corp.internal is a service of the cluster");
     ask_add(&running, "api", HM_DNS_A, BYTES("\x0a\x00\x00\x03"));
-    expect_answer(&running, "api.corp.internal has CNAME records by the configuration");
+    expect_answer(&running, "api.corp.internal has CNAME records in the zone's configuration");
 
     reload(&running, "zones: [{name: corp.internal, nameservers: {ns1: [10.0.0.1]}, "
                      "sources: [records, cluster], records: ['web 60 A 10.9.9.9']}]\n");
-    expect_fact(&running, "not as in the file (records; sources): take that over into the file");
+    expect_fact(
+        &running,
+        "differs from the configuration (records; sources): update the configuration to match");
     commit(&running);
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 60 IN A 10.9.9.9");
     expect(&running, "api.corp.internal", LDNS_RR_TYPE_CNAME, LDNS_RCODE_NXDOMAIN, NULL);
-    expect_fact(&running, "dns.zone.corp.internal=as in the file, committed at ");
+    expect_fact(&running, "dns.zone.corp.internal=matches the configuration (log index ");
 
     reload(&running, "zones: [{name: corp.internal, nameservers: {ns1: [10.0.0.1]}, "
                      "sources: [records, cluster], records: ['web 60 AAAA fd00::9']}]\n");
@@ -528,13 +530,13 @@ TEST(test_a_reload_commits_what_it_has_changed)
     commit(&running);
     put_record(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal sources",
                hm_bytes_of_text("records"));
-    expect_fact(&running, "not as in the file (sources)");
+    expect_fact(&running, "differs from the configuration (sources)");
 
     reload(&running,
            "zones: [{name: corp.internal, ttl: {service: 9s}, records: ['a 60 A 10.0.0.1']}]\n");
     commit(&running);
     assert_non_null(find(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal sources"));
-    expect_fact(&running, "not as in the file (sources)");
+    expect_fact(&running, "differs from the configuration (sources)");
 
     reload(&running,
            "zones: [{name: corp.internal, ttl: {service: 9s}, records: ['a 60 A 10.0.0.2']}]\n");
@@ -548,7 +550,7 @@ TEST(test_a_reload_commits_what_it_has_changed)
            "zones: [{name: corp.internal, ttl: {service: 9s}, records: ['a 60 A 10.0.0.2']}]\n");
     commit(&running);
     assert_null(find(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal sources"));
-    expect_fact(&running, "dns.zone.corp.internal=as in the file, committed at ");
+    expect_fact(&running, "dns.zone.corp.internal=matches the configuration (log index ");
     stop(&running);
 }
 
@@ -560,7 +562,7 @@ TEST(test_a_refusal_is_no_conflict)
     ask_add(&running, "db", HM_DNS_A, BYTES("\x0a\x00\x00\x02"));
     commit(&running);
     ask_add(&running, "db", HM_DNS_CNAME, BYTES("\x03web\x00"));
-    expect_answer(&running, "db.corp.internal has A records, and a CNAME stands alone");
+    expect_answer(&running, "db.corp.internal has A records, and a CNAME cannot coexist");
     expect_answer(&running, "status=11 ");
     stop(&running);
 }
@@ -675,7 +677,7 @@ TEST(test_records_that_come_first)
     struct hm_buf ask = {0};
     start_zone(&running, ", sources: [records, cluster], "
                          "records: ['web 60 A 10.9.9.9', 'old 60 DS 1 8 0 0c7']");
-    assert_true(was_logged(&running, "record left out"));
+    assert_true(was_logged(&running, "record skipped"));
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 60 IN A 10.9.9.9");
     hm_buf_append_text(&ask, "{\"name\":\"web.corp.internal\"}");
     ask_role(&running, HM_DNS_ASK_WHY, &ask);
@@ -689,21 +691,21 @@ TEST(test_wrong_records_of_a_file)
         const char *record;
         const char *why;
     } rows[] = {
-        {"x 60 A 10.0.0", "is no data of a A record"},
-        {"x 60 NOPE 1", "is no type of record"},
-        {"x A 10.0.0.1", "is no TTL"},
-        {"x.example.org. 60 A 10.0.0.1", "is no name within the zone"},
-        {"'@ 60 CNAME x'", "cannot stand there"},
-        {"'@ 60 MX 10 192.0.2.25'", "leads to a name, not to an address"},
-        {"x 60 CNAME a', 'x 60 A 10.0.0.1", "stands alone"},
-        {"x 60 SRV 0 0 99999 mail", "99999 is not from 0 to 65535"},
-        {"x 60 MX 65546 mail", "65546 is not from 0 to 65535"},
-        {"x 60 MX -1 mail", "-1 is not from 0 to 65535"},
-        {"x 60 CAA 300 issue a", "300 is not from 0 to 255"},
-        {"x 60 SSHFP 1 257 00", "257 is not from 0 to 255"},
-        {"x 60 URI 10 65537 \"ftp://a\"", "65537 is not from 0 to 65535"},
-        {"x 60 MX mail", "write it as in MX 10 mail"},
-        {"x 60 TXT k=v \"x\" y", "write it as in TXT \"up to 255 letters\""},
+        {"x 60 A 10.0.0", "is not valid A record data"},
+        {"x 60 NOPE 1", "is not a record type"},
+        {"x A 10.0.0.1", "invalid TTL"},
+        {"x.example.org. 60 A 10.0.0.1", "is not a name in the zone"},
+        {"'@ 60 CNAME x'", "is not allowed at this name"},
+        {"'@ 60 MX 10 192.0.2.25'", "must be a name, not an IP address"},
+        {"x 60 CNAME a', 'x 60 A 10.0.0.1", "cannot coexist"},
+        {"x 60 SRV 0 0 99999 mail", "99999 is outside the range 0 to 65535"},
+        {"x 60 MX 65546 mail", "65546 is outside the range 0 to 65535"},
+        {"x 60 MX -1 mail", "-1 is outside the range 0 to 65535"},
+        {"x 60 CAA 300 issue a", "300 is outside the range 0 to 255"},
+        {"x 60 SSHFP 1 257 00", "257 is outside the range 0 to 255"},
+        {"x 60 URI 10 65537 \"ftp://a\"", "65537 is outside the range 0 to 65535"},
+        {"x 60 MX mail", "expected a form such as MX 10 mail"},
+        {"x 60 TXT k=v \"x\" y", "expected a form such as TXT \"up to 255 letters\""},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         struct running running = {0};
@@ -739,7 +741,7 @@ TEST(test_shown_tags)
     expect(&running, "h1.host.corp.internal", LDNS_RR_TYPE_A, 0,
            "h1.host.corp.internal. 60 IN A 10.0.0.5");
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, LDNS_RCODE_NXDOMAIN, NULL);
-    expect_fact(&running, "dns.zone.corp.internal=as in the file, committed at ");
+    expect_fact(&running, "dns.zone.corp.internal=matches the configuration (log index ");
 
     /* What a newer release says cannot be read: nothing is told. */
     put_record(&running, HM_DNS_SCOPE_OPTIONS, "corp.internal show", BYTES("tag ssd\nzone b"));

@@ -120,7 +120,7 @@ TEST(test_refused)
         const char *text;
         const char *error;
     } rows[] = {
-        {"transfer: {notify: [10.0.0.53]}", "name the secondaries in `to`"},
+        {"transfer: {notify: [10.0.0.53]}", "transfer: set `to`"},
         {"transfer: {to: [10.0.0.1/24]}", "is not a prefix"},
         {"transfer: {to: [ns2]}", "is not an IP address"},
     };

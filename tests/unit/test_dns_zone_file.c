@@ -154,9 +154,9 @@ TEST(test_include)
            "4 a.corp.internal 60 A 10.0.0.4\n"
            "5 b.corp.internal 60 A 10.0.0.5\n",
            "dir/sub/other:3:1: dir/sub/none: No such file\n");
-    expect("$INCLUDE sub/other", "$INCLUDE other", "",
-           "dir/sub/other:1:1: $INCLUDE: more than 8 files include each other: is one its own "
-           "part?\n");
+    expect(
+        "$INCLUDE sub/other", "$INCLUDE other", "",
+        "dir/sub/other:1:1: $INCLUDE: nested more than 8 levels deep: check for an include loop\n");
 }
 
 /* Who may edit a zone file alone is not to keep a node busy. */
@@ -168,7 +168,7 @@ TEST(test_reading_ends)
     }
     hm_put_u8(&text, 0);
     expect_of((struct files){.zone = (const char *)text.data}, "",
-              "dir/zone:1:1: dir/zone: the files of the zone have more than 64 MiB\n", 2);
+              "dir/zone:1:1: dir/zone: the zone files exceed the limit of 64 MiB\n", 2);
     expect_of((struct files){.zone = "$INCLUDE sub/other\n$INCLUDE sub/other\n",
                              .other = "$INCLUDE other\n$INCLUDE other\n$INCLUDE other\n"},
               "", NULL, 0);
@@ -177,10 +177,10 @@ TEST(test_reading_ends)
         hm_buf_append_text(&text, "$INCLUDE sub/other\n");
     }
     hm_put_u8(&text, 0);
-    expect_of(
-        (struct files){.zone = (const char *)text.data, .other = ""}, "",
-        "dir/zone:1000:1: $INCLUDE: the zone has more than 1,000 files: is one its own part?\n",
-        1000);
+    expect_of((struct files){.zone = (const char *)text.data, .other = ""}, "",
+              "dir/zone:1000:1: $INCLUDE: the zone has more than 1,000 files: check for an include "
+              "loop\n",
+              1000);
     expect_of((struct files){.zone = (const char *)text.data}, "", NULL, 1 + HM_CONF_ERRORS_MAX);
     /* Long data that ldns parses count as many records, also before $GENERATE. */
     static const char *const next[] = {"a A 10.0.0.1\n", "$GENERATE 1-9 a A 10.0.0.1\n"};
@@ -190,9 +190,10 @@ TEST(test_reading_ends)
         memset(hm_buf_extend(&text, 8u << 20), 'x', 8u << 20);
         hm_buf_printf(&text, "\n%s", next[i]);
         hm_put_u8(&text, 0);
-        expect((const char *)text.data, NULL, NULL,
-               "dir/zone:2:1: this is no data of a A record: write it as in A 10.0.0.25\n"
-               "dir/zone:3:1: the files of the zone have more than 1,000,000 records\n");
+        expect(
+            (const char *)text.data, NULL, NULL,
+            "dir/zone:2:1: this is not valid A record data: expected a form such as A 10.0.0.25\n"
+            "dir/zone:3:1: the zone files exceed the limit of 1,000,000 records\n");
     }
     hm_buf_fini(&text);
 }
@@ -220,10 +221,11 @@ TEST(test_include_of_private_files)
                                  .zone_about = cases[i].zone,
                                  .other_about = cases[i].other},
                   cases[i].good ? "1 a.corp.internal 60 A 10.0.0.1\n" : "",
-                  cases[i].good ? ""
-                                : "dir/zone:2:1: $INCLUDE: not all who may read dir/zone may read "
-                                  "dir/sub/other: give both the same owner, group and mode, or let "
-                                  "everybody read the second (chmod o+r)\n",
+                  cases[i].good
+                      ? ""
+                      : "dir/zone:2:1: $INCLUDE: dir/zone is readable by users who cannot read "
+                        "dir/sub/other. Give both files the same owner, group and mode, or make "
+                        "the included file world-readable (chmod o+r)\n",
                   2);
     }
 }
@@ -297,16 +299,18 @@ TEST(test_findings)
            "a TXT \"x\\\n"
            "  b (\n",
            NULL, "",
-           "dir/zone:1:2: no name: the line begins with a space, and no record stands before it\n"
-           "dir/zone:2:1: no TTL: write one, or $TTL 1h before\n"
-           "dir/zone:3:1: $TTL: this is no time such as 3600 or 1h\n"
-           "dir/zone:5:1: a zone has no records of this type\n"
-           "dir/zone:6:1: this is no data of a A record: write it as in A 10.0.0.25\n"
-           "dir/zone:7:1: class CH: only IN is served\n"
-           "dir/zone:8:1: this is no TTL such as 3600 or 1h, nor a type\n"
-           "dir/zone:9:1: the line begins with no domain name\n"
+           "dir/zone:1:2: missing owner name: the line begins with a space, and there is no "
+           "previous record\n"
+           "dir/zone:2:1: missing TTL: add one to the record, or add a line such as $TTL 1h before "
+           "it\n"
+           "dir/zone:3:1: $TTL: invalid duration: expected a value such as 3600 or 1h\n"
+           "dir/zone:5:1: this record type is not allowed in a zone\n"
+           "dir/zone:6:1: this is not valid A record data: expected a form such as A 10.0.0.25\n"
+           "dir/zone:7:1: class CH is not supported, only IN\n"
+           "dir/zone:8:1: expected a TTL (such as 3600 or 1h) or a record type\n"
+           "dir/zone:9:1: invalid owner name\n"
            "dir/zone:10:1: a quote is not closed at the end of the line\n"
-           "dir/zone:11:1: this is no type of record such as MX, TXT or TYPE65280\n"
+           "dir/zone:11:1: this is not a record type such as MX, TXT or TYPE65280\n"
            "dir/zone:12:1: ')' without '('\n"
            "dir/zone:13:1: a quote is not closed at the end of the line\n"
            "dir/zone:14:3: '(' is not closed at the end of the file\n");
@@ -398,14 +402,14 @@ TEST(test_generate)
            "$GENERATE 1-3 a$ A 10.0.0\n"
            "$GENERATE 0-2147483647 a TXT x\n",
            NULL, NULL,
-           "dir/zone:2:1: $GENERATE: the first word is no range such as 1-9 or 0-8/2\n"
-           "dir/zone:3:1: $GENERATE: the first word is no range such as 1-9 or 0-8/2\n"
-           "dir/zone:4:1: $GENERATE: write $ for the number, or a form of it as "
+           "dir/zone:2:1: $GENERATE: invalid range: expected a value such as 1-9 or 0-8/2\n"
+           "dir/zone:3:1: $GENERATE: invalid range: expected a value such as 1-9 or 0-8/2\n"
+           "dir/zone:4:1: $GENERATE: invalid substitution: expected $ or "
            "${OFFSET,WIDTH,BASE}\n"
-           "dir/zone:5:1: $GENERATE: write $ for the number, or a form of it as "
+           "dir/zone:5:1: $GENERATE: invalid substitution: expected $ or "
            "${OFFSET,WIDTH,BASE}\n"
-           "dir/zone:6:1: this is no data of a A record: write it as in A 10.0.0.25\n"
-           "dir/zone:7:1: the files of the zone have more than 1,000,000 records\n");
+           "dir/zone:6:1: this is not valid A record data: expected a form such as A 10.0.0.25\n"
+           "dir/zone:7:1: the zone files exceed the limit of 1,000,000 records\n");
 }
 
 /* As named-checkzone and nsd-checkzone take them. */
@@ -466,9 +470,9 @@ TEST(test_content)
     }
     hm_put_u8(&found, 0);
     assert_string_equal((const char *)found.data,
-                        "17 a CNAME record cannot stand there\n"
+                        "17 a CNAME record is not allowed at this name\n"
                         "15 two has two DNAME records\n"
-                        "12 www has a CNAME and other records: it stands alone\n");
+                        "12 www has a CNAME, which cannot coexist with other records\n");
     assert_true(content.has_serial && content.serial == 2024010101);
     assert_int_equal(content.apex_ns, 2);
     assert_int_equal(content.signatures, 2);

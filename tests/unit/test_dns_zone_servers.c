@@ -183,32 +183,32 @@ TEST(test_a_zone_that_nobody_names_is_forgotten)
     put_consumer(&running, 3, "d3", "dns", true);
     put_namer(&running, "lab.internal d2");
     put_namer(&running, "lab.internal d3");
-    ask_to_forget(&running, "lab.internal", true, "not fetched the cluster's zones yet");
+    ask_to_forget(&running, "lab.internal", true, "not loaded the cluster's zones yet");
     complete(&running);
     /* Its own zone, before it is recorded that it names it, and after. */
-    ask_to_forget(&running, "corp.internal", true, "still named by D1");
+    ask_to_forget(&running, "corp.internal", true, "still configured on D1");
     commit(&running);
-    ask_to_forget(&running, "corp.internal", true, "still named by d1");
-    ask_to_forget(&running, "lab.internal", true, "zone lab.internal is still named by d2: take");
-    ask_to_forget(&running, "lab", true, "no zone lab is committed");
+    ask_to_forget(&running, "corp.internal", true, "still configured on d1");
+    ask_to_forget(&running, "lab.internal", true, "zone lab.internal is still configured on d2.");
+    ask_to_forget(&running, "lab", true, "zone lab does not exist");
     ask_zones(&running, "");
     expect_answer(&running, "zone=\"lab.internal\" index=2 zone_servers=[ node=\"d2\" failed=no; "
                             "node=\"d3\" failed=yes ]");
     /* d2 fails, and is back before the write is decided. */
     put_consumer(&running, 2, "d2", "dns", true);
-    ask_to_forget(&running, "lab.internal", false, "d2, d3 named it and failed");
+    ask_to_forget(&running, "lab.internal", false, "d2, d3 had the zone configured and failed");
     ask_to_forget(&running, "lab.internal", true, NULL);
     assert_int_equal(running.ctx.deadline, 5000);
     put_consumer(&running, 2, "d2", "dns", false);
     assert_int_equal(decide(&running), HM_CONFLICT);
-    expect_answer(&running, "has just changed");
+    expect_answer(&running, "changed concurrently");
     assert_non_null(find(&running, HM_DNS_SCOPE_ZONES, "lab.internal"));
     /* Without a quorum it is not waited for. */
     put_consumer(&running, 2, "d2", "dns", true);
     ask_to_forget(&running, "lab.internal", true, NULL);
     struct hm_reply expired = {.status = HM_NO_QUORUM};
     hm_module.written(&running.ctx, running.ctx.writes, &expired);
-    expect_answer(&running, "not known to be committed");
+    expect_answer(&running, "cannot confirm");
     ask_to_forget(&running, "lab.internal", true, NULL);
     commit(&running);
     expect_answer(&running, "status=0");
@@ -218,13 +218,13 @@ TEST(test_a_zone_that_nobody_names_is_forgotten)
     assert_null(find(&running, HM_SCOPE_VHOSTS_ALLOW, "lab.internal a"));
     assert_non_null(find(&running, HM_SCOPE_VHOSTS_ALLOW, "corp.internal a"));
     assert_non_null(find(&running, HM_DNS_SCOPE_ZONES, "corp.internal"));
-    ask_to_forget(&running, "lab.internal", true, "no zone lab.internal is committed");
+    ask_to_forget(&running, "lab.internal", true, "zone lab.internal does not exist");
     /* Nobody waits any more for what is decided now. */
     for (size_t i = 0; i < 128; i++) {
         put_zone(&running, "lab.internal", 9, NULL);
         ask_to_forget(&running, "lab.internal", true, NULL);
     }
-    ask_to_forget(&running, "lab.internal", true, "other commands wait for this node");
+    ask_to_forget(&running, "lab.internal", true, "too many commands");
     stop(&running);
 }
 
@@ -271,17 +271,19 @@ TEST(test_any_number_of_records_goes_with_a_zone)
     }
     complete(&running);
     commit(&running); /* that d1 names its own */
-    ask_to_forget(&running, "lab.internal", false, " and 592 others named it and failed");
+    ask_to_forget(&running, "lab.internal", false,
+                  " and 592 others had the zone configured and failed");
     size_t before = running.ctx.writes;
     ask_to_forget(&running, "lab.internal", true, NULL);
     commit(&running);
     /* What is in the way is seen between the writes, and the zone is whole then. */
     put_consumer(&running, 2, "a-name-that-is-not-as-short-as-it-could-be-0599", "dns", false);
     assert_int_equal(decide(&running), HM_OK);
-    expect_answer(&running, "still named by a-name-that-is-not-as-short-as-it-could-be-0599");
+    expect_answer(&running, "still configured on a-name-that-is-not-as-short-as-it-could-be-0599");
     assert_non_null(find(&running, HM_DNS_SCOPE_ZONES, "lab.internal"));
     assert_int_equal(count_scope(&running, HM_SCOPE_VHOSTS_ALLOW), 40);
-    ask_to_forget(&running, "lab.internal", true, "named by a-name-that-is-not-as-short-as-it-");
+    ask_to_forget(&running, "lab.internal", true,
+                  "configured on a-name-that-is-not-as-short-as-it-");
     put_consumer(&running, 2, "a-name-that-is-not-as-short-as-it-could-be-0599", "dns", true);
     put_failed(&running, 0, 600);
     before = running.ctx.writes;
@@ -343,10 +345,10 @@ TEST(test_a_zone_with_an_endless_name)
     put_consumer(&running, 2, "d2", "dns", true);
     put_namer(&running, zone_server);
     complete(&running);
-    ask_to_forget(&running, zone, false, "zz, committed at 1, is named by no dns node");
-    expect_answer(&running, "d2 named it and failed");
+    ask_to_forget(&running, zone, false, "zz (log index 1) is not configured");
+    expect_answer(&running, "d2 had the zone configured and failed");
     put_consumer(&running, 2, "d2", "dns", false);
-    ask_to_forget(&running, zone, true, "zz is still named by d2: take");
+    ask_to_forget(&running, zone, true, "zz is still configured on d2.");
     stop(&running);
 }
 

@@ -47,7 +47,7 @@ static bool tell_zone(struct hm_dns *dns, const struct hm_question *question, hm
     struct hm_dns_name after = hm_dns_get_name(&in);
     HM_LOCAL(hm_buf, body);
     struct hm_reply reply = {.status = HM_BAD_BYTES,
-                             .reason = hm_bytes_of_text("that asks for no zone")};
+                             .reason = hm_bytes_of_text("malformed zone request")};
     if (hm_wire_is_read(&in) && apex.size) {
         struct hm_dns_image *image = NULL;
         if (hm_dns_committed_now(dns, &apex, &image) == HM_BUSY) {
@@ -58,8 +58,8 @@ static bool tell_zone(struct hm_dns *dns, const struct hm_question *question, hm
         reply.status = image ? HM_OK : HM_NOT_FOUND;
         reply.reason =
             hm_bytes_of_text(image ? ""
-                                   : "the DNS server that was asked does not serve that zone: ask "
-                                     "on one that does, as `hivemind dns zones` tells");
+                                   : "this DNS node does not serve the zone. Run the command on a "
+                                     "node that does; `hivemind dns zones` lists them");
         if (image) {
             put_page(image, hm_dns_name_bytes(&after), &body);
         }

@@ -58,8 +58,8 @@ static void look_at_name(struct hm_dns *dns, const char *zone, struct hm_bytes w
             hm_buf_clear(told);
         }
         hm_buf_append(told, line.data, line.size);
-        hm_module_log(dns->ctx, HM_LOG_WARN, "records not answered", "zone=%s reason=\"%.*s\"",
-                      zone, HM_TEXT(why));
+        hm_module_log(dns->ctx, HM_LOG_WARN, "records not served", "zone=%s reason=\"%.*s\"", zone,
+                      HM_TEXT(why));
     }
 }
 
@@ -101,14 +101,14 @@ static void warn_of_name(struct hm_dns *dns, const char *zone, struct hm_bytes w
     hm_buf_append_text(&name, zone);
     if (list_hidden(dns, zone, within, &types, &why)) {
         hm_buf_printf(out,
-                      "%.*s has %.*s records of its own, which are not answered while the "
-                      "service has the name: announce it by another one, or have records come "
-                      "first by `sources: [records, cluster]` in the settings of the zone\n",
+                      "%.*s has static %.*s records, which are not served while the service uses "
+                      "that name. Announce the service under another name, or give static records "
+                      "precedence with `sources: [records, cluster]` in the zone's settings\n",
                       HM_TEXT(name), HM_TEXT(types));
     }
     hm_buf_clear(&why);
     if (hm_dns_name_is_below_dname(dns, zone, within, &why)) {
-        hm_buf_printf(out, "nobody finds %.*s: %.*s\n", HM_TEXT(name), HM_TEXT(why));
+        hm_buf_printf(out, "%.*s does not resolve: %.*s\n", HM_TEXT(name), HM_TEXT(why));
     }
 }
 
@@ -131,11 +131,11 @@ static void warn_of_name_conflict(const struct hm_dns *dns, const char *zone,
         hm_module_instances(dns->ctx, &service, note_instance, &is_service);
         hm_module_instances(dns->ctx, &owner, note_instance, &has_owner);
     }
-    hm_buf_append_text(&vhost, " is a site of service");
+    hm_buf_append_text(&vhost, " is a virtual host of service");
     if (is_service && has_owner && !strstr(hm_buf_text(out), hm_buf_text(&vhost))) {
         hm_buf_printf(out,
-                      "%.*s %s, but DNS leads there to the instances of service "
-                      "%s, and not to nginx: announce %s by another name\n",
+                      "%.*s %s, but the name resolves to the instances of service %s instead of "
+                      "nginx. Announce %s under another name\n",
                       HM_TEXT(vhost), owner.text, service.text, service.text);
     }
 }
@@ -163,8 +163,8 @@ static void warn_of_copy(const struct hm_dns *dns, const struct hm_dns_named *zo
         urcu_qsbr_thread_offline();
         if (!is_there) {
             hm_buf_printf(out,
-                          "nobody finds %.*s: zone %s is taken from another server, which does not "
-                          "have that name: add it there\n",
+                          "%.*s does not resolve: %s is a secondary zone that does not contain "
+                          "this name. Add the name on the primary server\n",
                           HM_TEXT(vhost), zone->name);
         }
     }

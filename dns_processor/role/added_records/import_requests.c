@@ -79,7 +79,7 @@ static enum hm_status add_name(struct plan *plan, const struct hm_dns_list_name 
     bool is_valid = is_sound(plan, name, &own);
     own.count = is_valid ? own.count : 0;
     if (!is_valid && !lists_or_removes) {
-        hm_buf_printf(&plan->why, "%.*s is no name that can have these records",
+        hm_buf_printf(&plan->why, "invalid name or records: %.*s",
                       (int)hm_min(name->name.size, HM_DNS_NAME_TEXT_BYTES),
                       (const char *)name->name.data);
         return HM_BAD_ARGUMENT;
@@ -101,7 +101,8 @@ static enum hm_status check_room(struct plan *plan)
         names -= hm_dns_record_find(plan->records, HM_DNS_SCOPE_RECORDS, change->key) != NULL;
     }
     if (names > HM_DNS_OWN_NAMES_MAX) {
-        hm_buf_printf(&plan->why, "zone %s would have %zu names with records: %u are the most",
+        hm_buf_printf(&plan->why,
+                      "zone %s would have %zu names with static records, and the limit is %u",
                       plan->zone, names, HM_DNS_OWN_NAMES_MAX);
         return HM_FULL;
     }
@@ -112,14 +113,14 @@ static enum hm_status check_import(struct plan *plan, struct hm_bytes body)
 {
     if (!hm_dns_import_ask_read(body, &plan->arena, &plan->ask) ||
         plan->ask.names.items_count > HM_DNS_IMPORT_NAMES_MAX) {
-        hm_buf_append_text(&plan->why, "that is no change of records");
+        hm_buf_append_text(&plan->why, "malformed import request");
         return HM_BAD_BYTES;
     }
     plan->zone = hm_dns_text(&plan->arena, plan->ask.zone);
     if (hm_dns_name_parse(plan->zone, &plan->zone_name) != HM_OK ||
         !hm_dns_takes_records(plan->dns->ctx, plan->zone)) {
         hm_buf_printf(&plan->why,
-                      "no zone %.255s is committed; `hivemind dns zones` lists those that are",
+                      "zone %.255s does not exist. Run `hivemind dns zones` to list the zones",
                       plan->zone);
         return HM_NOT_FOUND;
     }
@@ -146,9 +147,9 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     enum hm_status status = check_import(&plan, question->body);
     if (status == HM_OK && !plan.ask.checks) {
         static const struct hm_dns_written then = {
-            .conflict = "somebody else has just changed one of these names: import again; what is "
-                        "committed already stays",
-            .check = "import again later"};
+            .conflict = "one of the names was changed concurrently. Repeat the import; the records "
+                        "committed so far are kept",
+            .check = "repeat the import later"};
         hm_dns_reply_when_written(dns, question, &plan.write,
                                   hm_dns_reply_until(dns, question, plan.ask.timeout_ms), &then);
     } else {

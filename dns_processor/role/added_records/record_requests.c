@@ -29,7 +29,7 @@ static enum hm_status take_away(struct hm_dns_name_change *change)
     if (!hm_dns_own_remove(&change->own, change->type, change->rdata)) {
         hm_buf_printf(
             &change->why,
-            "%s has no such record that was added; `hivemind dns list %s` shows those that were",
+            "%s has no such static record. Run `hivemind dns list %s` to list the static records",
             change->text, change->zone);
         return HM_NOT_FOUND;
     }
@@ -60,8 +60,8 @@ static bool write_edit(struct hm_dns *dns, const struct hm_question *question, h
 {
     HM_LOCAL(hm_buf, value);
     struct hm_dns_written then = {
-        .conflict = "somebody else has just changed that name: try again",
-        .check = "`hivemind dns list` tells if it is",
+        .conflict = "the name was changed concurrently: try again",
+        .check = "check the result with `hivemind dns list`",
         .again = write_edit,
         .again_after = HM_CONFLICT,
     };
@@ -110,7 +110,7 @@ static void take_edit(struct hm_dns *dns, const struct hm_question *question)
     struct hm_dns_edit_ask ask;
     if (!hm_dns_edit_ask_read(question->body, NULL, &ask) || ask.kind >= HM_DNS_EDIT_KINDS ||
         ask.rdata.size > UINT16_MAX) {
-        hm_dns_reply(dns, question->token, HM_BAD_BYTES, "that is no change of a record");
+        hm_dns_reply(dns, question->token, HM_BAD_BYTES, "malformed record change request");
     } else {
         (void)write_edit(dns, question, hm_dns_reply_until(dns, question, ask.timeout_ms));
     }
@@ -151,10 +151,10 @@ static void tell_zone_names(struct hm_dns *dns, const struct hm_question *questi
     struct hm_dns_names_ask ask;
     HM_LOCAL(hm_arena, arena);
     if (!hm_dns_names_ask_read(question->body, NULL, &ask)) {
-        hm_dns_reply(dns, question->token, HM_BAD_BYTES, "that asks for no zone");
+        hm_dns_reply(dns, question->token, HM_BAD_BYTES, "malformed zone request");
     } else if (!hm_dns_takes_records(ctx, hm_dns_text(&arena, ask.zone))) {
         hm_dns_reply(dns, question->token, HM_NOT_FOUND,
-                     "no such zone is committed; `hivemind dns zones` lists those that are");
+                     "zone does not exist. Run `hivemind dns zones` to list the zones");
     } else {
         tell_names(ctx, question, &ask);
     }
@@ -202,12 +202,13 @@ static void take_proof(struct hm_dns *dns, const struct hm_question *question)
     }
     if (!zone || (adds && !proof.size) || proof.size > UINT8_MAX) {
         hm_dns_reply(dns, question->token, HM_NOT_FOUND,
-                     "%.255s is in no zone of the cluster's DNS servers", hm_buf_text(&text));
+                     "%.255s is not in any zone that the cluster's DNS servers serve",
+                     hm_buf_text(&text));
         return;
     }
     if (adds && strcmp(edit.role, "dc") == 0 &&
         count_proved_names(dns, HM_DNS_NAME_TEXT(zone)) >= PROVED_NAMES_MAX) {
-        hm_dns_reply(dns, question->token, HM_FULL, "the zone has too many names with proofs");
+        hm_dns_reply(dns, question->token, HM_FULL, "the zone has too many ACME challenge records");
         return;
     }
     hm_put_u8(&rdata, (uint8_t)proof.size);
@@ -236,7 +237,7 @@ static void tell_late(struct hm_dns *dns, uint64_t token, json_t *late)
 {
     const char *node = json_string_value(json_array_get(late, 0));
     hm_dns_reply(dns, token, node ? HM_BUSY : HM_OK, "%s%s",
-                 node ? "not answered yet by the DNS server " : "", node ? node : "");
+                 node ? "not served yet by the DNS server " : "", node ? node : "");
     json_decref(late);
 }
 

@@ -40,20 +40,22 @@ enum hm_status hm_dns_name_change_read(struct hm_dns_name_change *change, struct
     if (hm_dns_name_parse(change->zone, &change->zone_name) != HM_OK ||
         !hm_dns_takes_records(change->dns->ctx, change->zone)) {
         hm_buf_printf(&change->why,
-                      "no zone %.255s is committed; `hivemind dns zones` lists those that are",
+                      "zone %.255s does not exist. Run `hivemind dns zones` to list the zones",
                       change->zone);
         return HM_NOT_FOUND;
     }
     if (hm_dns_name_parse_in(text, &change->zone_name, &change->name) != HM_OK) {
-        hm_buf_printf(&change->why,
-                      "'%.255s' is no domain name such as www, or @ for the zone's own", text);
+        hm_buf_printf(
+            &change->why,
+            "invalid name '%.255s': expected a domain name such as www, or @ for the zone apex",
+            text);
         return HM_BAD_ARGUMENT;
     }
     if (HM_FIND(text, strlen(text), at, *at & 128) &&
         !strchr(text, '_')) { /* services may have such names (RFC 6763) */
-        hm_buf_printf(
-            &change->why,
-            "browsers ask for '%.255s' in a form that begins with xn--, as `idn2` prints it", text);
+        hm_buf_printf(&change->why,
+                      "'%.255s' is not ASCII: use its Punycode form (xn--), which `idn2` prints",
+                      text);
         return HM_BAD_ARGUMENT;
     }
     if (hm_dns_name_labels_before(&change->name, &change->zone_name) < 0) {
@@ -102,18 +104,18 @@ enum hm_status hm_dns_name_change_check_data(struct hm_dns_name_change *change)
     change->rdata = hm_arena_keep(change->arena, change->rdata);
     uint8_t *rdata = (uint8_t *)change->rdata.data;
     if (!hm_dns_own_takes(change->type)) {
-        hm_buf_printf(&change->why, "%s records cannot be added: the DNS server makes them itself",
+        hm_buf_printf(&change->why, "%s records cannot be added: the DNS server generates them",
                       change->type == HM_DNS_SOA ? "SOA" : HM_DNS_TYPE_TEXT(change->type));
         return HM_BAD_ARGUMENT;
     }
     if (!hm_dns_own_check(change->type, rdata, change->rdata.size)) {
-        hm_buf_printf(&change->why, "that is no data of a %s record",
+        hm_buf_printf(&change->why, "invalid data for record type %s",
                       HM_DNS_TYPE_TEXT(change->type));
         return HM_BAD_ARGUMENT;
     }
     if (change->ttl > HM_DNS_OWN_TTL_MAX) {
-        hm_buf_printf(&change->why, "a TTL of %u seconds is more than a week, %u", change->ttl,
-                      HM_DNS_OWN_TTL_MAX);
+        hm_buf_printf(&change->why, "the TTL of %u seconds exceeds the maximum of %u (one week)",
+                      change->ttl, HM_DNS_OWN_TTL_MAX);
         return HM_BAD_ARGUMENT;
     }
     return HM_OK;
@@ -157,16 +159,16 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
     bool is_cut = type == HM_DNS_NS && !apex;
     if (is_cut && hm_dns_build_reserves(change->dns->composer.build, &change->name)) {
         hm_buf_printf(&change->why,
-                      "%s is among the names of the cluster's hosts and services, which no other "
-                      "servers can have: take another name",
+                      "cannot delegate %s: the name is reserved for the cluster's hosts and "
+                      "services. Use another name",
                       change->text);
         return HM_DENIED;
     }
     enum hm_dns_sources sources = sources_of(change);
     if (sources == HM_DNS_SOURCES_SECONDARY) {
         hm_buf_printf(&change->why,
-                      "zone %s is taken from another server: add the record there, or make the "
-                      "zone the cluster's by `sources: [records]`",
+                      "%s is a secondary zone. Add the record on the primary server, or make the "
+                      "cluster the primary with `sources: [records]`",
                       change->zone);
         return HM_DENIED;
     }
@@ -174,8 +176,8 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
         (sources == HM_DNS_SOURCES_CLUSTER ||
          hm_dns_file_option_of(change->records, change->zone).order == HM_DNS_FILE_ALONE)) {
         hm_buf_printf(&change->why,
-                      "zone %s has no `records` among the `sources` of its configuration: added "
-                      "records would not be answered",
+                      "zone %s does not serve static records: add `records` to `sources` in its "
+                      "configuration",
                       change->zone);
         return HM_DENIED;
     }
@@ -199,30 +201,32 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
     bool is_alone = type == HM_DNS_CNAME || is_cut || type == HM_DNS_DNAME;
     if (holder && type == HM_DNS_PTR && hm_dns_name_address(&change->name, &addr)) {
         hm_buf_printf(&change->why,
-                      "%s is the address of a host of the cluster, which supplies its PTR record",
+                      "%s is the address of a host in the cluster, so its PTR record is generated "
+                      "automatically",
                       change->text);
         return HM_DENIED;
     }
     if (is_cut && hm_dns_name_labels_before(&change->name, &arpa) > 0 &&
         !hm_dns_record_find(change->records, HM_DNS_SCOPE_ZONES, hm_bytes_of_text(change->zone))) {
         hm_buf_printf(&change->why,
-                      "%s is in a network of `reverse`, whose names are not delegated: add CNAMEs "
-                      "to names of the other servers (RFC 2317)",
+                      "cannot delegate %s: it is in a network listed in `reverse`. Add CNAME "
+                      "records that point to the other servers' names instead (RFC 2317)",
                       change->text);
         return HM_DENIED;
     }
     if (holder && (is_alone || (is_address && has_addresses) || (type == HM_DNS_SRV && has_srv))) {
         hm_buf_printf(&change->why,
-                      "%s is a %s of the cluster, which supplies its %s records: take another name",
+                      "%s is a %s of the cluster, which generates its %s records: use another name",
                       change->text, holder,
                       has_addresses && type != HM_DNS_SRV ? "address" : "SRV");
         return HM_DENIED;
     }
     char within[HM_DNS_NAME_TEXT_BYTES];
     if (is_cut && cluster_has(change, hm_dns_own_name(&change->name, &change->zone_name, within))) {
-        hm_buf_printf(&change->why,
-                      "the cluster has virtual hosts below %s, which come first: take another name",
-                      change->text);
+        hm_buf_printf(
+            &change->why,
+            "cannot delegate %s: the cluster has virtual hosts below that name. Use another name",
+            change->text);
         return HM_DENIED;
     }
     return HM_OK;
@@ -250,7 +254,7 @@ static enum hm_status check_above(struct hm_dns_name_change *change)
     if (hm_dns_is_occluded(&records, &change->zone_name, &change->name, change->type,
                            &change->why)) {
         bool is_wildcard = change->type == HM_DNS_NS && change->name.wire[1] == '*';
-        hm_buf_append_text(&change->why, is_wildcard ? "" : ": remove that first");
+        hm_buf_append_text(&change->why, is_wildcard ? "" : ". Remove that record first");
         return HM_DENIED;
     }
     return HM_OK;
@@ -264,9 +268,10 @@ static enum hm_status check_other_zones(struct hm_dns_name_change *change)
             ? NULL
             : hm_dns_build_zone_of(change->dns->composer.build, &change->name, change->type);
     if (zone && hm_dns_name_labels_before(zone, &change->zone_name) > 0) {
-        hm_buf_printf(&change->why,
-                      "%s is in zone %s, which the cluster has, too: add the record there",
-                      change->text, HM_DNS_NAME_TEXT(zone));
+        hm_buf_printf(
+            &change->why,
+            "%s belongs to zone %s, which the cluster also serves: add the record to that zone",
+            change->text, HM_DNS_NAME_TEXT(zone));
         return HM_DENIED;
     }
     return HM_OK;
@@ -291,7 +296,7 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
                 type != HM_DNS_CNAME) { /* a CNAME has a reason of its own */
                 hm_buf_printf(
                     &change->why,
-                    "%s has %s records, which nobody would find any more: remove them first",
+                    "%s has %s records, which the new record would hide: remove them first",
                     change->text, HM_DNS_TYPE_TEXT(type));
                 return HM_DENIED;
             }
@@ -303,10 +308,9 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
         if (within.size > own.size && hm_text_is_within(within, own) &&
             (change->type == HM_DNS_DNAME ||
              !(hm_dns_own_has(at->value, HM_DNS_A) || hm_dns_own_has(at->value, HM_DNS_AAAA)))) {
-            hm_buf_printf(
-                &change->why,
-                "%.*s.%s has records, which nobody would find any more: remove them first",
-                HM_TEXT(within), change->zone);
+            hm_buf_printf(&change->why,
+                          "%.*s.%s has records, which the new record would hide: remove them first",
+                          HM_TEXT(within), change->zone);
             return HM_DENIED;
         }
     }
@@ -314,8 +318,8 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
     if (change->type == HM_DNS_DNAME && sources_of(change) != HM_DNS_SOURCES_RECORDS &&
         cluster_has(change, hm_dns_own_name(&change->name, &change->zone_name, text))) {
         hm_buf_printf(&change->why,
-                      "the cluster has virtual hosts below %s, which nobody would find any more: "
-                      "take another name",
+                      "the cluster has virtual hosts below %s, which the new record would hide: "
+                      "use another name",
                       change->text);
         return HM_DENIED;
     }
@@ -331,25 +335,24 @@ static enum hm_status check_beside(struct hm_dns_name_change *change)
         change->type == HM_DNS_NS && hm_dns_name_equal(&change->name, &change->zone_name);
     if (change->file.count > 0 && (is_cname || hm_dns_own_find(&change->file, HM_DNS_CNAME) ||
                                    (hm_dns_own_find(&change->file, change->type) && !adds_up))) {
-        hm_buf_printf(
-            &change->why,
-            "%s has %s records by the configuration of the zone, which come first: change "
-            "them there, and reload",
-            change->text, HM_DNS_TYPE_TEXT(change->file.sets[0].type));
+        hm_buf_printf(&change->why,
+                      "%s has %s records in the zone's configuration, which take precedence: "
+                      "change them there, and reload",
+                      change->text, HM_DNS_TYPE_TEXT(change->file.sets[0].type));
         return HM_DENIED;
     }
     const struct hm_dns_own_set *same = hm_dns_own_find(own, change->type);
     if (same && (is_cname || change->type == HM_DNS_DNAME) &&
         !hm_bytes_equal(same->rdata[0], change->rdata)) {
         hm_buf_printf(&change->why,
-                      "%s has another %s record, and can have one only: remove it first",
+                      "%s already has a %s record, and only one is allowed: remove it first",
                       change->text, HM_DNS_TYPE_TEXT(change->type));
         return HM_DENIED;
     }
     if (!same && own->count > 0 && (is_cname || hm_dns_own_find(own, HM_DNS_CNAME))) {
         hm_buf_printf(&change->why,
-                      "%s has %s records, and a CNAME stands alone: remove them first, or add "
-                      "addresses instead of the CNAME",
+                      "%s has %s records, and a CNAME cannot coexist with other records: remove "
+                      "them first, or add address records instead of the CNAME",
                       change->text, HM_DNS_TYPE_TEXT(own->sets[0].type));
         return HM_DENIED;
     }
@@ -361,9 +364,7 @@ static enum hm_status check_form(struct hm_dns_name_change *change)
     /* A zone becomes an alias only as a whole, by an import or a zone file. */
     if (hm_dns_name_equal(&change->name, &change->zone_name) &&
         (change->type == HM_DNS_CNAME || change->type == HM_DNS_DNAME)) {
-        hm_buf_printf(&change->why,
-                      "%s is the zone's own name, which has other records: a CNAME or DNAME cannot "
-                      "stand there",
+        hm_buf_printf(&change->why, "cannot add a CNAME or DNAME record at the zone apex %s",
                       change->text);
         return HM_BAD_ARGUMENT;
     }
@@ -385,7 +386,7 @@ enum hm_status hm_dns_name_change_add(struct hm_dns_name_change *change)
         }
     }
     if (!hm_dns_own_add(&change->own, change->arena, change->type, change->ttl, change->rdata)) {
-        hm_buf_printf(&change->why, "%s has records of %u types, which is the most", change->text,
+        hm_buf_printf(&change->why, "%s has reached the limit of %u record types", change->text,
                       HM_DNS_OWN_TYPES_MAX);
         return HM_FULL;
     }
@@ -399,13 +400,14 @@ enum hm_status hm_dns_name_change_check_room(struct hm_dns_name_change *change, 
     /* Proofs for authorities are gone after minutes: a full zone has room for them. */
     bool is_proof = strncasecmp(change->text, PROOF_NAME, strlen(PROOF_NAME)) == 0;
     if (size > HM_DNS_OWN_BYTES_MAX) {
-        hm_buf_printf(&change->why, "the records of %s are more than %u bytes", change->text,
+        hm_buf_printf(&change->why, "the records of %s exceed the limit of %u bytes", change->text,
                       HM_DNS_OWN_BYTES_MAX);
         return HM_TOO_LARGE;
     }
     if (!change->record && count >= names_max + (is_proof ? PROOFS_MAX : 0)) {
-        hm_buf_printf(&change->why, "zone %s has %zu names with records, which is the most%s",
-                      change->zone, count, names_max < HM_DNS_OWN_NAMES_MAX ? " for updates" : "");
+        hm_buf_printf(
+            &change->why, "zone %s has %zu names with static records and has reached the limit%s",
+            change->zone, count, names_max < HM_DNS_OWN_NAMES_MAX ? " for dynamic updates" : "");
         return HM_FULL;
     }
     return HM_OK;

@@ -315,8 +315,8 @@ static void compose_item(struct hm_dns_composer *composer, const struct hm_dns_q
         hm_module_log(ctx, HM_LOG_WARN, "no healthy instance", "service=%s", text);
     }
     if (item->tells && holder && hm_module_vhost(ctx, item->text, &owner)) {
-        hm_module_log(ctx, HM_LOG_WARN, "virtual host not answered",
-                      "vhost=%s service=%s reason=\"a %s has that name\"", text, owner.text,
+        hm_module_log(ctx, HM_LOG_WARN, "virtual host not served",
+                      "vhost=%s service=%s reason=\"a %s has the same name\"", text, owner.text,
                       holder);
     }
 }

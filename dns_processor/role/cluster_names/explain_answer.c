@@ -136,25 +136,25 @@ static const char *explain_absence(const struct trace *trace,
         return instance->reason;
     }
     if (!hm_dns_shows(trace->shown, instance->tags, instance->tag_count)) {
-        return "it has none of the tags that the zone shows";
+        return "has none of the tags that the zone publishes";
     }
     if (!has_tag(instance, trace->tag)) {
-        return "it does not have the tag";
+        return "does not have the requested tag";
     }
     if (trace->vhost && !hm_module_serves_vhost(instance, hm_bytes_of_text(trace->vhost))) {
-        return "it was announced for other virtual hosts of the service";
+        return "announced for other virtual hosts of the service";
     }
     if (trace->proxied) {
-        return "nginx answers for this name, and passes on to it";
+        return "the name resolves to nginx, which proxies to this instance";
     }
     if (trace->type != HM_DNS_SRV &&
         trace->type != (instance->addr->family == 4 ? HM_DNS_A : HM_DNS_AAAA)) {
-        return "it has no address of this type";
+        return "has no address of the requested type";
     }
     if (trace->is_other_type) {
-        return "this name has records of other types only, such as SRV";
+        return "this name has only other record types, such as SRV";
     }
-    return "this answer is full (max_answers): others have it";
+    return "max_answers reached: returned in other answers";
 }
 
 static void trace_instance(void *context, const struct hm_module_instance *instance)
@@ -379,10 +379,10 @@ static void tell_why(struct hm_dns *dns, const struct hm_question *question)
     const char *text = json_string_value(json_object_get(asked, "name"));
     const char *type = json_string_value(json_object_get(asked, "type"));
     if (!text || hm_dns_name_parse(text, &name) != HM_OK) {
-        hm_dns_reply(dns, question->token, HM_BAD_ARGUMENT, "that is no domain name");
+        hm_dns_reply(dns, question->token, HM_BAD_ARGUMENT, "invalid domain name");
     } else if (type && !hm_dns_type_read(type)) {
         hm_dns_reply(dns, question->token, HM_BAD_ARGUMENT,
-                     "that is no type of record: write A, SRV, .. or TYPE and a number");
+                     "invalid record type: expected a type such as A, SRV or TYPE65280");
     } else {
         json_t *json = describe_name(dns->ctx, dns->map, dns->composer.build, &name,
                                      type ? hm_dns_type_read(type) : 0);
@@ -435,9 +435,10 @@ const struct hm_dns_part hm_dns_part_explain_answer = {.asked = take_question};
 /* ---- over HTTP ---- */
 
 static const struct hm_conf_key parameters[] = {
-    {"name", HM_CONF_TEXT, .required = true, .help = "which name"},
+    {"name", HM_CONF_TEXT, .required = true, .help = "the DNS name to explain"},
     {"type", HM_CONF_TEXT,
-     .help = "type of record, such as `A`: also what is answered, and why these instances are"},
+     .help = "record type, such as `A`. If set, the response also contains the DNS answer and the "
+             "reason why each instance is included or omitted"},
 };
 
 static const struct hm_http_path paths[] = {
@@ -445,11 +446,11 @@ static const struct hm_http_path paths[] = {
      .path = "/dns/why/{name}",
      .number = HM_DNS_ASK_WHY,
      .right = HM_HTTP_READ,
-     .help = "whose records a DNS name has: those of a host, a nameserver, a service or a virtual "
-             "host, records that people added (`records_of`: at a wildcard or DNAME), the zone's "
-             "own, those of other servers (delegation), those of a federation, or none; and the "
-             "tags by which the zone shows services and hosts (null: it shows all)",
-     .parameters = {parameters, HM_COUNT(parameters), "Which name."},
+     .help = "explain where the records of a DNS name come from: a host, a nameserver, a service, "
+             "a virtual host, static records (`records_of` is the matching wildcard or DNAME), the "
+             "zone itself, a delegation, a federation, or none. `shown_tags` lists the tags that "
+             "the zone publishes, or is null if the zone publishes all services and hosts",
+     .parameters = {parameters, HM_COUNT(parameters), "The name to explain."},
      .example = "$URL/dns/why/web.corp.internal",
      .answer = "{\"name\": \"web.corp.internal\", \"zone\": \"corp.internal\", "
                "\"holder\": \"service\", \"records_of\": null, \"service\": \"web\", "

@@ -248,7 +248,7 @@ static void stop_answering(struct hm_dns *dns)
     dns->complete = false;
     dns->follow_catalog->stale = false;
     rebuild(dns);
-    hm_module_log(dns->ctx, HM_LOG_WARN, "zones ended",
+    hm_module_log(dns->ctx, HM_LOG_WARN, "stopped serving zones",
                   "reason=\"this node is fenced, or has lost its role\" answers=SERVFAIL");
 }
 
@@ -394,8 +394,7 @@ static void tell_facts(struct hm_dns *dns)
                    : dns->follow_catalog->ended   ? "no: fenced"
                                                   : "no");
     if (hm_dns_follow_fills(dns) || !hm_dns_compose_queue_is_empty(&dns->composer.queue)) {
-        hm_module_fact(dns->ctx, "dns.behind",
-                       "it is still building its zones with the last changes");
+        hm_module_fact(dns->ctx, "dns.behind", "still applying the latest changes to the zones");
     }
     hm_module_fact(dns->ctx, "dns.serial", "%u", dns->serial);
     hm_module_fact(dns->ctx, "dns.names", "%zu", hm_dns_map_name_count(dns->map));
@@ -408,7 +407,7 @@ static void tell_facts(struct hm_dns *dns)
         }
     }
     if (quiet) {
-        hm_module_fact(dns->ctx, "dns.zones", "%zu more, as in the file", quiet);
+        hm_module_fact(dns->ctx, "dns.zones", "%zu more, all matching the configuration", quiet);
     }
     hm_module_fact(dns->ctx, "dns.services_none_healthy", "%zu", count_unhealthy(dns));
 }

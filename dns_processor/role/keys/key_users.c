@@ -105,8 +105,8 @@ static void note_missing(void *context, const struct hm_dns_key_user *user)
     if (!told->size ||
         !memmem(told->data, told->size, look->found.data + start, look->found.size - start)) {
         hm_module_log(look->dns->ctx, HM_LOG_WARN, "key missing",
-                      "zone=%.*s setting=%s key=%s reason=\"what it signs is refused until "
-                      "hivemind dns key add %s\"",
+                      "zone=%.*s setting=%s key=%s reason=\"messages signed with this key are "
+                      "refused until you run hivemind dns key add %s\"",
                       HM_TEXT(user->zone), user->setting, user->key, user->key);
     }
 }
@@ -130,8 +130,8 @@ static void tell_missing(void *context, const struct hm_dns_key_user *user)
     HM_LOCAL(hm_buf, key);
     if (is_missing(dns, user)) {
         hm_buf_printf(&key, "dns.zone.%.*s.%s.%s", HM_TEXT(user->zone), user->setting, user->key);
-        hm_module_fact(dns->ctx, hm_buf_text(&key),
-                       "there is no such key: `hivemind dns key add %s`", user->key);
+        hm_module_fact(dns->ctx, hm_buf_text(&key), "key not found: run `hivemind dns key add %s`",
+                       user->key);
     }
 }
 

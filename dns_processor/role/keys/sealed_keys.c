@@ -195,7 +195,7 @@ static void tell_status(struct hm_dns *dns)
         hm_module_fact(dns->ctx, "dns.keys", "%s",
                        dns->sealed_keys->secret.is_ready
                            ? "readable"
-                           : "not readable: no dns node has answered that has their secret");
+                           : "not readable: no DNS node that has the decryption key has responded");
     }
     HM_LOCAL(hm_buf, names);
     struct hm_bytes name;
@@ -206,7 +206,7 @@ static void tell_status(struct hm_dns *dns)
         }
     }
     if (names.size) {
-        hm_module_fact(dns->ctx, "dns.keys.exposed", "a revoked machine knows the TSIG keys%s",
+        hm_module_fact(dns->ctx, "dns.keys.exposed", "a revoked machine has these TSIG keys:%s",
                        hm_buf_text(&names));
     }
     hm_shared_secret_status(&dns->sealed_keys->secret, dns->ctx);

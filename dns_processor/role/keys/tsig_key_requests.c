@@ -90,7 +90,7 @@ static enum hm_status check_change(const struct hm_dns *dns, const struct hm_dns
     int size = (int)hm_min(ask->name.size, HM_DNS_NAME_MAX);
     const char *name = (const char *)ask->name.data;
     if (ask->action == HM_DNS_KEY_REMOVE && !record) {
-        hm_buf_printf(why, "no key %.*s; `hivemind dns key list` shows those that there are", size,
+        hm_buf_printf(why, "key %.*s not found. Run `hivemind dns key list` to list the keys", size,
                       name);
         return HM_NOT_FOUND;
     }
@@ -98,20 +98,22 @@ static enum hm_status check_change(const struct hm_dns *dns, const struct hm_dns
         struct search search = {.key = ask->name};
         hm_dns_key_users(hm_module_records(dns->ctx), add_user, &search);
         if (search.users.size) {
-            hm_buf_printf(why,
-                          "%.*s names key %.*s: change that first, or remove the key with --force",
-                          HM_TEXT(search.users), size, name);
+            hm_buf_printf(
+                why,
+                "%.*s uses key %.*s. Change that setting first, or remove the key with --force",
+                HM_TEXT(search.users), size, name);
         }
         hm_buf_fini(&search.users);
         return why->size ? HM_DENIED : HM_OK;
     }
     if (ask->action == HM_DNS_KEY_ADD && record) {
-        hm_buf_printf(why, "there is a key %.*s: remove it first, or take another name", size,
+        hm_buf_printf(why, "key %.*s already exists. Remove it first, or use another name", size,
                       name);
         return HM_DENIED;
     }
     if (ask->action == HM_DNS_KEY_ADD && count_keys(dns) >= HM_DNS_TSIG_KEYS_MAX) {
-        hm_buf_printf(why, "there are %u keys, which is the most", HM_DNS_TSIG_KEYS_MAX);
+        hm_buf_printf(why, "cannot add the key: the limit of %u TSIG keys is reached",
+                      HM_DNS_TSIG_KEYS_MAX);
         return HM_FULL;
     }
     return HM_OK;
@@ -144,9 +146,10 @@ static bool write_change(struct hm_dns *dns, const struct hm_question *question,
             return false;
         }
         status = HM_NOT_READY;
-        hm_buf_append_text(&why, "no dns node answers that can read the keys which there are: "
-                                 "start one that could, or, if all are gone for good, remove "
-                                 "these keys first (`hivemind dns key list`)");
+        hm_buf_append_text(&why,
+                           "cannot add the key: no DNS node that can decrypt the existing keys is "
+                           "responding. Start such a node. If all of them are permanently lost, "
+                           "remove the existing keys first (see `hivemind dns key list`)");
     }
     if (status == HM_OK) {
         uint8_t stored[STORED_MAX];
@@ -158,8 +161,8 @@ static bool write_change(struct hm_dns *dns, const struct hm_question *question,
         hm_dns_write_if(&write, HM_DNS_SCOPE_KEYS, write.changes[0].key,
                         record ? record->index : 0);
         static const struct hm_dns_written then = {
-            .conflict = "somebody else has just changed that key: try again",
-            .check = "`hivemind dns key list` tells if it is"};
+            .conflict = "the key was changed concurrently: try again",
+            .check = "check the result with `hivemind dns key list`"};
         hm_dns_reply_when_written(dns, question, &write, until, &then);
         sodium_memzero(stored, size);
     }
@@ -213,10 +216,10 @@ static const char *why_hidden(const struct hm_question *question)
 {
     if (hm_id_is_none(&question->from)) {
         return question->owner ? NULL
-                               : "only root sees the secret of a key, or the user of the node: who "
-                                 "has it can take and change zones";
+                               : "permission denied: only root or the node's user can read the "
+                                 "secret of a TSIG key";
     }
-    return "keys are shown only on a node with role dns: run this there";
+    return "cannot read TSIG keys on this node: run this command on a node with the dns role";
 }
 
 static bool take_question(struct hm_dns *dns, const struct hm_question *question)
@@ -229,7 +232,7 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     if (!hm_dns_key_ask_read(question->body, NULL, &ask) || ask.action > HM_DNS_KEY_SHOW ||
         ask.algorithm > HM_DNS_TSIG_SHA512 || ask.secret.size > HM_DNS_TSIG_SECRET_MAX ||
         ask.name.size >= HM_DNS_NAME_TEXT_BYTES) {
-        hm_dns_reply(dns, question->token, HM_BAD_BYTES, "that asks for no key");
+        hm_dns_reply(dns, question->token, HM_BAD_BYTES, "malformed key request");
     } else if (ask.action == HM_DNS_KEY_ADD || ask.action == HM_DNS_KEY_REMOVE) {
         if (hm_module_may_command(dns->ctx, question)) {
             hm_dns_reply_when_able(dns, question, hm_dns_reply_until(dns, question, ask.timeout_ms),

@@ -338,9 +338,9 @@ static void advance(const struct hm_dns *dns, const char *zone, struct hm_dnssec
     bool waited = state->stage == HM_DNSSEC_PENDING;
     hm_dnssec_advance(state, now);
     if (state->stage == HM_DNSSEC_PENDING && !waited && !has_own_parent(dns, zone)) {
-        hm_module_log(dns->ctx, HM_LOG_WARN, "zone has another key",
-                      "zone=%s reason=\"its parent zone is to get another DS record: `hivemind dns "
-                      "rollover %s` prints it\"",
+        hm_module_log(dns->ctx, HM_LOG_WARN, "new DS record required",
+                      "zone=%s reason=\"the zone has a new key; run `hivemind dns rollover %s` to "
+                      "print the DS record for the parent zone\"",
                       zone, zone);
     }
 }
@@ -432,7 +432,7 @@ static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_repl
     }
     signing->write = 0;
     if (signing->new_key.size && answer->status == HM_OK) { /* not if another node was first */
-        hm_module_log(dns->ctx, HM_LOG_INFO, "zone gets a key", "%.*s", HM_TEXT(signing->new_key));
+        hm_module_log(dns->ctx, HM_LOG_INFO, "zone key created", "%.*s", HM_TEXT(signing->new_key));
     }
     hm_buf_clear(&signing->new_key);
     /* The record of the last step may not have arrived yet. */
@@ -441,8 +441,8 @@ static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_repl
         struct hm_reply told = *answer;
         if (answer->status == HM_NO_QUORUM) {
             told.reason = hm_bytes_of_text(
-                "not known to be committed: the control plane did not answer in time, or has no "
-                "quorum; `hivemind dns rollover` tells later how it is");
+                "cannot confirm that the change was committed: the control plane timed out or has "
+                "no quorum; check the result later with `hivemind dns rollover`");
         }
         tell_state(dns, signing->token, &signing->writes, &told);
         signing->token = 0;
@@ -483,14 +483,14 @@ static const char *find_lost_key(struct hm_dns *dns, const char *zone,
     bool readable = read_signer(dns, zone, state, &signer) && !signer.lacks_second;
     hm_wipe(&signer, sizeof signer);
     if (readable) {
-        return "its key is not lost, this dns node can read it: to give the zone another one, run "
+        return "the zone's key is not lost: this DNS node can read it. To replace the key, run "
                "`hivemind dns rollover` without --lost";
     }
     bool lost =
         !lacks_library(state->algorithm) && (hm_dns_keys_ready(dns) || hm_dns_keys_lost(dns));
     return lost ? NULL
-                : "this dns node does not know whether the key is lost: try again in some seconds, "
-                  "and see `hivemind status` there";
+                : "this DNS node cannot determine yet whether the key is lost. Try again in a few "
+                  "seconds, and check `hivemind status` on that node";
 }
 
 /* Forgets the second key of a zone, if only that is lost and no DS record was asked for it, so that
@@ -515,16 +515,17 @@ static const char *take_key(struct hm_dns *dns, const char *zone, struct hm_byte
 {
     struct hm_dnssec_key key;
     if (!hm_dnssec_key_take(secret, &key)) {
-        return "that is no key whose secret and public part belong together, or this dns node "
-               "lacks the library for it (Debian's package libgnutls30)";
+        return "cannot import the key: the private and public keys do not match, or this DNS node "
+               "lacks GnuTLS (Debian package libgnutls30)";
     }
     enum hm_dnssec_algorithm algorithm = (enum hm_dnssec_algorithm)key.dnskey[3];
     const char *refused = NULL;
     if (algorithm != find_wish(dns, zone).algorithm) {
-        refused = "the key has another algorithm than the zone's settings name: write `dnssec: "
-                  "{algorithm: ecdsap256sha256}` there for algorithm 13, or `dnssec: {}` for 15";
+        refused =
+            "the key's algorithm does not match the zone's settings: set `dnssec: {algorithm: "
+            "ecdsap256sha256}` for algorithm 13, or `dnssec: {}` for algorithm 15";
     } else if (before->stage != HM_DNSSEC_STEADY) {
-        refused = "another key is taking the place of the old one already";
+        refused = "a key rollover is already in progress";
     } else {
         struct hm_dnssec_state state =
             hm_dnssec_state_new(algorithm, public_of(&key).data, own_seconds());
@@ -541,7 +542,7 @@ static const char *take_step(struct hm_dns *dns, const char *zone,
 {
     unsigned wish = asked->ask.wish;
     if (dns->signing_keys->write) {
-        return "another change of keys is under way: try again";
+        return "another key change is in progress: try again";
     }
     if (wish == HM_DNSSEC_RESTART) {
         const char *found = find_lost_key(dns, zone, state);
@@ -552,28 +553,28 @@ static const char *take_step(struct hm_dns *dns, const char *zone,
         return NULL;
     }
     if (!hm_dns_keys_ready(dns) || (wish != HM_DNSSEC_TAKE && lacks_library(state->algorithm))) {
-        return "this dns node cannot read the keys: `hivemind status` there tells why";
+        return "this DNS node cannot read the keys. Run `hivemind status` on that node for the "
+               "reason";
     }
     if (wish == HM_DNSSEC_ROLL && find_wish(dns, zone).algorithm != state->algorithm) {
-        return "the settings name another algorithm than the zone's key has, which takes a time "
-               "without signatures: have the DS record removed from the parent zone, wait for two "
-               "days, and run this with --lost";
+        return "the configured algorithm differs from the algorithm of the zone's key, and "
+               "changing it requires an unsigned period. Remove the DS record from the parent "
+               "zone, wait two days, then run this command with --lost";
     }
     if (hm_clock_compare(&dns->clock, dns->ctx) != HM_CLOCK_AGREES) {
-        return dns->clock.ask
-                   ? "this dns node compares its clock with others: try again in some seconds"
-                   : "this dns node's clock differs from that of other nodes: set it, or run this "
-                     "on another dns node";
+        return dns->clock.ask ? "this DNS node is still comparing its clock with other nodes: try "
+                                "again in a few seconds"
+                              : "this DNS node's clock differs from the clocks of other nodes. "
+                                "Correct the clock, or run this command on another DNS node";
     }
     if (wish == HM_DNSSEC_TAKE) {
         return take_key(dns, zone, asked->secret, state);
     }
     if (wish == HM_DNSSEC_ROLL) {
-        return add_key(dns, zone, state) ? NULL
-                                         : "another key is taking the place of the old one already";
+        return add_key(dns, zone, state) ? NULL : "a key rollover is already in progress";
     }
     if (!hm_dnssec_confirm(state, own_seconds())) {
-        return "its parent zone needs no other DS record now";
+        return "the zone is not waiting for a new DS record";
     }
     write_state(dns, zone, state, NULL, (struct hm_bytes){0});
     return NULL;
@@ -587,10 +588,10 @@ static const char *find_doubt(const struct hm_dns *dns, const char *zone,
     bool is_lost = state->stage == HM_DNSSEC_PENDING && hm_dns_keys_lost(dns) &&
                    (!read_signer(dns, zone, state, &signer) || signer.lacks_second);
     hm_wipe(&signer, sizeof signer);
-    return is_lost
-               ? "no DNS server answers that can read the zone's new key, so its DS record "
-                 "would make the zone bogus: `hivemind doctor` on a DNS server tells the way out"
-               : "";
+    return is_lost ? "no responding DNS server can read the zone's new key, so publishing its DS "
+                     "record would break DNSSEC validation. Run `hivemind doctor` on a DNS server "
+                     "for instructions"
+                   : "";
 }
 
 static void answer_asked(struct hm_dns *dns, const struct hm_question *question, const char *zone,
@@ -626,17 +627,16 @@ static const char *find_asked(const struct hm_dns *dns, const char *zone, const 
     struct hm_dns_name apex;
     const char *why = NULL;
     if (!known) {
-        why = "no such zone is committed; `hivemind dns zones` lists those that are";
+        why = "zone does not exist. Run `hivemind dns zones` to list the zones";
     } else if (!is_wanted(dns, zone)) {
-        why = "that zone is not signed: write `dnssec: {}` into its settings on a dns node, and "
-              "reload that";
+        why = "the zone is not signed. Add `dnssec: {}` to its settings on a DNS node, and reload "
+              "that node";
     } else if (reverse[0] && (hm_dns_name_parse(reverse, &apex) != HM_OK ||
                               !hm_dns_zone_has_reverse(&settings.settings, &apex))) {
-        why = "REVERSE is none of that zone's reverse zones: its setting `reverse` says for which "
-              "addresses it has some";
+        why = "REVERSE is not one of the zone's reverse zones. Check the zone's `reverse` setting";
     } else if (find_state(dns, zone, state) != HM_OK) {
-        why = "that zone has no key yet: try again in some seconds; `hivemind status` on a dns "
-              "node tells what it waits for";
+        why = "the zone has no key yet. Try again in a few seconds, or run `hivemind status` on a "
+              "DNS node for details";
     }
     return why;
 }
@@ -652,7 +652,7 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     if (!(hm_dnssec_ask_read(question->body, NULL, &asked.ask) ||
           hm_dnssec_take_read(question->body, NULL, &asked)) ||
         asked.ask.wish >= HM_DNSSEC_WISHES) {
-        hm_dns_reply(dns, question->token, HM_BAD_BYTES, "that asks for no zone");
+        hm_dns_reply(dns, question->token, HM_BAD_BYTES, "malformed zone request");
         return true;
     }
     const char *zone = hm_dns_text(&arena, asked.ask.zone);
@@ -675,9 +675,10 @@ static void tell_period(struct hm_dns *dns, const char *zone, uint32_t time)
     enum hm_dnssec_period period = hm_dnssec_period(time, own_seconds());
     snprintf(key, sizeof key, "dns.signatures.%s", zone);
     if (period != HM_DNSSEC_HOLDS) {
-        hm_module_fact(dns->ctx, key,
-                       "%s by this machine's clock, so that resolvers answer SERVFAIL",
-                       period == HM_DNSSEC_EARLY ? "do not count yet" : "have expired");
+        hm_module_fact(
+            dns->ctx, key,
+            "%s according to this machine's clock, so validating resolvers return SERVFAIL",
+            period == HM_DNSSEC_EARLY ? "are not valid yet" : "have expired");
     }
 }
 
@@ -716,7 +717,7 @@ static void tell_records(struct hm_dns *dns, const char *zone, const struct hm_d
 
 static void tell_facts(struct hm_dns *dns)
 {
-    hm_clock_fact(&dns->clock, dns->ctx, "dns.clock", "no signature is renewed here");
+    hm_clock_fact(&dns->clock, dns->ctx, "dns.clock", "this node does not renew signatures");
     for (size_t i = 0; i < dns->zones.count && dns->complete; i++) {
         const char *zone = dns->zones.items[i].name;
         const struct hm_dnssec_signer *signer = NULL;
@@ -730,62 +731,65 @@ static void tell_facts(struct hm_dns *dns)
             !hm_dns_keys_lost(dns)) {
             snprintf(key, sizeof key, "failing key %s", zone);
             hm_module_fact(dns->ctx, key,
-                           "a revoked machine knows its new key, too, and another one follows only "
-                           "when this replacement has ended; hivemind dns rollover %s",
+                           "a revoked machine also has the new key, which cannot be replaced until "
+                           "the current rollover is complete; hivemind dns rollover %s",
                            zone);
         }
         if (hm_dns_keys_lost(dns) && hm_dns_signing_find(dns, zone, &signer) &&
             (!known || (state.stage == HM_DNSSEC_STEADY && is_exposed(dns, zone, &state)))) {
             snprintf(key, sizeof key, "failing key %s", zone);
             hm_module_fact(dns->ctx, key,
-                           "it gets no new key, as no DNS server answers that has the last secret; "
-                           "hivemind members  # start one. If there is none: hivemind help keys");
+                           "cannot generate a new key, because no DNS server that has the "
+                           "encryption key is responding; hivemind members  # start such a server. "
+                           "If all are lost, see: hivemind help keys");
         }
         snprintf(key, sizeof key, "dns.signed.%s", zone);
         enum hm_dnssec_algorithm wanted = find_wish(dns, zone).algorithm;
         if (lacks_library(known ? state.algorithm : wanted)) {
             hm_module_fact(dns->ctx, key,
-                           "no: this node needs " HM_P256_LIBRARY
-                           " for its key (Debian's package libgnutls30), then a restart");
+                           "no: the key requires " HM_P256_LIBRARY
+                           ". Install it (Debian package libgnutls30) and restart this node");
         } else if (!hm_dns_signing_find(dns, zone, &signer) && hm_dns_keys_are_sought(dns)) {
-            hm_module_fact(dns->ctx, key, "not yet: it asks the other DNS servers for the secret");
+            hm_module_fact(dns->ctx, key,
+                           "not yet: requesting the decryption key from the other DNS servers");
         } else if (!hm_dns_signing_find(dns, zone, &signer)) {
             hm_module_fact(dns->ctx, key,
-                           "no: this node cannot read its keys, and answers SERVFAIL");
+                           "no: this node cannot read the zone's keys and returns SERVFAIL");
             snprintf(key, sizeof key, "failing zone %s", zone);
-            hm_module_fact(dns->ctx, key,
-                           "this node cannot read its keys, and answers SERVFAIL; hivemind members "
-                           " # start a DNS server that had them, or put a copy of its file "
-                           "dns-keys into this node's data directory and restart. If there is "
-                           "none: hivemind dns rollover %s --lost",
-                           zone);
+            hm_module_fact(
+                dns->ctx, key,
+                "this node cannot read the zone's keys and returns SERVFAIL; hivemind members  # "
+                "start a DNS server that had the keys, or copy its dns-keys file to this node's "
+                "data directory and restart. If the keys are lost: hivemind dns rollover %s --lost",
+                zone);
         } else if (!signer) {
-            hm_module_fact(dns->ctx, key, "not yet: it gets a key");
+            hm_module_fact(dns->ctx, key, "not yet: generating a key");
         } else if (signer->lacks_second) {
-            hm_module_fact(dns->ctx, key,
-                           "by the old key %u alone, as this node cannot read the new one: start a "
-                           "DNS server that can, before the parent zone gets its DS record",
-                           signer->keys[0].tag);
+            hm_module_fact(
+                dns->ctx, key,
+                "with the old key %u only, because this node cannot read the new key. Start a DNS "
+                "server that can read it before you publish the new DS record",
+                signer->keys[0].tag);
             snprintf(key, sizeof key, "failing key %s", zone);
             if (hm_dns_keys_lost(dns)) {
                 hm_module_fact(dns->ctx, key,
-                               "its replacement stands still, as no DNS server answers that can "
-                               "read the new key; hivemind members  # start one. If there is "
-                               "none: hivemind dns rollover %s --lost",
+                               "the key rollover is stalled, because no responding DNS server can "
+                               "read the new key; hivemind members  # start a server that can. If "
+                               "all are lost: hivemind dns rollover %s --lost",
                                zone);
             }
         } else if (known && state.algorithm != wanted) {
             hm_module_fact(dns->ctx, key,
-                           "by key %u of another algorithm than the settings name: `hivemind dns "
-                           "rollover %s` tells how that changes",
+                           "with key %u, whose algorithm differs from the settings: run `hivemind "
+                           "dns rollover %s` for instructions",
                            signer->keys[signer->active].tag, zone);
         } else if (known && state.stage == HM_DNSSEC_PENDING) {
-            hm_module_fact(
-                dns->ctx, key,
-                "by key %u, whose DS record the parent zone is to get: `hivemind dns rollover %s`",
-                signer->keys[signer->active].tag, zone);
+            hm_module_fact(dns->ctx, key,
+                           "with key %u, whose DS record must be added to the parent zone: run "
+                           "`hivemind dns rollover %s`",
+                           signer->keys[signer->active].tag, zone);
         } else {
-            hm_module_fact(dns->ctx, key, "by key %u", signer->keys[signer->active].tag);
+            hm_module_fact(dns->ctx, key, "with key %u", signer->keys[signer->active].tag);
         }
         if (signer) {
             tell_period(dns, zone, signer->time);

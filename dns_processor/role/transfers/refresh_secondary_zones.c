@@ -363,9 +363,9 @@ static void log_refresh(struct hm_dns *dns, const struct zone *zone,
                       how[refresh->result], hm_dns_image_name_count(zone->image));
         uint32_t rounds = hm_nsec3_rounds(hm_nsec3_parameters(zone->image));
         if (rounds > HM_NSEC3_ROUNDS_MAX) {
-            hm_module_log(dns->ctx, HM_LOG_WARN, "zone not proved",
-                          "zone=%s reason=\"its NSEC3 records have %u iterations, more than %u: "
-                          "resolvers take it for a zone that is not signed\"",
+            hm_module_log(dns->ctx, HM_LOG_WARN, "too many NSEC3 iterations",
+                          "zone=%s reason=\"%u iterations exceed the limit of %u, so resolvers "
+                          "treat the zone as unsigned\"",
                           zone->name, rounds, HM_NSEC3_ROUNDS_MAX);
         }
     } else if (refresh->why.size &&
@@ -517,8 +517,8 @@ static void start_refresh(struct hm_dns *dns, struct zone *zone, struct running 
     const char *key = HM_DNS_NAME_TEXT(&refresh->primaries.key);
     hm_buf_clear(&zone->why);
     hm_buf_printf(&zone->why,
-                  "there is no key %s here: `hivemind dns key add %s --secret-file FILE`, with the "
-                  "secret that the primary has",
+                  "TSIG key %s not found. Add the primary's secret with `hivemind dns key add %s "
+                  "--secret-file FILE`",
                   key, key);
     answer_command(dns, zone, refresh);
     hm_dns_refresh_free(refresh);
@@ -586,8 +586,8 @@ static void hear_notification(struct hm_module_ctx *ctx, void *argument)
     struct zone *zone = dns ? find_zone(dns, notification->zone) : NULL;
     if (zone && !hm_addr_is_none(&notification->refused)) {
         hm_module_log(ctx, HM_LOG_WARN, "notification refused",
-                      "zone=%s from=%s reason=\"no primary of the zone has this address: add it to "
-                      "`from`, or have the primary sign with the zone's key\"",
+                      "zone=%s from=%s reason=\"the sender is not a primary of the zone: add its "
+                      "address to `from`, or make the primary sign with the zone's TSIG key\"",
                       zone->name, HM_IP_TEXT(&notification->refused));
     } else if (zone) {
         zone->first = notification->primary;
@@ -652,9 +652,9 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     hm_dns_tell_peers(dns, question);
     if (!zone || zone->token) {
         hm_dns_reply(dns, question->token, zone ? HM_BUSY : HM_NOT_FOUND, "%s",
-                     zone ? "it is being transferred already"
-                          : "this node takes no such zone from other servers; `hivemind dns zones` "
-                            "lists those that are taken, and by whom");
+                     zone ? "a transfer of this zone is already in progress"
+                          : "this node has no such secondary zone. Run `hivemind dns zones` to "
+                            "list the secondary zones and their nodes");
         return true;
     }
     zone->token = question->token;
@@ -713,24 +713,25 @@ static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
 static void describe(const struct zone *zone, hm_ms now, struct hm_buf *text)
 {
     if (!zone->image) {
-        hm_buf_append_text(text, "nothing received yet, answers SERVFAIL");
+        hm_buf_append_text(text, "not transferred yet, returning SERVFAIL");
     } else if (zone->expired) {
-        hm_buf_append_text(text, "has expired, answers SERVFAIL");
+        hm_buf_append_text(text, "expired, returning SERVFAIL");
     } else {
-        hm_buf_printf(text, "confirmed %llu s ago, ",
+        hm_buf_printf(text, "refreshed %llu s ago, ",
                       (unsigned long long)(now - zone->checked_at) / 1000);
         hm_buf_printf(text, "expires in %s",
                       HM_DNS_SPAN_TEXT((zone->expire_at - hm_min(now, zone->expire_at)) / 1000));
     }
     if (zone->is_unkept) {
-        hm_buf_append_text(text, "; not on disk, as the log says: after a restart it is answered "
-                                 "when it has been transferred");
+        hm_buf_append_text(
+            text,
+            "; not saved to disk (see the log), so it must be transferred again after a restart");
     }
     uint32_t rounds = zone->image ? hm_nsec3_rounds(hm_nsec3_parameters(zone->image)) : 0;
     if (rounds > HM_NSEC3_ROUNDS_MAX) {
         hm_buf_printf(text,
-                      "; its NSEC3 records have %u iterations, more than %u: resolvers take it for "
-                      "a zone that is not signed, until the primary makes fewer",
+                      "; %u NSEC3 iterations exceed the limit of %u, so resolvers treat the zone "
+                      "as unsigned. Reduce the iterations on the primary",
                       rounds, HM_NSEC3_ROUNDS_MAX);
     }
 }
@@ -767,20 +768,20 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
 
 static void tell_metrics(struct hm_dns *dns)
 {
-    static const struct hm_metric refreshes = {
-        "hivemind_dns_refreshes_total",
-        "Questions for zones that other servers have, by what came of them", HM_METRIC_COUNTER, 0};
+    static const struct hm_metric refreshes = {"hivemind_dns_refreshes_total",
+                                               "Refresh attempts for secondary zones, by result",
+                                               HM_METRIC_COUNTER, 0};
     static const struct hm_metric silent = {
         "hivemind_dns_secondary_zones_unavailable",
-        "Zones of other servers that are not answered: nothing was received, or it has expired",
+        "Secondary zones that are not served, because they have expired or were never transferred",
         HM_METRIC_GAUGE, 0};
     static const struct hm_metric expires = {
         "hivemind_dns_secondary_expires_seconds",
-        "How long a zone of another server is still answered without its primaries; 0: it is not",
+        "Time until a secondary zone expires if no primary responds; 0 if the zone is not served",
         HM_METRIC_GAUGE, 0};
     static const struct hm_metric failures = {
         "hivemind_dns_secondary_failures",
-        "How often in a row no primary of a zone gave an answer that counts", HM_METRIC_GAUGE, 0};
+        "Consecutive failed refresh attempts of a secondary zone", HM_METRIC_GAUGE, 0};
     static const char *const results[] = {
         [HM_DNS_REFRESH_FAILED] = "failed",
         [HM_DNS_REFRESH_SAME] = "unchanged",

@@ -115,11 +115,11 @@ bool hm_dns_secondary_files_read(const struct hm_dns_secondary_files *files, con
     out->size -= hm_min(out->size, SUM_BYTES);
     uint32_t sum = hm_crc32c(0, hm_get_bytes(&in, out->size));
     if (!why && (hm_get_u32(&in) != sum || in.bad)) {
-        why = "it is damaged";
+        why = "the file is corrupt";
     }
     if (why) {
-        hm_module_log(files->ctx, HM_LOG_WARN, "zone not read",
-                      "zone=%s file=%s reason=\"%s: the zone is transferred anew\"", zone,
+        hm_module_log(files->ctx, HM_LOG_WARN, "cannot load saved zone",
+                      "zone=%s file=%s reason=\"%s; transferring the zone again\"", zone,
                       hm_buf_text(&path), why);
     }
     return !why;

@@ -172,9 +172,9 @@ void hm_dns_transfer_judge(json_t *states)
             judged++ * json_array_size(states) < COMPARISONS_MAX &&
             !may_have_taken(states, entry)) {
             hm_dns_transfer_say(entry, "problem",
-                                "it was notified of a change, and has not taken it: let it "
-                                "through to TCP port 53 of the DNS servers, whose log tells "
-                                "`dns transfer refused` if they refuse it");
+                                "the secondary was notified of a change but has not transferred "
+                                "it. Allow it to reach TCP port 53 of the DNS servers, and check "
+                                "their logs for `dns transfer refused`");
         }
     }
     json_array_foreach(states, i, entry) {

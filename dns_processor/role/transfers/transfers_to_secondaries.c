@@ -323,17 +323,16 @@ static size_t send_zone(struct hm_dns_transfers_to_secondaries *transfers,
 static const char *explain_refusal(const struct zone *zone, const struct hm_dns_client *client)
 {
     if (!zone) {
-        return "no zone of this name has the setting `transfer`, which names its secondaries: "
-               "write "
-               "`transfer: {tsig: [KEY]}`";
+        return "no zone with this name allows transfers: set `transfer: {tsig: [KEY]}` for the "
+               "zone";
     }
     if (!is_named(zone, &client->addr)) {
-        return "the zone's `transfer` does not name this address under `to`";
+        return "the client's address is not listed in the zone's `transfer.to`";
     }
     return client->tsig && client->tsig->error
-               ? "its key is not known here, has another secret here, or a clock is wrong by more "
-                 "than five minutes"
-               : "it is not signed with the key of the zone's `transfer`";
+               ? "TSIG verification failed: the key is unknown, the secrets differ, or the clocks "
+                 "differ by more than five minutes"
+               : "the request is not signed with a key listed in the zone's `transfer.tsig`";
 }
 
 /* Has refusals logged; runs in the node's thread, after a post. */
@@ -556,11 +555,12 @@ static void warn_of_serials(struct hm_dns *dns, hm_ms now)
             continue;
         }
         taken->warned = true;
-        hm_module_log(dns->ctx, HM_LOG_WARN, "secondary takes no changes",
-                      "zone=%s secondary=%s reason=\"it has serial %u, which is later than %u "
-                      "here: run hivemind dns serial %s %u\"",
-                      HM_DNS_NAME_TEXT(&taken->zone), HM_IP_TEXT(&taken->client), taken->serial,
-                      own, hm_dns_transfers_zone(dns, &taken->zone), taken->serial + 1);
+        hm_module_log(
+            dns->ctx, HM_LOG_WARN, "secondary has a higher serial",
+            "zone=%s secondary=%s reason=\"the secondary ignores changes, because its serial %u is "
+            "higher than the local serial %u: run hivemind dns serial %s %u\"",
+            HM_DNS_NAME_TEXT(&taken->zone), HM_IP_TEXT(&taken->client), taken->serial, own,
+            hm_dns_transfers_zone(dns, &taken->zone), taken->serial + 1);
     }
 }
 
@@ -607,14 +607,14 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
         hm_dns_transfer_time(entry, "time", taken->time_ms);
         json_object_set_new(entry, "quiet_s", json_integer((json_int_t)ago_s));
         if (is_ahead(dns, taken, &own)) {
-            hm_dns_transfer_say(entry, "state", "takes no changes");
+            hm_dns_transfer_say(entry, "state", "ignores changes");
             hm_dns_transfer_say(entry, "problem",
-                                "it has serial %u, which is later than %u here, and takes no "
-                                "changes: run `hivemind dns serial %s %u`",
+                                "the secondary ignores changes, because its serial %u is higher "
+                                "than the local serial %u: run `hivemind dns serial %s %u`",
                                 taken->serial, own, hm_dns_transfers_zone(dns, &taken->zone),
                                 taken->serial + 1);
         } else {
-            hm_dns_transfer_say(entry, "state", "taken %s ago", HM_DNS_SPAN_TEXT(ago_s));
+            hm_dns_transfer_say(entry, "state", "transferred %s ago", HM_DNS_SPAN_TEXT(ago_s));
         }
     }
 }
@@ -622,8 +622,7 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
 static void tell_metrics(struct hm_dns *dns)
 {
     static const struct hm_metric transfers_total = {
-        "hivemind_dns_transfers_total", "Queries for a zone by AXFR and IXFR, by what came of them",
-        HM_METRIC_COUNTER, 0};
+        "hivemind_dns_transfers_total", "AXFR and IXFR requests, by result", HM_METRIC_COUNTER, 0};
     static const char *const results[RESULTS] = {"axfr", "ixfr", "unchanged", "refused", "aborted"};
     struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
     HM_HOLD(&transfers->lock);

@@ -278,8 +278,10 @@ static bool check_prerequisites(struct judged *judged, const struct hm_dns_updat
 
 static bool refuse_others(struct judged *judged, const struct hm_dns_batch_name *name)
 {
-    hm_buf_printf(judged->why, "%s has such records of the cluster or of a file",
-                  name->change.text);
+    hm_buf_printf(
+        judged->why,
+        "%s has records of this type from the cluster or from a file, which updates cannot change",
+        name->change.text);
     return refuse(judged, HM_DNS_REFUSED, NULL);
 }
 
@@ -388,7 +390,8 @@ static bool make_change(struct judged *judged, const struct hm_dns_update_record
         return false;
     }
     if (!is_granted(judged, &name->change.own, record)) {
-        hm_buf_printf(judged->why, "no grant of the key covers %s", name->change.text);
+        hm_buf_printf(judged->why, "the key is not permitted to make this change to %s",
+                      name->change.text);
         return refuse(judged, HM_DNS_REFUSED, NULL);
     }
     if (record->type == HM_DNS_SOA && record->rr_class != HM_DNS_CLASS_IN) {

@@ -275,7 +275,8 @@ static bool asks_for_hidden(const struct hm_dns *dns, const struct update *updat
         if (!hm_dns_filters_allow(hm_dns_server_filters(dns->server), &update->from.client,
                                   hm_dns_name_bytes(&record->name)) &&
             !hm_dns_grants_allow(grants, &update->tsig.key.name, &record->name, type)) {
-            hm_buf_printf(why, "a prerequisite is about %s, which an acl hides from the client",
+            hm_buf_printf(why,
+                          "a prerequisite refers to %s, which the acl filter hides from the client",
                           HM_DNS_NAME_TEXT(&record->name));
         }
     }
@@ -301,7 +302,7 @@ static enum hm_dns_update_result judge(struct hm_dns *dns, struct update *update
     if (!zone) {
         *rcode = read.query.question_size ? HM_DNS_NOTAUTH : *rcode;
     } else if (!hm_dns_grants_know(&zone->settings.grants, &update->tsig.key.name)) {
-        hm_buf_append_text(&why, "the key has no grant: `update` of the zone in the configuration");
+        hm_buf_append_text(&why, "the key is not listed in the zone's `update` setting");
         *rcode = HM_DNS_REFUSED;
     } else if (*rcode == HM_DNS_NOERROR &&
                asks_for_hidden(dns, update, &zone->settings.grants, &read, &why)) {
@@ -497,8 +498,9 @@ static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_repl
     } else if (answer->status == HM_OK || answer->status == HM_CONFLICT) {
         updates->state = STATE_DECIDED;
     } else {
-        hm_module_log(dns->ctx, HM_LOG_WARN, "dns updates not written", "status=%s reason=\"%.*s\"",
-                      hm_status_name(answer->status), HM_TEXT(answer->reason));
+        hm_module_log(dns->ctx, HM_LOG_WARN, "dns updates not committed",
+                      "status=%s reason=\"%.*s\"", hm_status_name(answer->status),
+                      HM_TEXT(answer->reason));
         end_write(dns, false);
     }
     go_on(dns, now);
@@ -520,10 +522,11 @@ static bool needs_image(const struct hm_dns *dns, const struct hm_dns_named *zon
 
 static void tell_metrics(struct hm_dns *dns)
 {
-    static const struct hm_metric updates_total = {"hivemind_dns_updates_total",
-                                                   "Answered updates (RFC 2136) by response code; "
-                                                   "(unsigned) are those without a good signature",
-                                                   HM_METRIC_COUNTER, 0};
+    static const struct hm_metric updates_total = {
+        "hivemind_dns_updates_total",
+        "Dynamic updates (RFC 2136) by response code; (unsigned) counts updates without a valid "
+        "signature",
+        HM_METRIC_COUNTER, 0};
     static const char *const codes[] = {"NOERROR", "FORMERR", "SERVFAIL", "NXDOMAIN",
                                         "NOTIMP",  "REFUSED", "YXDOMAIN", "YXRRSET",
                                         "NXRRSET", "NOTAUTH", "NOTZONE"};

@@ -15,14 +15,14 @@ static bool tell_committed(struct hm_dns *dns, const struct hm_question *questio
     const struct hm_dns_named *zone = hm_dns_zones_find(&dns->zones, ask.zone);
     if (!zone) {
         hm_dns_reply(dns, question->token, HM_NOT_FOUND,
-                     "a reload has taken the zone out of the file");
+                     "the zone was removed from the configuration by a reload");
     } else if (zone->agreement == HM_DNS_ZONE_AGREED &&
                hm_dns_file_sources_agree(dns->file_sources, zone->name)) {
         hm_module_reply(dns->ctx, question->token, &(struct hm_reply){.index = zone->index});
     } else if (hm_module_now(dns->ctx) >= until) {
         hm_dns_reply(dns, question->token, HM_NO_QUORUM,
-                     "not committed yet: the control plane did not answer in time, or has no "
-                     "quorum; `hivemind status` here tells how the zone is");
+                     "not committed yet: the control plane timed out or has no quorum. Run "
+                     "`hivemind status` on this node to check the zone");
     } else {
         return false;
     }
@@ -47,21 +47,22 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     }
     struct hm_dns_forget_ask ask;
     if (!hm_dns_forget_ask_read(question->body, NULL, &ask)) {
-        hm_dns_reply(dns, question->token, HM_BAD_BYTES, "that names no zone");
+        hm_dns_reply(dns, question->token, HM_BAD_BYTES, "malformed zone request");
         return true;
     }
     struct hm_dns_named *zone = hm_dns_zones_find(&dns->zones, ask.zone);
     if (!hm_id_is_none(&question->from)) {
         hm_dns_reply(dns, question->token, HM_BAD_ARGUMENT,
-                     "ask on the node whose file is to be committed: this one has no role dns");
+                     "this node does not have the dns role. Run the command on the DNS node whose "
+                     "configuration you want to commit");
     } else if (!zone) {
         hm_dns_reply(dns, question->token, HM_NOT_FOUND,
-                     "the configuration of this node names no such zone under dns.zones");
+                     "the zone is not listed under dns.zones in this node's configuration");
     } else if (ends_signing(dns, zone)) {
-        hm_dns_reply(
-            dns, question->token, HM_BAD_ARGUMENT,
-            "that would end its signatures: write the zone's `dnssec` into this file, too, "
-            "and reload. To end them, take it out again afterwards, and reload");
+        hm_dns_reply(dns, question->token, HM_BAD_ARGUMENT,
+                     "cannot commit the zone: that would disable DNSSEC. Add the zone's `dnssec` "
+                     "setting to this node's configuration, and reload. To disable DNSSEC, then "
+                     "remove the setting and reload again");
     } else {
         zone->commits = zone->commits || zone->agreement != HM_DNS_ZONE_AGREED;
         zone->edits.whole = true;

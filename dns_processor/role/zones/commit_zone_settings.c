@@ -27,8 +27,8 @@ static void tell_zone(struct hm_dns *dns, struct hm_dns_named *zone)
     }
     HM_LOCAL(hm_buf, text);
     hm_dns_zones_describe(zone, records, &text);
-    hm_module_log(dns->ctx, HM_LOG_WARN, "zone differs", "zone=%s is=\"%.*s\"", zone->name,
-                  HM_TEXT(text));
+    hm_module_log(dns->ctx, HM_LOG_WARN, "zone configuration differs", "zone=%s state=\"%.*s\"",
+                  zone->name, HM_TEXT(text));
     zone->told = true;
 }
 

@@ -628,37 +628,45 @@ void hm_dns_zones_describe(const struct hm_dns_named *zone, const struct hm_reco
         hm_buf_append_text(out, "not committed yet: not served");
         break;
     case HM_DNS_ZONE_AGREED:
-        hm_buf_printf(out, "as in the file, committed at %llu", index);
+        hm_buf_printf(out, "matches the configuration (log index %llu)", index);
         break;
     case HM_DNS_ZONE_DIFFERS:
-        hm_buf_printf(out, "as committed at %llu, not as in the file (", index);
+        hm_buf_printf(
+            out, "served as committed at log index %llu, which differs from the configuration (",
+            index);
         hm_dns_record_differences(&zone->file, &zone->committed, out);
         if (zone->differing.size) {
             hm_buf_append_text(out, out->data[out->size - 1] == '(' ? "" : "; ");
             hm_buf_append(out, zone->differing.data, zone->differing.size);
         }
         if (hm_dns_zone_loses_copy(zone, records)) {
-            hm_buf_printf(out,
-                          "): the zone would lose all records, which are the other server's: "
-                          "`hivemind dns export %s >FILE`, then `hivemind dns import FILE %s` keep "
-                          "them",
-                          zone->name, zone->name);
+            hm_buf_printf(
+                out,
+                "): the zone would lose all records transferred from the primary. To keep them, "
+                "run `hivemind dns export %s >FILE`, then `hivemind dns import FILE %s`",
+                zone->name, zone->name);
         } else {
-            hm_buf_append_text(out, "): take that over into the file");
+            hm_buf_append_text(out, "): update the configuration to match");
         }
-        hm_buf_printf(out, "; `hivemind dns commit %s` commits what the file has", zone->name);
+        hm_buf_printf(out,
+                      "; to apply this node's configuration instead, run `hivemind dns commit %s`",
+                      zone->name);
         break;
     case HM_DNS_ZONE_UNSOUND:
-        hm_buf_printf(
-            out, "what is committed at %llu cannot be read: %s; a reload here commits the file",
-            index, hm_dns_zone_is_served(zone) ? "served as before that" : "not served");
+        hm_buf_printf(out,
+                      "cannot read the settings committed at log index %llu: %s; reload this node "
+                      "to commit its configuration",
+                      index,
+                      hm_dns_zone_is_served(zone) ? "served with the previous settings"
+                                                  : "not served");
         break;
     }
     if (zone->crowded) {
-        hm_buf_append_text(out, "; without its reverse zones, which another zone has");
+        hm_buf_append_text(
+            out, "; its reverse zones are not served, because they belong to another zone");
     }
     if (zone->wants_consul && !zone->consul) {
-        hm_buf_append_text(out, "; without Consul's names until all DNS servers that name it have "
-                                "`compat: consul` in their files");
+        hm_buf_append_text(out, "; Consul names are not served until all DNS servers of the zone "
+                                "are configured with `compat: consul`");
     }
 }

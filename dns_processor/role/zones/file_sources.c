@@ -21,7 +21,7 @@
 #define LOOK_AGAIN_MS 1000u
 #define BYTES_A_WRITE (512u << 10)
 /* A sentence with the name of a zone. */
-#define DIFFERENCE_BYTES (HM_DNS_NAME_TEXT_BYTES + 120)
+#define DIFFERENCE_BYTES (HM_DNS_NAME_TEXT_BYTES + 160)
 
 /* The zone file of one zone in the configuration. */
 struct source {
@@ -88,8 +88,9 @@ static const struct hm_conf_node *find_file(const struct hm_conf_node *zone,
             continue; /* a secondary zone has no other sources */
         }
         if (at->schema && found) {
-            hm_conf_error(errors, &at->origin,
-                          "sources: a zone has one file, where $INCLUDE names others");
+            hm_conf_error(
+                errors, &at->origin,
+                "sources: a zone can have only one file; use $INCLUDE for additional files");
         } else if (at->schema) {
             found = at;
             file = place;
@@ -106,7 +107,7 @@ static const struct hm_conf_node *find_file(const struct hm_conf_node *zone,
     if (found && records && cluster && (file < cluster) != (records < cluster)) {
         hm_conf_error(
             errors, &found->origin,
-            "sources: `records` and the file stand both before `cluster`, or both behind it");
+            "sources: `records` and the file must both come before `cluster`, or both after it");
     }
     return found;
 }
@@ -127,15 +128,15 @@ static void read_file(struct source *out, struct hm_conf_errors *errors)
     if (hm_max(content.bytes, out->blocks.bytes) > HM_DNS_BLOCKS_BYTES_MAX ||
         out->blocks.count > BLOCKS_MAX) {
         hm_conf_error(errors, &out->at,
-                      "%s: its records are %zu KiB, and a zone has room for %u: a large static "
-                      "zone belongs on a server such as NSD or Knot",
+                      "%s: the records take %zu KiB, and the limit is %u KiB. Serve large static "
+                      "zones from a server such as NSD or Knot",
                       out->path, hm_max(content.bytes, out->blocks.bytes) >> 10,
                       HM_DNS_BLOCKS_BYTES_MAX >> 10);
     }
     if (errors->count + errors->dropped == before && !content.name_count && !content.has_serial) {
         hm_conf_error(errors, &out->at,
-                      "%s has no records of the zone %s: if it is meant to be empty, write the "
-                      "line `@ 1h SOA . . 1 1 1 1 1` into it",
+                      "%s contains no records for zone %s. If the zone is meant to be empty, add "
+                      "the line `@ 1h SOA . . 1 1 1 1 1`",
                       out->path, out->zone);
     }
     out->outside = content.outside;
@@ -299,15 +300,16 @@ static const char *difference(const struct source *source, char text[DIFFERENCE_
 {
     if (source->broken) {
         snprintf(text, DIFFERENCE_BYTES,
-                 "not read, as it has errors; what was committed before stays");
+                 "not loaded, because the file has errors; serving the last committed version");
     } else if (source->path) {
         snprintf(text, DIFFERENCE_BYTES,
-                 "other content is committed: `hivemind dns commit %s` here commits this one",
+                 "differs from the committed zone file: to commit this file, run `hivemind dns "
+                 "commit %s` on this node",
                  source->zone);
     } else {
         snprintf(text, DIFFERENCE_BYTES,
-                 "another node's file is committed: name it here, too; `hivemind dns commit %s` "
-                 "here deletes its records",
+                 "another node committed a zone file: add it to `sources` on this node, or delete "
+                 "its records with `hivemind dns commit %s`",
                  source->zone);
     }
     return text;
@@ -405,7 +407,7 @@ static bool has_changed(const struct source *source)
 static void tell_errors(struct hm_dns *dns, const struct hm_conf_errors *found)
 {
     HM_EACH(found->items, found->count, error) {
-        hm_module_log(dns->ctx, HM_LOG_ERROR, "zone file not read", "at=%s:%u:%u reason=\"%s\"",
+        hm_module_log(dns->ctx, HM_LOG_ERROR, "zone file not loaded", "at=%s:%u:%u reason=\"%s\"",
                       error->at.file, error->at.line, error->at.column, error->text);
     }
 }
@@ -413,13 +415,14 @@ static void tell_errors(struct hm_dns *dns, const struct hm_conf_errors *found)
 static void tell_outside(struct hm_dns *dns, const struct source *source)
 {
     if (source->outside) {
-        hm_module_log(dns->ctx, HM_LOG_WARN, "records left out",
+        hm_module_log(dns->ctx, HM_LOG_WARN, "records skipped",
                       "zone=%s file=%s records=%zu reason=\"their names are outside the zone\"",
                       source->zone, source->path, source->outside);
     }
     if (source->addresses) {
         hm_module_log(dns->ctx, HM_LOG_WARN, "dangling records",
-                      "zone=%s file=%s records=%zu reason=\"they have an address for a name\"",
+                      "zone=%s file=%s records=%zu reason=\"their target is an IP address instead "
+                      "of a name\"",
                       source->zone, source->path, source->addresses);
     }
 }

@@ -31,8 +31,8 @@ static void write_serial(struct hm_dns *dns, const char *zone, uint32_t serial,
     hm_dns_write_change(&write, HM_DNS_SCOPE_OPTIONS, key, true, hm_buf_view(&value));
     if (question) {
         static const struct hm_dns_written then = {
-            .conflict = "the zone has just changed: try again",
-            .check = "`hivemind dns query ZONE SOA` tells the serial"};
+            .conflict = "the zone was changed concurrently: try again",
+            .check = "check the serial with `hivemind dns query ZONE SOA`"};
         hm_dns_reply_when_written(dns, question, &write, until, &then);
     } else {
         dns->serials->write = hm_module_write(dns->ctx, &write, until);
@@ -88,19 +88,18 @@ static void raise_serial(struct hm_dns *dns, const struct hm_question *question,
     uint32_t present = dns->serial + hm_dns_serial_base(records, name);
     if (!hm_dns_record_find(records, HM_DNS_SCOPE_ZONES, ask->zone)) {
         hm_dns_reply(dns, question->token, HM_NOT_FOUND,
-                     "no zone %.255s is committed; `hivemind dns zones` lists those that are",
+                     "zone %.255s does not exist. Run `hivemind dns zones` to list the zones",
                      name);
     } else if (!ask->imported && hm_dns_zone_option(records, name, HM_DNS_OPTION_SOURCES, &words) &&
                hm_dns_sources_read(words, &sources) && sources == HM_DNS_SOURCES_SECONDARY) {
         hm_dns_reply(dns, question->token, HM_DENIED,
-                     "zone %.255s is taken from another server, with its serial: raise it there",
-                     name);
+                     "%.255s is a secondary zone: raise the serial on its primary server", name);
     } else if (ask->imported && has_base && !hm_dns_serial_before(present, ask->serial)) {
         hm_module_reply(dns->ctx, question->token, &(struct hm_reply){.status = HM_OK});
     } else if (!ask->imported && !hm_dns_serial_before(present + 1, ask->serial)) {
         hm_dns_reply(dns, question->token, HM_BAD_ARGUMENT,
-                     "the serial of %.255s is %u, and secondaries would take %u for an older one "
-                     "(RFC 1982): %u to %u can be next",
+                     "the serial of %.255s is %u, and secondaries would not treat %u as newer (RFC "
+                     "1982). Use a serial from %u to %u",
                      name, present, ask->serial, present + 2, present + INT32_MAX);
     } else {
         write_serial(dns, name, ask->serial, question,

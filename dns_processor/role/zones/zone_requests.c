@@ -197,9 +197,9 @@ static void refuse_named(struct hm_dns *dns, const struct hm_question *question,
                          struct hm_bytes zone, const struct hm_buf *live)
 {
     hm_dns_reply(dns, question->token, HM_DENIED,
-                 "zone %.*s is still named by %.*s: take it out of dns.zones there and reload "
-                 "(systemctl reload, or SIGHUP) first; a node that will not come back is taken out "
-                 "by `hivemind leave`, or when it is found gone",
+                 "zone %.*s is still configured on %.*s. Remove it from dns.zones there and reload "
+                 "(systemctl reload, or SIGHUP). A node that will not return stops counting after "
+                 "`hivemind leave`, or when it is detected as failed",
                  shown_size(zone), (const char *)zone.data, HM_TEXT(*live));
 }
 
@@ -212,15 +212,15 @@ static void tell_plan(struct hm_dns *dns, const struct hm_question *question,
                                         HM_DNS_OPTION_SIGNING, &keys);
     hm_dns_reply(
         dns, question->token, HM_OK,
-        "Zone %.*s, committed at %llu, is named by no dns node: its settings and the records that "
-        "were added to it are forgotten, and no virtual hosts are granted in it any "
-        "more.%s%s%.*s%s",
+        "Zone %.*s (log index %llu) is not configured on any DNS node. Its settings and static "
+        "records will be deleted, and no new virtual hosts can be claimed in it.%s%s%.*s%s",
         shown_size(zone->key), (const char *)zone->key.data, (unsigned long long)zone->index,
-        is_signed ? " Its DNSSEC keys are deleted: first have the DS record removed from the "
-                    "parent zone, and wait for two days."
+        is_signed ? " Its DNSSEC keys will be deleted: first remove the DS record from the parent "
+                    "zone, and wait two days."
                   : "",
         failed->size ? " " : "", HM_TEXT(*failed),
-        failed->size ? " named it and failed: who comes back with it in its file founds it again"
+        failed->size ? " had the zone configured and failed. A node that returns with that "
+                       "configuration creates the zone again."
                      : "");
 }
 
@@ -293,9 +293,9 @@ static void write_next(struct hm_dns *dns, const struct hm_question *question,
     hm_dns_reply_when_written(
         dns, question, &write, until,
         &(struct hm_dns_written){
-            .conflict = "the zone, or who names it, has just changed: look again with `hivemind "
-                        "dns zones`",
-            .check = "`hivemind dns zones` tells if the zone is still there",
+            .conflict = "the zone or its list of DNS nodes was changed concurrently: check "
+                        "`hivemind dns zones`",
+            .check = "run `hivemind dns zones` to check whether the zone still exists",
             .again = take < count ? forget_zone : NULL,
             .again_after = HM_OK,
         });
@@ -323,7 +323,7 @@ static bool forget_zone(struct hm_dns *dns, const struct hm_question *question, 
     }
     if (!zone) {
         hm_dns_reply(dns, question->token, HM_NOT_FOUND,
-                     "no zone %.*s is committed; `hivemind dns zones` lists those that are",
+                     "zone %.*s does not exist. Run `hivemind dns zones` to list the zones",
                      shown_size(asked.zone), (const char *)asked.zone.data);
     } else if (live.count) {
         refuse_named(dns, question, asked.zone, &live.text);
@@ -346,8 +346,8 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     struct hm_dns_zones_ask page;
     if (!dns->complete) {
         hm_dns_reply(dns, question->token, HM_NOT_READY,
-                     "this node has not fetched the cluster's zones yet: try again; `hivemind "
-                     "status` tells how it is");
+                     "this node has not loaded the cluster's zones yet. Try again, or run "
+                     "`hivemind status` for details");
     } else if (question->number == HM_DNS_ASK_ZONES &&
                hm_dns_zones_ask_read(question->body, NULL, &page)) {
         tell_zones(ctx, question, page.after);
@@ -361,7 +361,8 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
         (void)forget_zone(dns, question, hm_dns_reply_until(dns, question, asked.timeout_ms));
     } else {
         hm_dns_reply(dns, question->token, HM_BAD_BYTES,
-                     "role dns of this node does not know that message: it is of another release");
+                     "the dns role of this node does not support the request, probably because it "
+                     "runs a different release");
     }
     return true;
 }

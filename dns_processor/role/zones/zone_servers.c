@@ -141,7 +141,7 @@ void hm_dns_set_nameservers(const struct hm_dns *dns, struct hm_dns_build *build
         add_namers(dns, zone->name, &servers);
     }
     if (hm_dns_build_nameservers(build, index, servers.list, servers.count, &error) != HM_OK) {
-        hm_module_log(dns->ctx, HM_LOG_ERROR, "nameservers refused", "zone=%s reason=\"%.*s\"",
+        hm_module_log(dns->ctx, HM_LOG_ERROR, "invalid nameservers", "zone=%s reason=\"%.*s\"",
                       zone->name, HM_TEXT(error));
     }
     hm_free(servers.list);
