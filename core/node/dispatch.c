@@ -164,7 +164,6 @@ static const struct row rows[] = {
     [HM_MSG_instances_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_events_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_control_reply] = {.message = hm_outgoing_on_reply},
-    [HM_MSG_zones_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_join] = {.request = hm_join_requests_on_join,
                      .peers = true,
                      .strangers = true,
@@ -195,8 +194,6 @@ static const struct row rows[] = {
                           .not_forwarded = true},
     /* Handled by roles alone. */
     [HM_MSG_role_ask] = {.peers = true, .not_forwarded = true},
-    [HM_MSG_zones_query] = {.peers = true, .not_forwarded = true},
-    [HM_MSG_zone_forget] = {.peers = true, .not_forwarded = true},
     [HM_MSG_announce] = {.role = "host"},
     [HM_MSG_withdraw] = {.role = "host"},
     [HM_MSG_drain] = {.role = "host"},

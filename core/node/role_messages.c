@@ -79,9 +79,8 @@ void hm_module_reply(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
     }
     answer = hm_role_answer_bounded(answer);
     answer.reason.size = hm_min(answer.reason.size, HM_WIRE_TEXT_BYTES_MAX);
-    struct hm_message message;
-    hm_role_answer_wrap(origin->asked, &answer, &message);
-    hm_incoming_answer(ctx->node, token, &message);
+    hm_incoming_answer(ctx->node, token,
+                       &(struct hm_message){.kind = HM_MSG_answer, .answer = answer});
 }
 
 bool hm_module_may_command(struct hm_module_ctx *ctx, const struct hm_question *question)

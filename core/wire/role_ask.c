@@ -4,25 +4,10 @@
 
 bool hm_role_ask_unwrap(const struct hm_message *message, struct hm_role_ask *out)
 {
-    switch ((int)message->kind) {
-    case HM_MSG_role_ask:
+    if (message->kind == HM_MSG_role_ask) {
         *out = message->role_ask;
-        return true;
-    case HM_MSG_zones_query:
-        *out = (struct hm_role_ask){.call = message->zones_query.call,
-                                    .role = hm_name_of(DNS),
-                                    .number = HM_MSG_zones_query,
-                                    .body = message->zones_query.body};
-        return true;
-    case HM_MSG_zone_forget:
-        *out = (struct hm_role_ask){.call = message->zone_forget.call,
-                                    .role = hm_name_of(DNS),
-                                    .number = HM_MSG_zone_forget,
-                                    .body = message->zone_forget.body};
-        return true;
-    default:
-        return false;
     }
+    return message->kind == HM_MSG_role_ask;
 }
 
 bool hm_role_ask_is_for_secret(const struct hm_role_ask *ask)
@@ -46,16 +31,6 @@ struct hm_answer hm_role_answer_bounded(struct hm_answer answer)
                ? answer
                : (struct hm_answer){.status = HM_TOO_LARGE,
                                     .reason = hm_bytes_of_text("the role's response is too large")};
-}
-
-void hm_role_answer_wrap(enum hm_message_kind asked, const struct hm_answer *answer,
-                         struct hm_message *out)
-{
-    if (asked == HM_MSG_zones_query && answer->status == HM_OK) {
-        *out = HM_MSG(zones_reply, .call = answer->call, .body = answer->data);
-    } else {
-        *out = (struct hm_message){.kind = HM_MSG_answer, .answer = *answer};
-    }
 }
 
 void hm_names_ask_wrap(const struct hm_message *body, struct hm_buf *bytes, struct hm_message *out)

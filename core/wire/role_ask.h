@@ -1,5 +1,4 @@
-/* Requests to a role: a role, a number and bytes, sent as message role_ask. Release 0.6 sends two
- * requests of role dns as message kinds of their own; the functions here hide that. */
+/* Requests to a role: a role, a number and bytes, sent as message role_ask. */
 #pragma once
 
 #include "core/wire/message.h"
@@ -107,10 +106,6 @@ bool hm_role_ask_is_between_nodes(const struct hm_role_ask *ask);
 /* Returns `answer`, or a refusal if its data exceed HM_ROLE_ASK_BYTES_MAX. Who receives an answer
  * checks that, too: an intruder sends more, and as JSON it takes a hundred times as much memory. */
 struct hm_answer hm_role_answer_bounded(struct hm_answer answer);
-
-/* Makes the answer to a request that came as a message of kind `asked`. */
-void hm_role_answer_wrap(enum hm_message_kind asked, const struct hm_answer *answer,
-                         struct hm_message *out);
 
 /* Makes the message that brings a request to the registry of names: as an entry of its log, or as a
  * query. `bytes` (empty) takes `body`, encoded, and must live as long as `out`. */

@@ -799,7 +799,7 @@ static void ask_to_forget(struct cluster *cluster, size_t number, const char *an
 {
     struct hm_buf bytes = {0};
     hm_message_encode(&bytes,
-                      &(struct hm_message){.kind = HM_MSG_zone_forget, .zone_forget = {.call = 9}});
+                      &HM_MSG(role_ask, .call = 9, .role = hm_name_of("dns"), .number = 124));
     hm_buf_clear(&cluster->reply);
     hm_node_control(cluster->nodes[number], cluster->now, 1, hm_buf_view(&bytes));
     drain(cluster, number);
