@@ -217,25 +217,11 @@ static char *set_sites(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t
     return ngx_conf_set_flag_slot(cf, &flag, &conf->sites);
 }
 
-/* Release 0.6 takes this line, with the same warning, so an upgrade must not refuse it. */
-static char *set_table_size(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t *arguments)
-{
-    ngx_conf_log_error(
-        NGX_LOG_WARN, cf, 0,
-        "\"table_size\" has no effect any more, the table takes what it needs: remove the line");
-    return NGX_CONF_OK;
-}
-
 static const struct directive directives[] = {
-    {"key_file", 1, true, set_key_file},
-    {"join", HM_NODE_JOIN_MAX, false, set_join},
-    {"listen", 1, true, set_listen},
-    {"advertise", 1, true, set_advertise},
-    {"state", 1, true, set_state},
-    {"name", 1, true, set_name},
-    {"table_size", 1, false, set_table_size},
-    {"socket", 1, true, set_socket},
-    {"sites", 1, true, set_sites},
+    {"key_file", 1, true, set_key_file}, {"join", HM_NODE_JOIN_MAX, false, set_join},
+    {"listen", 1, true, set_listen},     {"advertise", 1, true, set_advertise},
+    {"state", 1, true, set_state},       {"name", 1, true, set_name},
+    {"socket", 1, true, set_socket},     {"sites", 1, true, set_sites},
 };
 
 static char *read_line(ngx_conf_t *cf, ngx_command_t *command, void *data)

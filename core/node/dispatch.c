@@ -779,11 +779,10 @@ static void receive(struct hm_node *node, const struct hm_addr *from, bool strea
             node->dropped++;
             break;
         }
-        /* Anyone with the cluster key can seal or replay an unbound payload under any id. A
-         * keepalive has a challenge and a signature of its own, but must not use a node's quotas.
-         */
-        if (!bound &&
-            (message.kind != HM_MSG_keepalive || hm_permissions_has_rights(node, &peer.id))) {
+        /* Anyone with the cluster key can seal or replay an unbound payload under any id. The
+         * keepalive of a lite client has a challenge, and is signed by the key that the client's id
+         * is derived from. */
+        if (!bound && (message.kind != HM_MSG_keepalive || !hm_lite_id_has_key(&peer.id))) {
             node->dropped++;
             break;
         }

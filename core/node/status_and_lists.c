@@ -663,7 +663,7 @@ void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request
             "`hivemind control status` shows such a node");
         return;
     }
-    struct hm_outcome refusal; /* the leader checks more, unless it has release 0.6 */
+    struct hm_outcome refusal; /* the leader checks more */
     struct hm_other_voters others = hm_peers_other_voters(node, &node->id, true, 0);
     if (others.count && hm_raft_has_quorum(node->control.raft, node->now) &&
         hm_peers_lack_quorum(&others, true, &refusal)) {

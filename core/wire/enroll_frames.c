@@ -156,11 +156,10 @@ bool hm_enroll_is_of(struct hm_bytes frame, const struct hm_id *machine)
     uint8_t text[SIGNED_BYTES_MAX];
     size_t body_size = (size_t)hm_seal_get_le(frame.data + LENGTH_AT, 2);
     struct hm_id id = id_of(frame.data + MACHINE_AT);
-    return memcmp(machine->bytes, id_mark, sizeof id_mark) != 0 ||
-           (hm_id_equal(machine, &id) &&
-            crypto_sign_verify_detached(frame.data + MACHINE_SIGNATURE_AT, text,
-                                        signed_part(frame.data, body_size, text),
-                                        frame.data + MACHINE_AT) == 0);
+    return hm_id_equal(machine, &id) &&
+           crypto_sign_verify_detached(frame.data + MACHINE_SIGNATURE_AT, text,
+                                       signed_part(frame.data, body_size, text),
+                                       frame.data + MACHINE_AT) == 0;
 }
 
 /* The content of an answer that opened, which only a member or somebody with a token can have made:

@@ -11,7 +11,7 @@
  * stranger's question costs a node that one hash, and gets no answer. The signature is the token's,
  * over the fresh key and the body, which is a message request_enroll. The machine signs the same:
  * its id, in the body, is a hash of its key, so nobody else asks as this machine, though the id is
- * no secret. Releases before 0.5 neither send nor check that: ids of their machines are random.
+ * no secret.
  *
  * The answer:
  *
@@ -82,7 +82,7 @@ bool hm_enroll_unwrap(struct hm_message *message, struct hm_arena *arena);
 /* Some 100 us of work: has the token with this public key (32 bytes) signed what hm_enroll_read
  * or hm_enroll_unwrap took? */
 HM_MUST_USE bool hm_enroll_is_signed(struct hm_bytes frame, struct hm_bytes public_key);
-/* Has the machine with this id sent the frame? True also for ids of releases before 0.5. */
+/* Has the machine with this id sent the frame? */
 HM_MUST_USE bool hm_enroll_is_of(struct hm_bytes frame, const struct hm_id *machine);
 /* Appends an answer, with the key or (`with_key` false) without. `secret`: random bytes, to be
  * wiped by the caller. The message has at most HM_ENROLL_REPLY_MAX bytes (asserted). HM_BAD_BYTES,

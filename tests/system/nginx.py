@@ -683,14 +683,12 @@ def test_reload(nginx, ports):
     """Reloads with the same state directory, with an obsolete directive, and with another state directory."""
     nginx.feed(endpoint(ports[0]), "vhost shop.example web")
     with Load(nginx, "/", "shop.example") as load:
-        for config, state in [(CONFIG, "state"), (CONFIG.replace("name ", "table_size 64k; name ", 1), "state"),
-                              (CONFIG, "moved"), (CONFIG, "state")]:
+        for config, state in [(CONFIG, "state"), (CONFIG, "moved"), (CONFIG, "state")]:
             nginx.values["state"] = f"{nginx.dir}/{state}"
             reload(nginx, config)
             load.more()
             expect(nginx.feed(endpoint(ports[2]), "vhost shop.example web"), "ok")
         load.more()
-    assert '"table_size" has no effect any more' in nginx.log()
     expect(nginx.get("/app"), (200, str(ports[2])))
     until("datagrams", nginx.echo)
 

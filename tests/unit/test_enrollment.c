@@ -117,15 +117,14 @@ static struct hm_token token_of(const struct hm_key *of, uint8_t seed)
     return token;
 }
 
-#define KEYED 255 /* the machine whose key has the seed `secret` */
-
 /* A question of `token` that says to be of `signer`'s. */
 static void make_question(const struct hm_token *token, const struct hm_token *signer,
                           uint8_t machine, uint8_t frame[HM_ENROLL_FRAME_BYTES])
 {
     struct hm_buf body = {0};
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
-    struct hm_id id = machine == KEYED ? hm_enroll_machine(secret) : (struct hm_id){{machine, 1}};
+    const uint8_t seed[HM_ENROLL_SECRET_BYTES] = {machine, 1};
+    struct hm_id id = hm_enroll_machine(seed);
     hm_token_public(signer, public_key);
     hm_message_encode(&body, &(struct hm_message){
                                  .kind = HM_MSG_request_enroll,
@@ -133,6 +132,7 @@ static void make_question(const struct hm_token *token, const struct hm_token *s
                                                     .machine = id,
                                                     .name = hm_name_of("web-1")}});
     hm_enroll_ask(token, secret, hm_buf_view(&body), frame);
+    hm_enroll_prove(seed, frame);
     hm_buf_fini(&body);
 }
 
@@ -207,13 +207,12 @@ TEST(test_nobody_asks_as_another_machine)
     const uint8_t other[HM_ENROLL_SECRET_BYTES] = {1, 2, 3};
     struct hm_token token = token_of(&key, 3);
     world_init(&world);
-    make_question(&token, &token, KEYED, frame);
-    send_frame(&world, frame, sizeof frame);
+    make_question(&token, &token, 1, frame);
     hm_enroll_prove(other, frame);
     send_frame(&world, frame, sizeof frame);
-    assert_int_equal(hm_transport_counters(world.member)->unsealed, 2);
+    assert_int_equal(hm_transport_counters(world.member)->unsealed, 1);
     assert_int_equal(world.asked, 0);
-    hm_enroll_prove(secret, frame);
+    make_question(&token, &token, 1, frame);
     send_frame(&world, frame, sizeof frame);
     assert_int_equal(world.asked, 1);
     world_fini(&world);

@@ -79,7 +79,7 @@ void hm_node_enroll(struct hm_node *node, hm_ms now, uint64_t number,
     } else {
         HM_LOCAL(hm_arena, arena);
         struct hm_message sent = *request;
-        if (!hm_trust_is_secure(node)) { /* the leader may run release 0.6 */
+        if (!hm_trust_is_secure(node)) { /* only a secure cluster checks the signature again */
             hm_enroll_unwrap(&sent, &arena);
         }
         hm_outgoing_submit(node, &sent, HM_CALL_ENROLL, number, now + ENROLL_MS);
