@@ -164,7 +164,6 @@ static const struct row rows[] = {
     [HM_MSG_instances_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_events_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_control_reply] = {.message = hm_outgoing_on_reply},
-    [HM_MSG_zones_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_join] = {.request = hm_join_requests_on_join,
                      .peers = true,
                      .strangers = true,
@@ -195,8 +194,6 @@ static const struct row rows[] = {
                           .not_forwarded = true},
     /* Handled by roles alone. */
     [HM_MSG_role_ask] = {.peers = true, .not_forwarded = true},
-    [HM_MSG_zones_query] = {.peers = true, .not_forwarded = true},
-    [HM_MSG_zone_forget] = {.peers = true, .not_forwarded = true},
     [HM_MSG_announce] = {.role = "host"},
     [HM_MSG_withdraw] = {.role = "host"},
     [HM_MSG_drain] = {.role = "host"},
@@ -777,11 +774,10 @@ static void receive(struct hm_node *node, const struct hm_addr *from, bool strea
             node->dropped++;
             break;
         }
-        /* Anyone with the cluster key can seal or replay an unbound payload under any id. A
-         * keepalive has a challenge and a signature of its own, but must not use a node's quotas.
-         */
-        if (!bound &&
-            (message.kind != HM_MSG_keepalive || hm_permissions_has_rights(node, &peer.id))) {
+        /* Anyone with the cluster key can seal or replay an unbound payload under any id. The
+         * keepalive of a lite client has a challenge, and is signed by the key that the client's id
+         * is derived from. */
+        if (!bound && (message.kind != HM_MSG_keepalive || !hm_lite_id_has_key(&peer.id))) {
             node->dropped++;
             break;
         }
