@@ -46,9 +46,9 @@ static const char *why_key_is_bad(ngx_fd_t fd, struct hm_key *key, bool *for_gro
     struct hm_bytes bytes = {text, size > 0 ? (size_t)size : 0};
     enum hm_status status = size < 0 ? HM_IO : hm_key_parse(bytes, key);
     hm_wipe(text, sizeof text);
-    return status == HM_OK ? NULL
-                           : "does not contain a valid key: expected 64 hex digits, as written by "
-                             "`hivemind keygen`";
+    return status == HM_OK && hm_key_has_root(key) ? NULL
+                                                   : "is not a cluster key: use the cluster.key "
+                                                     "that `hivemind keygen --cluster DIR` writes";
 }
 
 /* Excludes the page of the key from core dumps: the master has the key as long as its cycle

@@ -1,6 +1,6 @@
 #!/bin/sh
 # backup save: what hivemind-backup.service does each day on control nodes. It leaves in /var/backups/hivemind the control
-# plane (control.backup, and one for each day of the week) with the key of this node (node.key), the rows of all datasets
+# plane (control.backup, and one for each day of the week) with the root key (root.key), the rows of all datasets
 # (store/), and the packages that a bare machine needs first; $COPY_TO gets all of it, too: a directory, or HOST:DIRECTORY by ssh.
 # backup now: the same for `hivemind backup`. It reads COPY_TO from the environment file of the service, and reports success.
 # backup rows DIR: `hivemind init --restore DIR` ends with this. Datasets whose nodes are all gone begin anew with their rows.
@@ -47,18 +47,12 @@ save_control() {
     ln -f "$here/control.backup" "$here/control-$(date +%u).backup"
 }
 
-# The members believe a restored node that has this key. /var/lib/hivemind/NAME is the data directory, or a link to it.
+# A restore needs the root key. /var/lib/hivemind/NAME is the data directory, or a link to it.
 save_key() {
-    key=/var/lib/hivemind/$(about "$here/control.backup" | tail -n 1)/node.key
-    dd if="$key" iflag=nofollow,nonblock bs=100 count=1 2>/dev/null | grep -xE '[0-9a-f]{64}' >"$here/key.new" ||
-        { rm "$here/key.new" && echo "Warning: cannot read $key, so it is not in the backup. After a restore, each machine may need to run \`hivemind join TOKEN\`" && return; }
-    if [ -e "$here/node.key" ] && ! cmp -s "$here/key.new" "$here/node.key" &&
-        hivemind doctor 2>&1 | grep -v /var/lib/nginx/ | grep -q 'node.key is gone'; then
-        rm "$here/key.new"
-        echo "Warning: $key is not the key of the running node. The backup keeps the previous key."
-        return
-    fi
-    mv "$here/key.new" "$here/node.key"
+    key=/var/lib/hivemind/$(about "$here/control.backup" | tail -n 1)/root.key
+    dd if="$key" iflag=nofollow,nonblock bs=100 count=1 2>/dev/null | grep -xE 'root:[0-9a-f]{64}' >"$here/key.new" ||
+        { rm "$here/key.new" && echo "Warning: cannot read $key, so it is not in the backup. A restore needs a copy of the root key, such as the file of control.root_key" && return; }
+    mv "$here/key.new" "$here/root.key"
 }
 
 size() { stat -c %s "$1" 2>/dev/null || echo 0; }

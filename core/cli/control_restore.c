@@ -36,18 +36,27 @@ static const struct argp_option options[] = {
     {0},
 };
 
-/* ---- the key of the node ---- */
+/* ---- keys ---- */
 
-bool hm_restore_read_key(const char *file, struct hm_key *out)
+bool hm_restore_find_root_key(const char *directory, const struct hm_key *key,
+                              struct hm_root_key *out)
 {
-    HM_LOCAL(hm_buf, path);
     HM_LOCAL(hm_buf, text);
-    const char *slash = strrchr(file, '/');
-    hm_buf_printf(&path, "%.*s" HM_NODE_KEY_FILE, slash ? (int)(slash + 1 - file) : 0, file);
-    bool found = strcmp(file, "-") != 0 && hm_text_read(hm_buf_text(&path), &text) &&
-                 hm_key_parse(hm_buf_view(&text), out) == HM_OK;
+    const struct hm_roots roots = hm_roots_of(key);
+    bool found = hm_text_read_in(directory, HM_NODE_ROOT_KEY_FILE, &text) &&
+                 hm_root_key_parse(hm_buf_view(&text), out) == HM_OK &&
+                 hm_roots_include(&roots, out);
     hm_wipe(text.data, text.size);
     return found;
+}
+
+bool hm_restore_find_backup_root_key(const char *file, const struct hm_key *key,
+                                     struct hm_root_key *out)
+{
+    HM_LOCAL(hm_buf, directory);
+    const char *slash = strrchr(file, '/');
+    hm_buf_printf(&directory, "%.*s.", slash ? (int)(slash + 1 - file) : 0, file);
+    return strcmp(file, "-") != 0 && hm_restore_find_root_key(hm_buf_text(&directory), key, out);
 }
 
 /* The permit of a key in the backup; all zero: it has none. */
@@ -92,7 +101,7 @@ static void describe_self(struct restore *restore, const struct hm_backup_check 
     for (size_t i = 0; i < target->role_count; i++) {
         restore->roles[i].name = target->roles[i];
     }
-    *config = (struct hm_restore_config){.key_id = target->key_id,
+    *config = (struct hm_restore_config){.key_id = hm_key_id(target->key),
                                          .other_key = target->other_key,
                                          .self = {.name = target->name,
                                                   .addr = target->addr,
@@ -103,7 +112,7 @@ static void describe_self(struct restore *restore, const struct hm_backup_check 
     randombytes_buf(config->self.id.bytes, sizeof config->self.id.bytes);
     randombytes_buf(config->history.bytes, sizeof config->history.bytes);
     randombytes_buf(&config->seed, sizeof config->seed);
-    restore->was = hm_restore_take_place(check, &config->self);
+    restore->was = hm_restore_find_displaced(check, &config->self);
 }
 
 /* Finds a control node of the backup that runs still, on another machine. */
@@ -150,6 +159,12 @@ static bool refuses_replace(const struct restore *restore, const struct hm_trust
     return runs != NULL;
 }
 
+static bool has_root_key(const struct hm_restore_target *target)
+{
+    HM_LOCAL(hm_root_key, stored);
+    return target->root_key || hm_restore_find_root_key(target->directory, target->key, &stored);
+}
+
 /* May the restore begin, as far as the backup and other machines tell? Notes the epoch that this
  * node has followed. */
 static enum hm_status check_backup(struct restore *restore, const struct hm_backup_check *check,
@@ -182,6 +197,16 @@ static enum hm_status check_backup(struct restore *restore, const struct hm_back
         return HM_DENIED;
     }
     enum hm_status status = hm_restore_may(check, &restore->config, error);
+    if (status == HM_OK && !has_root_key(restore->target)) {
+        hm_buf_printf(
+            error,
+            "cannot restore without the root key of cluster key %08x: copy " HM_NODE_ROOT_KEY_FILE
+            " from a control node or the daily backup to the directory of the backup "
+            "file. If no copy is left, every machine needs new keys: see `hivemind help "
+            "restore`",
+            restore->config.key_id);
+        status = HM_NOT_FOUND;
+    }
     const struct hm_member *control =
         status == HM_OK && !restore->target->other_key ? find_control(restore, check) : NULL;
     if (control) {
@@ -277,104 +302,6 @@ static struct hm_name *declared_services(const struct restore *restore, size_t *
     return names;
 }
 
-static bool is_of_control(const struct hm_backup_check *check, const struct hm_key *seed)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit = find_permit(check, seed, &arena);
-    return hm_roles_have(permit.roles, permit.roles_count, "control");
-}
-
-/* Is the id in the directory made of this key? */
-static bool has_run_with(const struct restore *restore, const struct hm_key *seed)
-{
-    HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(hm_node_key, key);
-    struct hm_node_identity was;
-    hm_node_key_init(&key, seed->bytes);
-    return HM_FIND(restore->files, restore->file_count, file,
-                   (strcmp(file->name, HM_NODE_IDENTITY_FILE) == 0 ||
-                    strcmp(file->name, HM_NODE_REJOIN_FILE) == 0) &&
-                       hm_data_get_identity(file->content, &arena, &was) &&
-                       hm_id_fits(&was.id, &key.id)) != NULL;
-}
-
-/* Has an earlier --replace put the control data aside, and then failed? */
-static bool goes_on_replacing(const struct restore *restore)
-{
-    return restore->target->replaces &&
-           HM_FIND(restore->files, restore->file_count, file,
-                   strcmp(file->name, HM_NODE_REJOIN_FILE) == 0) &&
-           !HM_FIND(restore->files, restore->file_count, file,
-                    strcmp(file->name, HM_NODE_IDENTITY_FILE) == 0);
-}
-
-/* Takes the key that came with the backup, else that of the directory, else a new one; but none
- * that was revoked. A control node whose data is replaced keeps its own, as the machine that made
- * the backup may still have the other. Returns whether the members believe it. */
-static bool choose_key(struct restore *restore, const struct hm_backup_check *check,
-                       char text[HM_KEY_TEXT_BYTES])
-{
-    HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(hm_node_key, key);
-    struct hm_member *self = &restore->config.self;
-    struct hm_key seed;
-    const struct hm_disk_file *own = HM_FIND(restore->files, restore->file_count, file,
-                                             strcmp(file->name, HM_NODE_KEY_FILE) == 0);
-    bool has_own = own && hm_key_parse(own->content, &seed) == HM_OK;
-    const struct hm_key *given = restore->target->node_key;
-    bool replaces = restore->replaces || goes_on_replacing(restore);
-    bool keeps_own =
-        has_own && !hm_restore_is_revoked(check, &seed) &&
-        (replaces ? !hm_state_is_secure(check->state) || is_of_control(check, &seed) ||
-                        has_run_with(restore, &seed)
-                  : given && !is_of_control(check, given) && is_of_control(check, &seed));
-    const struct hm_key *found = restore->target->node_key && !keeps_own ? restore->target->node_key
-                                 : has_own                               ? &seed
-                                                                         : NULL;
-    if (found && !hm_restore_is_revoked(check, found)) {
-        seed = *found;
-    } else {
-        hm_key_draw(&seed);
-    }
-    hm_key_format(&seed, text);
-    hm_node_key_init(&key, seed.bytes);
-    restore->config.node_key = hm_bytes_of_text(text);
-    self->id = hm_node_key_name(&key, self->id);
-    (void)hm_restore_take_place(check, self);
-    struct hm_permit permit = find_permit(check, &seed, &arena);
-    hm_key_wipe(&seed);
-    return keeps_own || hm_roles_have(permit.roles, permit.roles_count, "control");
-}
-
-static void add_key_notes(bool is_believed, struct hm_buf *notes)
-{
-    hm_buf_printf(
-        notes, "%s\n",
-        is_believed
-            ? "  - This node has the key of a control node, so the other nodes reconnect "
-              "automatically. If that control node has left, lost role control or been revoked "
-              "since the backup, create tokens here and run `hivemind join TOKEN` on each machine."
-            : "  - This node does not have the key of a control node (" HM_NODE_KEY_FILE
-              " next to the backup). Create tokens here and run `hivemind join TOKEN` on each "
-              "other machine. After `control restore`, also run `hivemind init` if this machine "
-              "runs nginx.");
-    hm_buf_printf(
-        notes,
-        "  - The keys of the lost machines are still valid. If a machine is compromised, keep it "
-        "isolated until you have revoked it here and every daemon and nginx instance has "
-        "reconnected to this node. %s\n",
-        is_believed
-            ? "If this node now uses that machine's key, the key cannot be revoked: "
-              "remove " HM_NODE_KEY_FILE " from both the backup directory and the data directory, "
-              "and restore again with --replace."
-            : "If this node has that machine's name, `hivemind revoke NAME` prints the old key.");
-    hm_buf_printf(
-        notes, "%s\n",
-        "  - Repeat each `hivemind revoke` and `hivemind allow` that you ran after the backup. "
-        "Run `hivemind join TOKEN` on machines that joined after the backup. If a revoked machine "
-        "received role dns or nginx after the backup, run `hivemind revoke --secrets`.");
-}
-
 /* Removes what an interrupted restore has left, or puts the control data aside. */
 static enum hm_status clear_directory(struct restore *restore)
 {
@@ -391,39 +318,50 @@ static enum hm_status clear_directory(struct restore *restore)
     return status;
 }
 
+/* The node always gets a new key: the machine that made the backup may still have the old key. */
 static enum hm_status write_all(struct restore *restore, struct hm_backup_check *check,
                                 struct hm_buf *error)
 {
+    const struct hm_restore_target *target = restore->target;
     struct hm_restore_config *config = &restore->config;
     HM_AUTO_FREE struct hm_name *declared = declared_services(restore, &config->declared_count);
+    HM_LOCAL(hm_node_key, key);
+    struct hm_key seed;
+    char key_text[HM_KEY_TEXT_BYTES];
+    char root_text[HM_ROOT_KEY_TEXT_BYTES] = "";
+    hm_key_draw(&seed);
+    hm_key_format(&seed, key_text);
+    hm_node_key_init(&key, seed.bytes);
+    if (target->root_key && !target->has_root_key_setting) {
+        hm_root_key_format(target->root_key, root_text);
+    }
     config->declared = declared;
-    char key[HM_KEY_TEXT_BYTES];
-    bool is_believed = choose_key(restore, check, key);
+    config->self.id = hm_node_key_name(&key, config->self.id);
+    config->node_key = hm_bytes_of_text(key_text);
+    config->root_key = hm_bytes_of_text(root_text);
     enum hm_status status = clear_directory(restore);
     if (status == HM_OK) {
         status = hm_restore(config, check, write_ops, restore);
     }
     if (status == HM_OK) {
-        hm_buf_append_text(restore->notes, "  After the restore:\n");
-    }
-    if (status != HM_OK) {
+        hm_buf_append_text(restore->notes,
+                           "  After the restore:\n"
+                           "  - The other nodes reconnect automatically. Run `hivemind join TOKEN` "
+                           "on machines that joined after the backup.\n"
+                           "  - Repeat each `hivemind revoke` and `hivemind allow` that you ran "
+                           "after the backup. If a revoked machine received role dns or nginx "
+                           "after the backup, run `hivemind revoke --secrets`.\n"
+                           "  - Repeat each `hivemind announce` with --internal, --public or "
+                           "--take-over that you ran after the backup.\n"
+                           "  - If a control node was stolen or compromised, rotate both keys: see "
+                           "`hivemind help compromised-control-node`.\n");
+    } else {
         hm_buf_printf(error, "cannot write to %s: %s. Fix the problem and run the command again",
-                      restore->target->directory, hm_status_text(status));
-    } else if (hm_state_is_secure(check->state)) {
-        add_key_notes(is_believed, restore->notes);
-    } else if (config->known_epoch) { /* only nodes of secure clusters keep that */
-        hm_buf_printf(
-            restore->notes, "%s\n",
-            "  - The backup was made before `hivemind control secure`, so the cluster is open "
-            "again. Run `hivemind control secure --now`, and repeat each `hivemind revoke`.");
+                      target->directory, hm_status_text(status));
     }
-    if (status == HM_OK) {
-        hm_buf_printf(
-            restore->notes, "%s\n",
-            "  - Repeat each `hivemind announce` with --internal, --public or --take-over that "
-            "you ran after the backup.");
-    }
-    hm_wipe(key, sizeof key);
+    hm_wipe(key_text, sizeof key_text);
+    hm_wipe(root_text, sizeof root_text);
+    hm_key_wipe(&seed);
     return status;
 }
 
@@ -517,16 +455,23 @@ int hm_restore_into(const struct hm_restore_target *target, struct hm_backup_che
 
 /* ---- the command ---- */
 
-static enum hm_status read_key(const struct hm_settings *settings, uint32_t *id,
-                               struct hm_buf *error)
+/* Reads the cluster key, and the root key from `control.root_key` or from beside the backup. */
+static enum hm_status read_keys(const struct hm_settings *settings, const char *backup,
+                                struct hm_key *key, struct hm_root_key *root,
+                                struct hm_restore_target *target, struct hm_buf *error)
 {
-    struct hm_key key;
-    enum hm_status status = hm_keyfile_read(hm_conf_text(settings->root, "key_file"), &key, error);
+    enum hm_status status = hm_settings_read_key(settings, key, error);
     if (status == HM_OK) {
-        *id = hm_key_id(&key);
         hm_buf_clear(error); /* a warning, which the node will log itself */
+        status = hm_settings_read_root_key(settings, key, root, error);
     }
-    hm_key_wipe(&key);
+    if (status == HM_OK) {
+        target->key = key;
+        target->has_root_key_setting = hm_root_key_is_set(root);
+        if (target->has_root_key_setting || hm_restore_find_backup_root_key(backup, key, root)) {
+            target->root_key = root;
+        }
+    }
     return status;
 }
 
@@ -551,12 +496,11 @@ static int restore_node(const struct hm_settings *settings, struct hm_backup_che
                                        .other_key = hm_given_option(given, KEY_OTHER_KEY) != NULL,
                                        .replaces = hm_given_option(given, KEY_REPLACE) != NULL};
     int code = EXIT_FAILED;
-    struct hm_key seed; /* a copy of the cluster is not to hold the key of a real control node */
-    target.node_key =
-        !target.other_key && hm_restore_read_key(given->words[0], &seed) ? &seed : NULL;
+    struct hm_key key;
+    HM_LOCAL(hm_root_key, root);
     enum hm_status status = hm_place_find(settings, &place, &error);
     if (status == HM_OK) {
-        status = read_key(settings, &target.key_id, &error);
+        status = read_keys(settings, given->words[0], &key, &root, &target, &error);
     }
     if (hm_went_well(status, &error)) {
         target.directory = (const char *)place.data.data;
@@ -568,7 +512,7 @@ static int restore_node(const struct hm_settings *settings, struct hm_backup_che
     } else if (status == HM_BAD_CONFIG) {
         code = EXIT_USAGE;
     }
-    hm_key_wipe(&seed);
+    hm_key_wipe(&key);
     return code;
 }
 
@@ -599,8 +543,9 @@ const struct hm_command hm_command_control_restore = {
            "after all control nodes have lost their data. The node must be stopped, and its "
            "directory must not contain control data unless you use --replace. When the node "
            "starts, it is the only voter, in a new epoch. The other nodes reconnect to it or join "
-           "as new members. If the directory of FILE contains node.key, the node uses that "
-           "key.\vEverything that was committed after the backup is lost. If a control node still "
+           "as new members. The restore needs the root key: from control.root_key, or from the "
+           "file root.key next to FILE or in the data directory.\vEverything that was committed "
+           "after the backup is lost. If a control node still "
            "has its data, start that node instead and use `hivemind control recover`.",
     .alone = true,
     .example = "/var/backups/hivemind/control.backup",

@@ -17,14 +17,21 @@ struct hm_restore_target {
     struct hm_addr addr; /* for other nodes, until the node itself tells them */
     const struct hm_name *roles;
     size_t role_count;
-    uint32_t key_id;
-    bool other_key;                /* the backup may be of a cluster with another key */
-    bool replaces;                 /* control data of the backup's cluster is put aside */
-    const struct hm_key *node_key; /* that of the control node which made the backup; NULL: none */
+    const struct hm_key *key; /* the node's cluster key */
+    bool other_key;           /* the backup may be of a cluster with another key */
+    bool replaces;            /* control data of the backup's cluster is put aside */
+    /* The root key of `key`; NULL: the data directory must have it. */
+    const struct hm_root_key *root_key;
+    bool has_root_key_setting; /* `root_key` is that of `control.root_key`, so it is not stored */
 };
 
-/* Reads the key that the daily backup keeps beside its file. False: there is none. */
-bool hm_restore_read_key(const char *file, struct hm_key *out);
+/* Reads the file root.key in `directory`. False: it is missing, invalid, or not a root key of
+ * `key`. */
+bool hm_restore_find_root_key(const char *directory, const struct hm_key *key,
+                              struct hm_root_key *out);
+/* The same for the directory of a backup file, where the daily backup stores the root key. */
+bool hm_restore_find_backup_root_key(const char *file, const struct hm_key *key,
+                                     struct hm_root_key *out);
 /* Has the cluster of the backup revoked the key of this seed? */
 bool hm_restore_is_revoked(const struct hm_backup_check *check, const struct hm_key *seed);
 

@@ -56,7 +56,8 @@ struct init {
     const char *zones[HM_SETUP_ZONES_MAX];
     char names[HM_SETUP_ZONES_MAX][HM_DOMAIN_MAX + 1]; /* of the backup's zones */
     struct hm_backup_check backup;
-    struct hm_key key, seed; /* of the cluster, and of the node; wiped after use */
+    struct hm_key key;
+    struct hm_root_key root_key; /* from the directory of the backup */
 };
 
 static void take_option(struct hm_given *given, int key, char *text, struct argp_state *state)
@@ -202,7 +203,9 @@ static int read_backup(struct hm_given *given)
     init->setup.backup = &init->backup;
     init->setup.replaces = hm_given_option(given, KEY_REPLACE) != NULL;
     init->setup.key = &init->key;
-    init->setup.seed = hm_restore_read_key(file, &init->seed) ? &init->seed : NULL;
+    if (code == EXIT_OK && hm_restore_find_backup_root_key(file, &init->key, &init->root_key)) {
+        init->setup.root_key = &init->root_key;
+    }
     return code;
 }
 
@@ -293,7 +296,7 @@ static int run_init(struct hm_given *given)
     }
     hm_backup_check_fini(&init->backup);
     hm_key_wipe(&init->key);
-    hm_key_wipe(&init->seed);
+    hm_root_key_fini(&init->root_key);
     return code == EXIT_OK && !init->setup.dry_run ? restore_rows(given) : code;
 }
 

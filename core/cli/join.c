@@ -347,7 +347,6 @@ static void take_enrolled(struct join *own, bool is_configured)
         }
     }
     own->setup.join_count = told->control_count;
-    own->setup.join_keys = hm_id_is_none(told->keys) ? NULL : told->keys;
 }
 
 /* Gives the setup the token together with the answer, and without one nothing. `moves`: the present

@@ -427,6 +427,14 @@ enum hm_status hm_settings_read_key(const struct hm_settings *settings, struct h
     const struct hm_conf_origin *at = &hm_conf_get(settings->root, "key_file")->origin;
     HM_LOCAL(hm_buf, reason);
     enum hm_status status = hm_keyfile_read(hm_conf_text(settings->root, "key_file"), out, &reason);
+    if (status == HM_OK && !hm_key_has_root(out)) {
+        hm_buf_clear(&reason);
+        hm_buf_printf(&reason,
+                      "invalid cluster key %s: it is a plain key without a root key. Use the "
+                      "cluster.key that `hivemind keygen --cluster DIR` writes",
+                      hm_conf_text(settings->root, "key_file"));
+        status = HM_BAD_BYTES;
+    }
     if (status != HM_OK) {
         hm_buf_printf(message, "%s:%u:%u: ", at->file, at->line, at->column);
     }
@@ -439,7 +447,10 @@ enum hm_status hm_settings_read_root_key(const struct hm_settings *settings,
                                          struct hm_buf *message)
 {
     HM_LOCAL(hm_buf, reason);
-    const struct hm_conf_node *section = hm_conf_get(settings->root, "control");
+    const struct hm_module *const *control = HM_FIND(settings->modules, settings->module_count, one,
+                                                     strcmp((*one)->name, "control") == 0);
+    const struct hm_conf_node *section =
+        control ? settings->sections[control - settings->modules] : NULL;
     const char *path = section ? hm_conf_text(section, "root_key") : NULL;
     if (!path) {
         return HM_OK;

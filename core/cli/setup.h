@@ -4,7 +4,7 @@
 
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
-#include "core/wire/node_key.h"
+#include "core/wire/root_key.h"
 
 #include <unistd.h>
 
@@ -62,15 +62,14 @@ struct hm_setup {
     size_t zone_count;
     const char *const *join; /* members, as "10.0.0.1:9610"; none: this machine founds a cluster */
     size_t join_count;
-    const struct hm_id *join_keys; /* their key ids, as a token has got them; NULL: not known */
     uint64_t cluster;         /* id of the cluster to join; 0: the machine founds one, or has joined
                                  already */
     const struct hm_key *key; /* cluster key; NULL: the present one, else a new one */
     /* The signing key of the join token that has got `key`; NULL: the cluster was not asked, or has
      * not answered. */
     const struct hm_node_key *token;
-    const struct hm_key
-        *seed; /* for a node that has no key yet, or is restored; NULL: a random one */
+    const struct hm_key *seed;          /* for a node that has no key yet; NULL: a random one */
+    const struct hm_root_key *root_key; /* that was found beside the backup; NULL: none */
     /* The backup of a lost cluster, checked with its content, which this machine brings back; NULL:
      * none */
     struct hm_backup_check *backup;

@@ -32,7 +32,6 @@ struct hm_enrolled {
     struct hm_key key;                               /* the cluster key, verified with the token */
     uint64_t cluster;                                /* id of the cluster */
     struct hm_addr controls[HM_ENROLL_CONTROLS_MAX]; /* addresses of control nodes, for `join:` */
-    struct hm_id keys[HM_ENROLL_CONTROLS_MAX];       /* their key ids; zero in an open cluster */
     size_t control_count;                            /* >= 1 */
     uint32_t control_total;                          /* number of control nodes, without this
                                                         machine */

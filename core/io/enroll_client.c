@@ -7,6 +7,7 @@
 #include "core/io/clock.h"
 #include "core/wire/enroll_frames.h"
 #include "core/wire/message.h"
+#include "core/wire/signatures.h"
 
 #include <errno.h>
 #include <netdb.h>
@@ -181,11 +182,6 @@ static void take_over(const struct hm_enroll_answer *answer, const struct peer *
                                 .seen = answer->seen};
     for (uint32_t i = 0; i < answer->controls_count && i < HM_ENROLL_CONTROLS_MAX; i++) {
         out->controls[out->control_count++] = answer->controls[i].addr;
-        const size_t digits = 2 * sizeof out->keys[i].bytes;
-        if (answer->reason.size == digits * answer->controls_count) {
-            (void)!hm_id_parse((const char *)answer->reason.data + i * digits, digits,
-                               &out->keys[i]);
-        }
     }
     for (uint32_t i = 0; i < answer->roles_count && i < HM_ENROLL_ROLES_MAX; i++) {
         out->roles[out->role_count++] = answer->roles[i].name;
@@ -198,32 +194,34 @@ static void take_over(const struct hm_enroll_answer *answer, const struct peer *
     }
 }
 
-/* Evaluates an answer without a key. NO_ANSWER_YET: go on. Otherwise the final answer of the
- * cluster. */
+/* Evaluates a refusal. NO_ANSWER_YET: keep trying, because the refusal is temporary or the leader
+ * has not signed it. Otherwise returns the final answer of the cluster. */
 static enum hm_status judge_answer(struct asking *asking, struct peer *peer,
-                                   const struct hm_enroll_answer *answer, struct hm_buf *error)
+                                   const struct hm_enroll_answer *answer, bool is_authentic,
+                                   struct hm_buf *error)
 {
     peer->said = (enum hm_status)answer->status;
-    /* Whoever has seen a token can give this answer, so the commands are written here. */
+    /* Anyone who has seen a token can send an unsigned answer, so the commands are written here. */
     struct hm_bytes reason = hm_text_before_commands(answer->reason);
-    snprintf(
-        peer->reason, sizeof peer->reason, "%s replied: %.*s%s", HM_ADDR_TEXT(&peer->addr),
-        HM_TEXT(reason.size ? reason : hm_bytes_of_text(hm_status_text(peer->said))),
+    struct hm_bytes fallback = hm_bytes_of_text(
+        peer->said == HM_OK ? "accepted, but not by a control node" : hm_status_text(peer->said));
+    const char *advice =
         peer->said == HM_NO_QUORUM
             ? ". To see which control nodes are down, run `hivemind control status` on a member"
+        : !is_authentic             ? ""
         : peer->said == HM_CONFLICT ? ". To rejoin a revoked node, see `hivemind help joining`"
         : peer->said == HM_NOT_FOUND || peer->said == HM_DENIED
-            ? ". To get a new token, run `hivemind token create` on a member"
-            : "");
-    switch (peer->said) {
-    case HM_NOT_READY: /* another member may answer, or this one when it has started */
-    case HM_NO_QUORUM:
+            ? ". To get a new token, run `hivemind token create` on a control node"
+            : "";
+    snprintf(peer->reason, sizeof peer->reason, "%s replied%s: %.*s%s", HM_ADDR_TEXT(&peer->addr),
+             is_authentic ? "" : " (unverified)", HM_TEXT(reason.size ? reason : fallback), advice);
+    if (!is_authentic || peer->said == HM_OK || peer->said == HM_NOT_READY ||
+        peer->said == HM_NO_QUORUM) {
         ask_anew(asking, peer, hm_now_ms() + REPEAT_MS);
         return NO_ANSWER_YET;
-    default:
-        hm_buf_append_text(error, peer->reason);
-        return peer->said == HM_NOT_FOUND || peer->said == HM_OK ? HM_DENIED : peer->said;
     }
+    hm_buf_append_text(error, peer->reason);
+    return peer->said == HM_NOT_FOUND ? HM_DENIED : peer->said;
 }
 
 static enum hm_status hear_answer(struct asking *asking, struct peer *peer, struct hm_enrolled *out,
@@ -244,15 +242,16 @@ static enum hm_status hear_answer(struct asking *asking, struct peer *peer, stru
     peer->why = 0;
     if (hm_enroll_open(asking->ask->token, peer->secret, peer->question,
                        (struct hm_bytes){frame, (size_t)size}, &key, &has_key, &bytes) == HM_OK &&
-        hm_message_decode_only(hm_buf_view(&bytes), HM_MSG_enroll_answer, &arena, &message) ==
-            HM_OK) {
+        hm_message_decode_only(hm_signature_cut(hm_buf_view(&bytes)), HM_MSG_enroll_answer, &arena,
+                               &message) == HM_OK) {
         const struct hm_enroll_answer *answer = &message.enroll_answer;
         hm_message_make_plain(&message, &arena);
-        if (has_key && answer->status == HM_OK && answer->controls_count > 0) {
+        bool is_authentic = hm_enroll_is_authentic(&key, peer->question, hm_buf_view(&bytes));
+        if (is_authentic && has_key && answer->status == HM_OK && answer->controls_count > 0) {
             take_over(answer, peer, &key, out);
             status = HM_OK;
         } else {
-            status = judge_answer(asking, peer, answer, error);
+            status = judge_answer(asking, peer, answer, is_authentic, error);
         }
     }
     if (has_key) {

@@ -17,6 +17,7 @@
 #include "core/node/control/proposals.h"
 #include "core/node/control/propose_removals.h"
 #include "core/node/control/recovery.h"
+#include "core/node/control/root_key_transfer.h"
 #include "core/node/host/own_services.h"
 #include "core/node/host/serving_report.h"
 #include "core/node/logs/backup.h"
@@ -146,6 +147,9 @@ static const struct row rows[] = {
     [HM_MSG_trusted_ask] = {.message = hm_follow_trust_on_ask, .strangers = true},
     [HM_MSG_trusted_nodes] = {.message = hm_follow_trust_on_list, .strangers = true},
     [HM_MSG_key_probe] = {.message = hm_key_commands_on_probe, .strangers = true},
+    [HM_MSG_root_key_request] = {.message = hm_root_key_transfer_on_request,
+                                 .from = HM_FROM_CONTROL},
+    [HM_MSG_root_key_reply] = {.message = hm_root_key_transfer_on_reply, .from = HM_FROM_CONTROL},
     [HM_MSG_key_command] = {.request = hm_key_commands_on_command,
                             .from = HM_FROM_CONTROL,
                             .peers = true},
@@ -465,7 +469,7 @@ void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
     const struct row *row = find_row(message->kind);
     /* Borrowed members may lack the control nodes. */
     bool member = hm_members_find(&node->view->members, &from->id) ||
-                  (node->borrowing.members && hm_trust_is_control(node, &node->signer));
+                  (hm_trust_borrows_members(node) && hm_trust_is_control(node, &node->signer));
     /* Only control nodes know all members, and so can refuse others. A control node that has not
      * applied its log yet accepts everybody, as does one whose log may have ended without it. */
     bool judges = node->is_control && node->view->cluster != 0 && !node->gives_up_control;
@@ -697,17 +701,6 @@ static bool lacks_signature(const struct hm_node *node, const struct hm_id *from
                                              hm_permissions_has_rights(node, from)));
 }
 
-/* A node that knows only its first control nodes drops the messages of other senders. It takes
- * only probes, as a later leader sends them, and reasons (hm_follow_trust_takes_digest). */
-static bool is_premature(const struct hm_node *node, const struct hm_message *message, bool stream)
-{
-    enum hm_message_kind kind = message->kind;
-    return hm_trust_awaits_another(node) && !is_about_life(node, message) &&
-           kind != HM_MSG_reach_datagram && kind != HM_MSG_reach_stream &&
-           kind != HM_MSG_moved_ask && kind != HM_MSG_joined &&
-           (stream || kind != HM_MSG_trusted_nodes);
-}
-
 /* Reads what belongs to the message that `in` stands behind, into `extra`: who asks a role's
  * question, if a control node says so, or the letter of a joiner or of a lite host. False: the
  * sender passes a question on, and this node cannot tell whether it is a control node. */
@@ -783,7 +776,6 @@ static void receive(struct hm_node *node, const struct hm_addr *from, bool strea
         }
         if ((!stream && hm_message_class(message.kind) != HM_CLASS_DATAGRAM) ||
             lacks_signature(node, &peer.id, stream, message.kind) ||
-            is_premature(node, &message, stream) ||
             (node->is_revoked && !is_for_anybody(message.kind))) {
             node->dropped++;
         } else if (is_of_our_cluster(node, cluster, &message)) {

@@ -3,6 +3,7 @@ node_sources = files(
   'shared/data_format.c', 'shared/peers.c', 'shared/phase.c',
   'shared/incoming_requests.c', 'shared/roles.c', 'shared/generation.c', 'shared/outgoing_requests.c',
   'shared/trusted_nodes.c', 'member/follow_trust.c', 'control/key_commands.c',
+  'control/root_key_transfer.c',
   'catalog/catalog.c', 'catalog/service_changes.c', 'catalog/host_table.c', 'catalog/instances.c', 'catalog/module_hosts.c', 'catalog/packed_services.c', 'catalog/service_index.c', 'catalog/service_counts.c', 'catalog/lost_services.c',
   'host/own_services.c', 'host/serving_report.c',
   'consumer/first_copy.c', 'consumer/suspicion_hints.c', 'consumer/kept_state.c', 'consumer/lite_hosts.c', 'consumer/pushed_services.c',

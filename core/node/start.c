@@ -5,6 +5,7 @@
 #include "core/node/control/event_log.h"
 #include "core/node/control/founding.h"
 #include "core/node/control/recovery.h"
+#include "core/node/control/root_key_transfer.h"
 #include "core/node/dispatch.h"
 #include "core/node/logs/named_logs.h"
 #include "core/node/member/joining.h"
@@ -119,7 +120,7 @@ static struct hm_id draw_id(struct hm_node *node)
  * allowed to it: without the log it could serve nothing. */
 static void withhold_control(struct hm_node *node)
 {
-    if (node->is_control && hm_trust_is_secure(node) &&
+    if (node->is_control && hm_trust_has_list(node) &&
         !hm_trust_is_control(node, &node->trust->key.id)) {
         node->trust->withholds_control = true;
         node->is_control = false;
@@ -200,17 +201,11 @@ static enum hm_status refuse_without_key(struct hm_node *node, const struct hm_d
     HM_LOCAL(hm_buf, ignored);
     bool is_read = hm_event_log_open(node, files, count, &ignored) == HM_OK;
     const struct hm_named_logs *logs = node->named_logs;
-    const struct hm_trust *trust = node->trust;
     const struct hm_module *const *with_log =
         HM_FIND(node->config.modules, node->config.module_count, one, (*one)->machine);
-    bool is_alone =
-        trust->count && !HM_FIND(trust->nodes, trust->count, one,
-                                 one->control && !hm_id_equal(&one->key, &trust->owner));
     hm_buf_append_text(error,
                        "the file " HM_NODE_KEY_FILE " is missing or contains a different key");
-    if (is_alone) {
-        hm_buf_append_text(error, ", and no other control node could readmit this node");
-    } else if (is_read && is_needed(node, node->control.raft)) {
+    if (is_read && is_needed(node, node->control.raft)) {
         hm_buf_append_text(error, ", and the control plane has no quorum without this node");
     } else if (with_log) {
         hm_buf_printf(error, ", and role %s may have its only copy here", (*with_log)->name);
@@ -222,14 +217,10 @@ static enum hm_status refuse_without_key(struct hm_node *node, const struct hm_d
                            ": the node will rejoin with a new key and without its control data");
         return HM_STALE;
     }
-    hm_buf_printf(error,
-                  ": restore the file from the daily backup in /var/backups/hivemind, owned by the "
-                  "node's user. %s",
-                  is_alone ? "If there is no backup of the file, move the data directory away and "
-                             "see `hivemind help restore`"
-                           : "If that is not possible or does not help, move journal-* and "
-                             "snapshot-* out of the data directory. Data that no other node has is "
-                             "then lost, and you may need `hivemind help recovery`");
+    hm_buf_append_text(error,
+                       ": restore the file if you have a copy. Otherwise, move journal-* and "
+                       "snapshot-* out of the data directory. Data that no other node has is then "
+                       "lost: see `hivemind help recovery` and `hivemind help restore`");
     return HM_DAMAGED;
 }
 
@@ -266,6 +257,7 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
             snapshot = true;
         } else if (strcmp(files[i].name, HM_NODE_FORMAT_FILE) != 0 &&
                    strcmp(files[i].name, HM_NODE_KEY_FILE) != 0 &&
+                   strcmp(files[i].name, HM_NODE_ROOT_KEY_FILE) != 0 &&
                    strcmp(files[i].name, HM_NODE_STATE_FILE) != 0) {
             node->kept[node->kept_count] = files[i];
             node->kept[node->kept_count++].content = hm_bytes_copy(files[i].content);
@@ -318,6 +310,20 @@ static enum hm_status take_files(struct hm_node *node, const struct hm_disk_file
     return HM_OK;
 }
 
+/* A node needs the root key to bootstrap a cluster, and loses the key with role control. */
+static enum hm_status check_root_key(struct hm_node *node, struct hm_buf *error)
+{
+    if (!node->is_control && node->cluster != 0) {
+        hm_root_key_transfer_delete(node);
+    }
+    if (node->is_control && node->config.bootstrap && node->cluster == 0 &&
+        !hm_root_key_is_set(&node->trust->root)) {
+        hm_buf_append_text(error, "cannot bootstrap a cluster: " HM_FOUNDING_NEEDS_ROOT_KEY);
+        return HM_BAD_CONFIG;
+    }
+    return HM_OK;
+}
+
 enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
                              const struct hm_disk_file *files, size_t file_count,
                              struct hm_buf *error)
@@ -331,6 +337,9 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
     }
     if (status == HM_OK) {
         status = take_files(node, files, file_count, error);
+    }
+    if (status == HM_OK) {
+        status = check_root_key(node, error);
     }
     if (status != HM_OK) {
         return status;
@@ -367,9 +376,6 @@ enum hm_status hm_node_start(struct hm_node *node, hm_ms now, uint64_t wall_ms,
         hm_generation_take(node, node->control.raft ? hm_raft_generation(node->control.raft) : 0);
     }
     hm_data_keep_identity(node);
-    if (!hm_id_equal(&node->trust->owner, &node->trust->key.id)) {
-        hm_trust_keep(node); /* after the identity with the new id */
-    }
     node->fed = true;
     return HM_OK;
 }

@@ -7,6 +7,7 @@
 #include "core/node/catalog/catalog.h"
 #include "core/node/consumer/first_copy.h"
 #include "core/node/control/control_status.h"
+#include "core/node/control/root_key_transfer.h"
 #include "core/node/health_text.h"
 #include "core/node/logs/named_logs.h"
 #include "core/node/member/joining.h"
@@ -160,6 +161,10 @@ void hm_commands_on_status_query(struct hm_node *node, const struct hm_request *
     fact(node, "cluster", "%016llx", (unsigned long long)node->cluster);
     fact(node, "id", "%s", HM_ID_TEXT(&node->id));
     fact(node, "node_key", "%s", HM_ID_TEXT(&node->trust->key.id));
+    if (node->is_control) {
+        fact(node, "root_key", "%s",
+             hm_root_key_is_set(&node->trust->root) ? "present" : "missing");
+    }
     fact(node, "members", "%llu", (unsigned long long)node->view->total);
     fact(node, "members.known", "%zu", node->view->members.count);
     fact(node, "epoch", "%llu", (unsigned long long)node->view->epoch);
@@ -690,6 +695,9 @@ void hm_commands_leave_submitted(struct hm_node *node, const struct hm_call *cal
     if (answer->status == HM_DENIED) {
         stay_member(node, "the leave was refused");
         return;
+    }
+    if (answer->status == HM_OK && node->stop_status == HM_OK) {
+        hm_root_key_transfer_delete(node);
     }
     /* A node that leaves and is a voter goes on until it is removed from the voters, or until a
      * timeout: a log may need its acknowledgement to commit that. */

@@ -722,25 +722,6 @@ void hm_decide_allow(struct hm_state *state, const struct hm_request_allow *requ
     out->data = hm_buf_view(text);
 }
 
-void hm_decide_letter(struct hm_state *state, const struct hm_request_letter *request,
-                      struct hm_outcome *out)
-{
-    HM_LOCAL(hm_buf, key);
-    struct hm_id signer = hm_letter_signer(&request->letter);
-    struct hm_range all = hm_permits_range(&state->view, "letter");
-    struct hm_record *const *items = state->view.records.items;
-    const struct hm_record *oldest = NULL;
-    for (size_t i = all.first; i < all.end && all.end - all.first >= HM_LETTERS_MAX; i++) {
-        oldest = oldest && oldest->index < items[i]->index ? oldest : items[i];
-    }
-    if (oldest) {
-        drop_record(state, oldest, out);
-    }
-    hm_buf_printf(&key, "letter/%s/%s", HM_ID_TEXT(&request->letter.key), HM_ID_TEXT(&signer));
-    hm_state_put_record(state, HM_SCOPE_PERMITS, hm_buf_view(&key),
-                        &HM_MSG(signed_letter, request->letter), out);
-}
-
 /* ---- join tokens ---- */
 
 bool hm_state_limit_token(struct hm_state *state, struct hm_request_token *request,

@@ -21,7 +21,6 @@
 #define HM_EXPOSED_STATE    HM_EXPOSED "state"
 #define HM_PERMITS_MAX      16384u
 #define HM_PERMIT_ROLES_MAX 64u
-#define HM_LETTERS_MAX      256u
 /* A set of roles. */
 struct hm_role_set {
     struct hm_label items[HM_PERMIT_ROLES_MAX];

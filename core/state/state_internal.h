@@ -250,7 +250,7 @@ void hm_state_decide(struct hm_state *state, const struct hm_message *request,
         row(take)                                           /* vhost_reservations.c */ \
         row(keep) row(lapse)                                /* lite_request_rules.c */ \
         row(token) row(enroll)                              /* join_token_rules.c */   \
-        row(secure) row(admit) row(allow) row(letter)       /* permit_rules.c */       \
+        row(secure) row(admit) row(allow)                   /* permit_rules.c */       \
         row(revoke)                                         /* revoke_rules.c */
 #define HM_DECIDE(name)                                                                    \
     void hm_decide_##name(struct hm_state *state, const struct hm_request_##name *request, \

@@ -3,6 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/wire/seal_parts.h"
+#include "core/wire/signatures.h"
 
 #include <sodium.h>
 #include <string.h>
@@ -17,8 +18,7 @@
 #define MACHINE_SIGNATURE_AT (HM_ENROLL_FRAME_BYTES - crypto_sign_BYTES)
 #define ANSWER_KEY_AT        2u
 #define SEALED_AT            (ANSWER_KEY_AT + 32u)
-#define PROOF_BYTES          32u
-#define KEY_PART_BYTES       (2 * HM_KEY_BYTES + PROOF_BYTES)
+#define KEY_PART_BYTES       (2 * HM_KEY_BYTES)
 
 _Static_assert(BODY_AT + HM_ENROLL_BODY_MAX <= MACHINE_AT, "");
 _Static_assert(SEALED_AT + 1 + KEY_PART_BYTES + HM_ENROLL_REPLY_MAX + HM_SEAL_TAG_BYTES <=
@@ -79,17 +79,32 @@ static bool answer_subkey(const uint8_t key_hash[HM_TOKEN_HASH_BYTES], const uin
     return true;
 }
 
-static void prove(const struct hm_key *key, const struct hm_enroll_question *question,
-                  struct hm_bytes message, uint8_t out[PROOF_BYTES])
+struct hm_enroll_digest hm_enroll_digest_of(struct hm_bytes question)
 {
-    static const uint8_t context[] = "hivemind enroll proof";
-    crypto_generichash_state state;
-    crypto_generichash_init(&state, key->bytes, HM_KEY_BYTES, PROOF_BYTES);
-    crypto_generichash_update(&state, context, sizeof context - 1);
-    crypto_generichash_update(&state, question->check, sizeof question->check);
-    crypto_generichash_update(&state, message.data, message.size);
-    crypto_generichash_final(&state, out, PROOF_BYTES);
-    hm_wipe(&state, sizeof state);
+    struct hm_enroll_digest digest;
+    crypto_generichash(digest.bytes, sizeof digest.bytes, question.data, question.size, NULL, 0);
+    return digest;
+}
+
+static struct hm_bytes put_answer_text(const struct hm_enroll_digest *question,
+                                       struct hm_bytes answer, struct hm_buf *out)
+{
+    hm_buf_append(out, question->bytes, sizeof question->bytes);
+    hm_buf_append(out, answer.data, answer.size);
+    return hm_buf_view(out);
+}
+
+/* ---- the leader ---- */
+
+void hm_enroll_sign_answer(const struct hm_root_key *root, const struct hm_enroll_digest *question,
+                           struct hm_bytes answer, struct hm_buf *out)
+{
+    HM_LOCAL(hm_buf, text);
+    uint8_t signature[HM_SIGNATURE_BYTES];
+    hm_root_key_sign(root, HM_ROOT_SIGNS_ENROLLMENT, put_answer_text(question, answer, &text),
+                     signature);
+    hm_buf_append(out, answer.data, answer.size);
+    hm_message_encode(out, &HM_MSG(signature, .signature = {signature, sizeof signature}));
 }
 
 /* ---- the machine that joins ---- */
@@ -162,41 +177,33 @@ bool hm_enroll_is_of(struct hm_bytes frame, const struct hm_id *machine)
                                        frame.data + MACHINE_AT) == 0;
 }
 
-/* The content of an answer that opened, which only a member or somebody with a token can have made:
- * the latter has no key to show. */
-static enum hm_status read_content(const struct hm_token *token,
-                                   const struct hm_enroll_question *question,
-                                   struct hm_bytes content, struct hm_key *key, bool *has_key,
-                                   struct hm_buf *out)
+/* Reads the content of an answer that opened. Anyone who has seen a token can seal an answer. */
+static enum hm_status read_content(const struct hm_token *token, struct hm_bytes content,
+                                   struct hm_key *key, bool *has_key, struct hm_buf *out)
 {
     struct hm_reader in = hm_reader_of(content);
-    struct hm_key told = {{0}};
+    struct hm_key received = {{0}};
     uint8_t hash[HM_TOKEN_HASH_BYTES];
-    uint8_t proof[PROOF_BYTES];
     bool with_key = hm_get_u8(&in) == 1;
-    struct hm_bytes key_part = hm_get_bytes(&in, with_key ? KEY_PART_BYTES : 0);
-    struct hm_bytes message = {in.at, hm_reader_left(&in)};
+    struct hm_bytes key_part = hm_get_bytes(&in, KEY_PART_BYTES);
     if (in.bad) {
         return HM_BAD_BYTES;
     }
-    bool good = true;
+    memcpy(received.root, key_part.data + HM_KEY_BYTES, HM_KEY_BYTES);
     if (with_key) {
-        memcpy(told.bytes, key_part.data, HM_KEY_BYTES);
-        memcpy(told.root, key_part.data + HM_KEY_BYTES, HM_KEY_BYTES);
-        hm_token_hash_key(&told, hash);
-        prove(&told, question, message, proof);
-        good = sodium_memcmp(hash, token->key_hash, sizeof hash) == 0 &&
-               sodium_memcmp(proof, key_part.data + 2 * HM_KEY_BYTES, sizeof proof) == 0;
-        if (good) {
-            *key = told;
-        }
-        hm_key_wipe(&told);
+        memcpy(received.bytes, key_part.data, HM_KEY_BYTES);
+        hm_token_hash_key(&received, hash);
+    } else {
+        hm_token_hash_parts(key_part.data, received.root, hash);
     }
-    if (good) {
+    bool matches = sodium_memcmp(hash, token->key_hash, sizeof hash) == 0;
+    if (matches) {
+        *key = received;
         *has_key = with_key;
-        hm_buf_append(out, message.data, message.size);
+        hm_buf_append(out, in.at, hm_reader_left(&in));
     }
-    return good ? HM_OK : HM_UNSEALED;
+    hm_key_wipe(&received);
+    return matches ? HM_OK : HM_UNSEALED;
 }
 
 enum hm_status hm_enroll_open(const struct hm_token *token,
@@ -219,13 +226,31 @@ enum hm_status hm_enroll_open(const struct hm_token *token,
         hm_seal_unseal(subkey, 0, (struct hm_bytes){frame.data, SEALED_AT},
                        (struct hm_bytes){frame.data + SEALED_AT, frame.size - SEALED_AT},
                        &content)) {
-        status = read_content(token, &asked, hm_buf_view(&content), key, has_key, out);
+        status = read_content(token, hm_buf_view(&content), key, has_key, out);
     }
     if (content.data) {
         hm_wipe(content.data, content.capacity);
     }
     hm_wipe(subkey, sizeof subkey);
     return status;
+}
+
+bool hm_enroll_is_authentic(const struct hm_key *key, const uint8_t question[HM_ENROLL_FRAME_BYTES],
+                            struct hm_bytes answer)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, text);
+    struct hm_message message;
+    const struct hm_roots roots = hm_roots_of(key);
+    const struct hm_enroll_digest digest =
+        hm_enroll_digest_of((struct hm_bytes){question, HM_ENROLL_FRAME_BYTES});
+    struct hm_bytes body = hm_signature_cut(answer);
+    return body.size < answer.size &&
+           hm_message_decode_only(
+               (struct hm_bytes){answer.data + body.size, answer.size - body.size},
+               HM_MSG_signature, &arena, &message) == HM_OK &&
+           hm_roots_verify(&roots, HM_ROOT_SIGNS_ENROLLMENT, put_answer_text(&digest, body, &text),
+                           message.signature.signature);
 }
 
 /* ---- the member that is asked ---- */
@@ -304,10 +329,11 @@ enum hm_status hm_enroll_reply(const struct hm_key *key, bool with_key,
     content[0] = with_key;
     if (with_key) {
         memcpy(content + used, key->bytes, HM_KEY_BYTES);
-        memcpy(content + used + HM_KEY_BYTES, key->root, HM_KEY_BYTES);
-        prove(key, question, message, content + used + 2 * HM_KEY_BYTES);
-        used += KEY_PART_BYTES;
+    } else {
+        hm_token_commit_to_key(key, content + used);
     }
+    memcpy(content + used + HM_KEY_BYTES, key->root, HM_KEY_BYTES);
+    used += KEY_PART_BYTES;
     memcpy(content + used, message.data, message.size);
     used += message.size;
     hm_buf_append(out, head, sizeof head);

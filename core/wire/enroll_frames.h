@@ -17,22 +17,24 @@
  *
  *   0x72 | version 1 u8 | X25519 key of this answer (32) | sealed content | tag (16)
  *
- * It opens with the secret half of the fresh key and the hash in the token. The content is 0 u8 |
- * message enroll_answer, or 1 u8 | cluster key (32) | proof (32) | message enroll_answer, the proof
- * being a hash of the question's check and of the message under the cluster key. Neither end keeps
- * a secret half: a recording together with the token opens nothing.
+ * It opens with the secret half of the fresh key and the hash in the token. The content is
  *
- * Releases that know neither take the first byte for a version of sealed frames that they lack. */
+ *   0 u8 | commitment to the cluster key (32) | public root key (32) | message enroll_answer, or
+ *   1 u8 | cluster key (32)                   | public root key (32) | message enroll_answer
+ *
+ * The hash in the token pins both keys. Any member can send an answer, so the answer is authentic
+ * only if a message `signature` follows, by which the root key signs it for this question. Neither
+ * end keeps a secret half: a recording together with the token opens nothing. */
 #pragma once
 
-#include "core/wire/node_key.h"
+#include "core/wire/root_key.h"
 #include "core/wire/token_text.h"
 
 #define HM_ENROLL_FRAME_BYTES  1200u
 #define HM_ENROLL_QUESTION     0x71u
 #define HM_ENROLL_ANSWER       0x72u
 #define HM_ENROLL_BODY_MAX     512u  /* limit of a question's body */
-#define HM_ENROLL_REPLY_MAX    1048u /* limit of the message in an answer */
+#define HM_ENROLL_REPLY_MAX    1080u /* limit of the message in an answer, with its signature */
 #define HM_ENROLL_SECRET_BYTES 32
 #define HM_ENROLL_CHECK_BYTES  16
 
@@ -55,14 +57,33 @@ struct hm_id hm_enroll_machine_of(struct hm_id key_id);
 /* Signs a frame of hm_enroll_ask as that machine. */
 void hm_enroll_prove(const uint8_t secret[HM_ENROLL_SECRET_BYTES],
                      uint8_t frame[HM_ENROLL_FRAME_BYTES]);
-/* Opens the answer to `question`, the whole frame that hm_enroll_ask made. Appends its message to
- * `out`; `key` is the cluster key where `has_key`. HM_BAD_BYTES: no answer. HM_UNSEALED: of
- * somebody who has not the cluster key, or to another question. */
+/* Opens the answer to `question`, the whole frame that hm_enroll_ask made. Appends its message and
+ * signature to `out`. `key` gets the public root key and, if `has_key`, the cluster key.
+ * HM_BAD_BYTES: not an answer. HM_UNSEALED: the keys do not match the token, or the answer belongs
+ * to another question. */
 HM_MUST_USE enum hm_status hm_enroll_open(const struct hm_token *token,
                                           const uint8_t secret[HM_ENROLL_SECRET_BYTES],
                                           const uint8_t question[HM_ENROLL_FRAME_BYTES],
                                           struct hm_bytes frame, struct hm_key *key, bool *has_key,
                                           struct hm_buf *out);
+
+/* Has the root key of `key` signed the message that hm_enroll_open() returned, for this question?
+ */
+HM_MUST_USE bool hm_enroll_is_authentic(const struct hm_key *key,
+                                        const uint8_t question[HM_ENROLL_FRAME_BYTES],
+                                        struct hm_bytes answer);
+
+/* ---- the leader ---- */
+
+/* The hash of a whole question, to which the signature of the answer is bound. */
+struct hm_enroll_digest {
+    uint8_t bytes[32];
+};
+
+struct hm_enroll_digest hm_enroll_digest_of(struct hm_bytes question);
+/* Appends `answer`, an encoded enroll_answer, and the root key's signature of it to `out`. */
+void hm_enroll_sign_answer(const struct hm_root_key *root, const struct hm_enroll_digest *question,
+                           struct hm_bytes answer, struct hm_buf *out);
 
 /* ---- the member that is asked ---- */
 

@@ -90,3 +90,28 @@ bool hm_roots_verify(const struct hm_roots *roots, const char *context, struct h
     }
     return false;
 }
+
+/* ---- control certificates ---- */
+
+static struct hm_bytes put_subject(uint64_t cluster, const struct hm_id *key_id, struct hm_buf *out)
+{
+    hm_put_u64(out, cluster);
+    hm_buf_append(out, key_id->bytes, sizeof key_id->bytes);
+    return hm_buf_view(out);
+}
+
+void hm_certificate_issue(const struct hm_root_key *key, uint64_t cluster,
+                          const struct hm_id *key_id, uint8_t certificate[HM_SIGNATURE_BYTES])
+{
+    HM_LOCAL(hm_buf, subject);
+    hm_root_key_sign(key, HM_ROOT_SIGNS_CERTIFICATE, put_subject(cluster, key_id, &subject),
+                     certificate);
+}
+
+bool hm_certificate_verify(const struct hm_roots *roots, uint64_t cluster,
+                           const struct hm_id *key_id, struct hm_bytes certificate)
+{
+    HM_LOCAL(hm_buf, subject);
+    return hm_roots_verify(roots, HM_ROOT_SIGNS_CERTIFICATE, put_subject(cluster, key_id, &subject),
+                           certificate);
+}

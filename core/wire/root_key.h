@@ -9,6 +9,7 @@
 
 /* Contexts of signatures. A signature is valid only in the context for which it was made. */
 #define HM_ROOT_SIGNS_CERTIFICATE "hivemind control certificate"
+#define HM_ROOT_SIGNS_ENROLLMENT  "hivemind enrollment answer"
 #define HM_ROOT_SIGNS_TOKEN       "hivemind offline token"
 
 /* All zero: there is no key. */
@@ -42,3 +43,10 @@ bool hm_roots_include(const struct hm_roots *roots, const struct hm_root_key *ke
 /* Has one of the roots signed `text` in this context? `signature` may have any size. */
 HM_MUST_USE bool hm_roots_verify(const struct hm_roots *roots, const char *context,
                                  struct hm_bytes text, struct hm_bytes signature);
+
+/* A control certificate is the root key's signature of a cluster id (0 during the bootstrap) and
+ * the id of a node key. It proves that the holder of the node key is a control node. */
+void hm_certificate_issue(const struct hm_root_key *key, uint64_t cluster,
+                          const struct hm_id *key_id, uint8_t certificate[HM_SIGNATURE_BYTES]);
+HM_MUST_USE bool hm_certificate_verify(const struct hm_roots *roots, uint64_t cluster,
+                                       const struct hm_id *key_id, struct hm_bytes certificate);

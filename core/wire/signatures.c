@@ -87,25 +87,26 @@ bool hm_event_is_signed(const struct hm_event *event, uint64_t cluster)
 
 /* ---- host configs ---- */
 
-static void put_config_text(const struct hm_host_state *state, struct hm_buf *out)
+static void put_config_text(const struct hm_host_state *state, uint64_t cluster, struct hm_buf *out)
 {
     hm_buf_append_text(out, "hivemind config");
+    hm_put_u64(out, cluster);
     hm_message_encode(
         out, &HM_MSG(push, {state->host, state->version, hm_signature_cut(state->config)}));
 }
 
-struct hm_host_state hm_host_state_sign(const struct hm_node_key *signer,
+struct hm_host_state hm_host_state_sign(const struct hm_node_key *signer, uint64_t cluster,
                                         const struct hm_host_state *state, struct hm_buf *config)
 {
     HM_LOCAL(hm_buf, text);
-    put_config_text(state, &text);
+    put_config_text(state, cluster, &text);
     return (struct hm_host_state){state->host, state->version,
                                   sign_body(signer, &text, state->config, config)};
 }
 
-bool hm_host_state_is_signed(const struct hm_host_state *state)
+bool hm_host_state_is_signed(const struct hm_host_state *state, uint64_t cluster)
 {
     HM_LOCAL(hm_buf, text);
-    put_config_text(state, &text);
+    put_config_text(state, cluster, &text);
     return is_body_signed(&text, state->config);
 }

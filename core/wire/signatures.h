@@ -19,8 +19,9 @@ struct hm_event hm_event_sign(const struct hm_node_key *signer, uint64_t cluster
 /* Has the signer that it names signed it, in this cluster? */
 HM_MUST_USE bool hm_event_is_signed(const struct hm_event *event, uint64_t cluster);
 
-/* The state with a signature of its host, version and config. Its config is in `config`. */
-struct hm_host_state hm_host_state_sign(const struct hm_node_key *signer,
+/* The state with a signature of the cluster id and of its host, version and config. Its config is
+ * in `config`. */
+struct hm_host_state hm_host_state_sign(const struct hm_node_key *signer, uint64_t cluster,
                                         const struct hm_host_state *state, struct hm_buf *config);
 /* Has the signer that it names signed it? */
-HM_MUST_USE bool hm_host_state_is_signed(const struct hm_host_state *state);
+HM_MUST_USE bool hm_host_state_is_signed(const struct hm_host_state *state, uint64_t cluster);

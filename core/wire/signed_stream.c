@@ -31,23 +31,32 @@ bool hm_preamble_is_marked(const struct hm_key *key, const uint8_t preamble[HM_P
     return sodium_memcmp(marked, preamble, sizeof marked) == 0;
 }
 
-/* The texts of the two signatures have different lengths, and begin with a byte that no other text
- * of a node's key begins with. So no signature counts in another place. */
+/* Builds the text that the proof at `at` signs: a context that names the signer's end, and all that
+ * was sent before the signature. */
+static void put_signed_text(const struct hm_handshake *handshake, size_t at, struct hm_buf *out)
+{
+    hm_buf_append_text(out, at == ACCEPTOR_AT ? "hivemind handshake of the acceptor"
+                                              : "hivemind handshake of the connector");
+    hm_buf_append(out, handshake->sent, at + SIGNATURE_AT);
+}
+
 static void put_proof(struct hm_handshake *handshake, size_t at, const struct hm_node_key *own)
 {
+    HM_LOCAL(hm_buf, text);
     uint8_t *proof = handshake->sent + at;
     memcpy(proof, own->public_key, HM_PUBLIC_KEY_BYTES);
     crypto_scalarmult_base(proof + FRESH_AT, handshake->secret);
-    crypto_sign_detached(proof + SIGNATURE_AT, NULL, handshake->sent, at + SIGNATURE_AT,
-                         own->secret);
+    put_signed_text(handshake, at, &text);
+    crypto_sign_detached(proof + SIGNATURE_AT, NULL, text.data, text.size, own->secret);
 }
 
 static bool check_proof(const struct hm_handshake *handshake, size_t at, struct hm_id *peer)
 {
+    HM_LOCAL(hm_buf, text);
     const uint8_t *proof = handshake->sent + at;
+    put_signed_text(handshake, at, &text);
     *peer = hm_key_id_of_public(proof);
-    return crypto_sign_verify_detached(proof + SIGNATURE_AT, handshake->sent, at + SIGNATURE_AT,
-                                       proof) == 0;
+    return crypto_sign_verify_detached(proof + SIGNATURE_AT, text.data, text.size, proof) == 0;
 }
 
 /* `at`: the proof of the other end. False: its fresh key is none. */

@@ -159,15 +159,22 @@ void hm_token_wipe(struct hm_token *token)
     hm_wipe(token, sizeof *token);
 }
 
+void hm_token_commit_to_key(const struct hm_key *key, uint8_t out[HM_KEY_BYTES])
+{
+    hm_key_derive(key, hm_bytes_of_text("token commitment"), out);
+}
+
+void hm_token_hash_parts(const uint8_t commitment[HM_KEY_BYTES], const uint8_t root[HM_KEY_BYTES],
+                         uint8_t out[HM_TOKEN_HASH_BYTES])
+{
+    crypto_generichash(out, HM_TOKEN_HASH_BYTES, root, HM_KEY_BYTES, commitment, HM_KEY_BYTES);
+}
+
 void hm_token_hash_key(const struct hm_key *key, uint8_t out[HM_TOKEN_HASH_BYTES])
 {
-    static const uint8_t context[] = "hivemind token";
-    crypto_generichash_state state;
-    crypto_generichash_init(&state, key->bytes, HM_KEY_BYTES, HM_TOKEN_HASH_BYTES);
-    crypto_generichash_update(&state, context, sizeof context - 1);
-    crypto_generichash_update(&state, key->root, sizeof key->root);
-    crypto_generichash_final(&state, out, HM_TOKEN_HASH_BYTES);
-    hm_wipe(&state, sizeof state);
+    uint8_t commitment[HM_KEY_BYTES];
+    hm_token_commit_to_key(key, commitment);
+    hm_token_hash_parts(commitment, key->root, out);
 }
 
 void hm_token_sign_keys(const struct hm_token *token, uint8_t public_key[HM_TOKEN_PUBLIC_BYTES],

@@ -33,6 +33,11 @@ void hm_token_wipe(struct hm_token *token);
 
 /* The hash of the cluster key that is in tokens. It reveals nothing of the key. */
 void hm_token_hash_key(const struct hm_key *key, uint8_t out[HM_TOKEN_HASH_BYTES]);
+/* The two steps of hm_token_hash_key(). The commitment does not reveal the cluster key, so a
+ * machine that is refused can still check the public root key against its token. */
+void hm_token_commit_to_key(const struct hm_key *key, uint8_t out[HM_KEY_BYTES]);
+void hm_token_hash_parts(const uint8_t commitment[HM_KEY_BYTES], const uint8_t root[HM_KEY_BYTES],
+                         uint8_t out[HM_TOKEN_HASH_BYTES]);
 /* The public half of its signing key. */
 void hm_token_public(const struct hm_token *token, uint8_t out[HM_TOKEN_PUBLIC_BYTES]);
 /* Both halves, as libsodium's crypto_sign has them; the secret one is to be wiped. */

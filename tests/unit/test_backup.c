@@ -490,7 +490,6 @@ static enum hm_status restore_as(struct disk *disk, struct hm_bytes file,
     struct hm_buf error = {0};
     struct hm_backup_check check;
     assert_int_equal(check_file(&check, file, &error), HM_OK);
-    (void)hm_restore_take_place(&check, &config.self);
     assert_int_equal(hm_restore_may(&check, &config, &error), HM_OK);
     enum hm_status status = hm_restore(&config, &check, do_ops, disk);
     hm_backup_check_fini(&check);

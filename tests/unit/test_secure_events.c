@@ -233,7 +233,8 @@ TEST(test_a_node_that_a_quorum_denies_the_records_borrows_none)
     struct hm_message denial = HM_MSG(records_page, .call = UINT64_MAX, .status = HM_DENIED);
     say(&cluster, DNS, voice_of(&cluster, OTHER_DNS), &denial);
     assert_int_equal(cluster.nodes[DNS]->bootstrap->retry_at, HM_NEVER);
-    cluster.nodes[DNS]->borrowing.records = false; /* as when it has gone on from its disk */
+    cluster.nodes[DNS]->provenance.records =
+        HM_STATE_FROM_DISK; /* as when it has gone on from its disk */
     say(&cluster, DNS, voice_of(&cluster, 0), &denial);
     for (int i = 0; i < 100; i++) {
         give_false_copy(&cluster);
@@ -254,7 +255,7 @@ TEST(test_a_control_node_without_a_quorum_replaces_no_borrowed_copy)
     run_for(&cluster, 100);
     for (int i = 0; i < 100; i++) {
         run_for(&cluster, 100);
-        assert_true(i < 20 || cluster.nodes[DNS]->borrowing.records);
+        assert_true(i < 20 || cluster.nodes[DNS]->provenance.records == HM_STATE_FROM_PEER);
     }
     finish(&cluster);
 }

@@ -602,7 +602,7 @@ TEST(test_a_false_role_runs_no_command)
     member.roles = roles;
     member.roles_count = HM_COUNT(roles);
     tell_event(&cluster, HM_FEED_MEMBERS, &HM_MSG(member_changed, member));
-    cluster.nodes[DNS]->borrowing.records = true;
+    cluster.nodes[DNS]->provenance.records = HM_STATE_FROM_PEER;
     say(&cluster, DNS, intruder, &ask);
     say_both(&cluster, DNS, intruder, &ask, &HM_MSG(asked_by, id_of(&cluster, 0)));
     say(&cluster, 0, intruder, &ask);

@@ -82,7 +82,7 @@ static void lend_record(struct cluster *cluster, struct hm_record record)
     say(cluster, DNS, lender,
         &HM_MSG(records_page, .call = node->bootstrap->call, .records = &record, .records_count = 1,
                 .last = true, .state_place = {node->view->epoch, 1000}));
-    assert_true(node->borrowing.records);
+    assert_true(node->provenance.records == HM_STATE_FROM_PEER);
 }
 
 static void end_outage(struct cluster *cluster)

@@ -443,7 +443,7 @@ void hm_check_rivals(struct hm_doctor *doctor)
     if (rival) {
         hm_doctor_find(doctor, "%s", rival);
         hm_doctor_fix(doctor, "# if you do not run a second cluster, do not move any data; see "
-                              "`hivemind help cluster-key`");
+                              "`hivemind help compromised-control-node`");
         hm_doctor_fix(
             doctor,
             "# otherwise choose the cluster to discard, and run this on each of its nodes:");

@@ -215,13 +215,12 @@ void hm_doctor_check_node_key(struct hm_doctor *doctor, struct hm_doctor *node,
     if (hm_key_parse(hm_buf_view(&text), &seed) == HM_OK) {
         hm_node_key_init(&key, seed.bytes);
     }
-    if (strcmp(running, HM_ID_TEXT(&key.id)) != 0) { /* systemd/backup.sh knows these words */
-        hm_doctor_note(
-            doctor,
-            "%s/" HM_NODE_KEY_FILE " is gone or has changed, so the node is no member after its "
-            "next start: put the file back, on a "
-            "control node from the daily backup; `hivemind help keys` has the other ways",
-            directory);
+    if (strcmp(running, HM_ID_TEXT(&key.id)) != 0) {
+        hm_doctor_note(doctor,
+                       "%s/" HM_NODE_KEY_FILE
+                       " is missing or has changed, so the node will not be a member after its "
+                       "next start. Restore the file, or see `hivemind help keys`",
+                       directory);
     }
     hm_node_key_fini(&key);
     hm_key_wipe(&seed);

@@ -1,6 +1,7 @@
 /* Steps that write this machine's files: user, cluster key, founder mark, and configuration. */
 #include "core/base/memory.h"
 #include "core/cli/cli.h"
+#include "core/cli/control_restore.h"
 #include "core/cli/setup/node_and_nginx_config.h"
 #include "core/cli/setup/steps.h"
 #include "core/io/disk.h"
@@ -111,20 +112,58 @@ int hm_setup_step_user(struct hm_setup_steps *steps)
 
 /* ---- cluster key ---- */
 
+/* Generates the keys of a new cluster, and writes the root key. It is written before the cluster
+ * key, which would be useless without it. */
+static enum hm_status generate_keys(struct hm_setup_steps *steps, struct hm_key *key,
+                                    struct hm_buf *error)
+{
+    HM_LOCAL(hm_root_key, root);
+    char text[HM_ROOT_KEY_TEXT_BYTES];
+    const char *name = steps->plan->name.text;
+    hm_key_draw_cluster(key, &root);
+    hm_root_key_format(&root, text);
+    enum hm_status status =
+        hm_setup_write_data_file(name, HM_NODE_ROOT_KEY_FILE, hm_bytes_of_text(text), error);
+    if (status == HM_OK) {
+        hm_setup_say(steps, "wrote /var/lib/hivemind/%s/" HM_NODE_ROOT_KEY_FILE, name);
+    }
+    hm_wipe(text, sizeof text);
+    return status;
+}
+
+/* A new cluster can use an existing cluster key only together with its root key. */
+static enum hm_status check_root_key(const struct hm_setup_plan *plan, const struct hm_key *key,
+                                     struct hm_buf *error)
+{
+    HM_LOCAL(hm_root_key, root);
+    if (hm_restore_find_root_key((const char *)plan->place.data.data, key, &root)) {
+        return HM_OK;
+    }
+    hm_buf_printf(error,
+                  "cannot create a cluster with the existing " HM_SETUP_KEY
+                  ": its root key is not in %s/" HM_NODE_ROOT_KEY_FILE
+                  ". Copy the root key there, or run `mv " HM_SETUP_KEY " " HM_SETUP_KEY
+                  ".old` to get new keys, then run this command again",
+                  (const char *)plan->place.data.data);
+    return HM_NOT_FOUND;
+}
+
 static enum hm_status write_key(struct hm_setup_steps *steps, struct hm_buf *error)
 {
     const struct hm_key *given = steps->plan->asked->key;
     const struct hm_file_owner owner = {steps->uid, steps->gid, 0600};
     struct hm_key key;
     char text[HM_KEY_TEXT_BYTES];
+    enum hm_status status = HM_OK;
     if (given) {
         key = *given;
     } else {
-        hm_key_draw(&key);
+        status = generate_keys(steps, &key, error);
     }
     hm_key_format(&key, text);
-    enum hm_status status =
-        hm_file_write(HM_SETUP_KEY, hm_bytes_of_text(text), &owner, false, error);
+    if (status == HM_OK) {
+        status = hm_file_write(HM_SETUP_KEY, hm_bytes_of_text(text), &owner, false, error);
+    }
     if (status == HM_OK) {
         hm_setup_say(steps, "wrote " HM_SETUP_KEY);
     }
@@ -162,6 +201,9 @@ static enum hm_status check_key(struct hm_setup_steps *steps, struct hm_buf *err
             status = HM_DENIED;
         }
     }
+    if (status == HM_OK && !steps->plan->configured && hm_setup_founds(steps->plan)) {
+        status = check_root_key(steps->plan, &key, error);
+    }
     hm_key_wipe(&key);
     return status;
 }
@@ -176,8 +218,7 @@ static enum hm_status refuse_new_key(const struct hm_setup_plan *plan, struct hm
         " is missing, but node %s is a member of a cluster. Copy the key from another member, then "
         "run this command again:\n"
         "  scp root@%.*s:" HM_SETUP_KEY " " HM_SETUP_KEY "\n"
-        "%sOnly if there is no other member, generate a new key:\n"
-        "  hivemind keygen -o " HM_SETUP_KEY,
+        "%sIf no copy is left, see `hivemind help restore`",
         plan->name.text, (int)strcspn(from, ":"), from,
         plan->configured
             ? ""

@@ -121,59 +121,10 @@ static enum hm_status find_key(const char *name, const struct hm_key *seed, bool
     return status;
 }
 
-/* All zero: the directory has no list that can be read. */
-static struct hm_trusted_nodes read_trusted(const struct data *data, struct hm_arena *arena)
-{
-    HM_LOCAL(hm_buf, bytes);
-    struct hm_message message;
-    bool is_read = hm_text_read_in(data->path, HM_NODE_TRUSTED_FILE, &bytes) &&
-                   hm_data_get_checked(hm_buf_view(&bytes), HM_MSG_trusted_nodes, arena, &message);
-    return is_read ? message.trusted_nodes : (struct hm_trusted_nodes){0};
-}
-
-/* Gives the node its first control nodes (`first_count` of struct hm_trust): those of the machine's
- * `daemon`, or with NULL those that the token has got. Unless it `forgets`, a node keeps the list
- * that it has. The owner of that list stays, since it tells a node with a new key that it needs
- * another id. HM_NOT_FOUND: nothing was changed. */
-static enum hm_status renew_trusted(const struct data *data, struct hm_id own,
-                                    const struct hm_setup *asked, const struct data *daemon,
-                                    bool forgets, struct hm_buf *error)
-{
-    HM_LOCAL(hm_arena, arena);
-    HM_LOCAL(hm_buf, bytes);
-    struct hm_trusted_nodes before = read_trusted(data, &arena);
-    struct hm_trusted_nodes list = {0};
-    if (before.nodes_count && !forgets) {
-        return HM_NOT_FOUND;
-    }
-    if (daemon) {
-        list = read_trusted(daemon, &arena);
-        HM_KEEP(list.nodes, list.nodes_count, one, one->control);
-    } else if (asked->join_keys) {
-        list.nodes = hm_arena_alloc(&arena, asked->join_count, sizeof *list.nodes);
-        for (size_t i = 0; i < asked->join_count; i++) {
-            struct hm_node_with_key *one = &list.nodes[list.nodes_count];
-            *one = (struct hm_node_with_key){.key = asked->join_keys[i], .control = true};
-            list.nodes_count += hm_addr_parse(asked->join[i], HM_DAEMON_PORT, &one->addr);
-        }
-    }
-    if (list.nodes_count == 0) {
-        bool is_open = asked->key != NULL; /* as the cluster's answer, or its backup, has said */
-        return is_open && forgets && data->had_key &&
-                       unlinkat(data->fd, HM_NODE_TRUSTED_FILE, 0) == 0
-                   ? HM_OK
-                   : HM_NOT_FOUND;
-    }
-    hm_data_put_checked(&bytes, &HM_MSG(trusted_nodes, .own = before.nodes_count ? before.own : own,
-                                        .nodes = list.nodes, .nodes_count = list.nodes_count));
-    return write_file(
-        data, (struct hm_disk_op){.file = HM_NODE_TRUSTED_FILE, .bytes = hm_buf_view(&bytes)},
-        error);
-}
-
 /* Writes the letter, unless it is there. The next step restarts a node that is older than its
- * letter. `forgets`: see renew_trusted(). The `daemon` signs for its nginx, and with NULL the token
- * does. */
+ * letter. With `forgets` the node's list of trusted nodes is removed, since it may be newer than
+ * the state of a restored cluster. The `daemon` signs for its nginx, and with NULL the token does.
+ */
 static enum hm_status put_letter(const struct data *data, const struct hm_setup *asked,
                                  const struct data *daemon, enum hm_letter_kind kind, bool forgets,
                                  struct hm_buf *error)
@@ -194,11 +145,8 @@ static enum hm_status put_letter(const struct data *data, const struct hm_setup 
     bool is_same = hm_bytes_equal(hm_buf_view(&before), hm_buf_view(&bytes));
     /* The daemon has another key than before, as after `control restore`. */
     forgets = forgets || (kind == HM_LETTER_NGINX && before.size && !is_same);
-    enum hm_status status = renew_trusted(data, key.id, asked, daemon, forgets, error);
-    if (status != HM_OK && status != HM_NOT_FOUND) {
-        return status;
-    }
-    if (status == HM_NOT_FOUND && is_same) {
+    bool had_list = forgets && unlinkat(data->fd, HM_NODE_TRUSTED_FILE, 0) == 0;
+    if (is_same && !had_list) {
         return HM_OK;
     }
     return write_file(

@@ -15,9 +15,9 @@ static struct hm_restore_target describe_target(const struct hm_setup_plan *plan
                                        .addr = plan->own,
                                        .roles = names,
                                        .role_count = hm_setup_list_roles(plan, names),
-                                       .key_id = hm_key_id(plan->asked->key),
+                                       .key = plan->asked->key,
                                        .replaces = plan->asked->replaces,
-                                       .node_key = plan->asked->seed};
+                                       .root_key = plan->asked->root_key};
     target.addr.port = target.addr.port ? target.addr.port : HM_DAEMON_PORT;
     return target;
 }

@@ -112,10 +112,9 @@ void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_peer *,
 {
     const struct hm_rival *told = &message->rival;
     struct hm_peer leader;
-    if (node->phase == HM_PHASE_JOINING && node->cluster == 0 && told->cluster != 0 &&
-        !node->trust->was_refused && !node->trust->letter.size) {
-        /* The founder of a cluster need not be under join: of those that are to join it. But nobody
-         * calls a node away that has a token, or that a cluster knows of. */
+    if (node->phase == HM_PHASE_JOINING && node->cluster == 0 && told->cluster != 0) {
+        /* The first node of a cluster need not be under join: of the other nodes. A false address
+         * does no harm, since the answer needs a control certificate. */
         node->upward->asks(node, &told->addr);
         return;
     }

@@ -15,7 +15,7 @@
 #define PULL_RETRY_MS 1000u
 #define PAGE_MS       60000u     /* the longest time for a page that comes slowly */
 #define PULL_AGAIN_MS 20u        /* doubles after each second source that could not help */
-#define CONTROL_TRIES 2u         /* before a secure cluster asks another consumer */
+#define CONTROL_TRIES 2u         /* before another consumer is queried */
 #define KEPT_TRIES    6u         /* before it goes on from the copy on its disk */
 #define DENIALS       3u         /* before it drops its records; a role may be on its way */
 #define LOOK_CALL     UINT64_MAX /* see look_for_control */
@@ -48,17 +48,16 @@ void hm_bootstrap_reload_catalog(struct hm_node *node)
 static void plan_drop(struct hm_node *node)
 {
     struct hm_bootstrap *bootstrap = node->bootstrap;
-    bool doubts =
-        bootstrap->doubts_catalog || (bootstrap->has_open_pushes && hm_trust_is_secure(node));
-    bool is_due = doubts && node->catalog && bootstrap->done && bootstrap->retry_at == HM_NEVER &&
-                  !node->borrowing.records;
+    bool is_due = node->provenance.services == HM_STATE_FROM_PEER && node->catalog &&
+                  bootstrap->done && bootstrap->retry_at == HM_NEVER &&
+                  node->provenance.records != HM_STATE_FROM_PEER;
     hm_ms at = hm_max(node->now + DROP_MS, bootstrap->keeps_until);
     bootstrap->drop_at = is_due ? hm_min(bootstrap->drop_at, at) : HM_NEVER;
 }
 
 static void drop_unproved_configs(struct hm_node *node)
 {
-    node->bootstrap->doubts_catalog = node->bootstrap->has_open_pushes = false;
+    node->provenance.services = HM_STATE_FROM_CONTROL;
     node->bootstrap->drop_at = HM_NEVER;
     hm_catalog_drop(node->catalog, true);
     hm_bootstrap_reload_catalog(node);
@@ -66,21 +65,18 @@ static void drop_unproved_configs(struct hm_node *node)
 
 /* ---- bootstrap ---- */
 
-/* Nothing proves the pages of a consumer. So in a secure cluster they count only until a control
- * node with a quorum has answered, and in no cluster after false events. */
+/* The pages of a consumer are unverified. So they are accepted only until a control node with a
+ * quorum has answered, and never after false events. */
 static bool needs_control(const struct hm_node *node)
 {
     const struct hm_bootstrap *bootstrap = node->bootstrap;
-    return node->now < node->strict_until ||
-           (hm_trust_is_secure(node) &&
-            (node->borrowing.has_quorum ||
-             (!node->borrowing.members && bootstrap->tries <= CONTROL_TRIES)));
+    return node->now < node->strict_until || hm_bootstrap_found_quorum(node) ||
+           (!hm_trust_borrows_members(node) && bootstrap->tries <= CONTROL_TRIES);
 }
 
 static hm_ms look_deadline(const struct hm_node *node)
 {
-    bool looks = node->consumes && !node->is_control && hm_trust_is_secure(node) &&
-                 !node->borrowing.has_quorum;
+    bool looks = node->consumes && !node->is_control;
     return looks ? node->bootstrap->look_at : HM_NEVER;
 }
 
@@ -254,8 +250,7 @@ static bool follows_quorum(const struct hm_node *node)
 
 void hm_bootstrap_deny(struct hm_node *node, const struct hm_peer *from, uint64_t call)
 {
-    if (hm_trust_is_secure(node) && follows_quorum(node) &&
-        !hm_permissions_has_rights(node, &from->id)) {
+    if (follows_quorum(node) && !hm_permissions_has_rights(node, &from->id)) {
         struct hm_place place =
             hm_feed_place_at(&node->feeds[HM_FEED_STATE], node->view->state_position);
         hm_act_send(node, from,
@@ -329,7 +324,7 @@ static void take_first_page(struct hm_node *node, const struct hm_records_page *
 {
     struct hm_view *view = &node->bootstrap->loaded;
     node->bootstrap->loads = true;
-    node->borrowing.records = false;
+    node->provenance.records = HM_STATE_FROM_CONTROL;
     node->bootstrap->floor = (struct hm_place){0};
     hm_records_fini(&view->records);
     view->state_position = page->state_place.position;
@@ -353,7 +348,7 @@ static void take_last_page(struct hm_node *node)
  *   applied again, so records that they removed would stay;
  * - not after this node's own, when that can be followed no more, or in an epoch before the
  *   members': consumers that fell behind together would otherwise copy from each other for ever;
- * - before that of the copy from the disk, in a secure cluster without a quorum.
+ * - before that of the copy from the disk, while there is no quorum.
  * After false events, or with a borrowed copy, this node's own place means nothing. */
 static bool is_of_no_use(const struct hm_node *node, struct hm_place place)
 {
@@ -365,14 +360,15 @@ static bool is_of_no_use(const struct hm_node *node, struct hm_place place)
         return false;
     }
     struct hm_place kept = {node->view->state_epoch, node->view->state_position};
-    if (hm_trust_is_secure(node) && !node->borrowing.has_quorum && hm_feed_is_ahead(kept, place)) {
+    if (!hm_bootstrap_found_quorum(node) && hm_feed_is_ahead(kept, place)) {
         return true;
     }
-    if (first && node->borrowing.records && node->borrowing.has_quorum) {
+    if (first && node->provenance.records == HM_STATE_FROM_PEER &&
+        hm_bootstrap_found_quorum(node)) {
         return hm_feed_is_ahead(bootstrap->floor, place);
     }
     return hm_feed_is_ahead(ours, place) || hm_feed_is_ahead(bootstrap->floor, place) ||
-           (first && (is_left || (bootstrap->behind && !node->borrowing.has_quorum &&
+           (first && (is_left || (bootstrap->behind && !hm_bootstrap_found_quorum(node) &&
                                   !hm_feed_is_ahead(place, ours))));
 }
 
@@ -382,6 +378,9 @@ static void end_bootstrap(struct hm_node *node)
     bootstrap->retry_at = HM_NEVER;
     bootstrap->done = true;
     node->stale = false;
+    if (node->provenance.services != HM_STATE_FROM_PEER) {
+        node->provenance.services = node->provenance.records;
+    }
     hm_act_log(node, HM_LOG_INFO, "bootstrapped", "records=%zu", node->own_view.records.count);
     hm_kept_state_end(node);
     hm_lite_hosts_reload(node);
@@ -392,9 +391,10 @@ static void end_bootstrap(struct hm_node *node)
 static void find_control(struct hm_node *node, const struct hm_records_page *page)
 {
     struct hm_bootstrap *bootstrap = node->bootstrap;
-    node->borrowing.has_quorum = true;
+    bootstrap->look_at = HM_NEVER;
     bootstrap->floor = page->state_place;
-    if (node->borrowing.records || (page->status == HM_DENIED && bootstrap->retry_at == HM_NEVER)) {
+    if (node->provenance.records == HM_STATE_FROM_PEER ||
+        (page->status == HM_DENIED && bootstrap->retry_at == HM_NEVER)) {
         hm_act_log(node, HM_LOG_INFO, "control node reachable again",
                    "next=\"loading the records from the control node\"");
         hm_bootstrap_start(node, false);
@@ -406,11 +406,11 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
 {
     const struct hm_records_page *page = &message->records_page;
     struct hm_bootstrap *bootstrap = node->bootstrap;
-    bool is_borrowed = hm_trust_is_secure(node) && !hm_trust_is_control(node, &node->signer);
+    bool is_borrowed = !hm_trust_is_control(node, &node->signer);
     bool is_answer = page->status == HM_OK || page->status == HM_DENIED;
     bool is_late = page->call >= bootstrap->first_call && page->call < bootstrap->call;
     if (page->call == LOOK_CALL) {
-        if (!is_borrowed && is_answer && !node->borrowing.has_quorum && !node->is_control) {
+        if (!is_borrowed && is_answer && !hm_bootstrap_found_quorum(node) && !node->is_control) {
             find_control(node, page);
         }
         return;
@@ -421,17 +421,17 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
         return;
     }
     if (page->status == HM_DENIED) {
-        if (!is_borrowed && hm_trust_is_secure(node) && ++bootstrap->denials >= DENIALS) {
+        if (!is_borrowed && ++bootstrap->denials >= DENIALS) {
             hm_kept_state_drop(node);
         }
         return;
     }
     /* A control node without a quorum may be far behind, so the consumers are asked before it. */
     bool is_early =
-        needs_control(node) && !node->borrowing.has_quorum && node->now >= node->strict_until;
+        needs_control(node) && !hm_bootstrap_found_quorum(node) && node->now >= node->strict_until;
     struct hm_place kept = {node->view->state_epoch, node->view->state_position};
-    if (page->status == HM_OK && hm_trust_is_secure(node) && !needs_control(node) &&
-        node->state_as_of_ms && !bootstrap->loads && bootstrap->tries > KEPT_TRIES &&
+    if (page->status == HM_OK && !needs_control(node) && node->state_as_of_ms &&
+        !bootstrap->loads && bootstrap->tries > KEPT_TRIES &&
         hm_feed_is_ahead(kept, page->state_place)) {
         /* No source has a copy as new as that from the disk, so this node goes on from it. */
         hm_feed_start(&node->feeds[HM_FEED_STATE], kept);
@@ -448,8 +448,9 @@ void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
     if (bootstrap->after_scope.size == 0) {
         take_first_page(node, page);
     }
-    node->borrowing.records |= is_borrowed;
-    bootstrap->doubts_catalog |= is_borrowed;
+    if (is_borrowed) {
+        node->provenance.records = node->provenance.services = HM_STATE_FROM_PEER;
+    }
     for (uint32_t i = 0; i < page->records_count; i++) {
         hm_records_load(&bootstrap->loaded.records, &page->records[i]);
     }

@@ -9,15 +9,11 @@
  * config. */
 struct hm_bootstrap {
     bool done;
-    /* In a secure cluster: the place of the first control node with a quorum that has answered;
+    /* The place of the first control node with a quorum that has answered;
      * zero after the next first page. */
     struct hm_place floor;
-    hm_ms look_at; /* when such a one is asked for next */
-    /* The catalog may have configs of borrowed records or false events, with versions that hide the
-     * true ones. They are dropped at `drop_at`, soon after a control node has given the records. */
-    bool doubts_catalog;
-    bool has_open_pushes; /* the same, once the cluster is secure */
-    hm_ms drop_at;
+    hm_ms look_at;     /* when such a node is queried next; HM_NEVER: one has answered */
+    hm_ms drop_at;     /* when unverified host configs are dropped from the catalog */
     hm_ms keeps_until; /* after a recovery nothing is dropped before this time */
     bool behind;       /* accept only records from a later position than this node's */
     /* Some pages are loaded, but not all: the old records are served until then. */
@@ -41,13 +37,18 @@ struct hm_bootstrap {
 /* Has this node the cluster's state, or a copy of it that is served meanwhile? Otherwise it must
  * not say that something does not exist: whoever asks for services would lose them all. */
 bool hm_bootstrap_knows_state(const struct hm_node *node);
-/* Is the cluster secure, and are members or records of this node those of another consumer? */
+/* Are the members or the records of this node unverified? */
 static inline bool hm_bootstrap_borrows(const struct hm_node *node)
 {
-    return hm_trust_is_secure(node) && (node->borrowing.members || node->borrowing.records);
+    return hm_trust_borrows_members(node) || node->provenance.records == HM_STATE_FROM_PEER;
+}
+/* Has a control node with a quorum answered since this node started? */
+static inline bool hm_bootstrap_found_quorum(const struct hm_node *node)
+{
+    return node->bootstrap->look_at == HM_NEVER;
 }
 
-/* In a secure cluster: has a control node given this node its members and records? */
+/* Has a control node given this node its members and records? */
 bool hm_bootstrap_is_proved(const struct hm_node *node);
 /* Starts a bootstrap. `behind`: this node is too far behind to follow the feed from its
  * position. */

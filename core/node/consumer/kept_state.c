@@ -113,6 +113,7 @@ static const char *take_copy(struct hm_node *node, struct hm_bytes content)
     } else {
         hm_view_restore(&node->own_view, snapshot);
         node->state_as_of_ms = snapshot->time_ms;
+        node->provenance.records = node->provenance.services = HM_STATE_FROM_DISK;
     }
     return why;
 }

@@ -144,7 +144,7 @@ static void adopt(struct hm_node *node, const struct hm_id *id)
             state.version = host->version;
         }
         hm_lite_keeper_adopt(&node->keeper, node->now, &state,
-                             node->borrowing.records ? NULL : &committed);
+                             node->provenance.records == HM_STATE_FROM_PEER ? NULL : &committed);
     }
 }
 

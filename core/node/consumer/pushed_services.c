@@ -19,7 +19,7 @@ void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_peer *fr
     }
     /* A node that joins has the members of its disk, of which some may be revoked by now. */
     bool is_own = message->kind == HM_MSG_push && hm_id_equal(&from->id, &message->push.state.host);
-    if (node->consumes && (is_own || node->phase == HM_PHASE_MEMBER || !hm_trust_is_secure(node))) {
+    if (node->consumes && (is_own || node->phase == HM_PHASE_MEMBER)) {
         (void)hm_reconcile_input(&node->reconcile, node->now, from, message);
     }
 }
@@ -46,7 +46,7 @@ static enum hm_status check_signature(const struct hm_node *node, const struct h
     if (state->version.boot < member->boot || !hm_id_fits(&state->host, &signer)) {
         return HM_DENIED;
     }
-    return hm_host_state_is_signed(state) ? HM_OK : HM_BAD_BYTES;
+    return hm_host_state_is_signed(state, node->cluster) ? HM_OK : HM_BAD_BYTES;
 }
 
 /* In a secure cluster a member signs its configs. Those of a lite host are made by its keeper,
@@ -57,15 +57,10 @@ static enum hm_status take_push(void *context, const struct hm_host_state *pushe
     const struct hm_member *member = hm_members_find(&node->view->members, &pushed->host);
     struct hm_host_state state = *pushed;
     enum hm_status status = HM_OK;
-    if (hm_trust_is_secure(node) && member) {
+    if (member) {
         status = check_signature(node, member, &state);
     } else {
         state.config = hm_signature_cut(state.config);
-    }
-    if (!hm_trust_is_secure(node)) {
-        node->bootstrap->has_open_pushes = true;
-    } else if (!member && !hm_version_can_rise(&state.version, node->now + node->wall_offset)) {
-        status = HM_DENIED;
     }
     status = status == HM_OK ? hm_catalog_push(node->catalog, &state) : status;
     node->dropped += status == HM_BAD_BYTES;

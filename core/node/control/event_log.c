@@ -83,11 +83,7 @@ static void answer_pending(struct hm_node *node, uint64_t token, const struct hm
     } else if (pending.is_join) {
         hm_join_requests_decided(node, pending.call, outcome);
     } else if (pending.call && outcome->status != HM_NOT_LEADER) {
-        struct hm_peer to = {.id = pending.session, .addr = pending.joiner.addr};
-        hm_act_send(node, &to,
-                    &HM_MSG(submitted, .call = pending.call, .status = (uint16_t)outcome->status,
-                            .reason = hm_bytes_of_text(outcome->reason), .index = outcome->index,
-                            .data = outcome->data));
+        hm_proposals_answer(node, &pending, outcome);
     }
 }
 

@@ -237,6 +237,7 @@ static void tell_standing(struct hm_node *node, const struct hm_peer *to, uint64
                           bool answer)
 {
     const struct hm_foundation *foundation = node->foundation;
+    uint8_t certificate[HM_SIGNATURE_BYTES];
     struct hm_message message =
         HM_MSG(founding, .call = call, .answer = answer, .name = node->config.name);
     if (node->is_control) {
@@ -245,6 +246,7 @@ static void tell_standing(struct hm_node *node, const struct hm_peer *to, uint64
         message.founding.stands = foundation->stood;
         message.founding.round = foundation->round;
         message.founding.promise = foundation->promise;
+        message.founding.certificate = hm_trust_certify(node, 0, certificate);
     }
     hm_act_send(node, to, &message);
 }
@@ -276,12 +278,15 @@ static struct hm_applicant *place_for(struct hm_foundation *foundation, const st
                : oldest;
 }
 
-static void take_seat(struct hm_node *node, const struct hm_peer *who, uint64_t call, bool control)
+/* A node proves its address by the number of the call, which was sent only there. A node with a
+ * control certificate needs no such proof. */
+static void take_seat(struct hm_node *node, const struct hm_peer *who, uint64_t call, bool control,
+                      bool is_certified)
 {
     struct hm_foundation *foundation = node->foundation;
     HM_EACH(foundation->seats, node->config.join_count, seat) {
-        if ((call && seat->call == call) ||
-            (!hm_addr_is_none(&who->addr) && hm_addr_equal(&seat->addr, &who->addr))) {
+        if ((call && seat->call == call) || (is_certified && !hm_addr_is_none(&who->addr) &&
+                                             hm_addr_equal(&seat->addr, &who->addr))) {
             seat->id = who->id;
             seat->control = control;
         }
@@ -297,21 +302,22 @@ void hm_founding_on_founding(struct hm_node *node, const struct hm_peer *from,
     if (!joins || (node->is_control && !hm_founding_is_undone(node))) {
         return; /* a node of a cluster says so when it answers a join */
     }
+    bool is_certified = node->is_control && hm_trust_is_certified(node, 0, told->certificate);
     if (node->is_control) {
         renew_seats(node);
-        take_seat(node, from, told->answer ? told->call : 0, told->control);
+        take_seat(node, from, told->answer ? told->call : 0, told->control, is_certified);
     }
     if (node->is_control && told->control) {
-        *place_for(foundation, &from->id) = (struct hm_applicant){.peer = *from,
-                                                                  .name = told->name,
-                                                                  .bootstrap = told->bootstrap,
-                                                                  .stands = told->stands,
-                                                                  .round = told->round,
-                                                                  .promise = told->promise,
-                                                                  .heard_at = node->now};
-        if (hm_addr_equal(&foundation->heard, &from->addr) && !node->trust->was_refused) {
-            /* The node there was in a cluster, and starts anew with an empty disk. Anybody can say
-             * so, and must not lead away a node that waits for `allow`. */
+        *place_for(foundation, &from->id) =
+            (struct hm_applicant){.peer = *from,
+                                  .name = told->name,
+                                  .bootstrap = is_certified && told->bootstrap,
+                                  .stands = is_certified && told->stands,
+                                  .round = told->round,
+                                  .promise = told->promise,
+                                  .heard_at = node->now};
+        if (hm_addr_equal(&foundation->heard, &from->addr) && is_certified) {
+            /* The node there was in a cluster, and has restarted with an empty disk. */
             foundation->heard = (struct hm_addr){0};
         }
     }
@@ -322,15 +328,9 @@ void hm_founding_on_founding(struct hm_node *node, const struct hm_peer *from,
 
 void hm_founding_hear_joiner(struct hm_node *node, const struct hm_join *join)
 {
-    struct hm_peer from = {join->member.id, join->member.addr};
     struct hm_foundation *foundation = node->foundation;
     if (join->member.feature >= HM_FEATURE_OLDEST && join->member.feature < node->config.feature) {
         foundation->feature = join->member.feature;
-    }
-    if (hm_founding_is_undone(node) && !hm_member_has_role(&join->member, "control")) {
-        /* A control node sends message `founding` itself. */
-        renew_seats(node);
-        take_seat(node, &from, 0, false);
     }
 }
 
@@ -479,6 +479,9 @@ void hm_founding_on_found(struct hm_node *node, const struct hm_request *request
             "recover` on one of its control nodes. If no control node is left, remove that address "
             "from `join`",
             HM_ADDR_TEXT(&foundation->heard));
+    } else if (!hm_root_key_is_set(&node->trust->root)) {
+        hm_incoming_answer_status(node, request->token, HM_DENIED,
+                                  "cannot bootstrap a cluster: " HM_FOUNDING_NEEDS_ROOT_KEY);
     } else if (request->message->found.now) {
         hm_incoming_answer_status(node, request->token, HM_OK, "%s", "");
         hm_founding_found(node);

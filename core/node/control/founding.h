@@ -4,6 +4,10 @@
 
 #include "core/node/shared/node_struct.h"
 
+#define HM_FOUNDING_NEEDS_ROOT_KEY                                                               \
+    "this node has no root key. Set `control: {root_key: FILE}` to the root.key that `hivemind " \
+    "keygen --cluster DIR` wrote with this node's cluster.key"
+
 #define HM_NODE_APPLICANTS_MAX 64u
 /* How long a node listens for others before it counts those that have not answered as absent. */
 #define HM_NODE_LISTEN_MS 2000u
@@ -67,7 +71,8 @@ void hm_founding_end_mark(struct hm_node *node);
 /* A member of a cluster was heard at this address: this node joins that cluster, and founds
  * none. */
 void hm_founding_hear_of_cluster(struct hm_node *node, const struct hm_addr *addr);
-/* A joiner has asked this node, which is in no cluster itself: it counts as heard. */
+/* A joining node has contacted this node, which is in no cluster itself: notes its feature level.
+ */
 void hm_founding_hear_joiner(struct hm_node *node, const struct hm_join *join);
 void hm_founding_on_founding(struct hm_node *node, const struct hm_peer *from,
                              const struct hm_message *message);

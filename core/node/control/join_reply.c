@@ -85,9 +85,8 @@ void hm_join_reply_send(struct hm_node *node, const struct hm_join *join, enum h
     HM_LOCAL(hm_arena, arena);
     const struct hm_peer joiner = {join->member.id, join->member.addr};
     hm_trust_renew(node);
-    if (node->is_control && hm_trust_is_secure(node) && status == HM_OK) {
-        struct hm_message list = hm_trust_list(node, join->call);
-        hm_act_send_stream(node, &joiner, &list);
+    if (status != HM_NOT_READY) { /* the certificate also authenticates a refusal */
+        hm_trust_send_list(node, &joiner, status == HM_OK ? join->call : 0);
     }
     HM_LOCAL(hm_buf, wanted);
     if (status == HM_OK) {

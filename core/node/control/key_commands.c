@@ -27,7 +27,6 @@
 #define SURVEY_MS   30000u /* after so long without the command all members are asked again */
 #define NAMED_MAX   8u
 #define ORPHANS_MAX 1000u /* in one answer */
-#define LETTERS_MS  1000u
 #define BY_KEY \
     "name it by the `node_key` in its `hivemind status`, or a device by the id that it prints"
 
@@ -656,44 +655,6 @@ void hm_key_commands_on_command(struct hm_node *node, const struct hm_request *r
     }
 }
 
-/* ---- letters ---- */
-
-/* Each leader introduces each other control node, and again when its permit has changed: so letters
- * lead from the control nodes of any time to those of today. */
-static void write_letters(struct hm_node *node)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_trust *trust = node->trust;
-    const struct hm_records *records = &node->view->records;
-    if (node->now < trust->letters_at) {
-        return;
-    }
-    trust->letters_at = HM_NEVER;
-    HM_EACH(trust->nodes, trust->count, one) {
-        char key[16 + 2 * HM_ID_TEXT_BYTES];
-        snprintf(key, sizeof key, "key/%s", HM_ID_TEXT(&one->key));
-        const struct hm_record *permit =
-            hm_records_of(records, HM_SCOPE_PERMITS, hm_bytes_of_text(key));
-        snprintf(key, sizeof key, "letter/%s/%s", HM_ID_TEXT(&one->key),
-                 HM_ID_TEXT(&trust->key.id));
-        const struct hm_record *letter =
-            hm_records_of(records, HM_SCOPE_PERMITS, hm_bytes_of_text(key));
-        if (one->control && permit && !hm_id_equal(&one->key, &trust->key.id) &&
-            (!letter || letter->index < permit->index)) {
-            struct hm_message request = HM_MSG(
-                request_letter, {.kind = HM_LETTER_CONTROL, .key = one->key, .date = trust->date});
-            hm_letter_sign(&trust->key, &request.request_letter.letter, &arena);
-            (void)propose(node, &request);
-            trust->letters_at = node->now + LETTERS_MS;
-        }
-    }
-}
-
-static hm_ms letters_deadline(const struct hm_node *node)
-{
-    return hm_trust_is_secure(node) ? node->trust->letters_at : HM_NEVER;
-}
-
 static void free_commands(struct hm_node *node)
 {
     struct hm_key_commands *commands = node->key_commands;
@@ -704,7 +665,5 @@ static void free_commands(struct hm_node *node)
 const struct hm_part hm_part_key_commands = {
     .size = sizeof(struct hm_key_commands),
     .needs = HM_NEEDS_LEAD,
-    .tick = write_letters,
-    .deadline = letters_deadline,
     .fini = free_commands,
 };

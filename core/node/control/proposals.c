@@ -7,6 +7,7 @@
 #include "core/node/shared/incoming_requests.h"
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/peers.h"
+#include "core/node/shared/trusted_nodes.h"
 #include "core/state/join_token_rules.h"
 #include "core/state/permits.h"
 #include "core/wire/enroll_frames.h"
@@ -70,6 +71,29 @@ bool hm_proposals_take_pending(struct hm_node *node, uint64_t token, struct hm_p
                     (size_t)(found - proposals->pending), 1);
     }
     return found;
+}
+
+void hm_proposals_answer(struct hm_node *node, const struct hm_pending *pending,
+                         const struct hm_outcome *outcome)
+{
+    HM_LOCAL(hm_buf, refusal);
+    HM_LOCAL(hm_buf, signed_answer);
+    struct hm_message message =
+        HM_MSG(submitted, .call = pending->call, .status = (uint16_t)outcome->status,
+               .reason = hm_bytes_of_text(outcome->reason), .index = outcome->index,
+               .data = outcome->data);
+    struct hm_submitted *submitted = &message.submitted;
+    if (pending->is_enrollment && hm_root_key_is_set(&node->trust->root)) {
+        if (outcome->status != HM_OK) {
+            hm_message_encode(&refusal, &HM_MSG(enroll_answer, .status = submitted->status,
+                                                .reason = submitted->reason));
+            submitted->data = hm_buf_view(&refusal);
+        }
+        hm_enroll_sign_answer(&node->trust->root, &pending->question, submitted->data,
+                              &signed_answer);
+        submitted->data = hm_buf_view(&signed_answer);
+    }
+    hm_act_send(node, &(struct hm_peer){pending->session, pending->joiner.addr}, &message);
 }
 
 /* ---- those of others ---- */
@@ -258,6 +282,11 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
         out->status = knows_log ? HM_REMOVED : HM_BUSY; /* its permit may be on its way */
         return true;
     }
+    if (message.kind == HM_MSG_request_shown_token && !hm_root_key_is_set(&node->trust->root)) {
+        out->status = HM_NOT_READY;
+        snprintf(out->reason, sizeof out->reason, "the leader has no root key to sign the answer");
+        return true;
+    }
     if (refuses_unsigned_use(&message, &arena, out)) {
         return true;
     }
@@ -294,6 +323,17 @@ static void refuse(struct hm_node *node, const struct hm_peer *to, const struct 
     hm_act_send(node, to, &message);
 }
 
+static void note_enrollment(const struct hm_submit *submit, struct hm_pending *pending)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message message;
+    pending->is_enrollment = hm_message_decode_only(submit->request, HM_MSG_request_shown_token,
+                                                    &arena, &message) == HM_OK;
+    if (pending->is_enrollment) {
+        pending->question = hm_enroll_digest_of(message.request_shown_token.question);
+    }
+}
+
 /* The answer goes straight to the node whose session it is, not back through the nodes that passed
  * the request on: their calls have numbers of their own. */
 void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *request)
@@ -309,12 +349,18 @@ void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *reque
         (void)hm_peers_find(node, &submit->session, &pending.joiner);
     }
     hm_incoming_close(node, request->token);
+    note_enrollment(submit, &pending);
     enum hm_status status = hm_permissions_submit(node, &request->from, submit);
     struct hm_outcome refusal = {.status = HM_OK};
     if (status == HM_OK && has_too_many_pending(node, &submit->session)) {
         status = HM_BUSY;
     } else if (status == HM_OK && is_refused_early(node, submit, &refusal)) {
         status = refusal.status;
+        /* HM_BUSY and HM_REMOVED concern the member that relays, not the token. */
+        if (pending.is_enrollment && status != HM_BUSY && status != HM_REMOVED) {
+            hm_proposals_answer(node, &pending, &refusal);
+            return;
+        }
     } else if (status == HM_OK) {
         HM_LOCAL(hm_buf, completed);
         status = hm_proposals_propose(node, &submit->session, submit->seq,

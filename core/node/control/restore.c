@@ -30,22 +30,12 @@ struct hm_trusted_nodes hm_restore_read_trusted(const struct hm_backup_head *hea
     return counts ? message.trusted_nodes : (struct hm_trusted_nodes){0};
 }
 
-static const struct hm_member *find_host(const struct hm_member *member)
+const struct hm_member *hm_restore_find_displaced(const struct hm_backup_check *check,
+                                                  const struct hm_member *self)
 {
+    const struct hm_member *member =
+        hm_members_find_name(&hm_state_view(check->state)->members, &self->name);
     return member && !hm_member_has_role(member, "control") ? member : NULL;
-}
-
-const struct hm_member *hm_restore_take_place(const struct hm_backup_check *check,
-                                              struct hm_member *self)
-{
-    const struct hm_members *members = &hm_state_view(check->state)->members;
-    const struct hm_member *was = find_host(hm_members_find_name(members, &self->name));
-    struct hm_id key = hm_key_id_in(&self->id);
-    if (was && hm_id_fits(&was->id, &key)) {
-        self->id = was->id;
-        self->boot = was->boot + 1;
-    }
-    return was;
 }
 
 static const char *role_of(const struct hm_backup_log *log)
@@ -333,6 +323,12 @@ static enum hm_status begin_restore(const struct restoring *restoring, uint64_t 
     hm_data_format_put(HM_FEATURE_OLDEST, &format); /* the node raises it when it applies the log */
     enum hm_status status = write_file(restoring, HM_NODE_FORMAT_FILE, &format);
     status = status == HM_OK ? write_file(restoring, HM_RESTORE_BEGUN, &bytes) : status;
+    if (status == HM_OK && restoring->config->root_key.size) {
+        const struct hm_disk_op op = {.kind = HM_DISK_REPLACE,
+                                      .file = HM_NODE_ROOT_KEY_FILE,
+                                      .bytes = restoring->config->root_key};
+        status = restoring->write(restoring->context, &op, 1);
+    }
     return status == HM_OK ? restoring->write(restoring->context, ops, key.size ? 2 : 1) : status;
 }
 

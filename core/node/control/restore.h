@@ -11,6 +11,7 @@
 struct hm_restore_config {
     struct hm_member self;    /* with a fresh id of its key, and name, address and roles */
     struct hm_bytes node_key; /* content of the file with that key; empty: none is written */
+    struct hm_bytes root_key; /* content of the file root.key; empty: none is written */
     uint32_t key_id;
     bool other_key;       /* the backup may be of a cluster with another key */
     uint64_t known_epoch; /* that the node has followed, as other members may; 0: unknown */
@@ -36,11 +37,10 @@ struct hm_trusted_nodes hm_restore_read_trusted(const struct hm_backup_head *hea
 bool hm_restore_has_control_data(const struct hm_backup_head *head,
                                  const struct hm_disk_file *files, size_t count);
 /* Finds the member of the backup, other than a control node, that has this node's name; NULL: there
- * is none. The node takes over its id, and so its records, unless that id needs another key; then
- * it displaces the member. The caller makes sure that no machine at the member's address runs
- * still. */
-const struct hm_member *hm_restore_take_place(const struct hm_backup_check *check,
-                                              struct hm_member *self);
+ * is none. The restored node displaces that member, so the caller makes sure that no machine is
+ * still running at the member's address. */
+const struct hm_member *hm_restore_find_displaced(const struct hm_backup_check *check,
+                                                  const struct hm_member *self);
 /* May this node take over the backup, which was checked as a whole? HM_DENIED, HM_WRONG_FEATURE,
  * HM_TOO_LARGE (no higher epoch is left), with a sentence in `error`. */
 HM_MUST_USE enum hm_status hm_restore_may(const struct hm_backup_check *check,

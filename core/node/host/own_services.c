@@ -152,7 +152,8 @@ static void send_push(struct hm_node *node, const struct hm_effect *effect)
     if (hm_message_decode_only(effect->message, HM_MSG_push, &arena, &message) != HM_OK) {
         return; /* it is too large for a message */
     }
-    message.push.state = hm_host_state_sign(&node->trust->key, &message.push.state, &config);
+    message.push.state =
+        hm_host_state_sign(&node->trust->key, node->cluster, &message.push.state, &config);
     hm_act_send(node, &effect->peer, &message);
 }
 

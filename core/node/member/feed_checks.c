@@ -1,29 +1,21 @@
 /* Reads the latest events once more, from a control node and over a stream. In an open cluster
  * whoever has the cluster key can tell events in the name of a DNS server, and in any cluster the
  * control nodes may come back from older images. If one differs, this node begins anew, and
- * believes only control nodes for an hour.
- *
- * No event shows false pages of records. So all consumers also begin anew when a control node is
- * revoked. */
-#include "core/base/hash.h"
+ * believes only control nodes for an hour. */
 #include "core/node/consumer/first_copy.h"
 #include "core/node/member/feeds.h"
 #include "core/node/member/known_members.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/trusted_nodes.h"
-#include "core/state/permits.h"
 
 #define CHECK_MS  60000u
 #define STRICT_MS 3600000u
 #define AGAIN_MS  1000u /* meanwhile these questions are the only way for events to this node */
 #define AHEAD     4u    /* a control node may be cut off, and behind this node */
 #define BACK      64u   /* so many events that were found true are read again */
-#define SETTLE_MS 2000u /* after a revocation, until all control nodes have applied it */
 #define SILENT    8u    /* after so many unanswered checks the control plane may be another one */
 #define SILENT_MS 5000u /* between the checks after that */
-/* A consumer from which a revocation was hidden learns of it by its next check. */
-#define REVOKED_MS (2 * CHECK_MS)
 
 struct hm_feed_checks {
     struct feed_check {
@@ -34,9 +26,6 @@ struct hm_feed_checks {
     hm_ms check_at;
     unsigned silent; /* so many checks in turn were not answered */
     hm_ms repeat_at; /* when the last one is repeated for that reason; 0: it is not */
-    bool knows_exposure;
-    uint64_t exposure; /* hash of the record HM_EXPOSED_STATE; 0: there is none */
-    hm_ms renew_at;    /* when this node begins anew, as that has changed; 0: it does not */
 };
 
 /* Only copies of the state are checked: hosts have their own way to notice false members. In a
@@ -83,48 +72,23 @@ static void ask_back(struct hm_node *node, uint8_t number, const struct hm_peer 
     }
 }
 
-/* Goes by the record, since a bootstrap can take the place of its event. What a start or a restored
- * backup brings is no revocation, and what is borrowed is replaced anyway. */
-static void notice_revocation(struct hm_node *node)
-{
-    struct hm_feed_checks *checks = node->feed_checks;
-    if (!node->consumes || node->is_control || !hm_trust_is_secure(node)) {
-        return;
-    }
-    const struct hm_record *record =
-        hm_records_of(&node->view->records, HM_SCOPE_PERMITS, hm_bytes_of_text(HM_EXPOSED_STATE));
-    uint64_t exposure = record ? hm_hash(0, record->value) : 0;
-    if (checks->knows_exposure && exposure != checks->exposure && !checks->renew_at) {
-        checks->renew_at = node->now + SETTLE_MS;
-    }
-    checks->exposure = exposure;
-    checks->knows_exposure = node->bootstrap->done && !node->stale && !node->borrowing.records;
-}
-
 /* Renews members and records alike: a feed that has begun anew lately holds no event that could
  * differ. */
-static void begin_anew(struct hm_node *node, hm_ms strict_ms)
+static void begin_anew(struct hm_node *node)
 {
     HM_EACH(node->feed_checks->items, HM_FEED_COUNT, check) {
         *check = (struct feed_check){0};
     }
-    node->strict_until = hm_max(node->strict_until, node->now + strict_ms);
+    node->strict_until = node->now + STRICT_MS;
     hm_known_members_want_fresh(node, 0);
     hm_bootstrap_start(node, false);
-    node->bootstrap->doubts_catalog = true;
+    node->provenance.services = HM_STATE_FROM_PEER;
 }
 
 static void tick_checks(struct hm_node *node)
 {
     struct hm_feed_checks *checks = node->feed_checks;
     struct hm_peer control;
-    if (checks->renew_at && node->now >= checks->renew_at) {
-        hm_act_log(node, HM_LOG_INFO, "a control node was revoked",
-                   "next=\"resynchronizing, and trusting only control nodes for two minutes\"");
-        checks->renew_at = 0;
-        checks->check_at = node->now + AGAIN_MS;
-        begin_anew(node, REVOKED_MS);
-    }
     if (checks->repeat_at && node->now >= checks->repeat_at) {
         checks->repeat_at = 0;
         checks->check_at = node->now;
@@ -157,8 +121,7 @@ static hm_ms checks_deadline(const struct hm_node *node)
 {
     const struct hm_feed_checks *checks = node->feed_checks;
     hm_ms check_at = hm_min(checks->check_at, checks->repeat_at ? checks->repeat_at : HM_NEVER);
-    return hm_min(is_checked(node, HM_FEED_MEMBERS) ? check_at : HM_NEVER,
-                  checks->renew_at ? checks->renew_at : HM_NEVER);
+    return is_checked(node, HM_FEED_MEMBERS) ? check_at : HM_NEVER;
 }
 
 void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
@@ -178,7 +141,7 @@ void hm_feed_checks_on_range(struct hm_node *node, const struct hm_peer *from,
             "feed=%s reason=\"the events differ from the control plane's events: a machine is "
             "compromised\" next=\"resynchronizing, and trusting only control nodes for an hour\"",
             range->feed == HM_FEED_STATE ? "state" : "members");
-        begin_anew(node, STRICT_MS);
+        begin_anew(node);
         return;
     }
     if (check->ahead) {
@@ -198,5 +161,4 @@ const struct hm_part hm_part_feed_checks = {
     .phases = HM_IN(MEMBER),
     .tick = tick_checks,
     .deadline = checks_deadline,
-    .settle = notice_revocation,
 };

@@ -1,7 +1,6 @@
-/* Following a recovery or a restore of the control plane. Anybody who has the cluster key can claim
- * that there was one. So a node that hears the claim only asks a question: it sends a join to an
- * address that it knew before, and remains a member of the old generation until a newer one has let
- * it in. */
+/* Following a recovery or a restore of the control plane. Anyone with the cluster key can claim
+ * that there was a recovery. So a node that receives the claim only sends a join, and remains a
+ * member of the old generation until a control node of a newer generation has admitted it. */
 #include "core/node/member/follow_recovery.h"
 #include "core/node/member/known_members.h"
 
@@ -19,15 +18,13 @@
 #define ANSWER_KEPT_MS 60000u /* a node that is cut off asks again sooner */
 #define WAITING_MS     3000u  /* between two joins to `survivor` */
 #define DOUBT_MS       5000u  /* delay after an answer without a newer generation */
-#define SILENT_MS      2000u  /* after that the control plane may be on a machine that was a host */
 
 /* All zero is a valid one. */
 struct hm_follow_recovery {
     uint64_t first_call; /* numbers of the last joins that were sent for this; 0: none */
     uint64_t call;
-    hm_ms ask_at;       /* the next join is sent no earlier */
-    hm_ms resolve_at;   /* names under join: are looked up again no earlier */
-    hm_ms silent_since; /* nobody has answered since then; 0: the last question was answered */
+    hm_ms ask_at;     /* the next join is sent no earlier */
+    hm_ms resolve_at; /* names under join: are looked up again no earlier */
     /* Who has last answered such a join, and in which generation. */
     struct hm_addr answered_by;
     uint64_t answered_in;
@@ -44,45 +41,25 @@ static uint64_t number_of(uint64_t generation)
     return generation >> 32;
 }
 
-/* Is this node known at this address already, as one with rights or from the configuration? Only
- * then is it asked itself: a host could let this node into a cluster of its own, and so is asked
- * only when nobody else answers. A node with the key of a control node, as after a restore, is
- * asked at any address: its answer has to be signed. */
-static bool is_known(const struct hm_node *node, const struct hm_peer *peer)
-{
-    hm_ms silent_since = node->follow_recovery->silent_since;
-    const struct hm_member *member = hm_members_find(&node->view->members, &peer->id);
-    struct hm_id key = hm_key_id_in(&peer->id);
-    return hm_trust_is_control(node, &key) ||
-           (member && hm_addr_equal(&member->addr, &peer->addr) &&
-            (hm_permissions_has_rights(node, &peer->id) ||
-             (silent_since && node->now >= silent_since + SILENT_MS))) ||
-           HM_FIND(node->config.join, node->config.join_count, addr,
-                   hm_addr_equal(addr, &peer->addr)) ||
-           HM_FIND(node->known, node->known_count, addr, hm_addr_equal(addr, &peer->addr));
-}
-
-/* If an unknown address makes the claim, the known control nodes are asked instead, of which some
- * may be dead, and an address under join:. Names there are looked up again, since the control plane
- * may have moved. Only a refusal sets a timer (ask_again): nodes of the newer generation repeat the
- * claim, and each claim may ask again. */
+/* Unless a trusted control node makes the claim, the known control nodes are also asked, of which
+ * some may be dead, and an address under join:. Names there are looked up again, since the control
+ * plane may have moved. Only a refusal sets a timer (ask_again): nodes of the newer generation
+ * repeat the claim, and each claim may ask again. */
 static void ask_for_digest(struct hm_node *node, const struct hm_peer *from)
 {
     struct hm_follow_recovery *following = node->follow_recovery;
     uint64_t join_count = node->config.join_count;
     struct hm_peer peers[HM_PEERS_MAX + 2] = {*from};
     if (node->phase == HM_PHASE_JOINING) { /* after `control rejoin` it may know only the dead */
-        if (!node->trust->was_refused || is_known(node, from)) {
-            node->upward->asks(node, &from->addr);
-        }
+        node->upward->asks(node, &from->addr);
         return;
     }
     if (node->phase != HM_PHASE_MEMBER || node->now < following->ask_at) {
         return;
     }
     /* Anybody can claim in the name of a known node, and must not use up each turn to ask. */
-    size_t count = is_known(node, from);
-    if (!count || !hm_recovery_may_claim(node)) {
+    size_t count = 1;
+    if (!hm_recovery_may_claim(node)) {
         count += hm_peers_with_role(node, "control", peers + count, HM_PEERS_MAX);
         if (join_count) {
             uint64_t at = hm_random_below(&node->random, join_count);
@@ -94,7 +71,6 @@ static void ask_for_digest(struct hm_node *node, const struct hm_peer *from)
         }
     }
     following->ask_at = node->now + ASK_EVERY_MS;
-    following->silent_since = following->silent_since ? following->silent_since : node->now;
     following->first_call = 0;
     for (size_t i = 0; i < count; i++) {
         if (!hm_addr_is_none(&peers[i].addr) &&
@@ -208,8 +184,8 @@ void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_peer *
 {
     struct hm_follow_recovery *following = node->follow_recovery;
     bool is_refusal = digest->status == HM_REMOVED || digest->status == HM_CONFLICT;
-    if (!hm_trust_is_secure(node) || !hm_joining_is_own_call(node, digest->call) ||
-        digest->cluster != node->cluster || !(is_refusal || digest->status == HM_OK)) {
+    if (!hm_joining_is_own_call(node, digest->call) || digest->cluster != node->cluster ||
+        !(is_refusal || digest->status == HM_OK)) {
         return;
     }
     bool is_trusted = hm_trust_is_control(node, &node->signer);
@@ -257,7 +233,6 @@ bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_joined *
 {
     struct hm_follow_recovery *following = node->follow_recovery;
     bool asked = was_asked_for(following, digest->call);
-    following->silent_since = asked ? 0 : following->silent_since;
     /* The control node that was asked for a fresh slice may have been recovered since. */
     bool fresh = node->slices->fresh_at != HM_NEVER && digest->call == node->slices->fresh_call;
     /* A control node of a secure cluster answers a join that was passed on by asking for another.

@@ -3,6 +3,7 @@
 #include "core/node/consumer/first_copy.h"
 #include "core/node/control/event_log.h"
 #include "core/node/control/recovery.h"
+#include "core/node/control/root_key_transfer.h"
 #include "core/node/member/joining.h"
 #include "core/node/member/known_members.h"
 #include "core/node/shared/act_queue.h"
@@ -17,83 +18,39 @@
 #define LISTED_WANTED 3u /* nodes of each role, in the list of a plain host */
 #define ASKS          3u
 
-/* ---- letters ---- */
+/* ---- the list ---- */
 
 void hm_follow_trust_on_ask(struct hm_node *node, const struct hm_peer *from,
                             const struct hm_message *)
 {
-    HM_LOCAL(hm_arena, arena);
-    /* All strangers share one answer a second, and use up no member's. */
-    bool is_known = node->is_proved && hm_permits_find(node->view, "key", &node->signer, &arena,
-                                                       &(struct hm_permit){0});
-    if (!node->control.state || !hm_trust_is_secure(node) ||
-        !hm_generation_may_tell(node, is_known ? &node->signer : &node->id, HM_MSG_trusted_nodes)) {
-        return;
+    /* All nodes that are not members share one answer a second, and use up no member's answer. */
+    bool is_member = hm_members_find(&node->view->members, &from->id);
+    if (hm_generation_may_tell(node, is_member ? &from->id : &node->id, HM_MSG_trusted_nodes)) {
+        hm_trust_send_list(node, from, 0);
     }
-    struct hm_message answer = hm_trust_list(node, 0);
-    struct hm_trusted_nodes *list = &answer.trusted_nodes;
-    struct hm_range all = hm_permits_range(node->view, "letter");
-    list->letters = hm_arena_alloc(&arena, HM_LETTERS_MAX, sizeof *list->letters);
-    for (size_t i = all.first; i < all.end && list->letters_count < HM_LETTERS_MAX; i++) {
-        struct hm_message record;
-        if (hm_message_decode_only(node->view->records.items[i]->value, HM_MSG_signed_letter,
-                                   &arena, &record) == HM_OK) {
-            list->letters[list->letters_count++] = record.signed_letter.letter;
-        }
-    }
-    hm_act_send_stream(node, from, &answer);
 }
 
-/* Do the letters lead from a control node of this node's list to the sender? Only those count that
- * are younger than the list: it has all who were introduced before, unless they were put out. */
-static bool is_introduced(const struct hm_node *node, const struct hm_trusted_nodes *list)
-{
-    struct hm_id signers[HM_LETTERS_MAX];
-    struct hm_id reached[HM_LETTERS_MAX];
-    size_t count = 0;
-    for (uint32_t i = 0; i < list->letters_count; i++) {
-        signers[i] = hm_letter_signer(&list->letters[i]);
-    }
-    /* First the letters of the list's nodes, then those of each key that was reached. */
-    for (size_t at = 0; at <= count; at++) {
-        for (uint32_t i = 0; i < list->letters_count; i++) {
-            const struct hm_letter *letter = &list->letters[i];
-            if (!(at ? hm_id_equal(&signers[i], &reached[at - 1])
-                     : hm_trust_is_control(node, &signers[i])) ||
-                letter->kind != HM_LETTER_CONTROL ||
-                !hm_feed_is_ahead(letter->date, node->trust->date) ||
-                HM_FIND(reached, count, key, hm_id_equal(key, &letter->key))) {
-                continue;
-            }
-            if (!hm_letter_is_signed(letter)) {
-                return false;
-            }
-            if (hm_id_equal(&letter->key, &node->signer)) {
-                return true;
-            }
-            reached[count++] = letter->key;
-        }
-    }
-    return false;
-}
-
-/* The first list is believed as the first answer to a join is. */
 void hm_follow_trust_on_list(struct hm_node *node, const struct hm_peer *from,
                              const struct hm_message *message)
 {
     const struct hm_trusted_nodes *list = &message->trusted_nodes;
-    bool is_answer = hm_joining_is_own_call(node, list->call);
-    bool is_known = hm_trust_is_secure(node) ? hm_trust_is_control(node, &node->signer) : is_answer;
-
-    if (hm_id_is_none(&node->signer) || node->is_revoked ||
-        !(is_known || is_introduced(node, list))) {
+    bool had_list = hm_trust_has_list(node);
+    bool is_known =
+        list->cluster == node->trust->cluster && hm_trust_is_control(node, &node->signer);
+    if (node->is_revoked || (node->cluster != 0 && list->cluster != node->cluster) ||
+        !(is_known || hm_trust_is_certified(node, list->cluster, list->certificate))) {
         return;
     }
     hm_trust_take(node, list);
-    node->trust->is_confirmed = node->trust->is_confirmed || is_answer;
+    if (!hm_trust_is_control(node, &node->signer) && !is_known) {
+        return; /* a former control node, whose list is older */
+    }
+    if (hm_joining_is_own_call(node, list->call)) {
+        node->provenance.trusted = HM_STATE_FROM_CONTROL;
+    }
     node->trust->look_at = node->now;
-    if (!is_known) {
-        hm_act_log(node, HM_LOG_INFO, "control node key endorsed", "addr=%s",
+    if (!is_known && had_list) {
+        hm_act_log(node, HM_LOG_INFO, "control certificate accepted", "addr=%s",
                    HM_ADDR_TEXT(&from->addr));
         node->upward->asks(node, &from->addr);
     }
@@ -103,12 +60,11 @@ void hm_follow_trust_on_list(struct hm_node *node, const struct hm_peer *from,
  * has borrowed. So it starts again. */
 static void hear_control(struct hm_node *node, const struct hm_joined *digest)
 {
-    node->borrowing.was_let_in |= digest->status == HM_OK && digest->whole;
-    node->borrowing.is_kept_out = hm_joining_obstacle_of(digest->status) != NULL;
+    node->refusal = hm_joining_obstacle_of(digest->status) ? (enum hm_status)digest->status : HM_OK;
     bool is_astray = digest->status == HM_OK && digest->generation != node->generation &&
                      digest->generation >> 32 <= node->generation >> 32 &&
                      digest->members_place.epoch >= node->trust->date.epoch;
-    if ((node->borrowing.is_kept_out || is_astray) && hm_bootstrap_borrows(node) &&
+    if ((node->refusal != HM_OK || is_astray) && hm_bootstrap_borrows(node) &&
         node->phase < HM_PHASE_STOPPING) {
         hm_act_log(node, HM_LOG_WARN,
                    is_astray ? "unverified control plane generation was wrong"
@@ -127,18 +83,7 @@ bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_peer *fr
     if (is_control && hm_joining_is_own_call(node, digest->call)) {
         hear_control(node, digest);
     }
-    if (hm_trust_awaits_another(node) && digest->status == HM_OK) {
-        if (digest->whole && hm_joining_is_own_call(node, digest->call)) {
-            hm_joining_distrust(node, &from->addr);
-        }
-        return false;
-    }
-    /* Others that have missed `control secure` still take this node for a member. */
-    if ((node->trust->was_refused || node->trust->first_count) && !hm_trust_is_secure(node) &&
-        digest->status == HM_OK && !digest->whole) {
-        return false;
-    }
-    if (!hm_trust_is_secure(node) || digest->status != HM_OK || is_control) {
+    if (digest->status != HM_OK || is_control) {
         return true;
     }
     if (!hm_joining_is_own_call(node, digest->call)) {
@@ -156,8 +101,10 @@ bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_peer *fr
         digest->generation == node->generation ||
         (!node->generation && epoch > HM_EPOCH_FIRST && epoch <= node->trust->date.epoch);
     bool takes = sender && !node->is_revoked && hm_joining_is_unanswered(node) &&
-                 !node->borrowing.is_kept_out && digest->cluster == node->cluster && is_same;
-    node->trust->is_confirmed = node->trust->is_confirmed && !takes;
+                 node->refusal == HM_OK && digest->cluster == node->cluster && is_same;
+    if (takes) { /* the list may be outdated, since no control node responds */
+        node->provenance.trusted = HM_STATE_FROM_DISK;
+    }
     return takes;
 }
 
@@ -199,8 +146,7 @@ void hm_follow_trust_on_member(struct hm_node *node, const struct hm_event *even
     bool is_new = member->feeds && hm_members_find(members, &member->id) && !is_listed &&
                   (node->carries_state || list_lacks_role_of(node, member));
     /* One that is a plain host now must lend nothing at the next start. */
-    if (hm_trust_is_secure(node) && !node->is_control &&
-        (is_new || (is_listed && !member->feeds))) {
+    if (!node->is_control && (is_new || (is_listed && !member->feeds))) {
         hm_follow_trust_on_event(node, event);
     }
 }
@@ -210,7 +156,7 @@ bool hm_follow_trust_waits(const struct hm_node *node, struct hm_buf *roles)
     struct hm_label labels[HM_NODE_ROLES_MAX];
     struct hm_member own = hm_peers_own_member(node, labels);
     const struct hm_member *known = hm_members_find(&node->view->members, &node->id);
-    if (!hm_trust_is_secure(node) || !known) {
+    if (!known) {
         return false;
     }
     return hm_permits_put_lacking(&own, known, roles);
@@ -235,8 +181,8 @@ static bool follow_control(struct hm_node *node)
 {
     const struct hm_trust *trust = node->trust;
     bool may = hm_trust_is_control(node, &trust->key.id);
-    if (!trust->is_confirmed || !node->config.durable || node->gives_up_control ||
-        !(may ? trust->withholds_control : node->is_control)) {
+    if (node->provenance.trusted != HM_STATE_FROM_CONTROL || !node->config.durable ||
+        node->gives_up_control || !(may ? trust->withholds_control : node->is_control)) {
         return false;
     }
     hm_act_log(node, HM_LOG_INFO, may ? "role control allowed" : "role control not allowed",
@@ -253,15 +199,16 @@ static void tick_trust(struct hm_node *node)
     if (node->now < trust->look_at) {
         return;
     }
-    trust->look_at = hm_trust_is_secure(node) || trust->asks_left ? node->now + LOOK_MS : HM_NEVER;
+    trust->look_at = node->now + LOOK_MS;
     if (trust->asks_left < ASKS && !hm_feed_is_ahead(trust->wanted, trust->date)) {
         trust->asks_left = 0; /* it has asked once, as the list may be ahead of the log */
     }
     bool waits = hm_follow_trust_waits(node, &roles);
-    if (hm_trust_is_secure(node) && follow_control(node)) {
+    if (follow_control(node)) {
         return;
     }
     if (node->is_control) {
+        hm_root_key_transfer_request(node);
         if (waits && may_have_more(node)) {
             node->event_log->start_is_told = false;
         }
@@ -269,7 +216,7 @@ static void tick_trust(struct hm_node *node)
         trust->asks_left -= trust->asks_left > 0;
         trust->asks_at = node->now + LOOK_MS;
         hm_known_members_want_fresh(node, 0);
-    } else if (hm_trust_is_secure(node) && !trust->is_confirmed) {
+    } else if (node->provenance.trusted != HM_STATE_FROM_CONTROL) {
         hm_known_members_want_fresh(node, LOOK_MS);
     }
 }
@@ -277,11 +224,6 @@ static void tick_trust(struct hm_node *node)
 static hm_ms trust_deadline(const struct hm_node *node)
 {
     return node->trust->look_at;
-}
-
-static void start_trust(struct hm_node *node)
-{
-    node->trust->look_at = hm_trust_is_secure(node) ? node->now : HM_NEVER;
 }
 
 static void free_trust(struct hm_node *node)
@@ -294,7 +236,6 @@ static void free_trust(struct hm_node *node)
 
 const struct hm_part hm_part_trust = {
     .size = sizeof(struct hm_trust),
-    .start = start_trust,
     .phases = HM_IN(MEMBER),
     .tick = tick_trust,
     .deadline = trust_deadline,

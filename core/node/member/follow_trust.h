@@ -1,4 +1,4 @@
-/* A member of a secure cluster follows the list of trusted nodes, and waits for roles that are not
+/* A member follows the list of trusted nodes, and waits for roles that are not
  * allowed to it yet. */
 #pragma once
 

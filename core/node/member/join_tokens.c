@@ -131,12 +131,12 @@ void hm_join_tokens_enrolled(struct hm_node *node, const struct hm_call *call,
                              const struct hm_submitted *submitted)
 {
     log_enrolled(node, call, submitted);
-    if (submitted->status != HM_OK) {
+    if (submitted->data.size == 0) { /* not the leader's decision, so it has no signature */
         answer_joiner(node, call->user, (enum hm_status)submitted->status, submitted->reason);
     } else {
         hm_act_add(node, &(struct hm_act){.kind = HM_ACT_ENROLLED,
                                           .number = call->user,
-                                          .status = HM_OK,
+                                          .status = (enum hm_status)submitted->status,
                                           .bytes = submitted->data});
     }
 }

@@ -31,9 +31,6 @@
 #define ANSWER_MS        1000u /* an address that has not answered by then is skipped */
 #define APPLY_MS         10u   /* gap between two looks whether the log is applied */
 #define PROVED_MS        5000u /* how long no reason of others replaces that of a trusted control node */
-#define FIRST_AGAIN_MS   200u   /* longest delay before a first control node is asked again */
-#define FIRST_ALONE_MS   60000u /* pause in which no address under join: is asked */
-#define NAMED_MS         5000u  /* join: is asked for so long between two such pauses */
 #define WANTED_MAX       32u
 
 struct hm_joining {
@@ -60,7 +57,6 @@ struct hm_joining {
     struct hm_buf why;    /* why the join was refused, by the last answer; empty: no answer yet */
     const char *obstacle; /* the same as a word; NULL: it has none */
     uint32_t next_lender; /* counts from the end of the trusted nodes */
-    hm_ms named_at;       /* no address under join: is asked before; see prefer_first_controls() */
     hm_ms proved_until;   /* see PROVED_MS */
 };
 
@@ -193,8 +189,8 @@ static void let_self_in(struct hm_node *node)
     (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
 }
 
-/* May that node be asked to let this one in? Whom it asks it believes. So it asks hosts only when
- * nobody else has answered for a while. */
+/* Is that node worth a join request? A host can only forward the request, so hosts are tried only
+ * when no other node has answered for a while. */
 static bool lets_in(const struct hm_node *node, const struct hm_id *id)
 {
     return node->is_control || hm_permissions_has_rights(node, id) ||
@@ -243,10 +239,6 @@ static bool next_known(struct hm_node *node, struct hm_addr *out)
         *out = hm_moved_voters_whereabouts(node, &leader).addr;
         return true;
     }
-    if (node->trust->first_count) {
-        *out = node->trust->nodes[node->joining->next_known++ % node->trust->first_count].addr;
-        return true;
-    }
     size_t count = node->known_count + node->trust->count + node->view->members.count;
     for (size_t tries = 0; tries < count; tries++) {
         *out = known_address(node, node->joining->next_known++ % count);
@@ -285,7 +277,7 @@ static bool ask_next(struct hm_node *node)
     struct hm_joining *joining = node->joining;
     struct hm_addr known = {0};
     bool is_known = next_known(node, &known);
-    bool is_named = node->now >= joining->named_at && next_named(node, &joining->asked);
+    bool is_named = next_named(node, &joining->asked);
     if (is_named) {
         (void)hm_joining_ask(node, &(struct hm_peer){.addr = joining->asked});
     }
@@ -293,7 +285,7 @@ static bool ask_next(struct hm_node *node)
         joining->asked = is_named ? joining->asked : known;
         (void)hm_joining_ask(node, &(struct hm_peer){.addr = known});
     }
-    if (hm_trust_is_secure(node) && !node->is_control && joining->backoff_ms > BACKOFF_FIRST_MS) {
+    if (hm_trust_has_list(node) && !node->is_control && joining->backoff_ms > BACKOFF_FIRST_MS) {
         ask_trusted(node);
     }
     return is_named || is_known;
@@ -321,32 +313,16 @@ bool hm_joining_is_unanswered(const struct hm_node *node)
     return node->phase == HM_PHASE_JOINING && node->now >= node->joining->began_at + ANSWER_MS;
 }
 
-/* An unknown leader has admitted this node. A first control node confirms that only until the node
- * is found dead, so it is asked soon. The addresses under join: pause, since they would have the
- * node admitted and removed again. The answer may be forged, so it never extends a pause. */
-static void prefer_first_controls(struct hm_joining *joining, hm_ms now)
-{
-    joining->backoff_ms = BACKOFF_FIRST_MS;
-    joining->ask_at = hm_min(joining->ask_at, now + FIRST_AGAIN_MS);
-    if (joining->named_at == 0 || now >= joining->named_at + NAMED_MS) {
-        joining->named_at = now + FIRST_ALONE_MS;
-    }
-}
-
 void hm_joining_distrust(struct hm_node *node, const struct hm_addr *addr)
 {
     char text[384];
     snprintf(text, sizeof text,
-             "%s responds as a control node, but no trusted control node has endorsed its key. If "
-             "%sthe cluster was restored there without a control node's key, create a token there "
-             "and run `hivemind join TOKEN` here",
-             HM_ADDR_TEXT(addr),
-             node->trust->first_count ? "the trusted control nodes are lost, or " : "");
-    if (node->trust->first_count) {
-        prefer_first_controls(node->joining, node->now);
-    }
+             "%s responds as a control node, but has no valid control certificate or has an older "
+             "state than this node. Check that `hivemind status` there shows `root_key present`. "
+             "If the cluster was restored there, run `hivemind control recover` there",
+             HM_ADDR_TEXT(addr));
     node->joining->by_datagram = node->joining->by_stream = true; /* so no firewall is blamed */
-    if (hm_joining_is_unanswered(node) || node->trust->first_count) {
+    if (hm_joining_is_unanswered(node)) {
         keep_reason(node, hm_bytes_of_text(text), "trust");
     }
 }
@@ -419,7 +395,7 @@ void hm_joining_on_reach(struct hm_node *node, const struct hm_peer *from,
 {
     bool stream = message->kind == HM_MSG_reach_stream;
     uint64_t call = stream ? message->reach_stream.call : message->reach_datagram.call;
-    /* The leader of a secure cluster has a secret above the lowest 16 bits, which only this address
+    /* The leader has a secret above the lowest 16 bits, which only this address
      * hears.
      */
     uint64_t last = node->joining->last_call;
@@ -543,9 +519,9 @@ void hm_joining_adopt(struct hm_node *node, const struct hm_joined *digest)
 {
     node->cluster = digest->cluster;
     hm_generation_take(node, digest->generation);
-    /* Control nodes learn the members from the log. Those that a control node of a secure cluster
-     * has told do not give way to those of another node. */
-    if (!node->is_control && (digest->whole || !node->borrowing.was_let_in)) {
+    /* Control nodes learn the members from the log. Unverified members never replace the members
+     * from a control node. */
+    if (!node->is_control && (digest->whole || node->provenance.members != HM_STATE_FROM_CONTROL)) {
         hm_known_members_take_digest(node, digest);
     }
     hm_data_keep_identity(node);
@@ -558,12 +534,6 @@ void hm_joining_become_member(struct hm_node *node)
     hm_outgoing_stream_lost(node, NULL); /* others have refused what came from no member */
     hm_founding_end_mark(node);
     hm_buf_fini(&node->joining->why);
-    node->trust->was_refused = false;
-    node->joining->named_at = 0;
-    if (node->trust->first_count) { /* the cluster is open, or this node goes by its log */
-        node->trust->first_count = 0;
-        hm_data_drop_file(node, HM_NODE_TRUSTED_FILE);
-    }
     hm_act_log(node, HM_LOG_INFO, "member", "name=%s cluster=%016llx members=%llu",
                node->config.name.text, (unsigned long long)node->cluster,
                (unsigned long long)node->view->total);
@@ -666,16 +636,6 @@ static void hear_reason(struct hm_node *node, enum hm_status status, struct hm_b
     }
 }
 
-/* Does this call answer the last question for a slice? True once for each question: a control node
- * that is not known here may have sent the answer, or a forger. */
-static bool answers_seeking(struct hm_node *node, uint64_t call)
-{
-    struct hm_slices *slices = node->slices;
-    bool answers = call >= slices->fresh_call && slices->answered_call != slices->fresh_call;
-    slices->answered_call = answers ? slices->fresh_call : slices->answered_call;
-    return answers;
-}
-
 /* The answer to a join that this node sent as a member. A revoked node that probes no control node
  * hears of it in no other way. A control node sends one when it has no leader (see notice_removal
  * in core/node/control/event_log.c): if the log was recovered without it, or the leader does not
@@ -686,12 +646,6 @@ static void check_membership(struct hm_node *node, const struct hm_peer *from,
     if (!node->is_control && digest->status == HM_CONFLICT && !node->is_revoked &&
         hm_trust_is_control(node, &node->signer)) {
         hm_phase_enter(node, HM_PHASE_JOINING, "refused as revoked");
-    } else if (!node->is_control && digest->status == HM_REMOVED && !hm_trust_is_secure(node) &&
-               (hm_permissions_is_control(node, &from->id) ||
-                answers_seeking(node, digest->call))) {
-        /* It has missed `control secure`. A secure node gets this answer also for an impostor. */
-        node->trust->was_refused = true;
-        hm_phase_enter(node, HM_PHASE_JOINING, "refused by a secure cluster");
     }
     if (!node->control.raft || hm_raft_has_quorum(node->control.raft, node->now)) {
         return;
@@ -736,8 +690,6 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_peer *from,
         return;
     }
     if (digest->status != HM_OK) {
-        node->trust->was_refused |= !hm_trust_is_secure(node) &&
-                                    (digest->status == HM_REMOVED || digest->status == HM_CONFLICT);
         hear_reason(node, (enum hm_status)digest->status, digest->reason, true);
         return;
     }

@@ -151,7 +151,7 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
     struct hm_records records = view->records;
     struct hm_feed *feed = &node->feeds[HM_FEED_MEMBERS];
     /* A feed that is at this place keeps its events, for neighbours that are behind. */
-    bool goes_on = feed->started && !feed->gave_up && !node->borrowing.members &&
+    bool goes_on = feed->started && !feed->gave_up && !hm_trust_borrows_members(node) &&
                    node->now >= node->strict_until &&
                    feed->place.epoch == digest->members_place.epoch &&
                    feed->place.position == digest->members_place.position &&
@@ -184,7 +184,7 @@ void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *
     hm_free(before);
     node->slices->fresh_by_joining = node->slices->fresh_by_joining && !digest->whole;
     node->slices->outrun_since = 0;
-    node->borrowing.members = !digest->whole;
+    node->provenance.members = digest->whole ? HM_STATE_FROM_CONTROL : HM_STATE_FROM_PEER;
     start_slice(node, &view->members, digest->whole);
     forget_useless(node);
     if (!goes_on) {
@@ -385,7 +385,7 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
     struct hm_place ours = hm_feed_place(&node->feeds[HM_FEED_MEMBERS]);
     if (node->is_control || !hm_feed_is_ahead(ours, digest->members_place) ||
         (digest->whole && hm_trust_borrows_members(node) &&
-         (!node->consumes || node->borrowing.has_quorum))) {
+         (!node->consumes || hm_bootstrap_found_quorum(node)))) {
         return false;
     }
     if (node->consumes && node->phase == HM_PHASE_MEMBER &&

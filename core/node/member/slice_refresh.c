@@ -31,7 +31,7 @@ static void seek(struct hm_node *node)
     uint64_t join_count = node->config.join_count;
     bool found = hm_peers_pick_control(node, 0, &peer);
     peer = hm_moved_voters_whereabouts(node, &peer);
-    if (hm_trust_is_secure(node) && hm_random_chance(&node->random, 500)) {
+    if (hm_trust_has_list(node) && hm_random_chance(&node->random, 500)) {
         /* The members that this node knows may be false. */
         uint64_t at = hm_random_below(&node->random, node->trust->count);
         peer = (struct hm_peer){.addr = node->trust->nodes[at].addr};
@@ -120,7 +120,7 @@ static bool knows_members(const struct hm_node *node, const struct hm_joined *di
     const struct hm_view *view = node->view;
     HM_LOCAL(hm_buf, known);
     HM_LOCAL(hm_buf, told);
-    bool same = !node->borrowing.members && view->members.count == digest->members_count &&
+    bool same = !hm_trust_borrows_members(node) && view->members.count == digest->members_count &&
                 view->epoch == digest->members_place.epoch &&
                 view->members_position == digest->members_place.position;
     for (uint32_t i = 0; i < digest->members_count && same; i++) {
@@ -143,8 +143,8 @@ bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *di
 {
     /* A control node of a secure cluster answers a join that was passed on by asking for another.
      */
-    bool is_later = hm_trust_is_secure(node) && digest->call > node->slices->fresh_call &&
-                    hm_joining_is_own_call(node, digest->call);
+    bool is_later =
+        digest->call > node->slices->fresh_call && hm_joining_is_own_call(node, digest->call);
     /* Others can make this node send joins, and each answer would replace all members. */
     bool is_unasked =
         node->slices->fresh_can_wait && node->slices->answered_call == node->slices->fresh_call;
@@ -182,7 +182,7 @@ static void plan_renewal(struct hm_node *node)
 {
     if (hm_trust_borrows_members(node)) {
         hm_known_members_want_fresh(node, 0);
-    } else if (node->trust->is_confirmed || !hm_trust_is_secure(node)) {
+    } else if (node->provenance.trusted == HM_STATE_FROM_CONTROL) {
         hm_known_members_want_fresh(node, RENEW_MS);
     }
     if (node->feeds[HM_FEED_MEMBERS].rounds_in_vain == ROUNDS_IN_VAIN) {

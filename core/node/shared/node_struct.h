@@ -10,13 +10,13 @@
 #include "core/engine/swim.h"
 #include "core/log/logs.h"
 #include "core/node/shared/act_queue.h"
-#include "core/node/shared/borrowing.h"
 #include "core/node/shared/callbacks.h"
 #include "core/node/shared/data_directory.h"
 #include "core/node/shared/generation.h"
 #include "core/node/shared/incoming_requests.h"
 #include "core/node/shared/module_inside.h"
 #include "core/node/shared/part.h"
+#include "core/node/shared/provenance.h"
 #include "core/state/state.h"
 
 /* Feeds, by their numbers on the wire. */
@@ -96,7 +96,10 @@ struct hm_node {
     struct hm_slice slice;
     struct hm_swim swim;
     uint64_t state_as_of_ms; /* Unix time of the copy from the disk that is served; 0: none is */
-    struct hm_borrowing borrowing;
+    struct hm_provenances provenance;
+    /* Why the last trusted control node that answered a join refused this node; HM_OK: it did not.
+     */
+    enum hm_status refusal;
     /* It was told false events of members: see hm_permissions_tells_members. */
     hm_ms doubts_until;
     /* Its copy of the state had false events, or may have: until then only control nodes tell it
@@ -151,7 +154,7 @@ struct hm_node {
  */
 static inline bool hm_node_is_refused(const struct hm_node *node)
 {
-    return node->phase == HM_PHASE_JOINING && node->borrowing.is_kept_out;
+    return node->phase == HM_PHASE_JOINING && node->refusal != HM_OK;
 }
 
 /* A part that is not busy is not ticked, pumped or asked for its deadline. All parts are busy at

@@ -135,10 +135,20 @@ bool hm_node_knows(const struct hm_node *node, const struct hm_id *id, const str
            rank_of(node, id, key_id, &had) <= PERMITTED;
 }
 
+static bool is_root_key(struct hm_bytes payload)
+{
+    struct hm_reader in = hm_reader_of(payload);
+    struct hm_peer sender;
+    return hm_envelope_get(&in, &sender) && hm_get_varint(&in) == HM_MSG_root_key_reply;
+}
+
 enum hm_status hm_node_judge_receiver(const struct hm_node *node, const struct hm_id *id,
                                       const struct hm_id *key_id, struct hm_bytes payload)
 {
     uint8_t had = 0;
+    if (is_root_key(payload) && !hm_trust_is_control(node, key_id)) {
+        return HM_DENIED;
+    }
     enum rank rank = rank_of(node, id, key_id, &had);
     if (rank == READER || may_receive(rank, payload, had & HM_HAD_CONTROL)) {
         return HM_OK;

@@ -23,7 +23,6 @@ static const struct hm_disk_file *find_file(const struct hm_disk_file *files, si
 
 static void set_list(struct hm_trust *trust, const struct hm_trusted_nodes *list)
 {
-    trust->first_count = 0;
     trust->nodes = hm_resize(trust->nodes, list->nodes_count, sizeof *trust->nodes);
     memcpy(trust->nodes, list->nodes, list->nodes_count * sizeof *trust->nodes);
     trust->count = list->nodes_count;
@@ -50,21 +49,36 @@ static bool recall_key(struct hm_node *node, const struct hm_disk_file *file)
     return good;
 }
 
-static bool recall_list(struct hm_trust *trust, struct hm_bytes content)
+/* Ignores a list that was stored under another root key: the holder of that key could have sent a
+ * list with any nodes, and with a date that no true list ever reaches. */
+static void recall_list(struct hm_node *node, struct hm_bytes content)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
-    bool good = hm_data_get_checked(content, HM_MSG_trusted_nodes, &arena, &message) &&
-                message.trusted_nodes.nodes_count > 0;
-    if (good) {
-        set_list(trust, &message.trusted_nodes);
-        trust->owner = message.trusted_nodes.own;
+    const struct hm_bytes root = {node->config.roots.keys[0], HM_PUBLIC_KEY_BYTES};
+    if (!hm_data_get_checked(content, HM_MSG_trusted_nodes, &arena, &message)) {
+        hm_act_log(node, HM_LOG_WARN, "ignoring corrupt file",
+                   "file=" HM_NODE_TRUSTED_FILE " next=\"waiting for a control node\"");
+    } else if (message.trusted_nodes.nodes_count &&
+               hm_bytes_equal(message.trusted_nodes.root, root)) {
+        set_list(node->trust, &message.trusted_nodes);
+        node->provenance.trusted = HM_STATE_FROM_DISK;
     }
-    if (good && trust->cluster == 0) {
-        trust->first_count = trust->count;
-        trust->count = 0;
+}
+
+/* The configured root key takes precedence over the file in the data directory. */
+static void recall_root_key(struct hm_node *node, const struct hm_disk_file *file)
+{
+    struct hm_root_key *root = &node->trust->root;
+    if (node->config.root_key) {
+        *root = *node->config.root_key;
+    } else if (file && (hm_root_key_parse(file->content, root) != HM_OK ||
+                        !hm_roots_include(&node->config.roots, root))) {
+        hm_root_key_fini(root);
+        hm_act_log(node, HM_LOG_WARN, "ignoring invalid root key",
+                   "file=" HM_NODE_ROOT_KEY_FILE " reason=\"the file is corrupt or does not belong "
+                   "to the cluster key\" next=\"fetching the key from another control node\"");
     }
-    return good;
 }
 
 enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *files, size_t count,
@@ -81,19 +95,10 @@ enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *
                              "remove it to join with a new key");
         return HM_DAMAGED;
     }
-    if (list && !recall_list(trust, list->content)) {
-        hm_buf_printf(
-            error,
-            "the file " HM_NODE_TRUSTED_FILE
-            " in the data directory is corrupt. If you remove the file, the node trusts the first "
-            "control node that responds. A control node then needs its original " HM_NODE_KEY_FILE
-            ": if that file is also lost, restore it from the daily backup first, or move the data "
-            "directory away");
-        return HM_DAMAGED;
+    if (list) {
+        recall_list(node, list->content);
     }
-    if (node->config.root_key) {
-        trust->root = *node->config.root_key;
-    }
+    recall_root_key(node, find_file(files, count, HM_NODE_ROOT_KEY_FILE));
     if (node->config.token) {
         message = HM_MSG(signed_letter, {.kind = HM_LETTER_JOINS, .key = trust->key.id});
         hm_letter_sign(node->config.token, &message.signed_letter.letter, &arena);
@@ -112,48 +117,72 @@ bool hm_trust_has_lost_key(struct hm_node *node)
     if (trust->cluster != node->cluster) {
         trust->count = 0;
         trust->date = (struct hm_place){0};
+        node->provenance.trusted = HM_STATE_FROM_NOWHERE;
     }
     return !hm_id_fits(&node->id, &trust->key.id);
 }
 
-struct hm_message hm_trust_list(const struct hm_node *node, uint64_t call)
+/* The message points into the node. */
+static struct hm_message build_list(const struct hm_node *node)
 {
     const struct hm_trust *trust = node->trust;
-    return HM_MSG(trusted_nodes, .call = call, .cluster = trust->cluster, .date = trust->date,
-                  .own = trust->key.id, .nodes = trust->nodes, .nodes_count = trust->count,
-                  .revoked = node->trust->revoked, .revoked_count = trust->revoked_count);
+    return HM_MSG(trusted_nodes, .cluster = trust->cluster, .date = trust->date,
+                  .nodes = trust->nodes, .nodes_count = trust->count);
 }
 
-void hm_trust_keep(struct hm_node *node)
+static void save_list(struct hm_node *node)
 {
     HM_LOCAL(hm_buf, bytes);
-    struct hm_message message = hm_trust_list(node, 0);
-    if (hm_trust_is_secure(node)) {
-        hm_data_put_checked(&bytes, &message);
-        hm_data_keep_file(node, HM_NODE_TRUSTED_FILE, hm_buf_view(&bytes));
+    struct hm_message message = build_list(node);
+    message.trusted_nodes.root = (struct hm_bytes){node->config.roots.keys[0], HM_PUBLIC_KEY_BYTES};
+    hm_data_put_checked(&bytes, &message);
+    hm_data_keep_file(node, HM_NODE_TRUSTED_FILE, hm_buf_view(&bytes));
+}
+
+/* ---- control certificates ---- */
+
+struct hm_bytes hm_trust_certify(const struct hm_node *node, uint64_t cluster,
+                                 uint8_t out[HM_SIGNATURE_BYTES])
+{
+    if (!hm_root_key_is_set(&node->trust->root)) {
+        return (struct hm_bytes){0};
     }
+    hm_certificate_issue(&node->trust->root, cluster, &node->trust->key.id, out);
+    return (struct hm_bytes){out, HM_SIGNATURE_BYTES};
+}
+
+bool hm_trust_is_certified(const struct hm_node *node, uint64_t cluster,
+                           struct hm_bytes certificate)
+{
+    return !hm_id_is_none(&node->signer) &&
+           hm_certificate_verify(&node->config.roots, cluster, &node->signer, certificate);
 }
 
 /* ---- the list ---- */
 
+void hm_trust_send_list(struct hm_node *node, const struct hm_peer *to, uint64_t call)
+{
+    uint8_t certificate[HM_SIGNATURE_BYTES];
+    struct hm_message message = build_list(node);
+    if (node->is_control && hm_trust_has_list(node)) {
+        message.trusted_nodes.call = call;
+        message.trusted_nodes.certificate =
+            hm_trust_certify(node, node->trust->cluster, certificate);
+        hm_act_send_stream(node, to, &message);
+    }
+}
+
+static bool is_newer(const struct hm_trust *trust, const struct hm_trusted_nodes *list)
+{
+    return list->cluster != 0 &&
+           (list->cluster != trust->cluster || hm_feed_is_ahead(list->date, trust->date));
+}
+
 void hm_trust_take(struct hm_node *node, const struct hm_trusted_nodes *list)
 {
-    struct hm_trust *trust = node->trust;
-    if (list->nodes_count && hm_feed_is_ahead(list->date, trust->date)) {
-        if (!hm_trust_is_secure(node)) {
-            hm_act_log(node, HM_LOG_INFO, "cluster is secure", "key=%s",
-                       HM_ID_TEXT(&node->trust->key.id));
-        }
+    if (list->nodes_count && is_newer(node->trust, list)) {
         set_list(node->trust, list);
-        hm_trust_keep(node);
-        return;
-    }
-    HM_EACH(list->revoked, list->revoked_count, key) {
-        const struct hm_node_with_key *found = hm_trust_find_key(node, &key->id);
-        if (found && trust->count > 1) {
-            trust->nodes[found - trust->nodes] = trust->nodes[--trust->count];
-            hm_trust_keep(node);
-        }
+        save_list(node);
     }
 }
 
@@ -177,11 +206,9 @@ void hm_trust_renew(struct hm_node *node)
     uint32_t others[TRUSTED_MAX - CONTROLS_MAX];
     struct hm_trusted_nodes list = {
         .cluster = view->cluster, .date = {view->epoch, view->index}, .nodes = nodes};
-    if (!trust->is_outdated || !node->control.state || !hm_feed_is_ahead(list.date, trust->date) ||
-        !hm_state_is_secure(node->control.state)) {
+    if (!trust->is_outdated || !node->control.state || !is_newer(trust, &list)) {
         return;
     }
-    trust->revoked_count = 0;
     add_control_nodes(node, &list);
     struct hm_range keys = hm_permits_range(view, "key");
     for (size_t i = keys.first; i < keys.end && list.nodes_count < CONTROLS_MAX; i++) {
@@ -189,10 +216,8 @@ void hm_trust_renew(struct hm_node *node)
         struct hm_id key;
         bool is_control = hm_permits_read(view->records.items[i], &arena, &permit, &key) &&
                           hm_roles_have(permit.roles, permit.roles_count, "control");
-        if (is_control && permit.revoked && trust->revoked_count < HM_COUNT(trust->revoked)) {
-            trust->revoked[trust->revoked_count++].id = key;
-        } else if (is_control && !permit.revoked &&
-                   !HM_FIND(nodes, list.nodes_count, one, hm_id_equal(&one->key, &key))) {
+        if (is_control && !permit.revoked &&
+            !HM_FIND(nodes, list.nodes_count, one, hm_id_equal(&one->key, &key))) {
             nodes[list.nodes_count++] =
                 (struct hm_node_with_key){.key = key, .addr = permit.addr, .control = true};
         }
@@ -208,8 +233,9 @@ void hm_trust_renew(struct hm_node *node)
         }
     }
     hm_trust_take(node, &list);
-    trust->is_outdated = trust->is_confirmed = false;
-    trust->letters_at = trust->look_at = node->now;
+    node->provenance.trusted = HM_STATE_FROM_DISK;
+    trust->is_outdated = false;
+    trust->look_at = node->now;
 }
 
 /* ---- who speaks ---- */
@@ -232,18 +258,11 @@ bool hm_trust_is_control(const struct hm_node *node, const struct hm_id *key)
     return found && found->control;
 }
 
-bool hm_trust_awaits_another(const struct hm_node *node)
-{
-    const struct hm_trust *trust = node->trust;
-    return trust->first_count &&
-           !HM_FIND(trust->nodes, trust->first_count, one, hm_id_equal(&one->key, &node->signer));
-}
-
 bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out)
 {
     const struct hm_trust *trust = node->trust;
     bool found = hm_peers_pick_control(node, 0, out);
-    if (!hm_trust_is_secure(node) || node->is_control) {
+    if (!hm_trust_has_list(node) || node->is_control) {
         return found;
     }
     const struct hm_node_with_key *listed = HM_FIND(
@@ -265,8 +284,7 @@ bool hm_trust_pick_control(struct hm_node *node, struct hm_peer *out)
 
 void hm_trust_ask(struct hm_node *node, const struct hm_peer *stranger)
 {
-    if (hm_trust_is_secure(node) &&
-        hm_generation_may_tell(node, &stranger->id, HM_MSG_trusted_ask)) {
+    if (hm_generation_may_tell(node, &stranger->id, HM_MSG_trusted_ask)) {
         hm_act_send(node, stranger, &HM_MSG(trusted_ask, .cluster = node->cluster));
     }
 }
