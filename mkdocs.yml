@@ -114,3 +114,4 @@ nav:
       - Node keys: security/node-keys.md
       - Threat model: security/threat-model.md
       - Rotate the cluster key: security/rotate-cluster-key.md
+      - Compromised control node: security/compromised-control-node.md

@@ -113,6 +113,8 @@ const struct hm_topic hm_topics[] = {
     {"keys", "security/node-keys.md", NULL, "authorize and revoke nodes"},
     {"threat-model", "security/threat-model.md", NULL, "what a compromised node can do"},
     {"cluster-key", "security/rotate-cluster-key.md", NULL, "rotate the cluster key"},
+    {"compromised-control-node", "security/compromised-control-node.md", NULL,
+     "recover from a compromised control node"},
     {0},
 };
 

@@ -117,6 +117,7 @@ foreach name : [
     'keys',
     'images',
     'roles_end',
+    'root_key',
     'backup',
     'brake',
     'checks',

@@ -240,7 +240,7 @@ def test_without_the_key():
                 "rm -r /etc/hivemind /var/lib/hivemind/* /etc/nginx/*/*hivemind.conf; systemctl disable hivemind-backup.timer")
         said = one.run("hivemind init --restore /mnt/backups/hivemind-srv-1-0", check=False).stderr
         assert "hivemind help restore" in said, said
-        steps = re.search(r"\n## Restore without the cluster key\n.*?\n\n((?:    [^\n]*\n)+)",
+        steps = re.search(r"\n## Restore without the keys\n.*?\n\n((?:    [^\n]*\n)+)",
                           (SOURCE / "docs/how-to/backup-and-restore.md").read_text(), re.S)[1]
         one.run("mkdir /var/lib/hivemind/earlier; touch /var/lib/hivemind/earlier/dns-keys")
         one.run("set -e\n" + steps.replace("/usr/lib/", "$(dirname $(readlink -f $(command -v hivemind)))/../lib/"))

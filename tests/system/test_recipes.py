@@ -83,7 +83,8 @@ class Recipe:
     def __init__(self, name):
         page, = DOCS.rglob(f"{name}.md")
         text = page.read_text(encoding="utf-8").replace("10.0.0.", "10.9.0.")
-        self.blocks = re.findall(r"^```(\S+)\n(.*?)^```$", text, re.M | re.S)
+        self.blocks = [(language, re.sub(f"^{indent}", "", block, flags=re.M))
+                       for indent, language, block in re.findall(r"^( *)```(\S+)\n(.*?)^\1```$", text, re.M | re.S)]
 
     def __enter__(self):
         return self
@@ -460,7 +461,7 @@ def test_nginx_container():
 def test_cluster_key():
     """DNS and nginx answer all the while, nobody is taken for dead, and the old key is worth nothing."""
     with contextlib.ExitStack() as stack:
-        recipe = stack.enter_context(Recipe("cluster-key"))
+        recipe = stack.enter_context(Recipe("rotate-cluster-key"))
         one, two, three = hosts = [stack.enter_context(machine.Machine(f"m{n}", f"10.9.0.{n}"))
                                    for n in (1, 2, 3)]
         for host in hosts:
@@ -475,7 +476,9 @@ def test_cluster_key():
         three.run("hivemind token create --expires 168h")
         recipe.run(one)
         for host in two, three:
-            host.write("/root/new.key", one.read("/root/new.key"))
+            host.run("mkdir -m 700 /root/new-keys")
+            for path in "/root/new-keys/cluster.key", "/root/new-keys/root.key":
+                host.write(path, one.read(path))
         failed = []
         done = threading.Event()
 
