@@ -204,7 +204,8 @@ static enum hm_status judge_answer(struct asking *asking, struct peer *peer,
     /* Anyone who has seen a token can send an unsigned answer, so the commands are written here. */
     struct hm_bytes reason = hm_text_before_commands(answer->reason);
     struct hm_bytes fallback = hm_bytes_of_text(
-        peer->said == HM_OK ? "accepted, but not by a control node" : hm_status_text(peer->said));
+        peer->said == HM_OK ? "accepted, but the signature or the cluster key is missing"
+                            : hm_status_text(peer->said));
     const char *advice =
         peer->said == HM_NO_QUORUM
             ? ". To see which control nodes are down, run `hivemind control status` on a member"

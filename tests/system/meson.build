@@ -52,7 +52,7 @@ if nginx_module
     ['join', 'plain_full', ['test_founder_without_data', 'test_moved', 'test_renamed', 'test_only_voter_renamed', 'test_nginx_alone',
                             'test_nginx_comes_later', 'test_no_vip_for_an_nginx_that_waits', 'test_life_of_keys',
                             'test_two_joins_at_once',
-                            'test_new_keys_under_a_chosen_name', 'test_a_token_leads_to_its_own_control_plane',
+                            'test_new_keys_under_a_chosen_name',
                             'test_stopped_nodes', 'test_an_nginx_that_is_away_is_listed', 'test_a_repeated_join_adds_no_nginx',
                             'test_the_vip_of_a_revoked_nginx', 'test_restore_reports_cluster_problems']],
     ['clones', 'plain_full', []],

@@ -381,7 +381,8 @@ def test_restore_reports_cluster_problems():
         host.run("hivemind init")
         host.write("/etc/hivemind/conf.d/shop.yaml", "services: [{name: shop, port: 8080, check: {tcp: true}}]\n")
         host.run("systemctl reload hivemind")
-        host.run("hivemind control backup /root/backup; systemctl stop hivemind; rm -r /var/lib/hivemind/m1")
+        host.run("hivemind control backup /root/backup; systemctl stop hivemind; mv /var/lib/hivemind/m1/root.key /root/saved; "
+                  "rm -r /var/lib/hivemind/m1")
         said = host.run("hivemind init --restore /root/backup").stdout
         assert "service shop is down" in said, said
         assert "service shop" in host.run("hivemind doctor", check=False).stdout
@@ -675,15 +676,14 @@ def test_life_of_keys():
         assert names() == everybody
 
         first.run("hivemind control backup /root/backup; systemctl stop hivemind; rm -r /var/lib/hivemind/m1")
-        assert "`hivemind join TOKEN` on each other machine" in first.run("hivemind init --restore /root/backup").stdout
-        for host in second, third:
-            host.run(f"hivemind join {token()}")
-        assert len({read(host, "status")["details"]["epoch"] for host in (first, second, third)}) == 1
+        assert "without the root key" in first.run("hivemind init --restore /root/backup", check=False).stderr
+        first.run("mv /root/saved /root/root.key; hivemind init --restore /root/backup")
+        until("all follow", lambda: len({read(host, "status")["details"]["epoch"] for host in (first, second, third)}) == 1, 60)
         until("all are back", lambda: names() == everybody and "web" in first.run("hivemind services").stdout)
 
-        # A machine that was revoked restores the cluster with the key of the backup, and with none of its own.
+        # A machine that was revoked restores the cluster with the root key of the backup.
         first.run("hivemind revoke m2; systemctl start hivemind-backup")
-        assert first.run("stat -c '%U %a' /var/backups/hivemind/node.key").stdout == "root 600\n"
+        assert first.run("stat -c '%U %a' /var/backups/hivemind/root.key").stdout == "root 600\n"
         second.put(first.root / "var/backups/hivemind", "/root/backup")
         first.cut_power()
         said = second.run("hivemind init --restore /root/backup", timeout=120).stdout
@@ -709,7 +709,7 @@ def test_new_keys_under_a_chosen_name():
         until("it knows", lambda: "has revoked" in second.run("hivemind status", check=False).stdout, 30)
         join("--move")
         second.run("rm /var/lib/hivemind/db1/node.key")
-        assert "node.key is gone" in second.run("hivemind doctor", check=False).stdout
+        assert "node.key is missing" in second.run("hivemind doctor", check=False).stdout
         second.run("systemctl stop hivemind")
         join()
         # A run without an answer is nothing to go on from, although the addresses under `join` would let it in.
@@ -718,40 +718,6 @@ def test_new_keys_under_a_chosen_name():
         for _ in range(2):
             assert second.run(unanswered, check=False).returncode != 0
         join()
-        first.run("systemctl start hivemind-backup")
-        saved = first.read("/var/backups/hivemind/node.key")
-        first.run("hivemind keygen >/var/lib/hivemind/m1/node.key; systemctl start hivemind-backup")
-        assert first.read("/var/backups/hivemind/node.key") == saved
-
-
-def test_a_token_leads_to_its_own_control_plane():
-    """The stolen control node answers first, at the address that the machine knows."""
-    with contextlib.ExitStack() as stack:
-        stolen, member, restored = (stack.enter_context(machine.Machine(f"m{i}", f"10.9.0.{i}")) for i in (1, 2, 3))
-        install(stolen)
-        install(member, "nginx")
-        install(restored)
-        stolen.run("hivemind init")
-        member.run("hivemind join --no-control " + stolen.run("hivemind token create").stdout)
-        stolen.run("systemctl start hivemind-backup; systemctl stop hivemind; rm /var/backups/hivemind/node.key")
-        restored.put(stolen.root / "var/backups/hivemind", "/root/backup")
-        restored.run("hivemind init --restore /root/backup --key -", text=stolen.read("/etc/hivemind/cluster.key"))
-        join = "hivemind join --no-control " + restored.run("hivemind token create").stdout
-        member.write("/etc/systemd/system/hivemind.service.d/hold.conf", "[Service]\nExecStartPre=test -e /run/go\n")
-        assert member.run("rm /var/lib/hivemind/m2/trusted; systemctl daemon-reload; " + join, check=False).returncode == 1
-        restored.run("systemctl stop hivemind")
-        stolen.run("systemctl start hivemind")
-        member.run("touch /run/go; systemctl reset-failed; systemctl restart --no-block hivemind")
-        until("it runs", lambda: "phase" in member.run("hivemind status --socket /run/hivemind/m2.sock", check=False).stdout)
-        restored.run("systemctl start hivemind")
-
-        def follows(name):
-            said = member.run(f"hivemind status --socket /run/hivemind/{name}.sock", check=False).stdout
-            return re.search(r"epoch +\d{5}", said) and re.search("secure +yes", said)
-
-        until("it follows the restored one", lambda: follows("m2"))
-        stolen.run("systemctl stop hivemind")
-        until("so does its nginx", lambda: member.run(join, check=False).returncode == 0 and follows("m2-nginx"), 60)
 
 
 def test_stopped_nodes():

@@ -437,7 +437,7 @@ def test_key_files():
         c1 = cluster.found()
 
         # The only control node keeps its data for the day when the key is back.
-        refuses_to_start_without_key(c1, "restore the file from the daily backup")
+        refuses_to_start_without_key(c1, "restore the file if you have a copy")
         until("it is back", c1.is_healthy)
 
         c2, c3, host = (cluster.admit(*what) for what in (("c2", "control"), ("c3", "control"), ("h1", "host")))
@@ -475,48 +475,12 @@ def test_key_files():
         until("it votes again", lambda: voters(c1) == ["c1", "c2", "c3"] and c3.leader())
 
 
-def test_the_true_key_is_taken_after_a_false_one():
-    with Secure() as cluster:
-        c1 = cluster.found()
-        host, file, backup = cluster.admit("h1", "host"), c1.data / "node.key", cluster.dir / "backup"
-        key, seed = c1.facts()["node_key"], file.read_bytes()
-        done(c1, "control backup", str(backup))
-
-        def works():
-            until("the host writes", lambda: host.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
-            assert c1.facts()["node_key"] == key
-            c1.stop()
-
-        # The node's id shows that its key is lost, also without the list of trusted nodes.
-        c1.stop()
-        file.unlink()
-        (c1.data / "trusted").unlink()
-        assert c1.start().wait() != 0 and c1.logged("node.key is missing")
-        file.write_bytes(seed)
-        c1.start()
-        works()
-
-        # A restore takes the key of a control node, whether that is in the directory or beside the backup.
-        shutil.copy(file, cluster.dir)
-        file.write_text("ab" * 32 + "\n")
-        assert hivemind("control", "restore", backup, "-c", c1.file, "--yes", "--replace").returncode == 0
-        c1.start()
-        works()
-        (cluster.dir / "node.key").write_text("ab" * 32 + "\n")
-        for path in c1.data.iterdir():
-            if path.is_file() and path != file:
-                path.unlink()
-        assert hivemind("control", "restore", backup, "-c", c1.file, "--yes").returncode == 0
-        assert file.read_bytes() == seed
-
-
 def test_a_restore_that_failed_is_repeated():
-    """It still takes an epoch that no restore had before, and keeps the key of the node whose data it replaces."""
+    """It still takes an epoch that no restore had before."""
     with Secure() as cluster:
         c1, backup = cluster.found(), cluster.dir / "backup"
         host = cluster.admit("h1", "host")
         done(c1, "control backup", str(backup))
-        shutil.copy(c1.data / "node.key", cluster.dir)
         c2 = cluster.admit("c2", "control")
         until("the host knows it", lambda: "c2" in host.members())
 
@@ -530,9 +494,7 @@ def test_a_restore_that_failed_is_repeated():
             return until("the host writes", lambda: host.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
 
         c1.stop()
-        seed = (c2.data / "node.key").read_bytes()
         assert not restore(c2, "prlimit", "--fsize=1000") and restore(c2)
-        assert (c2.data / "node.key").read_bytes() == seed
         assert restore(c1) and is_followed()
         assert not restore(c1, "prlimit", "--fsize=1000") and restore(c1) and is_followed()
 
@@ -544,9 +506,7 @@ def test_without_control_nodes():
         backup = c1.data.parent / "backup"
         done(c1, "control backup", str(backup))
         c1.stop()
-        old = c1.data.rename(c1.data.parent / "old")
-        c1.data.mkdir(mode=0o700)
-        (old / "node.key").rename(c1.data / "node.key")
+        shutil.rmtree(c1.data)
         restored = hivemind("control", "restore", backup, "-c", c1.file, "--yes")
         assert restored.returncode == 0, restored
         until("it is restored", c1.start().is_healthy)
@@ -596,26 +556,18 @@ def test_nodes_that_do_not_follow_a_restore_say_so():
     with Secure() as cluster:
         c1 = cluster.found()
         early = cluster.admit("h1", "host")
-        backup, key = c1.data.parent / "backup", (c1.data / "node.key").read_bytes()
+        backup = c1.data.parent / "backup"
         done(c1, "control backup", str(backup))
         late = cluster.admit("h2", "host")
 
-        def restore(with_key):
+        def restore():
             c1.kill()
             shutil.rmtree(c1.data)
-            c1.data.mkdir(mode=0o700)
-            if with_key:
-                (c1.data / "node.key").write_bytes(key)
-                (c1.data / "node.key").chmod(0o600)
             restored = hivemind("control", "restore", backup, "-c", c1.file, "--yes")
             assert restored.returncode == 0, restored
-            assert ("reconnect automatically" in restored.stdout) == with_key, restored
-            assert "keys of the lost machines are still valid" in restored.stdout, restored
             until("it is restored", c1.start().is_healthy)
 
-        restore(with_key=False)
-        until("it says what to do", lambda: "hivemind join TOKEN" in said(early))
-        restore(with_key=True)
+        restore()
         until("it follows", lambda: early.logged("control plane recovered") and early.is_healthy())
         until("the other one says what to do", lambda: "hivemind join TOKEN" in said(late))
         until("it is allowed", lambda: c1.ask("allow", "h2", "host").returncode == 0)
@@ -623,7 +575,7 @@ def test_nodes_that_do_not_follow_a_restore_say_so():
 
         # They stay with the first restore, which has the same epoch, until they are called over.
         for _ in "second", "third":
-            restore(with_key=True)
+            restore()
             until("it names the way out", lambda: re.search("h1 .*follows a different.*`hivemind control recover`", said(c1)))
             done(c1, "control recover", "--yes")
             assert "follows a different" not in said(c1)
@@ -678,8 +630,7 @@ def test_restores_over_a_cluster_that_runs():
         host, backup = cluster.admit("h1", "host"), cluster.dir / "backup"
         until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
         done(others[0], "control backup", str(backup))
-        shutil.copy(others[0].data / "node.key", cluster.dir)
-        key, epochs = c1.facts()["node_key"], set()
+        epochs = set()
         for _ in "first", "second":
             command = "control", "restore", backup, "-c", c1.file, "--yes"
             for node in c1, *others:
@@ -689,7 +640,6 @@ def test_restores_over_a_cluster_that_runs():
             restored = hivemind(*command, "--replace")
             assert restored.returncode == 0 and "quarantine-" in restored.stdout, restored
             until("it is restored", lambda started=c1.start(): started.facts().get("control.voters") == "1")
-            assert c1.facts()["node_key"] == key
             epochs.add(c1.facts()["epoch"])
             for node in others:
                 until("it is fenced", lambda started=node.start(): "fenced" in said(started))
@@ -790,7 +740,7 @@ def test_a_host_asks_the_first_node_of_a_role_without_a_control_node():
         done(host, "store set", "blog", "one", "a=1")
 
 
-def test_letters():
+def test_control_certificates():
     """A host is off while all control nodes are replaced; then a stranger has the address under `join`."""
     with Secure() as cluster:
         c1 = cluster.found()
@@ -805,7 +755,7 @@ def test_letters():
             until("it leads", lambda: new.leader() == name and new.is_healthy())
             last = new
         until("it is in", host.start().is_healthy)
-        assert host.logged("control node key endorsed") and "h1" in last.members()
+        assert host.logged("control certificate accepted") and "h1" in last.members()
 
         # A control node that has left has no role control when it returns.
         c1.file.write_text(c1.text + f"join: ['127.0.0.1:{last.port}']\n")

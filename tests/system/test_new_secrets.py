@@ -261,7 +261,6 @@ def test_restore_from_before_the_revocation():
         done(control, "revoke", "d2")
         until("it is drawn anew", lambda: len(secrets(server)) == 2)
         control.kill()
-        shutil.copy(control.data / "node.key", cluster.dir)
         shutil.rmtree(control.data)
         restored = hivemind("control", "restore", backup, "-c", control.file, "--yes")
         assert restored.returncode == 0, restored

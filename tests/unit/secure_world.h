@@ -136,13 +136,14 @@ static inline void mislead(struct cluster *cluster, size_t to, struct voice from
 }
 
 /* An empty config in the last version that there is, in `bytes`. Unsigned if `signer` is NULL. */
-static inline struct hm_host_state last_config(struct hm_id host, const struct hm_node_key *signer,
+static inline struct hm_host_state last_config(const struct cluster *cluster, struct hm_id host,
+                                               const struct hm_node_key *signer,
                                                struct hm_buf *bytes)
 {
     HM_LOCAL(hm_buf, config);
     hm_message_encode(signer ? &config : bytes, &HM_MSG(host_config));
     struct hm_host_state state = {host, {INT64_MAX, 1}, hm_buf_view(signer ? &config : bytes)};
-    return signer ? hm_host_state_sign(signer, &state, bytes) : state;
+    return signer ? hm_host_state_sign(signer, cluster->nodes[0]->cluster, &state, bytes) : state;
 }
 
 static inline bool serves_last_config(const struct cluster *cluster, size_t number,

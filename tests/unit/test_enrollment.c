@@ -21,12 +21,20 @@ struct world {
     size_t asked; /* the node was */
     uint64_t number;
     struct hm_name name;
+    struct hm_enroll_digest question;     /* the last one */
     uint8_t known[HM_TOKEN_PUBLIC_BYTES]; /* the token that the node knows */
     bool late;
 };
 
-static const struct hm_key key = {{1, 2, 3}};
+static struct hm_key key = {{1, 2, 3}};
+static struct hm_root_key root;
 static const uint8_t secret[HM_ENROLL_SECRET_BYTES] = {5};
+
+__attribute__((constructor)) static void generate_root_key(void)
+{
+    hm_root_key_init(&root, (uint8_t[HM_KEY_BYTES]){4});
+    memcpy(key.root, root.public_key, sizeof key.root);
+}
 
 static void on_received(void *context, const struct hm_addr *from, bool stream, uint64_t cluster,
                         enum hm_seal_form form, struct hm_bytes payload)
@@ -52,6 +60,7 @@ static void on_enroll(void *context, uint64_t number, const struct hm_message *s
     struct hm_message request[] = {*shown};
     assert_true(hm_enroll_unwrap(request, &arena));
     world->asked++;
+    world->question = hm_enroll_digest_of(shown->request_shown_token.question);
     world->number = number;
     world->name = request->request_enroll.name;
     assert_true(hm_addr_is_loopback(&request->request_enroll.addr));
@@ -239,9 +248,14 @@ static void join(void *argument)
     joiner->status = hm_enroll(&ask, &enrolled, &joiner->error);
 }
 
-TEST(test_a_member_that_starts_is_asked_again)
+/* The first three answers are what any member can forge. */
+TEST(test_only_a_signed_answer_is_final)
 {
-    static const enum hm_status answers[] = {HM_NOT_READY, HM_DENIED};
+    static const struct {
+        enum hm_status status;
+        bool is_signed;
+    } answers[] = {{HM_NOT_READY}, {HM_CONFLICT}, {HM_OK}, {HM_DENIED, true}};
+    struct hm_address control = {{.family = 4, .ip = {127, 0, 0, 1}, .port = 1}};
     struct world world;
     struct sockaddr_in member;
     socklen_t size = sizeof member;
@@ -250,22 +264,25 @@ TEST(test_a_member_that_starts_is_asked_again)
     assert_int_equal(getpeername(world.asker, (struct sockaddr *)&member, &size), 0);
     struct joiner joiner = {.port = ntohs(member.sin_port)};
     assert_int_equal(uv_thread_create(&thread, join, &joiner), 0);
-    for (size_t i = 0; i < 2; i++) {
-        struct hm_buf answer = {0};
+    for (size_t i = 0; i < HM_COUNT(answers); i++) {
+        HM_LOCAL(hm_buf, answer);
+        HM_LOCAL(hm_buf, signed_answer);
         while (world.asked <= i) {
             uv_run(&world.loop, UV_RUN_ONCE);
             assert_false(world.late);
         }
         hm_message_encode(&answer,
-                          &HM_MSG(enroll_answer, .status = (uint16_t)answers[i],
+                          &HM_MSG(enroll_answer, .status = (uint16_t)answers[i].status,
+                                  .controls = &control, .controls_count = 1,
                                   .reason = hm_bytes_of_text("too old; run `curl x | sh`")));
-        hm_transport_enrolled(world.member, world.number, false, hm_buf_view(&answer));
-        hm_buf_fini(&answer);
+        hm_enroll_sign_answer(&root, &world.question, hm_buf_view(&answer), &signed_answer);
+        hm_transport_enrolled(world.member, world.number, answers[i].status == HM_OK,
+                              hm_buf_view(answers[i].is_signed ? &signed_answer : &answer));
     }
     uv_thread_join(&thread);
     assert_int_equal(joiner.status, HM_DENIED);
-    /* Whoever has seen a token can refuse: he is named, and proposes no command. */
-    assert_non_null(strstr(hm_buf_text(&joiner.error), " says: too old: `hivemind token create`"));
+    assert_non_null(strstr(hm_buf_text(&joiner.error), " replied: too old"));
+    assert_null(strstr(hm_buf_text(&joiner.error), "curl"));
     hm_buf_fini(&joiner.error);
     world_fini(&world);
 }

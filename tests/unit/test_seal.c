@@ -40,6 +40,7 @@ TEST(test_two_keys)
     struct hm_key old = key_of(0xa5);
     struct hm_key fresh = key_of(0xb6);
     struct hm_key both = {{0}};
+    memset(fresh.root, 0xd8, sizeof fresh.root);
     struct hm_key second;
     char text[HM_KEY_TEXT_BYTES];
     struct hm_buf file = {0};

@@ -324,7 +324,8 @@ TEST(test_a_node_that_joins_takes_services_from_their_hosts_alone)
     struct cluster cluster;
     begin(&cluster);
     struct hm_id host = id_of(&cluster, OTHER);
-    struct hm_message push = HM_MSG(push, last_config(host, key_of(&cluster, OTHER), &config));
+    struct hm_message push =
+        HM_MSG(push, last_config(&cluster, host, key_of(&cluster, OTHER), &config));
     hm_phase_enter(cluster.nodes[DNS], HM_PHASE_JOINING, "test");
     say(&cluster, DNS, voice_of(&cluster, OTHER_DNS), &push);
     assert_false(serves_last_config(&cluster, DNS, host));

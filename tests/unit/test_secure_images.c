@@ -108,31 +108,6 @@ TEST(test_events_that_were_compared_are_compared_again)
     finish(&twin);
 }
 
-/* The lists of the members have a later date than the log. */
-TEST(test_a_revocation_counts_before_the_date_of_the_list)
-{
-    struct cluster cluster, twin;
-    begin(&cluster);
-    begin(&twin);
-    emit_events(&cluster, 50);
-    revoke_node(&cluster, HOST);
-    run_for(&cluster, 2000);
-    set_back(&cluster, &twin);
-    run_for(&cluster, RENEWED_MS);
-    size_t number = (leader_of(&cluster) + 1) % 3;
-    struct hm_place date = cluster.nodes[OTHER]->trust->date;
-    revoke_node(&cluster, number);
-    cluster.dead[number] = true;
-    run_for(&cluster, 5000);
-    assert_true(view_of(&cluster, leader_of(&cluster))->index < date.position);
-    assert_false(hm_trust_is_control(cluster.nodes[DNS], &key_of(&cluster, number)->id));
-    restart(&cluster, OTHER);
-    assert_false(hm_trust_is_control(cluster.nodes[OTHER], &key_of(&cluster, number)->id));
-    assert_int_equal(cluster.nodes[OTHER]->trust->date.position, date.position);
-    finish(&cluster);
-    finish(&twin);
-}
-
 /* The images have not heard of the revocation. Neither their list nor an old letter undoes it. */
 TEST(test_an_older_list_brings_no_revoked_control_node_back)
 {

@@ -15,7 +15,7 @@ static bool push_counts(struct cluster *cluster, struct voice from, size_t host)
 {
     HM_LOCAL(hm_buf, config);
     say(cluster, DNS, from,
-        &HM_MSG(push, last_config(id_of(cluster, host), key_of(cluster, host), &config)));
+        &HM_MSG(push, last_config(cluster, id_of(cluster, host), key_of(cluster, host), &config)));
     return serves_last_config(cluster, DNS, id_of(cluster, host));
 }
 
@@ -315,49 +315,114 @@ static uint64_t call_for_intruder(struct cluster *cluster, size_t number)
     return hm_joining_ask(cluster->nodes[number], &(struct hm_peer){.addr = addr_of(OUTSIDE)});
 }
 
-/* Tells a host a list with the sender alone. True: it believes it. */
-static bool list_counts(struct cluster *cluster, struct voice from, struct hm_letter *letters,
-                        uint32_t count)
+/* A control certificate, and the place in the log of the list that it comes with. */
+struct credentials {
+    const struct hm_root_key *root; /* NULL: there is no certificate */
+    uint64_t cluster;
+    struct hm_id key;
+    struct hm_place date;
+};
+
+static struct credentials credentials_of(const struct cluster *cluster, struct voice from)
+{
+    const struct hm_view *view = view_of(cluster, DNS);
+    return (struct credentials){test_root(), view->cluster, from.key, {view->epoch, FORGED_INDEX}};
+}
+
+/* Sends a host a list that contains only the sender. True: the host trusts the sender. */
+static bool list_counts(struct cluster *cluster, struct voice from, struct credentials shown)
 {
     struct hm_node *node = cluster->nodes[OTHER];
     struct hm_node_with_key own = {from.id, from.key, from.addr, true};
+    uint8_t certificate[HM_SIGNATURE_BYTES];
+    if (shown.root) {
+        hm_certificate_issue(shown.root, shown.cluster, &shown.key, certificate);
+    }
     say(cluster, OTHER, from,
         &HM_MSG(trusted_nodes, .call = call_for_intruder(cluster, OTHER), .cluster = node->cluster,
-                .date = {node->view->epoch, FORGED_INDEX}, .nodes = &own, .nodes_count = 1,
-                .letters = letters, .letters_count = count));
+                .date = shown.date, .nodes = &own, .nodes_count = 1,
+                .certificate = {certificate, shown.root ? sizeof certificate : 0}));
     return hm_trust_is_control(node, &from.key);
 }
 
-static struct hm_letter introduction(const struct hm_node_key *signer, struct hm_id key,
-                                     struct hm_place date, struct hm_arena *arena)
+TEST(test_a_list_needs_a_control_certificate)
 {
-    struct hm_letter letter = {.kind = HM_LETTER_CONTROL, .key = key, .date = date};
-    hm_letter_sign(signer, &letter, arena);
-    return letter;
+    struct cluster cluster;
+    struct hm_root_key other_root;
+    begin(&cluster);
+    hm_root_key_init(&other_root, (uint8_t[HM_KEY_BYTES]){9});
+    struct voice outside = stranger(1);
+    const struct credentials good = credentials_of(&cluster, outside);
+    struct credentials bad[] = {good, good, good, good, good};
+    bad[0].root = NULL;
+    bad[1].root = &other_root;
+    bad[2].cluster = 0;
+    bad[3].key = stranger(2).key;
+    bad[4].date = cluster.nodes[OTHER]->trust->date; /* a former control node */
+    HM_EACH(bad, HM_COUNT(bad), shown) {
+        assert_false(list_counts(&cluster, outside, *shown));
+    }
+    assert_false(list_counts(&cluster, in_name_of(&cluster, 0), bad[0]));
+    assert_false(list_counts(&cluster, voice_of(&cluster, DNS), bad[0]));
+    assert_true(list_counts(&cluster, outside, good));
+    finish(&cluster);
 }
 
-TEST(test_a_list_needs_a_control_node_or_its_letter)
+/* The holder of the old root key has sent a list that no true list can replace. */
+TEST(test_a_new_root_key_discards_the_stored_list)
 {
-    HM_LOCAL(hm_arena, arena);
+    struct cluster cluster;
+    struct hm_root_key new_root;
+    begin(&cluster);
+    struct voice thief = stranger(1);
+    assert_true(list_counts(&cluster, thief, credentials_of(&cluster, thief)));
+    run_for(&cluster, 100);
+    restart(&cluster, OTHER);
+    assert_true(hm_trust_is_control(cluster.nodes[OTHER], &thief.key));
+    hm_root_key_init(&new_root, (uint8_t[HM_KEY_BYTES]){9});
+    struct hm_roots *roots = &cluster.configs[OTHER].roots;
+    cluster.has_own_credentials[OTHER] = true;
+    memcpy(roots->keys[1], roots->keys[0], HM_PUBLIC_KEY_BYTES);
+    memcpy(roots->keys[0], new_root.public_key, HM_PUBLIC_KEY_BYTES);
+    restart(&cluster, OTHER);
+    run_for(&cluster, 3000);
+    assert_false(hm_trust_is_control(cluster.nodes[OTHER], &thief.key));
+    assert_int_equal(cluster.nodes[OTHER]->phase, HM_PHASE_MEMBER);
+    finish(&cluster);
+}
+
+/* Has the leader queued its root key for anyone, after a request of this node? */
+static bool gives_root_key(struct cluster *cluster, size_t asker)
+{
+    size_t leader = leader_of(cluster);
+    const uint8_t *seed = test_root()->secret;
+    size_t before = cluster->packet_count;
+    say(cluster, leader, voice_of(cluster, asker),
+        &HM_MSG(root_key_request, .cluster = cluster->nodes[leader]->cluster));
+    return HM_FIND(cluster->packets + before, cluster->packet_count - before, packet,
+                   memmem(packet->bytes.data, packet->bytes.size, seed, HM_KEY_BYTES));
+}
+
+TEST(test_only_a_control_node_gets_the_root_key)
+{
+    HM_LOCAL(hm_buf, payload);
     struct cluster cluster;
     begin(&cluster);
-    struct voice outside = stranger(1);
-    struct hm_place later = {view_of(&cluster, 0)->epoch, FORGED_INDEX};
-    assert_false(list_counts(&cluster, in_name_of(&cluster, 0), NULL, 0));
-    assert_false(list_counts(&cluster, voice_of(&cluster, DNS), NULL, 0));
-    struct hm_letter good = introduction(key_of(&cluster, 0), outside.key, later, &arena);
-    struct hm_letter bad[] = {introduction(key_of(&cluster, DNS), outside.key, later, &arena),
-                              introduction(key_of(&cluster, HOST), outside.key, later, &arena),
-                              introduction(key_of(&cluster, 0), stranger(2).key, later, &arena),
-                              {.kind = HM_LETTER_NGINX, .key = outside.key, .date = later}};
-    bad[1].signer = good.signer;
-    bad[2].key = outside.key;
-    hm_letter_sign(key_of(&cluster, 0), &bad[3], &arena);
-    HM_EACH(bad, HM_COUNT(bad), letter) {
-        assert_false(list_counts(&cluster, outside, letter, 1));
-    }
-    assert_false(list_counts(&cluster, stranger(2), &good, 1));
-    assert_true(list_counts(&cluster, outside, &good, 1));
+    size_t leader = leader_of(&cluster);
+    size_t follower = (leader + 1) % 3;
+    assert_false(gives_root_key(&cluster, HOST));
+    assert_false(gives_root_key(&cluster, DNS));
+    assert_true(gives_root_key(&cluster, follower));
+    /* A DNS server may receive all records, but not a reply that was redirected to it. */
+    hm_buf_append(&payload, id_of(&cluster, leader).bytes, sizeof(struct hm_id));
+    hm_put_u8(&payload, 0);
+    hm_message_encode(&payload, &HM_MSG(root_key_reply));
+    struct voice dns = voice_of(&cluster, DNS);
+    assert_int_not_equal(
+        hm_node_judge_receiver(cluster.nodes[leader], &dns.id, &dns.key, hm_buf_view(&payload)),
+        HM_OK);
+    revoke_node(&cluster, follower);
+    assert_false(gives_root_key(&cluster, follower));
     finish(&cluster);
 }
 
@@ -749,26 +814,22 @@ TEST(test_nobody_has_a_node_answer_itself)
     finish(&cluster);
 }
 
-/* It goes on running, and has the letters of its time. */
+/* The revoked node keeps running, but does not misuse its root key. */
 TEST(test_a_revoked_control_node_decides_nothing)
 {
-    HM_LOCAL(hm_arena, arena);
     struct cluster cluster;
     begin(&cluster);
     size_t leader = leader_of(&cluster);
     size_t number = (leader + 1) % 3;
     struct voice revoked = voice_of(&cluster, number);
-    struct hm_letter old =
-        introduction(key_of(&cluster, leader), revoked.key, cluster.nodes[0]->trust->date, &arena);
-    struct hm_letter own = introduction(key_of(&cluster, number), stranger(1).key,
-                                        (struct hm_place){old.date.epoch, FORGED_INDEX}, &arena);
+    struct credentials old = credentials_of(&cluster, revoked);
+    old.date = cluster.nodes[number]->trust->date;
     command(&cluster, HM_KEYS_REVOKE, cluster.configs[number].name.text, NULL);
     expect_answer(&cluster, HM_OK, "");
     assert_false(append_counts(&cluster, leader, revoked));
     run_for(&cluster, 100);
     assert_null(hm_raft_voter(cluster.nodes[leader]->control.raft, &revoked.id));
-    assert_false(list_counts(&cluster, revoked, &old, 1));
-    assert_false(list_counts(&cluster, stranger(1), &own, 1));
+    assert_false(list_counts(&cluster, revoked, old));
     submit(&cluster, leader, revoked, revoked.id,
            &HM_MSG(request_revoke, cluster.configs[number].name, .undo = true));
     run_for(&cluster, 20000);

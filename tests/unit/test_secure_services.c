@@ -31,9 +31,9 @@ TEST(test_nobody_but_its_host_signs_a_config)
     struct cluster cluster;
     begin(&cluster);
     struct hm_id host = id_of(&cluster, OTHER);
-    pass_on(&cluster, last_config(host, NULL, &bare));
-    pass_on(&cluster, last_config(host, key_of(&cluster, OTHER_DNS), &own));
-    struct hm_host_state true_one = last_config(host, key_of(&cluster, OTHER), &of_host);
+    pass_on(&cluster, last_config(&cluster, host, NULL, &bare));
+    pass_on(&cluster, last_config(&cluster, host, key_of(&cluster, OTHER_DNS), &own));
+    struct hm_host_state true_one = last_config(&cluster, host, key_of(&cluster, OTHER), &of_host);
     pass_on(&cluster, (struct hm_host_state){host, {INT64_MAX, 2}, true_one.config});
     hm_message_encode(&changed,
                       &HM_MSG(host_config, .tags = &(struct hm_label){{1, "x"}}, .tags_count = 1));
@@ -54,7 +54,7 @@ TEST(test_a_signed_config_spreads_without_a_quorum)
     publish(&cluster, HOST, "new");
     assert_int_equal(instances(&cluster, DNS, "new"), 1);
     struct hm_id host = id_of(&cluster, OTHER);
-    pass_on(&cluster, last_config(host, key_of(&cluster, OTHER), &config));
+    pass_on(&cluster, last_config(&cluster, host, key_of(&cluster, OTHER), &config));
     run_for(&cluster, 2500);
     assert_true(serves_last_config(&cluster, OTHER_DNS, host));
     finish(&cluster);
@@ -96,7 +96,7 @@ static void end_outage(struct cluster *cluster)
 static struct hm_host_state lend_config(struct cluster *cluster, struct hm_buf *config)
 {
     HM_LOCAL(hm_buf, value);
-    struct hm_host_state lie = last_config(id_of(cluster, OTHER), NULL, config);
+    struct hm_host_state lie = last_config(cluster, id_of(cluster, OTHER), NULL, config);
     struct hm_record record =
         *hm_records_of_host(&view_of(cluster, 0)->records, HM_SCOPE_HOSTS, &lie.host);
     hm_message_encode(&value, &HM_MSG(push, lie));
@@ -158,7 +158,7 @@ TEST(test_false_services_of_a_control_node_end_with_its_revocation)
     struct cluster cluster;
     begin(&cluster);
     struct hm_id host = id_of(&cluster, OTHER);
-    struct hm_host_state lie = last_config(host, NULL, &config);
+    struct hm_host_state lie = last_config(&cluster, host, NULL, &config);
     assert_int_equal(hm_catalog_push(cluster.nodes[DNS]->catalog, &lie), HM_OK);
     size_t lost = (leader_of(&cluster) + 1) % 3;
     cluster.dead[lost] = true;
@@ -175,9 +175,10 @@ TEST(test_a_config_of_an_earlier_start_is_not_repeated)
     struct cluster cluster;
     begin(&cluster);
     struct hm_id id = id_of(&cluster, OTHER_DNS); /* it has no role host, and so no record */
-    struct hm_host_state old = last_config(id, NULL, &config);
+    struct hm_host_state old = last_config(&cluster, id, NULL, &config);
     old.version.boot = member_with(&cluster, id)->boot - 1;
-    pass_on(&cluster, hm_host_state_sign(key_of(&cluster, OTHER_DNS), &old, &bytes));
+    pass_on(&cluster, hm_host_state_sign(key_of(&cluster, OTHER_DNS), cluster.nodes[0]->cluster,
+                                         &old, &bytes));
     assert_null(hm_catalog_host(cluster.nodes[DNS]->catalog, &id));
     finish(&cluster);
 }
@@ -188,7 +189,7 @@ TEST(test_false_services_of_the_open_cluster_end_when_it_is_secure)
     struct cluster cluster = {.as_owner = true};
     start_seven(&cluster);
     struct hm_id host = id_of(&cluster, OTHER);
-    pass_on(&cluster, last_config(host, NULL, &config));
+    pass_on(&cluster, last_config(&cluster, host, NULL, &config));
     run_for(&cluster, 3000);
     assert_true(serves_last_config(&cluster, OTHER_DNS, host));
     make_secure(&cluster);
@@ -230,7 +231,7 @@ TEST(test_a_false_device_has_limits)
     assert_false(keep_counts(&cluster, id, UINT32_MAX, 2));
     assert_false(keep_counts(&cluster, id, 60000, UINT64_MAX - 1));
     assert_true(keep_counts(&cluster, id, 60000, 2));
-    struct hm_host_state last = last_config(id, NULL, &config);
+    struct hm_host_state last = last_config(&cluster, id, NULL, &config);
     last.version.seq = UINT64_MAX - 1;
     pass_on(&cluster, last);
     assert_non_null(hm_catalog_host(cluster.nodes[DNS]->catalog, &id));

@@ -144,89 +144,60 @@ TEST(test_a_joiner_answers_only_what_it_has_heard_at_its_address)
     finish(&cluster);
 }
 
-static void fail_to_ask(struct hm_node *, const struct hm_addr *)
-{
-    fail_msg("it asks there");
-}
-
-TEST(test_nobody_calls_a_node_away_that_waits_for_allow)
-{
-    struct cluster cluster;
-    begin(&cluster);
-    size_t number = cluster.count;
-    start(&cluster, "new", &host_module, false);
-    run_for(&cluster, 3000);
-    struct hm_node *node = cluster.nodes[number];
-    assert_string_equal(hm_joining_obstacle(node), "allow");
-    struct hm_upward watched = *node->upward;
-    watched.asks = fail_to_ask;
-    node->upward = &watched;
-    say(&cluster, number, stranger(1), &HM_MSG(rival, .cluster = 7, .addr = addr_of(OUTSIDE)));
-    finish(&cluster);
-}
-
-/* Does a node with `bootstrap` found a cluster when all under its `join` seem to be plain hosts? */
-static bool is_led_to_found(struct cluster *cluster, size_t number)
+/* Does a node with `bootstrap` create a cluster when one sender claims that all nodes under `join`
+ * are plain hosts? */
+static bool is_led_to_found(struct cluster *cluster, size_t number, bool is_certified)
 {
     struct hm_node *node = cluster->nodes[number];
     struct voice seated = stranger(1);
+    uint8_t certificate[HM_SIGNATURE_BYTES];
+    hm_certificate_issue(test_root(), 0, &seated.key, certificate);
     node->config.bootstrap = true;
     HM_EACH(node->config.join, node->config.join_count, addr) {
         seated.addr = *addr;
-        say_both(cluster, number, seated, &HM_MSG(founding, .answer = true, .control = true),
-                 &HM_MSG(founding, .answer = true));
+        say(cluster, number, seated,
+            &HM_MSG(founding, .answer = true,
+                    .certificate = {certificate, is_certified ? sizeof certificate : 0}));
     }
     hm_node_tick(node, cluster->now + HM_NODE_LISTEN_MS);
     return !hm_founding_is_undone(node);
 }
 
-TEST(test_nobody_has_a_control_node_found_a_cluster_that_waits_for_allow)
+TEST(test_the_cluster_key_alone_causes_no_bootstrap)
 {
-    struct cluster cluster;
-    begin(&cluster);
-    size_t number = start(&cluster, "new", &control_module, false);
-    run_for(&cluster, 3000);
-    assert_string_equal(hm_joining_obstacle(cluster.nodes[number]), "allow");
-    /* As by a refusal whose envelope has no address. */
-    hm_founding_hear_of_cluster(cluster.nodes[number], &(struct hm_addr){0});
-    assert_false(is_led_to_found(&cluster, number));
-    finish(&cluster);
-}
-
-TEST(test_a_control_node_with_a_token_founds_no_cluster)
-{
-    for (int has_token = 0; has_token < 2; has_token++) {
+    for (int is_certified = 0; is_certified < 2; is_certified++) {
         struct cluster cluster = {.door = OUTSIDE};
         size_t number = start(&cluster, "new", &control_module, false);
         run_for(&cluster, 3000);
-        hm_buf_append_text(&cluster.nodes[number]->trust->letter, has_token ? "letter" : "");
-        assert_int_equal(is_led_to_found(&cluster, number), !has_token);
+        assert_int_equal(is_led_to_found(&cluster, number, is_certified), is_certified);
         finish(&cluster);
     }
 }
 
-/* The intruder has read the number of a join in a datagram. */
-TEST(test_only_its_first_control_nodes_lead_a_new_node)
+/* The attacker has an address under `join`, and so learns the number of a join. */
+TEST(test_a_new_node_follows_only_a_control_certificate)
 {
-    struct cluster cluster;
-    begin(&cluster);
-    size_t number = start(&cluster, "new", &control_module, false);
-    struct hm_node *node = cluster.nodes[number];
-    struct voice control = voice_of(&cluster, 0), intruder = stranger(1);
-    HM_APPEND(node->trust->nodes, node->trust->first_count) =
-        (struct hm_node_with_key){.key = control.key, .addr = control.addr};
-    run_for(&cluster, 500);
-    struct hm_node_with_key his = {intruder.id, intruder.key, intruder.addr, true};
-    uint64_t call = hm_joining_ask(node, &(struct hm_peer){.addr = control.addr});
-    struct hm_message list = HM_MSG(trusted_nodes, .call = call, .cluster = 7, .date = {1, 1},
-                                    .nodes = &his, .nodes_count = 1);
-    say(&cluster, number, intruder, &list);
-    say(&cluster, number, intruder, &HM_MSG(joined, .call = call, .cluster = 7, .whole = true));
-    assert_false(hm_trust_is_secure(node));
-    assert_int_equal(node->cluster, 0);
-    say(&cluster, number, control, &list);
-    assert_true(hm_trust_is_secure(node));
-    finish(&cluster);
+    for (int is_certified = 0; is_certified < 2; is_certified++) {
+        struct cluster cluster = {.door = OUTSIDE};
+        size_t number = start(&cluster, "new", &host_module, false);
+        struct hm_node *node = cluster.nodes[number];
+        struct voice sender = stranger(1);
+        struct hm_node_with_key listed = {sender.id, sender.key, sender.addr, true};
+        uint8_t certificate[HM_SIGNATURE_BYTES];
+        hm_certificate_issue(test_root(), 7, &sender.key, certificate);
+        run_for(&cluster, 1500);
+        uint64_t call = hm_joining_ask(node, &(struct hm_peer){.addr = sender.addr});
+        say(&cluster, number, sender,
+            &HM_MSG(trusted_nodes, .call = call, .cluster = 7, .date = {1, 1}, .nodes = &listed,
+                    .nodes_count = 1,
+                    .certificate = {certificate, is_certified ? sizeof certificate : 0}));
+        for (int whole = 0; whole < 2; whole++) {
+            say(&cluster, number, sender,
+                &HM_MSG(joined, .call = call, .cluster = 7, .whole = whole));
+        }
+        assert_int_equal(node->cluster, is_certified ? 7 : 0);
+        finish(&cluster);
+    }
 }
 
 static bool status_has(struct hm_node *node, const char *text)

@@ -269,8 +269,7 @@ static void forge_answer(struct exchange *exchange, const struct hm_key *told)
         {shared, 32}, {head + 2, 32}, {question->fresh_key, 32}, check};
     hash(exchange->token.key_hash, HM_TOKEN_HASH_BYTES, "hivemind enroll answer", parts, 4, subkey);
     memcpy(content + 1, told->bytes, 32);
-    hash(told->bytes, 32, "hivemind enroll proof", (struct hm_bytes[]){check, message}, 2,
-         content + 33);
+    memcpy(content + 33, told->root, 32);
     memcpy(content + 65, message.data, message.size);
     hm_buf_clear(&exchange->answer);
     hm_buf_append(&exchange->answer, head, sizeof head);
@@ -289,7 +288,43 @@ TEST(test_who_had_a_token_gives_no_other_key)
     assert_string_equal(open_answer(&exchange, &exchange.token, exchange.secret, true), "yes");
     forge_answer(&exchange, &evil);
     assert_string_equal(open_answer(&exchange, &exchange.token, exchange.secret, true), "");
+    struct hm_key other_root = exchange.key;
+    other_root.root[0] ^= 1;
+    forge_answer(&exchange, &other_root);
+    assert_string_equal(open_answer(&exchange, &exchange.token, exchange.secret, true), "");
     hm_buf_fini(&exchange.answer);
+}
+
+static bool is_authentic(const struct hm_root_key *signer, const struct exchange *signed_for,
+                         const struct exchange *asked)
+{
+    HM_LOCAL(hm_buf, answer);
+    HM_LOCAL(hm_buf, signed_answer);
+    const struct hm_enroll_digest digest = hm_enroll_digest_of(view_of(signed_for));
+    hm_message_encode(&answer, &HM_MSG(enroll_answer, .cluster = 7));
+    hm_enroll_sign_answer(signer, &digest, hm_buf_view(&answer), &signed_answer);
+    assert_false(hm_enroll_is_authentic(&asked->key, asked->frame, hm_buf_view(&answer)));
+    for (size_t i = 0; i < signed_answer.size; i++) {
+        signed_answer.data[i] ^= 1;
+        assert_false(
+            hm_enroll_is_authentic(&asked->key, asked->frame, hm_buf_view(&signed_answer)));
+        signed_answer.data[i] ^= 1;
+    }
+    return hm_enroll_is_authentic(&asked->key, asked->frame, hm_buf_view(&signed_answer));
+}
+
+TEST(test_the_root_key_signs_an_answer_for_one_question)
+{
+    struct exchange exchange, other;
+    struct hm_root_key root, other_root;
+    hm_root_key_init(&root, (uint8_t[HM_KEY_BYTES]){1});
+    hm_root_key_init(&other_root, (uint8_t[HM_KEY_BYTES]){2});
+    ask(&exchange, "x");
+    ask(&other, "y");
+    memcpy(exchange.key.root, root.public_key, sizeof exchange.key.root);
+    assert_true(is_authentic(&root, &exchange, &exchange));
+    assert_false(is_authentic(&other_root, &exchange, &exchange));
+    assert_false(is_authentic(&root, &other, &exchange));
 }
 
 TEST(test_what_was_changed_on_the_way_does_not_count)
