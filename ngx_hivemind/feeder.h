@@ -16,6 +16,8 @@ struct hm_feeder_config {
     const char *data; /* data directory of the node */
     int lock;         /* the lock on it (hm_disk_lock), taken over by the feeder */
     const struct hm_key *key;
+    const struct hm_token *token; /* see struct hm_node_config */
+    const char *token_file;
     const char *const *join; /* "HOST" or "HOST:PORT" */
     size_t join_count;
     struct hm_addr advertise; /* none: the node determines its address */

@@ -23,6 +23,7 @@ struct ngx_hivemind_conf {
     ngx_flag_t configured;
     unsigned given; /* its directives, a bit each */
     ngx_str_t key_file;
+    ngx_str_t token_file;
     ngx_str_t socket; /* path of the control socket; empty until the default is set */
     ngx_array_t join; /* of char *, NUL-terminated */
     struct hm_addr listen;
@@ -35,6 +36,8 @@ struct ngx_hivemind_conf {
     struct ngx_hivemind_user user;
 
     struct hm_key key;     /* in the master and the node's process only */
+    struct hm_token token; /* wiped together with `key` */
+    bool has_token;
     uid_t key_owner;       /* of its file */
     uint64_t loop_key[2];  /* made from `key`, for ngx_http_hivemind_mark; workers have it */
     ngx_flag_t sites;      /* DNS leads the visitors of sites here */

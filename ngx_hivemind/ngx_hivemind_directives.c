@@ -5,6 +5,7 @@
 #include "core/conf/similar_words.h"
 #include "core/conf/value.h"
 #include "core/io/disk.h"
+#include "core/io/token_file.h"
 #include "ngx_hivemind/ngx_hivemind.h"
 
 #include <ngx_event.h>
@@ -106,6 +107,34 @@ static char *set_key_file(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_st
     conf->key_file = arguments[0];
     return ngx_conf_full_name(cf->cycle, &conf->key_file, 1) == NGX_OK ? NGX_CONF_OK
                                                                        : NGX_CONF_ERROR;
+}
+
+static char *set_token_file(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t *arguments)
+{
+    conf->token_file = arguments[0];
+    return ngx_conf_full_name(cf->cycle, &conf->token_file, 1) == NGX_OK ? NGX_CONF_OK
+                                                                         : NGX_CONF_ERROR;
+}
+
+/* Reads the token file into conf->token. Logs an error and returns NGX_ERROR, unless the node has
+ * run before: it may be authorized, and then needs no token. */
+static ngx_int_t read_token(ngx_conf_t *cf, struct ngx_hivemind_conf *conf)
+{
+    HM_LOCAL(hm_buf, error);
+    HM_LOCAL(hm_buf, identity);
+    const struct hm_roots roots = hm_roots_of(&conf->key);
+    if (conf->token_file.data == NULL) {
+        return NGX_OK;
+    }
+    conf->has_token = hm_token_file_read((const char *)conf->token_file.data, &roots, &conf->token,
+                                         &error) == HM_OK;
+    if (conf->has_token) {
+        return NGX_OK;
+    }
+    hm_buf_printf(&identity, "%s/" HM_NODE_IDENTITY_FILE, (const char *)conf->data_path.data);
+    bool has_run = access(hm_buf_text(&identity), F_OK) == 0;
+    ngx_conf_log_error(has_run ? NGX_LOG_WARN : NGX_LOG_EMERG, cf, 0, "%s", hm_buf_text(&error));
+    return has_run ? NGX_OK : NGX_ERROR;
 }
 
 static char *set_socket(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t *arguments)
@@ -223,10 +252,15 @@ static char *set_sites(ngx_conf_t *cf, struct ngx_hivemind_conf *conf, ngx_str_t
 }
 
 static const struct directive directives[] = {
-    {"key_file", 1, true, set_key_file}, {"join", HM_NODE_JOIN_MAX, false, set_join},
-    {"listen", 1, true, set_listen},     {"advertise", 1, true, set_advertise},
-    {"state", 1, true, set_state},       {"name", 1, true, set_name},
-    {"socket", 1, true, set_socket},     {"sites", 1, true, set_sites},
+    {"key_file", 1, true, set_key_file},
+    {"token_file", 1, true, set_token_file},
+    {"join", HM_NODE_JOIN_MAX, false, set_join},
+    {"listen", 1, true, set_listen},
+    {"advertise", 1, true, set_advertise},
+    {"state", 1, true, set_state},
+    {"name", 1, true, set_name},
+    {"socket", 1, true, set_socket},
+    {"sites", 1, true, set_sites},
 };
 
 static char *read_line(ngx_conf_t *cf, ngx_command_t *command, void *data)
@@ -260,11 +294,12 @@ static char *read_line(ngx_conf_t *cf, ngx_command_t *command, void *data)
     }
     HM_LOCAL(hm_buf, shown);
     hm_hide_secrets(&shown, name);
-    ngx_conf_log_error(NGX_LOG_EMERG, cf, 0,
-                       nearest ? "unknown directive \"%*s\" in \"hivemind\", did you mean \"%s\"?"
-                               : "unknown directive \"%*s\" in \"hivemind\", expected key_file, "
-                                 "join, listen, advertise, state, name, sites or socket",
-                       shown.size, shown.data, nearest);
+    ngx_conf_log_error(
+        NGX_LOG_EMERG, cf, 0,
+        nearest ? "unknown directive \"%*s\" in \"hivemind\", did you mean \"%s\"?"
+                : "unknown directive \"%*s\" in \"hivemind\", expected key_file, token_file, "
+                  "join, listen, advertise, state, name, sites or socket",
+        shown.size, shown.data, nearest);
     return NGX_CONF_ERROR;
 }
 
@@ -367,7 +402,7 @@ char *ngx_hivemind_block(ngx_conf_t *cf, ngx_command_t *command, void *data)
     if (set_path(cf, conf, "table", &conf->table_path) != NGX_OK ||
         set_path(cf, conf, "certificates", &conf->certificates_path) != NGX_OK ||
         set_path(cf, conf, "node", &conf->data_path) != NGX_OK || read_key(cf, conf) != NGX_OK ||
-        add_listening(cf, &conf->listen, SOCK_STREAM) != NGX_OK ||
+        read_token(cf, conf) != NGX_OK || add_listening(cf, &conf->listen, SOCK_STREAM) != NGX_OK ||
         add_listening(cf, &conf->listen, SOCK_DGRAM) != NGX_OK ||
         ngx_hivemind_add_control(cf, conf) != NGX_OK) {
         return NGX_CONF_ERROR;

@@ -379,6 +379,8 @@ static void start_feeder(struct ngx_hivemind_conf *conf, int lock)
         .data = (const char *)conf->data_path.data,
         .lock = lock,
         .key = &conf->key,
+        .token = conf->has_token ? &conf->token : NULL,
+        .token_file = conf->has_token ? (const char *)conf->token_file.data : NULL,
         .join = conf->join.elts,
         .join_count = conf->join.nelts,
         .advertise = conf->advertise,

@@ -33,6 +33,7 @@ static void clean_up(void *data)
     ngx_hivemind_drop_control(conf);
     ngx_hivemind_end(conf);
     hm_key_wipe(&conf->key);
+    hm_token_wipe(&conf->token);
 }
 
 static void *create_conf(ngx_cycle_t *cycle)

@@ -358,6 +358,8 @@ struct hm_feeder *hm_feeder_start(uv_loop_t *loop, const struct hm_feeder_config
         .roles = {hm_name_of(ROLE), hm_name_of(HM_NGINX_NO_SITES)},
         .role_count = config->hidden ? 2 : 1,
         .key_id = hm_key_id(config->key),
+        .token = config->token,
+        .token_file = config->token_file,
         .serve_joins = true,
         .restart_grace_ms = GRACE_MS,
         .renamed = true, /* the state directory belongs to this nginx alone, and the machine may get

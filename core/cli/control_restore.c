@@ -59,21 +59,11 @@ bool hm_restore_find_backup_root_key(const char *file, const struct hm_key *key,
     return strcmp(file, "-") != 0 && hm_restore_find_root_key(hm_buf_text(&directory), key, out);
 }
 
-/* The permit of a key in the backup; all zero: it has none. */
-static struct hm_permit find_permit(const struct hm_backup_check *check, const struct hm_key *seed,
-                                    struct hm_arena *arena)
-{
-    HM_LOCAL(hm_node_key, key);
-    struct hm_permit permit = {0};
-    hm_node_key_init(&key, seed->bytes);
-    (void)hm_permits_find(hm_state_view(check->state), "key", &key.id, arena, &permit);
-    return permit;
-}
-
 bool hm_restore_is_revoked(const struct hm_backup_check *check, const struct hm_key *seed)
 {
-    HM_LOCAL(hm_arena, arena);
-    return find_permit(check, seed, &arena).revoked;
+    HM_LOCAL(hm_node_key, key);
+    hm_node_key_init(&key, seed->bytes);
+    return hm_permits_is_revoked(hm_state_view(check->state), &key.id);
 }
 
 /* ---- its data directory ---- */
@@ -337,6 +327,7 @@ static enum hm_status write_all(struct restore *restore, struct hm_backup_check 
     }
     config->declared = declared;
     config->self.id = hm_node_key_name(&key, config->self.id);
+    memcpy(config->public_key, key.public_key, sizeof key.public_key);
     config->node_key = hm_bytes_of_text(key_text);
     config->root_key = hm_bytes_of_text(root_text);
     enum hm_status status = clear_directory(restore);

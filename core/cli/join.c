@@ -62,8 +62,8 @@ struct join {
     struct hm_enrolled enrolled; /* wiped after use */
     struct hm_key secret;        /* of this machine; wiped after use */
     /* Memory that `setup` points to. */
-    struct hm_node_key signer; /* of the token; wiped after use */
-    struct hm_key seed;        /* wiped after use */
+    struct hm_token token; /* wiped after use */
+    struct hm_key seed;    /* wiped after use */
     const char *zones[HM_SETUP_ZONES_MAX];
     char controls[HM_ENROLL_CONTROLS_MAX][HM_SETUP_WORD_BYTES];
     char advertise[HM_SETUP_WORD_BYTES];
@@ -391,10 +391,10 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
         }
         return status;
     }
-    hm_token_sign_keys(token, own->signer.public_key, own->signer.secret);
+    own->token = *token;
     /* A new node gets the key with which its machine has asked, so that both take one use. */
     hm_enroll_derive_key(&ask, own->seed.bytes);
-    own->setup.token = &own->signer;
+    own->setup.token = &own->token;
     own->setup.seed = ask.node_key ? NULL : &own->seed;
     fprintf(own->setup.dry_run ? stderr : stdout, "  received the cluster key from %s\n",
             HM_ADDR_TEXT(&told->member));
@@ -618,7 +618,7 @@ static int run_join(struct hm_given *given)
     }
     hm_key_wipe(&own->secret);
     hm_key_wipe(&own->seed);
-    hm_node_key_fini(&own->signer);
+    hm_token_wipe(&own->token);
     hm_enrolled_wipe(&own->enrolled);
     return code;
 }

@@ -1,31 +1,51 @@
 /* `hivemind token`: creates, lists and revokes join tokens. */
 #include "core/cli/join_token.h"
 
+#include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/base/utf8.h"
 #include "core/base/words.h"
+#include "core/conf/value.h"
+#include "core/io/clock.h"
+#include "core/io/key_file.h"
+#include "core/io/token_file.h"
 #include "core/state/join_token_rules.h"
+#include "core/state/permits.h"
 #include "core/wire/check_tag.h"
 #include "core/wire/node_key.h"
 #include "core/wire/role_ask.h"
 
 #include <sodium.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #define ROLES_SENT 8u /* the limit of message token_change */
-#define LASTS_MS   (24u * 3600u * 1000u)
 
 #define PAGE_EVENTS 256u
 
 /* ---- create ---- */
 
+enum { KEY_ROOT = 0x400, KEY_NAME, KEY_EPHEMERAL, KEY_MEMBERS };
+
 static const struct argp_option create_options[] = {
-    {"uses", 'u', "N", 0, "Number of machines that may join with the token (1)"},
-    {"expires", 'e', "TIME", 0, "Time until the token expires, up to 7d (24h)"},
-    {"roles", 'r', "ROLES", 0, "Roles that its machines get: host,dns,nginx,control (any)"},
+    {"roles", 'r', "ROLES", 0,
+     "Roles that the machines may have (default: those that `join` sets up; control only while the "
+     "cluster has fewer than three control nodes)"},
+    {"name", KEY_NAME, "NAME", 0,
+     "Admit only the machine NAME, which may replace an earlier machine with that name"},
+    {"uses", 'u', "N", 0,
+     "Number of machines that may join, or 'unlimited' (default: 1; unlimited with --root or "
+     "--ephemeral)"},
+    {"expires", 'e', "TIME", 0,
+     "Lifetime of the token: up to 7d, or 365d with --root or --ephemeral (default: 24h; 365d with "
+     "--root)"},
+    {"ephemeral", KEY_EPHEMERAL, NULL, 0,
+     "For containers and autoscaling: release the name of a machine after it is removed"},
+    {"root", KEY_ROOT, "FILE", 0,
+     "Sign an offline token with this root key, without a running node; requires --roles"},
     {"like", 'l', "NAME", 0,
-     "Roles of this machine, also of one that has failed; prints what it announced"},
+     "Copy the roles of machine NAME, even if it has failed, and print its services"},
     {0},
 };
 
@@ -39,7 +59,8 @@ static void add_roles(struct hm_token_wish *wish, struct argp_state *state, char
         wish->roles[wish->role_count++].name = hm_option_name(state, role, "a role");
         HM_LOCAL(hm_buf, hint);
         if (!hm_role_is_known(role, &hint)) { /* the new machine may have it */
-            hm_complain("no module here has role %s%s", role, hm_buf_text(&hint));
+            hm_complain("warning: no module on this machine has role %s%s", role,
+                        hm_buf_text(&hint));
         }
     }
 }
@@ -49,76 +70,136 @@ static void take_create(struct hm_given *given, int key, char *text, struct argp
     struct hm_token_wish *wish = given->own;
     switch (key) {
     case 'u':
-        wish->uses = (uint32_t)hm_option_number(state, text, "--uses", 1, HM_STATE_TOKEN_USES_MAX);
+        wish->is_unlimited = strcmp(text, "unlimited") == 0;
+        if (!wish->is_unlimited) {
+            wish->uses = (uint32_t)hm_option_number(state, text, "--uses", 1, UINT32_MAX);
+        }
         break;
     case 'e':
-        wish->lasts_ms = hm_option_duration(state, text, "--expires");
-        if (wish->lasts_ms == 0 || wish->lasts_ms > HM_STATE_TOKEN_LASTS_MS) {
-            argp_error(state, "a token lasts for 7 days at most, as in --expires 12h");
+        if (!hm_duration_read(text, true, &wish->lasts_ms) || wish->lasts_ms == 0) {
+            argp_error(state, "--expires must be a duration such as 12h or 7d, not '%s'", text);
         }
         break;
     case 'r':
         add_roles(wish, state, text);
         break;
+    case KEY_NAME:
+        wish->name = hm_option_name(state, text, "a node");
+        break;
+    case KEY_EPHEMERAL:
+        wish->is_ephemeral = true;
+        break;
     }
 }
 
-/* Generates a token, and registers its public key with the cluster. Returns the exit code. */
-static int ask_for_token(struct hm_client *client, const struct hm_token_wish *wish,
-                         struct hm_token *token, struct hm_message *reply)
+/* Fills in the defaults, and prints which rule the terms would break. The terms begin at time 0. */
+static bool choose_terms(const struct hm_token_wish *wish, bool offline, struct hm_token_terms *out)
+{
+    struct hm_label host = {hm_name_of(HM_ROLE_HOST)};
+    bool is_unlimited =
+        wish->is_unlimited || (wish->uses == 0 && (offline || wish->is_ephemeral) &&
+                               !hm_roles_have(wish->roles, wish->role_count, "control"));
+    uint64_t default_ms = offline ? HM_STATE_TOKEN_YEAR_MS : HM_TOKEN_DAY_MS;
+    *out = (struct hm_token_terms){.uses = is_unlimited ? 0 : hm_max(wish->uses, 1u),
+                                   .until_ms = wish->lasts_ms ? wish->lasts_ms : default_ms,
+                                   .name = wish->name,
+                                   .ephemeral = wish->is_ephemeral,
+                                   .roles = (struct hm_label *)wish->roles,
+                                   .roles_count = wish->role_count};
+    struct hm_token_terms checked = *out;
+    if (!offline && checked.roles_count == 0) { /* the cluster fills in the default roles */
+        checked.roles = &host;
+        checked.roles_count = 1;
+    }
+    const char *fault =
+        wish->role_count > ROLES_SENT
+            ? "a token has at most 8 roles. Add the others later with `hivemind allow`"
+            : hm_token_terms_fault(&checked, offline);
+    if (fault) {
+        hm_complain("cannot create the token: %s", fault);
+    }
+    return fault == NULL;
+}
+
+static uint32_t get_token_id(const struct hm_token *token)
 {
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
-    randombytes_buf(token->seed, sizeof token->seed);
     hm_token_public(token, public_key);
-    struct hm_bytes key = {public_key, sizeof public_key};
-    struct hm_message request = HM_MSG(
-        token_change, .token = hm_state_token_id(key), .public_key = key,
-        .uses = wish->uses ? wish->uses : 1, .lasts_ms = wish->lasts_ms ? wish->lasts_ms : LASTS_MS,
-        .roles = (struct hm_label *)wish->roles, .roles_count = wish->role_count,
-        .timeout_ms = client->timeout_ms);
-    int code = hm_client_ask(client, &request, client->timeout_ms, HM_MSG_tokens_reply, reply);
-    if (code == EXIT_OK && reply->tokens_reply.key_hash.size != sizeof token->key_hash) {
-        hm_complain("the node did not say which cluster key the token is for");
-        code = EXIT_FAILED;
+    return hm_state_token_id((struct hm_bytes){public_key, sizeof public_key});
+}
+
+static void generate_seed(struct hm_token *token)
+{
+    HM_ASSERT(sodium_init() >= 0);
+    do {
+        randombytes_buf(token->seed, sizeof token->seed);
+    } while (get_token_id(token) == 0); /* 0 means "no token" */
+}
+
+int hm_token_make_offline(const struct hm_root_key *root, const struct hm_token_wish *wish,
+                          struct hm_made_token *out)
+{
+    struct hm_token_terms terms;
+    struct hm_token random;
+    struct hm_token token;
+    if (!choose_terms(wish, true, &terms)) {
+        return EXIT_USAGE;
     }
-    if (code == EXIT_OK) {
-        memcpy(token->key_hash, reply->tokens_reply.key_hash.data, sizeof token->key_hash);
-    }
-    return code;
+    terms.issued_ms = hm_wall_ms();
+    terms.until_ms += terms.issued_ms;
+    generate_seed(&random);
+    hm_token_issue(root, &terms, random.seed, &token);
+    *out = (struct hm_made_token){.id = get_token_id(&token)};
+    hm_token_format(&token, out->text);
+    hm_token_wipe(&random);
+    hm_token_wipe(&token);
+    return EXIT_OK;
 }
 
 int hm_token_make(struct hm_client *client, const struct hm_token_wish *wish,
                   struct hm_made_token *out)
 {
-    struct hm_token token;
+    struct hm_token_terms terms;
+    struct hm_token token = {.certificate_size = 0};
     struct hm_message reply;
-    char text[HM_TOKEN_TEXT_BYTES];
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
-    if (wish->role_count > ROLES_SENT) {
-        hm_complain("a token has at most %u roles: name those by --roles, and add the others after "
-                    "`join` by `hivemind role add`",
-                    ROLES_SENT);
+    if (!choose_terms(wish, false, &terms)) {
         return EXIT_USAGE;
     }
-    if (sodium_init() < 0) {
-        hm_complain("the system gives no random bytes");
-        return EXIT_FAILED;
+    generate_seed(&token);
+    hm_token_public(&token, public_key);
+    terms.public_key = (struct hm_bytes){public_key, sizeof public_key};
+    struct hm_message request =
+        HM_MSG(token_change, .token = get_token_id(&token), .terms = terms,
+               .lasts_ms = terms.until_ms, .timeout_ms = client->timeout_ms);
+    int code = hm_client_ask(client, &request, client->timeout_ms, HM_MSG_tokens_reply, &reply);
+    if (code == EXIT_OK && reply.tokens_reply.key_hash.size != sizeof token.key_hash) {
+        hm_complain("cannot create the token: the node did not return the hash of the cluster key");
+        code = EXIT_FAILED;
     }
-    int code = ask_for_token(client, wish, &token, &reply);
     if (code == EXIT_OK) {
         const struct hm_addr *addr = &reply.tokens_reply.addr;
-        hm_token_format(&token, text);
-        hm_token_public(&token, public_key);
-        /* The default port is left out. */
-        snprintf(out->text, sizeof out->text, "%s@%s", text,
+        *out = (struct hm_made_token){.id = request.token_change.token,
+                                      .index = reply.tokens_reply.index,
+                                      .loopback = hm_addr_is_loopback(addr)};
+        memcpy(token.key_hash, reply.tokens_reply.key_hash.data, sizeof token.key_hash);
+        hm_token_format(&token, out->text);
+        size_t used = strlen(out->text);
+        snprintf(out->text + used, sizeof out->text - used, "@%s",
                  addr->port == HM_DAEMON_PORT ? HM_IP_TEXT(addr) : HM_ADDR_TEXT(addr));
-        out->id = hm_state_token_id((struct hm_bytes){public_key, sizeof public_key});
-        out->index = reply.tokens_reply.index;
-        out->loopback = hm_addr_is_loopback(addr);
-        hm_wipe(text, sizeof text);
     }
     hm_token_wipe(&token);
     return code;
+}
+
+static int sign_token(const char *root_file, const struct hm_token_wish *wish,
+                      struct hm_made_token *out)
+{
+    HM_LOCAL(hm_root_key, root);
+    struct hm_buf error = {0};
+    return hm_went_well(hm_keyfile_read_root(root_file, &root, &error), &error)
+               ? hm_token_make_offline(&root, wish, out)
+               : EXIT_FAILED;
 }
 
 void hm_token_take_roles(struct hm_token_wish *wish, const char *name,
@@ -129,11 +210,6 @@ void hm_token_take_roles(struct hm_token_wish *wish, const char *name,
     if (strcasecmp(member->name.text, nginx) == 0) {
         wish->nginx |= hm_member_has_role(member, "nginx");
     } else if (strcasecmp(member->name.text, name) == 0) {
-        struct hm_id key = hm_key_id_in(&member->id);
-        if (!hm_id_fits(&wish->like, &key)) {
-            wish->other = wish->addr;
-        }
-        wish->addr = member->addr;
         wish->like = member->id;
         wish->role_count = hm_min(member->roles_count, HM_TOKEN_ROLES_MAX - 1);
         memcpy(wish->roles, member->roles, wish->role_count * sizeof *wish->roles);
@@ -185,7 +261,7 @@ static int find_roles(struct hm_given *given, const char *name, struct hm_token_
         code = read_events(given, name, NULL);
     }
     if (code == EXIT_OK && wish->role_count == 0) {
-        hm_complain("the cluster does not know any more which roles %s had: name them by --roles",
+        hm_complain("cannot find the roles of %s in the recent events. Specify them with --roles",
                     name);
         code = EXIT_NOT_FOUND;
     }
@@ -199,13 +275,7 @@ static int find_roles(struct hm_given *given, const char *name, struct hm_token_
     HM_EACH(wish->roles, wish->role_count, role) {
         hm_buf_printf(&roles, "%s%s", roles.size ? "," : "", role->name.text);
     }
-    hm_complain("like %s at %s means --roles %s", name, HM_IP_TEXT(&wish->addr),
-                hm_buf_text(&roles));
-    if (!hm_addr_is_none(&wish->other)) { /* anybody can take a free name */
-        hm_complain("%s was at %s, and with another key before at %s; if the last one was not "
-                    "yours, take nothing from here, and name the roles by --roles",
-                    name, HM_IP_TEXT(&wish->addr), HM_IP_TEXT(&wish->other));
-    }
+    hm_complain("--like %s means --roles %s", name, hm_buf_text(&roles));
     return EXIT_OK;
 }
 
@@ -286,13 +356,15 @@ static void tell_services(struct hm_given *given, const char *name)
         }
     } else {
         put_instances(given, &((struct hm_token_wish *)given->own)->like, &lines);
-        hm_complain(lines.size
-                        ? "%s may have checks in its files, which the lines below lack"
-                        : "the cluster does not know any more what %s announced, if anything",
-                    name);
+        hm_complain(
+            lines.size
+                ? "the commands below lack any health checks from the configuration files of %s"
+                : "cannot find any services of %s",
+            name);
     }
     if (lines.size) {
-        hm_complain("on the new machine, once its programs run, announce what %s did:", name);
+        hm_complain("when the applications run on the new machine, announce the services of %s:",
+                    name);
         fputs(hm_buf_text(&lines), stderr);
     }
 }
@@ -302,12 +374,19 @@ static int run_create(struct hm_given *given)
     struct hm_made_token made;
     const struct hm_token_wish *wish = given->own;
     const char *like = hm_given_option(given, 'l');
-    if (like && wish->role_count) {
-        hm_complain("--like and --roles both name the roles: leave one out");
+    const char *root = hm_given_option(given, KEY_ROOT);
+    if (like && (wish->role_count || root)) {
+        hm_complain("cannot combine --like with --roles or --root");
+        return EXIT_USAGE;
+    }
+    if (root && wish->role_count == 0) {
+        hm_complain("--root requires --roles, for example --roles host");
         return EXIT_USAGE;
     }
     int code = like ? find_roles(given, like, given->own) : EXIT_OK;
-    code = code ? code : hm_token_make(&given->client, given->own, &made);
+    if (code == EXIT_OK) {
+        code = root ? sign_token(root, wish, &made) : hm_token_make(&given->client, wish, &made);
+    }
     if (code != EXIT_OK) {
         return code;
     }
@@ -319,8 +398,9 @@ static int run_create(struct hm_given *given)
     }
     fflush(stdout);
     if (made.loopback) {
-        hm_complain("this node is on loopback, where no other machine reaches it: write "
-                    "`advertise: IP` into its configuration, then restart it");
+        hm_complain(
+            "warning: other machines cannot reach this node, because it is on loopback. Set "
+            "`advertise: IP` in its configuration and restart it");
     }
     hm_wipe(&made, sizeof made);
     if (like && HM_FIND(wish->roles, wish->role_count, role, hm_name_is(&role->name, "host"))) {
@@ -332,13 +412,13 @@ static int run_create(struct hm_given *given)
 static const struct hm_command create = {
     .name = "create",
     .help = "create a join token for a new machine",
-    .doc = "Make a join token and print it, with the address of this node behind it. `sudo "
-           "hivemind join -` on another machine asks for it, and gets the cluster key with "
-           "it.\vWhoever has a valid token can get the cluster key: give it to nobody else, and "
-           "let it expire soon. Only root and the node's own user can make one, not everybody who "
-           "may use the control socket. The token is printed only once: the cluster has only the "
-           "public half of its key. In a cluster that is not secure, --roles binds nobody who has "
-           "joined.",
+    .doc =
+        "Create a join token and print it. Run this command on a control node, as root or as the "
+        "user of the node. `sudo hivemind join -` on a new machine prompts for the token, and "
+        "fetches the cluster key with it.\vKeep the token secret. It is printed only once, "
+        "because the cluster stores only its public key. An offline token (--root) is for "
+        "`token_file`, and cannot fetch the cluster key. A token with role control has one use.",
+    .alone_with = KEY_ROOT,
     .options = create_options,
     .own_bytes = sizeof(struct hm_token_wish),
     .option = take_create,
@@ -355,49 +435,77 @@ static int run_list(struct hm_given *given)
 static const struct hm_command list = {
     .name = "list",
     .help = "list the tokens and the nodes that joined with them",
-    .doc = "List the join tokens, and the nodes that joined with them. The tokens themselves are "
-           "not shown, because the cluster does not have them.",
+    .doc = "List the join tokens, and the machines that joined with them. An offline token appears "
+           "after its first use. The secret part of a token is not shown, because the cluster does "
+           "not store it.",
     .run = run_list,
 };
 
 /* ---- revoke ---- */
 
-static void check_revoke(struct hm_given *given, struct argp_state *state)
+/* Reads the argument, which is the ID of a token or a file with a token. */
+static bool identify_token(const char *argument, struct hm_arena *arena,
+                           struct hm_token_change *out)
 {
-    uint32_t *id = given->own;
-    const char *word = given->words[0];
-    char end;
-    if (strlen(word) != 8 || strspn(word, "0123456789abcdefABCDEF") != 8 ||
-        sscanf(word, "%8x%c", id, &end) != 1) {
-        argp_error(state, "a token's id has 8 hex digits, as `hivemind token list` shows them");
+    struct hm_token token;
+    struct hm_buf error = {0};
+    if (strlen(argument) == 8 && strspn(argument, "0123456789abcdefABCDEF") == 8) {
+        out->token = (uint32_t)strtoul(argument, NULL, 16);
+        return true;
     }
+    if (hm_token_file_read(argument, NULL, &token, &error) != HM_OK) {
+        hm_buf_fini(&error);
+        hm_complain(
+            "invalid argument: expected 8 hex digits from `hivemind token list`, or a token "
+            "file with mode 0600");
+        return false;
+    }
+    out->token = get_token_id(&token);
+    (void)!hm_token_read_terms(hm_arena_keep(arena, hm_token_certificate(&token)), arena,
+                               &out->terms);
+    hm_token_wipe(&token);
+    return true;
 }
 
 static int run_revoke(struct hm_given *given)
 {
-    const uint32_t *id = given->own;
+    HM_LOCAL(hm_arena, arena);
     struct hm_message reply;
     struct hm_message request =
-        HM_MSG(token_change, .token = *id, .timeout_ms = given->options.timeout_ms);
+        HM_MSG(token_change, .revoke = true, .timeout_ms = given->options.timeout_ms);
+    if (!identify_token(given->words[0], &arena, &request.token_change)) {
+        return EXIT_USAGE;
+    }
+    uint32_t id = request.token_change.token;
+    bool with_members = hm_given_option(given, KEY_MEMBERS) != NULL;
+    given->client.unsaid = HM_NOT_FOUND;
     int code = hm_client_answer(&given->client, &request, given->options.timeout_ms, HM_MSG_answer,
                                 &reply);
-    if (code == EXIT_OK && given->options.json) {
+    if (with_members && id && (code == EXIT_OK || code == EXIT_NOT_FOUND)) {
+        return hm_revoke_members_of(given, id); /* machines outlast the record of their token */
+    }
+    if (code == EXIT_NOT_FOUND) {
+        hm_complain("token %08x not found. To revoke an offline token that was never used, specify "
+                    "its file",
+                    id);
+    } else if (code == EXIT_OK && given->options.json) {
         hm_json_print_index(reply.answer.index);
     } else if (code == EXIT_OK) {
-        printf("%08x is revoked: nobody joins by it any more; who has joined stays\n", *id);
+        printf("Revoked token %08x. Machines that joined with it remain authorized.\n", id);
     }
     return code;
 }
 
 static const struct hm_command revoke_token = {
     .name = "revoke",
-    .words = "ID",
+    .words = "ID|FILE",
     .help = "revoke a token before it expires",
-    .doc = "End a join token before its time: nobody joins by it from then on.\vMachines that have "
-           "joined by it stay: `hivemind revoke NAME` puts one out.",
+    .doc = "Revoke a join token, so that no further machine can join with it. Specify its ID, or a "
+           "file that contains the token. Run this command on a control node.",
     .example = "3f09a1c4",
-    .own_bytes = sizeof(uint32_t),
-    .check = check_revoke,
+    .options = (const struct argp_option[]){{"members", KEY_MEMBERS, NULL, 0,
+                                             "Also revoke all machines that joined with the token"},
+                                            {0}},
     .run = run_revoke,
 };
 

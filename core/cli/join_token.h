@@ -2,21 +2,24 @@
 #pragma once
 
 #include "core/cli/cli.h"
-#include "core/wire/token_text.h"
+#include "core/wire/offline_token.h"
 
 #define HM_TOKEN_ROLES_MAX  16u
 #define HM_TOKEN_LINE_BYTES (HM_TOKEN_TEXT_BYTES + HM_ADDR_TEXT_BYTES)
 
-/* Properties of a new token. All zero: one machine, within 24 hours, with any role. */
+/* Properties of a new token. All zero: one machine, within 24 hours, with the default roles. An
+ * offline token is valid for a year by default. Offline and ephemeral tokens have unlimited uses by
+ * default, unless they give role control. */
 struct hm_token_wish {
     uint32_t uses;
-    uint32_t lasts_ms;
+    bool is_unlimited;
+    bool is_ephemeral;
+    uint64_t lasts_ms;
+    struct hm_name name;
     struct hm_label roles[HM_TOKEN_ROLES_MAX];
     uint32_t role_count;
-    bool nginx;           /* found beside the roles of a machine */
-    struct hm_id like;    /* of the member whose roles were taken */
-    struct hm_addr addr;  /* of that member */
-    struct hm_addr other; /* of an earlier one with its name and another key */
+    bool nginx;        /* found beside the roles of a machine */
+    struct hm_id like; /* of the member whose roles were taken */
 };
 
 struct hm_made_token {
@@ -34,3 +37,9 @@ void hm_token_take_roles(struct hm_token_wish *wish, const char *name,
  * code after printing the reason. */
 int hm_token_make(struct hm_client *client, const struct hm_token_wish *wish,
                   struct hm_made_token *out);
+/* Signs a token with the root key. Returns as hm_token_make() does. */
+int hm_token_make_offline(const struct hm_root_key *root, const struct hm_token_wish *wish,
+                          struct hm_made_token *out);
+/* Revokes all machines that a token admitted, and prints the result (keys_of_nodes.c). Returns the
+ * exit code. */
+int hm_revoke_members_of(struct hm_given *given, uint32_t token);

@@ -1,5 +1,7 @@
 /* `hivemind keygen`: generates the key files of a cluster, or one plain key. */
+#include "core/base/assert.h"
 #include "core/cli/cli.h"
+#include "core/cli/join_token.h"
 #include "core/io/key_file.h"
 
 #include <errno.h>
@@ -55,6 +57,19 @@ static bool write_files(const char *directory, const struct secret_file *files, 
     return true;
 }
 
+/* Formats a line with an offline token for any number of machines. `second` may be NULL. */
+static void format_token(const struct hm_root_key *root, const char *first, const char *second,
+                         char line[HM_TOKEN_LINE_BYTES])
+{
+    struct hm_made_token made;
+    struct hm_token_wish wish = {.is_unlimited = true, .role_count = second ? 2 : 1};
+    wish.roles[0].name = hm_name_of(first);
+    wish.roles[1].name = hm_name_of(second ? second : "");
+    HM_ASSERT(hm_token_make_offline(root, &wish, &made) == EXIT_OK);
+    snprintf(line, HM_TOKEN_LINE_BYTES, "%.*s\n", HM_TOKEN_TEXT_BYTES, made.text);
+    hm_wipe(&made, sizeof made);
+}
+
 static bool generate_cluster_files(const char *directory)
 {
     HM_LOCAL(hm_root_key, root);
@@ -64,11 +79,19 @@ static bool generate_cluster_files(const char *directory)
     hm_key_draw_cluster(&key, &root);
     hm_key_format(&key, key_text);
     hm_root_key_format(&root, root_text);
+    char tokens[3][HM_TOKEN_LINE_BYTES];
+    format_token(&root, "host", NULL, tokens[0]);
+    format_token(&root, "dns", "host", tokens[1]);
+    format_token(&root, "nginx", NULL, tokens[2]);
     const struct secret_file files[] = {
         {"cluster.key", "for every node (key_file)", key_text},
         {"root.key", "for control nodes only (control.root_key)", root_text},
+        {"host.token", "for hosts (token_file); valid for one year", tokens[0]},
+        {"dns.token", "for DNS servers (token_file); valid for one year", tokens[1]},
+        {"nginx.token", "for nginx (token_file); valid for one year", tokens[2]},
     };
     bool done = write_files(directory, files, HM_COUNT(files));
+    hm_wipe(tokens, sizeof tokens);
     hm_wipe(key_text, sizeof key_text);
     hm_wipe(root_text, sizeof root_text);
     hm_key_wipe(&key);

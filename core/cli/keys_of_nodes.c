@@ -1,6 +1,7 @@
-/* `hivemind allow`, `revoke` and `control secure`: who may be in the cluster
- * (docs/security/node-keys.md). */
+/* `hivemind allow` and `revoke` (docs/security/node-keys.md). The leader returns typed results, and
+ * all advice is composed here. */
 #include "core/cli/cli.h"
+#include "core/cli/join_token.h"
 #include "core/cli/module_loader.h"
 #include "core/conf/similar_words.h"
 #include "core/state/permits.h"
@@ -10,56 +11,85 @@
 #include <string.h>
 #include <time.h>
 
-#define WORDS_MAX 17u   /* all roles of a member, and the word "state" */
-#define AGAIN_MS  100   /* while the leader asks the members for their keys */
+#define ROLES_MAX 17u   /* all roles of a member, and the pseudo-role "state" */
+#define AGAIN_MS  100   /* while the leader is busy */
 #define WAIT_MS   4000u /* longer than the node waits for the leader */
 
-enum { KEY_ALL = 0x400, KEY_UNDO, KEY_NOW, KEY_FORCE, KEY_SECRETS };
+enum { KEY_ALL = 0x400, KEY_UNDO, KEY_FORCE, KEY_SECRETS };
 
-static const char *const without_module[] = {HM_ROLE_LITE, "nginx", "state"};
+static const char *const without_module[] = {HM_ROLE_LITE, "nginx", HM_ROLE_STATE};
 
-struct roles {
-    struct hm_label items[WORDS_MAX];
+struct arguments {
+    struct hm_label roles[ROLES_MAX];
     struct hm_key_command command;
 };
 
-/* Prints the leader's text. */
-static int ask_leader(struct hm_given *given)
+/* Returns what the operator can do about a refusal of the state machine. */
+static const char *advise(const struct hm_key_command *command, const struct hm_answer *answer)
 {
-    struct hm_message request = {.kind = HM_MSG_key_command,
-                                 .key_command = ((struct roles *)given->own)->command};
-    struct hm_message reply;
-    request.key_command.timeout_ms = given->options.timeout_ms;
-    request.key_command.first = true;
-    int code;
-    do {
-        code = hm_client_ask(&given->client, &request, given->options.timeout_ms + WAIT_MS,
-                             HM_MSG_answer, &reply);
-        request.key_command.first = false;
-    } while (code == EXIT_OK && reply.answer.status == HM_BUSY &&
-             nanosleep(&(struct timespec){.tv_nsec = AGAIN_MS * 1000000L}, NULL) == 0);
-    if (code == EXIT_OK && reply.answer.status != HM_OK) {
-        hm_complain("%.*s", HM_TEXT(reply.answer.reason));
-        code = hm_status_exit_code((enum hm_status)reply.answer.status);
-    } else if (code == EXIT_OK && given->options.json) {
-        hm_json_print(json_pack("{s:I, s:o}", "index", (json_int_t)reply.answer.index, "text",
-                                hm_json_text(reply.answer.data)));
-    } else if (code == EXIT_OK) {
-        printf("%.*s", HM_TEXT(reply.answer.data));
+    if (command->what == HM_KEYS_ALLOW) {
+        return answer->status == HM_NOT_FOUND
+                   ? ". To admit a new machine, use `hivemind token create`"
+               : answer->status == HM_CONFLICT
+                   ? ". First run `hivemind role remove` on that machine, or revoke the machine"
+                   : "";
     }
-    return code;
+    return answer->status == HM_NOT_FOUND
+               ? ". To rotate only the secrets of its roles, run `hivemind revoke --secrets`"
+           : answer->status == HM_CONFLICT ? ". Revoke that node with `hivemind revoke NAME`"
+           : answer->status == HM_BAD_ARGUMENT
+               ? ". Cut that machine off from the network, then run this command on another "
+                 "control node"
+               : "";
 }
 
-static bool is_waited_for(struct hm_client *client, const char *role)
+/* Sends a command to the leader. Returns EXIT_OK, or the exit code after printing the reason. */
+static int ask_leader(struct hm_given *given, struct hm_key_command command, struct hm_answer *out)
 {
-    struct hm_message list;
-    HM_LOCAL(hm_buf, word);
-    hm_buf_printf(&word, " %s ", role);
-    return hm_control_ask(&client->control, &HM_MSG(key_command, .what = HM_KEYS_LIST), WAIT_MS,
-                          HM_MSG_answer, &client->arena, &list) == HM_OK &&
-           list.answer.data.size &&
-           memmem(list.answer.data.data, list.answer.data.size, word.data, word.size);
+    struct hm_message reply;
+    int code;
+    command.timeout_ms = given->options.timeout_ms;
+    do {
+        code =
+            hm_client_ask(&given->client,
+                          &(struct hm_message){.kind = HM_MSG_key_command, .key_command = command},
+                          given->options.timeout_ms + WAIT_MS, HM_MSG_answer, &reply);
+    } while (code == EXIT_OK && reply.answer.status == HM_BUSY &&
+             nanosleep(&(struct timespec){.tv_nsec = AGAIN_MS * 1000000L}, NULL) == 0);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    *out = reply.answer;
+    if (out->status != HM_OK) {
+        hm_complain("%.*s%s", HM_TEXT(out->reason), advise(&command, out));
+    }
+    return hm_status_exit_code((enum hm_status)out->status);
 }
+
+/* Appends the labels, and how many of `total` are not listed. */
+static void put_labels(const struct hm_label *labels, uint32_t count, uint32_t total,
+                       struct hm_buf *out)
+{
+    HM_EACH(labels, count, label) {
+        hm_buf_printf(out, "%s%s", label == labels ? "" : ", ", label->name.text);
+    }
+    if (total > count) {
+        hm_buf_printf(out, " and %u more", total - count);
+    }
+}
+
+static int print_result(const struct hm_given *given, uint64_t index, struct hm_buf *text)
+{
+    if (given->options.json) {
+        hm_json_print(json_pack("{s:I, s:o}", "index", (json_int_t)index, "text",
+                                hm_json_text(hm_buf_view(text))));
+    } else {
+        fputs(hm_buf_text(text), stdout);
+    }
+    return EXIT_OK;
+}
+
+/* ---- allow ---- */
 
 bool hm_role_is_known(const char *word, struct hm_buf *hint)
 {
@@ -79,122 +109,256 @@ bool hm_role_is_known(const char *word, struct hm_buf *hint)
     return near && strcmp(word, near) == 0;
 }
 
-/* Refuses a role that is probably misspelt. */
 static int run_allow(struct hm_given *given)
 {
-    const struct roles *own = given->own;
-    HM_EACH(own->items, hm_given_option(given, KEY_FORCE) ? 0 : own->command.roles_count, role) {
+    const struct hm_key_command *command = &((struct arguments *)given->own)->command;
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, text);
+    struct hm_answer answer;
+    struct hm_message result;
+    bool checks_roles = !hm_given_option(given, KEY_FORCE) && !command->undo;
+    HM_EACH(command->roles, checks_roles ? command->roles_count : 0, role) {
         HM_LOCAL(hm_buf, hint);
-        const char *word = role->name.text;
-        if (!hm_role_is_known(word, &hint) && !is_waited_for(&given->client, word)) {
-            hm_complain("no module here has role %s, and no node waits for it; `--force` takes it "
-                        "all the same%s",
-                        word, hm_buf_text(&hint));
+        if (!hm_role_is_known(role->name.text, &hint)) {
+            hm_complain("unknown role %s: no module on this machine has it (--force allows it "
+                        "anyway)%s",
+                        role->name.text, hm_buf_text(&hint));
             return EXIT_USAGE;
         }
     }
-    return ask_leader(given);
+    int code = ask_leader(given, *command, &answer);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    if (command->name.size == 0) {
+        hm_buf_append_text(&text, command->undo
+                                      ? "New lite clients need `hivemind allow NAME lite ID`.\n"
+                                      : "Any lite client with the cluster key may register.\n");
+    } else if (hm_message_decode_only(answer.data, HM_MSG_permit, &arena, &result) == HM_OK) {
+        hm_buf_printf(&text, "Allowed roles of %s: ", result.permit.name.text);
+        put_labels(result.permit.roles, result.permit.roles_count, 0, &text);
+        hm_buf_append_text(&text, result.permit.roles_count ? "\n" : "none\n");
+    } else {
+        hm_buf_printf(&text, "Updated the authorization of %s.\n", command->name.text);
+    }
+    return print_result(given, answer.index, &text);
 }
 
 static void check_allow(struct hm_given *given, struct argp_state *state)
 {
-    struct roles *own = given->own;
-    bool all = hm_given_option(given, KEY_ALL) != NULL;
-    own->command = (struct hm_key_command){.what = given->words[0] ? HM_KEYS_ALLOW : HM_KEYS_LIST,
-                                           .undo = hm_given_option(given, KEY_UNDO) != NULL,
-                                           .roles = own->items};
-    if (!all && given->words[0]) {
-        own->command.name = hm_option_name(state, given->words[0], "a node");
-    }
-    for (size_t i = !all; i < HM_COMMAND_WORDS_MAX && given->words[0] && given->words[i]; i++) {
-        if (own->command.roles_count == WORDS_MAX) {
-            argp_error(state, "at most %u roles", WORDS_MAX);
+    struct arguments *own = given->own;
+    struct hm_key_command *command = &own->command;
+    const char *const *words = given->words;
+    *command = (struct hm_key_command){.what = HM_KEYS_ALLOW,
+                                       .undo = hm_given_option(given, KEY_UNDO) != NULL,
+                                       .roles = own->roles};
+    if (hm_given_option(given, KEY_ALL)) {
+        if (strcmp(words[0], HM_ROLE_LITE) != 0 || words[1]) {
+            argp_error(state, "--all works only with lite. Allow other roles to each machine");
         }
-        own->items[own->command.roles_count++].name =
-            hm_option_name(state, given->words[i], "a role");
+        own->roles[command->roles_count++].name = hm_name_of(HM_ROLE_LITE);
+        return;
     }
-    if (own->command.roles_count == 0 && (all || given->words[0] || own->command.undo)) {
-        argp_error(state, "name the roles, too: `hivemind allow` alone shows who waits for which");
+    command->name = hm_option_name(state, words[0], "a node");
+    if (!words[1]) {
+        argp_error(state, "ROLE is missing");
+    } else if (strcmp(words[1], HM_ROLE_LITE) == 0) {
+        if (command->undo) {
+            argp_error(state, "to remove a lite client, run `hivemind revoke %s`", words[0]);
+        } else if (!words[2] || words[3] ||
+                   !hm_id_parse(words[2], strlen(words[2]), &command->lite)) {
+            argp_error(state, "expected NAME lite ID, with the ID that the lite client prints");
+        }
+        own->roles[command->roles_count++].name = hm_name_of(HM_ROLE_LITE);
+        return;
     }
-}
-
-static void check_revoke(struct hm_given *given, struct argp_state *state)
-{
-    struct hm_key_command *command = &((struct roles *)given->own)->command;
-    bool secrets = hm_given_option(given, KEY_SECRETS) != NULL;
-    command->what = HM_KEYS_REVOKE;
-    command->undo = hm_given_option(given, KEY_UNDO) != NULL;
-    if (secrets && (given->words[0] || command->undo)) {
-        argp_error(state, "--secrets stands alone: it puts no machine out, and cannot be undone");
-    } else if (!secrets && !given->words[0]) {
-        argp_error(state, "NAME is missing: the machine that is put out");
-    } else if (!secrets) {
-        command->name = hm_option_name(state, given->words[0], "a node");
+    for (size_t i = 1; i < HM_COMMAND_WORDS_MAX && words[i]; i++) {
+        if (command->roles_count == ROLES_MAX) {
+            argp_error(state, "too many roles: the limit is %u", ROLES_MAX);
+        }
+        own->roles[command->roles_count++].name = hm_option_name(state, words[i], "a role");
     }
-}
-
-static void check_secure(struct hm_given *given, struct argp_state *)
-{
-    ((struct roles *)given->own)->command.what =
-        hm_given_option(given, KEY_NOW) ? HM_KEYS_SECURE : HM_KEYS_SURVEY;
 }
 
 const struct hm_command hm_command_allow = {
     .name = "allow",
-    .words = "[NAME] [ROLE]..",
-    .help = "let a node in, or allow it more roles",
-    .doc = "Allow roles to the node NAME, and let it in if it waits for that. Without arguments, "
-           "list who waits. In a secure cluster a node gets a further role only by this command, "
-           "and joins only by it or by a join token. Run it on a control node.\vNAME may also be "
-           "the first 8 or more digits of the node's id, or its node_key. Nothing has to be done "
-           "on that node. "
-           "A device with hivemind-lite waits for role `lite`.",
+    .words = "NAME [ROLE]..",
+    .help = "allow a machine more roles, or admit a lite client",
+    .doc = "Add roles to the authorization record of machine NAME. Run this command on a control "
+           "node. A node that is configured with the roles starts them automatically.\vTo admit a "
+           "lite client, run `hivemind allow NAME lite ID` with the ID that the client prints. New "
+           "machines are admitted only by tokens.",
     .example = "db-2 store",
     .options =
         (const struct argp_option[]){
             {"all", KEY_ALL, NULL, 0,
-             "Allow the roles to every member, now and later; without NAME"},
-            {"undo", KEY_UNDO, NULL, 0, "Take that back; members that have the roles keep them"},
-            {"force", KEY_FORCE, NULL, 0,
-             "Also a role that no module here has, and no node waits for"},
+             "As `--all lite`: admit every lite client with the cluster key"},
+            {"undo", KEY_UNDO, NULL, 0,
+             "Remove roles that the machine is not using, or end `--all lite`"},
+            {"force", KEY_FORCE, NULL, 0, "Accept a role that no module on this machine has"},
             {0}},
-    .own_bytes = sizeof(struct roles),
+    .own_bytes = sizeof(struct arguments),
     .check = check_allow,
     .run = run_allow,
 };
 
+/* ---- revoke ---- */
+
+static void add_item(bool applies, const char *item, struct hm_buf *list)
+{
+    if (applies) {
+        hm_buf_printf(list, "%s%s", list->size ? ", " : "", item);
+    }
+}
+
+/* Appends at most three lines, the most urgent first. */
+static void put_rotations(const struct hm_revocation *result, struct hm_buf *text)
+{
+    HM_LOCAL(hm_buf, manual);
+    if (result->had & HM_HAD_CONTROL) {
+        hm_buf_append_text(text, "Urgent if compromised: keep it off the network until you have "
+                                 "rotated the cluster key and the root key (`hivemind help "
+                                 "compromised-control-node`).\n");
+    }
+    add_item(result->added_certificates, "added certificates (`hivemind https add`)", &manual);
+    add_item(result->tsig_keys, "TSIG keys (`hivemind dns key`)", &manual);
+    add_item(result->had & HM_HAD_DC, "the federation key", &manual);
+    add_item(result->had & HM_HAD_HTTP, "its HTTP API tokens, if any", &manual);
+    if (manual.size) {
+        hm_buf_printf(text, "Rotate now: %s.\n", hm_buf_text(&manual));
+    }
+    if (result->signed_zones) {
+        hm_buf_append_text(text, "In two hours: publish the new DS record of each signed zone "
+                                 "(`hivemind dns rollover ZONE`).\n");
+    }
+    if (!(result->had & HM_HAD_CONTROL) && result->node_total) {
+        hm_buf_append_text(text, "Not urgent: rotate the cluster key, which still reveals names, "
+                                 "addresses and services (`hivemind help cluster-key`).\n");
+    }
+}
+
+/* Appends at most six lines. */
+static void put_revocation(const struct hm_key_command *command, const struct hm_revocation *result,
+                           struct hm_buf *text)
+{
+    if (result->node_total) {
+        hm_buf_append_text(text, result->is_lite ? "Revoked lite client " : "Revoked ");
+        put_labels(result->nodes, result->nodes_count, result->node_total, text);
+        hm_buf_append_text(text, ".");
+    } else if (command->token) {
+        hm_buf_printf(text, "No authorized machine joined with token %08x.", command->token);
+    }
+    if (result->had & (HM_HAD_DNS | HM_HAD_NGINX)) {
+        hm_buf_printf(text, "%sThe secrets of %s are rotated automatically.", text->size ? " " : "",
+                      !(result->had & HM_HAD_DNS)     ? "role nginx"
+                      : !(result->had & HM_HAD_NGINX) ? "role dns"
+                                                      : "roles dns and nginx");
+    }
+    hm_buf_append_text(text, "\n");
+    if (result->shared_token) {
+        hm_buf_printf(text,
+                      "Also revoked its token %08x. Other machines that used it stay; new machines "
+                      "need a new token.\n",
+                      result->shared_token);
+    }
+    if (result->service_total) {
+        hm_buf_append_text(text, "Services that lost their last instance: ");
+        put_labels(result->services, result->services_count, result->service_total, text);
+        hm_buf_append_text(text, ".\n");
+    }
+    if (result->allows_all_lites) {
+        hm_buf_append_text(text, "Urgent: it can register again. Run `hivemind allow --all --undo "
+                                 "lite`, then revoke it again.\n");
+    }
+    put_rotations(result, text);
+}
+
+static int send_revocation(struct hm_given *given, struct hm_key_command command)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, text);
+    struct hm_answer answer;
+    struct hm_message result;
+    command.what = HM_KEYS_REVOKE;
+    int code = ask_leader(given, command, &answer);
+    if (code != EXIT_OK) {
+        return code;
+    }
+    if (hm_message_decode_only(answer.data, HM_MSG_revocation, &arena, &result) == HM_OK) {
+        put_revocation(&command, &result.revocation, &text);
+    } else { /* the log keeps no result for a request that was repeated */
+        hm_buf_append_text(&text, "The revocation is committed. For what to rotate, see `hivemind "
+                                  "help cluster-key`.\n");
+    }
+    return print_result(given, answer.index, &text);
+}
+
+int hm_revoke_members_of(struct hm_given *given, uint32_t token)
+{
+    return send_revocation(given, (struct hm_key_command){.token = token});
+}
+
+/* Asks for confirmation if NAME is a control node that is running. */
+static int confirm_control_node(struct hm_given *given, const struct hm_name *name)
+{
+    struct hm_message reply;
+    if (hm_given_option(given, 'y')) {
+        return EXIT_OK;
+    }
+    int code =
+        hm_client_ask(&given->client, &HM_MSG(members_query), 0, HM_MSG_members_reply, &reply);
+    const struct hm_member_view *found =
+        code == EXIT_OK ? HM_FIND(reply.members_reply.members, reply.members_reply.members_count,
+                                  one, hm_name_equal_nocase(&one->member.name, name))
+                        : NULL;
+    if (!found || !hm_member_has_role(&found->member, "control") ||
+        hm_bytes_begin(found->state, hm_bytes_of_text("stopping"))) {
+        return code;
+    }
+    fprintf(stderr,
+            "%s is a running control node. Revocation is final. If the node is compromised, cut it "
+            "off from the network first.\n",
+            name->text);
+    return hm_is_confirmed(given) ? EXIT_OK : EXIT_FAILED;
+}
+
+static int run_revoke(struct hm_given *given)
+{
+    const struct hm_key_command *command = &((struct arguments *)given->own)->command;
+    int code = command->name.size ? confirm_control_node(given, &command->name) : EXIT_OK;
+    return code == EXIT_OK ? send_revocation(given, *command) : code;
+}
+
+static void check_revoke(struct hm_given *given, struct argp_state *state)
+{
+    bool secrets = hm_given_option(given, KEY_SECRETS) != NULL;
+    if (secrets && given->words[0]) {
+        argp_error(state, "cannot combine --secrets with NAME");
+    } else if (!secrets && !given->words[0]) {
+        argp_error(state, "NAME is missing: the machine to revoke");
+    } else if (!secrets) {
+        ((struct arguments *)given->own)->command.name =
+            hm_option_name(state, given->words[0], "a node");
+    }
+}
+
 const struct hm_command hm_command_revoke = {
     .name = "revoke",
     .words = "[NAME]",
-    .help = "put a machine out that was broken into, or is lost",
-    .doc =
-        "Put the machine NAME and its nginx out of a secure cluster. Its services are withdrawn, "
-        "the join tokens that it made or came by end, and nothing that its key signs counts any "
-        "more. Run it on a "
-        "control node.\vThe command says what else the machine knew. Switch a control node off "
-        "before you revoke it. NAME may also be that of a device with hivemind-lite, or a whole "
-        "id, which means that key and the nginx that it has let in.",
+    .help = "revoke a compromised or lost machine",
+    .doc = "Revoke machine NAME, its nginx instance, and the token that admitted it. Its services "
+           "are withdrawn, and the secrets of its roles are rotated. NAME may also be a lite "
+           "client. Run this command on a control node.\vRevocation is final: the machine can "
+           "return only with a new key and a new token. The command prints what you must rotate.",
     .example = "web-7",
-    .options = (const struct argp_option[]){{"undo", KEY_UNDO, NULL, 0,
-                                             "It was a mistake: the machine joins again by itself"},
-                                            {"secrets", KEY_SECRETS, NULL, 0,
-                                             "Only replace what a DNS server and an nginx know, as "
-                                             "for a machine that a restored backup lacks"},
-                                            {0}},
-    .own_bytes = sizeof(struct roles),
+    .options =
+        (const struct argp_option[]){
+            {"yes", 'y', NULL, 0, "Do not ask for confirmation if NAME is a running control node"},
+            {"secrets", KEY_SECRETS, NULL, 0,
+             "Only rotate the secrets of roles dns and nginx, for example for a machine that a "
+             "restored backup lacks"},
+            {0}},
+    .own_bytes = sizeof(struct arguments),
     .check = check_revoke,
-    .run = ask_leader,
-};
-
-const struct hm_command hm_command_control_secure = {
-    .name = "secure",
-    .help = "have each node speak for itself alone",
-    .doc = "Make an open cluster secure: the log records the key and the roles of each member, and "
-           "whoever has only the cluster key waits for `hivemind allow`. Without --now the command "
-           "only lists who would be put out. Run it on a control node.\vIt cannot be taken back. "
-           "`hivemind init` founds clusters that are secure.",
-    .options = (const struct argp_option[]){{"now", KEY_NOW, NULL, 0, "Do it"}, {0}},
-    .own_bytes = sizeof(struct roles),
-    .check = check_secure,
-    .run = ask_leader,
+    .run = run_revoke,
 };

@@ -2,6 +2,7 @@
  * configuration at SIGHUP. */
 #include "core/cli/run.h"
 #include "core/base/memory.h"
+#include "core/base/secrets.h"
 #include "core/base/words.h"
 #include "core/cli/cli.h"
 #include "core/cli/node_place.h"
@@ -17,7 +18,7 @@
 #include "core/io/process.h"
 #include "core/io/systemd_notify.h"
 #include "core/io/text_file.h"
-#include "core/wire/token_text.h"
+#include "core/io/token_file.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -56,7 +57,8 @@ struct run {
     struct hm_node_counter counters[2];
     struct hm_place_of_node place;
     struct hm_node_config node;
-    struct hm_node_key token;    /* the signing key of the join token in the configuration */
+    struct hm_token token; /* from `token_file` */
+    struct hm_buf token_file;
     struct hm_root_key root_key; /* from `control.root_key` */
     struct hm_roaming *roaming;
     enum hm_status end;
@@ -144,6 +146,7 @@ static void set_node(const struct hm_settings *settings, const struct hm_place_o
         .restart_grace_ms = hm_conf_duration(settings->root, "restart_grace"),
         .key_id = node->key_id, /* stays that of the key that the node started with */
         .token = node->token,
+        .token_file = node->token_file,
         .root_key = node->root_key,
         .counters = node->counters,
         .counter_count = node->counter_count,
@@ -343,35 +346,28 @@ static enum hm_status read_key(struct run *run, struct hm_key *out, struct hm_bu
     return status;
 }
 
-static enum hm_status read_token(struct run *run)
+static enum hm_status read_token(struct run *run, const struct hm_key *key)
 {
     const char *path = hm_conf_text(run->settings.root, "token_file");
-    HM_LOCAL(hm_buf, text);
+    const struct hm_roots roots = hm_roots_of(key);
+    HM_LOCAL(hm_buf, identity);
     HM_LOCAL(hm_buf, why);
-    struct hm_token token;
-    struct hm_bytes addresses;
     if (!path) {
         return HM_OK;
     }
-    if (!hm_text_read(path, &text)) { /* its name may be the token itself, so it is not shown */
-        hm_buf_append_text(&why, strerror(errno));
-    } else if (hm_token_parse(hm_buf_view(&text), &token, &addresses, &why) == HM_OK) {
-        hm_token_sign_keys(&token, run->token.public_key, run->token.secret);
+    hm_hide_secrets(&run->token_file, path);
+    run->node.token_file = hm_buf_text(&run->token_file);
+    if (hm_token_file_read(path, &roots, &run->token, &why) == HM_OK) {
         run->node.token = &run->token;
-    }
-    hm_token_wipe(&token);
-    hm_wipe(text.data, text.size);
-    if (!why.size) {
         return HM_OK;
     }
-    /* A node that has run here may be a member, which needs no token. */
-    if (hm_text_read_in(hm_buf_text(&run->place.data), HM_NODE_IDENTITY_FILE, &text)) {
-        hm_log_event(&run->log, HM_LOG_WARN, "starting without join token", "reason=\"%s\"",
+    /* A node that has run here may be authorized, and then needs no token. */
+    if (hm_text_read_in(hm_buf_text(&run->place.data), HM_NODE_IDENTITY_FILE, &identity)) {
+        hm_log_event(&run->log, HM_LOG_WARN, "starting without a token", "reason=\"%s\"",
                      hm_buf_text(&why));
         return HM_OK;
     }
-    hm_buf_printf(&run->error, "cannot read the join token from `token_file`: %s",
-                  hm_buf_text(&why));
+    hm_buf_append_text(&run->error, hm_buf_text(&why));
     return HM_BAD_CONFIG;
 }
 
@@ -447,7 +443,7 @@ static enum hm_status open_node(struct run *run)
         run->node.root_key = hm_root_key_is_set(&run->root_key) ? &run->root_key : NULL;
     }
     if (status == HM_OK) {
-        status = read_token(run);
+        status = read_token(run, &key);
     }
     if (status == HM_OK) {
         config.advertise = run->place.advertise;
@@ -552,6 +548,8 @@ static int run_once(const struct hm_run_options *options, struct hm_kept_sockets
     hm_loader_fini(&run.loader);
     hm_place_fini(&run.place);
     hm_root_key_fini(&run.root_key);
+    hm_token_wipe(&run.token);
+    hm_buf_fini(&run.token_file);
     hm_buf_fini(&run.error);
     return code;
 }

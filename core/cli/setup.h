@@ -65,9 +65,9 @@ struct hm_setup {
     uint64_t cluster;         /* id of the cluster to join; 0: the machine founds one, or has joined
                                  already */
     const struct hm_key *key; /* cluster key; NULL: the present one, else a new one */
-    /* The signing key of the join token that has got `key`; NULL: the cluster was not asked, or has
+    /* The join token that has got `key`; NULL: the cluster was not asked, or has
      * not answered. */
-    const struct hm_node_key *token;
+    const struct hm_token *token;
     const struct hm_key *seed;          /* for a node that has no key yet; NULL: a random one */
     const struct hm_root_key *root_key; /* that was found beside the backup; NULL: none */
     /* The backup of a lost cluster, checked with its content, which this machine brings back; NULL:

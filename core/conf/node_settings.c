@@ -7,8 +7,8 @@ static const struct hm_conf_key keys[] = {
      .help = "file with the cluster key, created by `hivemind keygen`; it must be owned by the "
              "user that runs the node and have mode 0600"},
     {"token_file", HM_CONF_PATH,
-     .help = "file with a join token, which admits a node with a new key to a secure cluster, for "
-             "example in a container without a persistent volume"},
+     .help = "file with the join token that admits this node, as `hivemind keygen --cluster` or "
+             "`hivemind token create` writes it; not needed with `control.root_key`"},
     {"join", HM_CONF_HOST, HM_CONF_LIST, .live = true,
      .help = "addresses or host names of members to join through; names are resolved on every "
              "retry, and the default port is 9610"},

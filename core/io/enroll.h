@@ -24,7 +24,9 @@ struct hm_enroll_ask {
     struct hm_name name;       /* name of the new node: a DNS label, unique in the cluster */
     bool may_control;          /* the machine may become a control node if there are too few: false
                                   with --no-control, and when its roles were given */
-    hm_ms timeout_ms;          /* 0: 10 s */
+    struct hm_label *roles;    /* see message request_enroll */
+    uint32_t role_count;
+    hm_ms timeout_ms; /* 0: 10 s */
 };
 
 /* The answer: everything that the configuration needs. */
@@ -57,6 +59,7 @@ struct hm_enrolled {
  *   HM_NO_QUORUM     the control plane has no quorum: try again later
  *   HM_DENIED        the token is used up, has expired, was revoked, or is unknown in the cluster
  *   HM_NAME_TAKEN    another machine has a node of that name
+ *   HM_EXISTS        the token may replace the machine of that name, which is still a member
  *   HM_CONFLICT      the key of the node was revoked
  *   HM_IO            the system gives no socket
  *

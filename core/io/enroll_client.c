@@ -147,10 +147,13 @@ static void ask_anew(struct asking *asking, struct peer *peer, hm_ms at)
 {
     HM_LOCAL(hm_buf, body);
     uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
+    HM_LOCAL(hm_node_key, key);
+    hm_node_key_init(&key, asking->machine);
     hm_token_public(asking->ask->token, public_key);
     hm_message_encode(&body,
                       &HM_MSG(request_enroll, .public_key = {public_key, sizeof public_key},
-                              .machine = hm_enroll_machine(asking->machine),
+                              .key = {key.public_key, sizeof key.public_key},
+                              .roles = asking->ask->roles, .roles_count = asking->ask->role_count,
                               .name = asking->ask->name, .control = asking->ask->may_control));
     randombytes_buf(peer->secret, sizeof peer->secret);
     hm_enroll_ask(asking->ask->token, peer->secret, hm_buf_view(&body), peer->question);
@@ -209,8 +212,12 @@ static enum hm_status judge_answer(struct asking *asking, struct peer *peer,
     const char *advice =
         peer->said == HM_NO_QUORUM
             ? ". To see which control nodes are down, run `hivemind control status` on a member"
-        : !is_authentic             ? ""
-        : peer->said == HM_CONFLICT ? ". To rejoin a revoked node, see `hivemind help joining`"
+        : !is_authentic ? ""
+        : peer->said == HM_CONFLICT
+            ? ". Start the node and repeat the command, which then generates a new key"
+        : peer->said == HM_NAME_TAKEN
+            ? ". Choose another name with --name, or replace that machine with a token from "
+              "`hivemind token create --name NAME`"
         : peer->said == HM_NOT_FOUND || peer->said == HM_DENIED
             ? ". To get a new token, run `hivemind token create` on a control node"
             : "";

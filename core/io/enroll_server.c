@@ -104,7 +104,7 @@ static void send_answer(struct hm_transport *transport, const struct hm_enroll_s
 static bool is_signed(struct hm_bytes frame, const struct hm_message *request)
 {
     return hm_enroll_is_signed(frame, request->request_enroll.public_key) &&
-           hm_enroll_is_of(frame, &request->request_enroll.machine);
+           hm_enroll_is_of(frame, request->request_enroll.key);
 }
 
 void hm_enrollment_take(struct hm_transport *transport, const struct hm_addr *from,

@@ -146,7 +146,6 @@ static const struct row rows[] = {
     [HM_MSG_joined] = {.message = on_joined, .strangers = true},
     [HM_MSG_trusted_ask] = {.message = hm_follow_trust_on_ask, .strangers = true},
     [HM_MSG_trusted_nodes] = {.message = hm_follow_trust_on_list, .strangers = true},
-    [HM_MSG_key_probe] = {.message = hm_key_commands_on_probe, .strangers = true},
     [HM_MSG_root_key_request] = {.message = hm_root_key_transfer_on_request,
                                  .from = HM_FROM_CONTROL},
     [HM_MSG_root_key_reply] = {.message = hm_root_key_transfer_on_reply, .from = HM_FROM_CONTROL},

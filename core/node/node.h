@@ -8,7 +8,7 @@
 #include "core/base/bytes.h"
 #include "core/base/ids.h"
 #include "core/engine/disk.h"
-#include "core/wire/root_key.h"
+#include "core/wire/offline_token.h"
 
 struct hm_node;
 struct hm_module;
@@ -88,10 +88,11 @@ struct hm_node_config {
     uint64_t secret;
     /* Random, too: the seed of the node's key, if its data directory has none. */
     uint8_t key_seed[HM_KEY_BYTES];
-    /* The signing key of a join token, by which the node asks to be let in; read in hm_node_start
+    /* The join token by which the node is admitted; read in hm_node_start
      * alone. NULL: there is none. */
-    const struct hm_node_key *token;
-    struct hm_roots roots; /* the public root keys, from the cluster key file */
+    const struct hm_token *token;
+    const char *token_file; /* for messages; valid as long as the node; NULL: not configured */
+    struct hm_roots roots;  /* the public root keys, from the cluster key file */
     /* The key of `control.root_key`, which is one of `roots`; read only in hm_node_start. NULL: the
      * setting is absent. */
     const struct hm_root_key *root_key;

@@ -196,7 +196,10 @@ static json_t *token_id_json(const void *, const void *field)
 static void put_used(const void *row, struct hm_buf *out)
 {
     const struct hm_token_view *token = row;
-    hm_buf_printf(out, "%u of %u", token->used, token->uses);
+    hm_buf_printf(out, "%u", token->used);
+    if (token->uses) {
+        hm_buf_printf(out, " of %u", token->uses);
+    }
 }
 
 static void put_until(const void *row, struct hm_buf *out)
@@ -228,7 +231,10 @@ static const struct hm_column token_columns[] = {
     {NULL, "uses", HM_AT(token_view, uses)},
     {"USED", "used", HM_AT(token_view, used), .cell = put_used},
     {"UNTIL", "until_ms", HM_AT(token_view, until_ms), .cell = put_until},
-    {"ROLES", "roles", HM_LIST_AT(token_view, roles, &labels), .none = "any"},
+    {"NAME", "name", HM_AT(token_view, name), .none = "any"},
+    {NULL, "offline", HM_AT(token_view, offline)},
+    {NULL, "ephemeral", HM_AT(token_view, ephemeral)},
+    {"ROLES", "roles", HM_LIST_AT(token_view, roles, &labels)},
     {"JOINED", "joined", HM_LIST_AT(token_view, machines, &labels), .cell = put_joined,
      .none = "none"},
     {0}};

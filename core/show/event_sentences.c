@@ -120,28 +120,23 @@ static void put_reserved(struct hm_buf *out, struct hm_bytes value)
     }
 }
 
-/* Appends a change of a join token. The key is the token's id, or "ID/MACHINE" for a machine that
- * used it. */
+/* Appends a change of a join token. The key is the token's id. */
 static void put_token(struct hm_buf *out, const struct hm_change *change)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
-    const uint8_t *slash = memchr(change->key.data, '/', change->key.size);
-    hm_buf_printf(out, "%s %.*s", change->scope.text,
-                  (int)(slash ? slash - change->key.data : (ptrdiff_t)change->key.size),
-                  (const char *)change->key.data);
+    hm_buf_printf(out, "%s %.*s", change->scope.text, HM_TEXT(change->key));
     if (!change->present) {
-        hm_buf_append_text(out, slash ? " forgets a machine" : " is forgotten");
-    } else if (hm_message_decode_first(change->value, &arena, &message) != HM_OK) {
+        hm_buf_append_text(out, " deleted");
+    } else if (hm_message_decode_only(change->value, HM_MSG_token_record, &arena, &message) !=
+               HM_OK) {
         hm_buf_printf(out, " has %zu bytes", change->value.size);
-    } else if (message.kind == HM_MSG_request_enroll) {
-        const struct hm_request_enroll *use = &message.request_enroll;
-        hm_buf_printf(out, " gives the cluster key to %s at %s", use->name.text,
-                      HM_IP_TEXT(&use->addr));
-    } else if (message.kind == HM_MSG_token_record && message.token_record.revoked) {
+    } else if (message.token_record.revoked) {
         hm_buf_append_text(out, " is revoked");
-    } else if (message.kind == HM_MSG_token_record) {
-        hm_buf_printf(out, " lets %u machines join", message.token_record.uses);
+    } else if (message.token_record.used) {
+        hm_buf_printf(out, " used (%u in total)", message.token_record.used);
+    } else {
+        hm_buf_append_text(out, " created");
     }
 }
 
@@ -152,7 +147,7 @@ static void put_permit(struct hm_buf *out, const struct hm_change *change)
     struct hm_permit permit;
     hm_buf_printf(out, "permits %.*s", (int)hm_min(change->key.size, 24u),
                   (const char *)change->key.data);
-    if (!hm_permits_read(&(struct hm_record){.value = change->value}, &arena, &permit, NULL)) {
+    if (!hm_permits_read(&(struct hm_record){.value = change->value}, &arena, &permit)) {
         hm_buf_append_text(out, change->present ? " changed" : " deleted");
         return;
     }

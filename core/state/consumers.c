@@ -140,7 +140,7 @@ void hm_state_place_consumer(struct hm_state *state, const struct hm_member *mem
         HM_LOCAL(hm_arena, arena);
         struct hm_permit permit;
         struct hm_id its = hm_key_id_in(&member->id);
-        if (hm_permits_find(&state->view, "key", &its, &arena, &permit)) {
+        if (hm_permits_of_key(&state->view, &its, &arena, &permit)) {
             permit.name = name;
             permit.addr = member->addr;
             hm_state_forget_consumer(state, &permit, out);

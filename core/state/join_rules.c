@@ -14,7 +14,6 @@ static void emit_member(struct hm_state *state, const struct hm_message *body,
     uint64_t index = out->index;
     hm_state_place_consumer(state, member, out);
     hm_state_note_permit(state, member, true, false, out);
-    hm_state_note_arrival(state, member, out);
     out->index = index;
 }
 
@@ -28,22 +27,10 @@ void hm_decide_found(struct hm_state *state, const struct hm_request_found *requ
     state->view.cluster = request->cluster;
     hm_state_emit(state,
                   &HM_MSG(epoch_raised, .epoch = HM_EPOCH_FIRST, .history = request->history), out);
+    hm_state_authorize_control(state, &request->founder, request->key, out);
     struct hm_message joined = HM_MSG(member_joined, .member = request->founder);
     joined.member_joined.member.joined = state->view.index + 1;
     emit_member(state, &joined, &request->founder, out);
-}
-
-/* A restored node takes the key of another machine. `revoke` has to find it by the new name. */
-static void rename_permit(struct hm_state *state, const struct hm_member *member,
-                          struct hm_outcome *out)
-{
-    HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
-    struct hm_id key = hm_key_id_in(&member->id);
-    if (hm_permits_find(&state->view, "key", &key, &arena, &permit)) {
-        permit.name = member->name;
-        hm_permits_put(state, "key", &key, &permit, out);
-    }
 }
 
 /* After a recovery all other control nodes are removed, and who had the address of a restored node
@@ -74,11 +61,11 @@ void hm_decide_recover(struct hm_state *state, const struct hm_request_recover *
             hm_state_remove_member(state, &id, HM_GOING_FAILED, out);
         }
     }
+    hm_state_authorize_control(state, &request->survivor, request->key, out);
     if (!hm_members_find(members, &request->survivor.id)) {
         struct hm_message joined = HM_MSG(member_joined, .member = request->survivor);
         joined.member_joined.member.joined = state->view.index + 1;
         emit_member(state, &joined, &request->survivor, out);
-        rename_permit(state, &request->survivor, out);
     }
     hm_state_note_permit(state, &request->survivor, true, false, out);
     state->survivor_feature = 0;
@@ -121,9 +108,6 @@ static void decide_return(struct hm_state *state, const struct hm_member *known,
     bool ends_host = hm_member_has_role(known, "host") && !hm_member_has_role(asker, "host");
     struct hm_message changed = HM_MSG(member_changed, .member = *asker);
     changed.member_changed.member.joined = known->joined;
-    if (!hm_name_equal_nocase(&known->name, &asker->name)) {
-        hm_state_displace_consumer(state, &known->name, false, out);
-    }
     emit_member(state, &changed, asker, out);
     if (ends_host && hm_records_of_host(&state->view.records, HM_SCOPE_HOSTS, &asker->id)) {
         uint64_t index = out->index; /* nobody there could withdraw its services */
@@ -134,15 +118,13 @@ static void decide_return(struct hm_state *state, const struct hm_member *known,
     }
 }
 
-/* A key can have any number of ids. When a secure cluster is full, only keys join that are away: so
- * it has at most twice as many members as permits, and nobody shuts a machine out by his ids. */
-static bool is_one_id_too_many(const struct hm_state *state, const struct hm_id *id)
+/* A key has one name, and a name has one member, so a key never has two members. */
+static bool has_its_name(const struct hm_view *view, const struct hm_member *asker)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
-    struct hm_id key = hm_key_id_in(id);
-    return state->view.members.count >= HM_PERMITS_MAX &&
-           hm_permits_find(&state->view, "key", &key, &arena, &permit) && !permit.away_ms;
+    return hm_permits_of_key(view, &asker->id, &arena, &permit) &&
+           hm_name_equal_nocase(&permit.name, &asker->name);
 }
 
 void hm_decide_join(struct hm_state *state, const struct hm_request_join *request,
@@ -171,11 +153,10 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
         hm_state_refuse(
             out, HM_BAD_ARGUMENT,
             "a member must have an ID, an address, and a name that is a valid DNS label");
-    } else if (hm_permits_is_key_id(&asker->name)) {
-        hm_state_refuse(out, HM_BAD_ARGUMENT,
-                        "the node name looks like a key ID: choose another name");
-    } else if (!hm_permits_restrict(&state->view, &request->member, &roles, &allowed)) {
-        hm_state_refuse(out, HM_REMOVED, "the key of node %s is not authorized", asker->name.text);
+    } else if (!has_its_name(&state->view, asker) ||
+               !hm_permits_restrict(&state->view, &request->member, &roles, &allowed)) {
+        hm_state_refuse(out, HM_REMOVED, "the node's key is not authorized for the name %s",
+                        asker->name.text);
     } else if (holder && !hm_id_equal(&holder->id, &asker->id)) {
         hm_state_refuse(out, HM_NAME_TAKEN,
                         "name %s is in use by the member at %s; the name is released when that "
@@ -193,11 +174,6 @@ void hm_decide_join(struct hm_state *state, const struct hm_request_join *reques
                         hm_addr_format(&asker->addr, text), neighbour->name.text);
     } else if (hm_members_find(members, &asker->id)) {
         decide_return(state, hm_members_find(members, &asker->id), asker, out);
-    } else if (is_one_id_too_many(state, &asker->id)) {
-        hm_state_refuse(out, HM_FULL,
-                        "the cluster has reached the limit of %u members, and another member "
-                        "already uses the key of node %s",
-                        HM_PERMITS_MAX, asker->name.text);
     } else {
         struct hm_message joined = HM_MSG(member_joined, .member = *asker);
         hm_state_unbrake(state, asker, out);

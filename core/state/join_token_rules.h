@@ -1,29 +1,29 @@
-/* Join tokens as the replicated state has them: records of scope tokens.
+/* Join tokens in the replicated state: records of scope tokens.
  *
- * A token stands under its id in eight hex digits (message token_record) with the public half of
- * its signing key alone: neither the log nor a backup of it lets anybody join. Behind it, under
- * ID/MACHINE, stand the machines that have used it (message request_enroll). */
+ * A token is stored under its id in eight hex digits (message token_record), with only the public
+ * half of its signing key: neither the log nor a backup lets anybody join. An offline token is
+ * recorded at its first use or revocation, and the record stays until the token has expired. */
 #pragma once
 
 #include "core/state/state.h"
 
-#define HM_STATE_TOKEN_USES_MAX 1000u
-#define HM_STATE_TOKEN_LASTS_MS (7u * 24u * 3600u * 1000u)
+#define HM_TOKEN_DAY_MS          (UINT64_C(24) * 3600 * 1000)
+#define HM_STATE_TOKENS_MAX      16384u
+#define HM_STATE_TOKEN_USES_MAX  1000u                 /* unless offline or ephemeral */
+#define HM_STATE_TOKEN_LASTS_MS  (7 * HM_TOKEN_DAY_MS) /* unless offline or ephemeral */
+#define HM_STATE_TOKEN_YEAR_MS   (365 * HM_TOKEN_DAY_MS)
+#define HM_STATE_CONTROLS_WANTED 3u /* a default token gives role control up to this number */
 
-/* The id of a token: the first 4 bytes of its public key, lowest first. `public_key` has 32
- * bytes. */
+/* Returns the id of a token: the first 4 bytes of its public key, lowest first. */
 uint32_t hm_state_token_id(struct hm_bytes public_key);
+/* Returns which rule a token with these terms would break; NULL: none. */
+const char *hm_token_terms_fault(const struct hm_token_terms *terms, bool offline);
+/* Returns "revoked", "expired" or "used up"; NULL: another machine can join with the token. */
+const char *hm_token_end(const struct hm_token_record *token, uint64_t time_ms);
 
-/* Would this enrolment be refused at that log time? Then `out` says why, and the request need not
- * go into the log. */
-bool hm_state_refuses_enroll(const struct hm_state *state, const struct hm_request_enroll *request,
-                             uint64_t time_ms, struct hm_outcome *out);
-
-/* Revokes the token by which this key has come. If that was for several machines, `text` gets a
- * line, unless it is NULL. */
-void hm_state_end_token_of(struct hm_state *state, struct hm_id key, struct hm_buf *text,
-                           struct hm_outcome *out);
-
-/* All tokens, for people, into `arena`. */
+/* Decodes the record of a token into `arena`. False: there is none. */
+bool hm_view_token(const struct hm_view *view, uint32_t id, struct hm_arena *arena,
+                   struct hm_token_record *out);
+/* Lists all tokens, into `arena`. */
 void hm_view_tokens(const struct hm_view *view, uint64_t time_ms, struct hm_arena *arena,
                     struct hm_tokens_reply *out);

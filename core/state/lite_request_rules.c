@@ -71,7 +71,7 @@ static bool is_beyond_limits(const struct hm_state *state, const struct hm_reque
     return (request->lite.lease_ms > HM_LEASE_MS_MAX ||
             !hm_host_config_fits_lite(request->state.config) ||
             !hm_version_can_rise(&request->state.version, state->time_ms) ||
-            hm_permits_find(&state->view, "key", &key, &arena, &permit));
+            hm_permits_of_key(&state->view, &key, &arena, &permit));
 }
 
 void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *request,
@@ -116,7 +116,6 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
     } else if (!hm_state_refuses_config(state, &request->state, committed.config, claims, count,
                                         out)) {
 
-        hm_state_note_lite(state, asker, out);
         hm_state_keep_rules(state, &asker->id, out);
         struct hm_message kept = HM_MSG(lite_kept, .lite = *asker, .state = request->state);
         kept.lite_kept.lite.joined = have_known ? known.joined : state->view.index + 1;

@@ -1,48 +1,39 @@
-/* What the rules of permits share with those of revocations. Records are written as events. */
+/* The changes of authorization records that the rules of admission and revocation share. Each
+ * function emits events. */
 #pragma once
 
 #include "core/state/permits.h"
 
-#define HM_PERMITS_NAMED_MAX 8u /* nodes, zones or sites that the answer to a command names */
-
-/* The roles whose machines know secrets, as bits. HM_HAD_STATE: any that may pass records on. */
-enum {
-    HM_HAD_DNS = 1,
-    HM_HAD_NGINX = 2,
-    HM_HAD_DC = 4,
-    HM_HAD_HTTP = 8,
-    HM_HAD_STATE = 16,
-    HM_HAD_CONTROL = 32
-};
-
-/* Writes the record WORD/ID, or with an `id` of NULL the record WORD, unless it is so already. */
-void hm_permits_put(struct hm_state *state, const char *word, const struct hm_id *id,
+/* Writes a record of scope permits, unless it is unchanged. */
+void hm_permits_put(struct hm_state *state, struct hm_permit_path path,
                     const struct hm_permit *permit, struct hm_outcome *out);
-/* Has all members fetch the list of trusted nodes again, by the event "NAME WHAT". */
-void hm_permits_tell_all(struct hm_state *state, const struct hm_name *name, const char *what,
-                         struct hm_outcome *out);
-/* The answers to commands are sentences, which become the data of the outcome. Returns that buffer,
- * emptied. */
-struct hm_buf *hm_permits_begin_text(struct hm_state *state);
-/* Roles that were given up count, too: or an intruder would give his up before he is revoked. A
- * control node can allow itself a role, and gets the secret of that from the other nodes. */
-uint8_t hm_permits_roles_had(const struct hm_permit *permit);
-/* May a lite host without a permit take a free name? */
-bool hm_permits_takes_any_lite(const struct hm_state *state);
-/* Appends a line if roles dns or nginx still have a secret of the open cluster: no permit says
- * whether `who` knows it. */
-void hm_permits_tell_open_secrets(const struct hm_state *state, const char *who,
-                                  struct hm_buf *text);
-/* Has a lite host this name, or a permit for it? */
-bool hm_permits_knows_lite(const struct hm_state *state, const struct hm_name *name);
-/* Removes a lite host and the permit for its name. False: there is neither. */
-bool hm_permits_revoke_lite(struct hm_state *state, const struct hm_name *name,
+/* Writes the record of a machine, and the entries by which its keys are found. */
+void hm_permits_put_machine(struct hm_state *state, struct hm_permit machine,
                             struct hm_outcome *out);
-/* The name of the node in a machine's nginx. */
-struct hm_name hm_permits_nginx_of(const struct hm_name *machine);
-/* Revokes the join tokens that this key has made, and returns their number. */
-size_t hm_permits_end_tokens(struct hm_state *state, struct hm_id maker, struct hm_outcome *out);
-/* The permit of an nginx was revoked: its machine may let no other one in, as `text` says. Reads
- * all permits. */
-void hm_permits_end_nginx(struct hm_state *state, const struct hm_permit *revoked,
-                          struct hm_buf *text, struct hm_outcome *out);
+
+/* What becomes of a key that loses its authorization. */
+enum hm_key_fate {
+    HM_KEY_FORGOTTEN, /* a token can admit it again */
+    HM_KEY_DENIED,    /* it stays on the deny list */
+};
+/* Removes an authorized key, and its member. The first key of a machine takes the machine's record
+ * and its nginx key with it. Does nothing if the key is not authorized. */
+void hm_permits_remove_key(struct hm_state *state, struct hm_id key, enum hm_key_fate fate,
+                           struct hm_outcome *out);
+/* Deletes the oldest revocation among the records WORD/.. if there are more than `most`. A key that
+ * was a control node's stays. */
+void hm_permits_trim(struct hm_state *state, const char *word, size_t most, struct hm_outcome *out);
+/* Makes all members fetch the list of trusted nodes again, by the event "NAME WHAT". */
+void hm_permits_notify_members(struct hm_state *state, const struct hm_name *name, const char *what,
+                               struct hm_outcome *out);
+/* Sets the data of the outcome to this message. */
+void hm_state_set_result(struct hm_state *state, const struct hm_message *result,
+                         struct hm_outcome *out);
+
+/* May any lite client register under a free name? */
+bool hm_permits_allows_all_lites(const struct hm_view *view);
+/* Is a lite client registered or allowed under this name? */
+bool hm_permits_knows_lite(const struct hm_view *view, const struct hm_name *name);
+/* Removes the lite client with this name, and its authorization. */
+void hm_permits_revoke_lite(struct hm_state *state, const struct hm_name *name,
+                            struct hm_outcome *out);

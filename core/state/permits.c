@@ -28,7 +28,7 @@ static bool is_plain_host(const struct hm_member *member)
                     !hm_name_is(&role->name, HM_ROLE_HOST));
 }
 
-bool hm_permits_needs_state(const struct hm_member *member)
+static bool needs_state(const struct hm_member *member)
 {
     return member->feeds && is_plain_host(member);
 }
@@ -37,7 +37,7 @@ struct hm_role_set hm_permits_wanted(const struct hm_member *member)
 {
     struct hm_role_set wanted = {.count = 0};
     hm_role_set_add(&wanted, member->roles, member->roles_count);
-    if (hm_permits_needs_state(member)) {
+    if (needs_state(member)) {
         wanted.items[wanted.count++].name = hm_name_of(HM_ROLE_STATE);
     }
     return wanted;
@@ -57,12 +57,41 @@ bool hm_permits_put_lacking(const struct hm_member *wanted, const struct hm_memb
     return out->size > before;
 }
 
-/* ---- the records ---- */
-
-bool hm_state_is_secure(const struct hm_state *state)
+uint8_t hm_permits_roles_had(const struct hm_permit *permit)
 {
-    return hm_records_of(&state->view.records, HM_SCOPE_PERMITS, hm_bytes_of_text("secure"));
+    static const char *const by_bit[] = {"dns", "nginx", "dc", "http"};
+    unsigned had = permit->had;
+    if (hm_permit_allows(permit, "control")) {
+        had |= HM_HAD_DNS | HM_HAD_NGINX | HM_HAD_CONTROL;
+    }
+    for (unsigned i = 0; i < HM_COUNT(by_bit); i++) {
+        had |= (unsigned)hm_permit_allows(permit, by_bit[i]) << i;
+    }
+    bool is_host = hm_permit_allows(permit, HM_ROLE_HOST);
+    return (uint8_t)(had | (permit->roles_count > is_host ? HM_HAD_STATE : 0));
 }
+
+/* ---- reserved names ---- */
+
+#define NGINX_SUFFIX       "-nginx"
+#define NGINX_SUFFIX_BYTES (sizeof NGINX_SUFFIX - 1)
+
+struct hm_name hm_permits_nginx_of(const struct hm_name *machine)
+{
+    char text[HM_NAME_MAX + 1];
+    snprintf(text, sizeof text, "%.*s" NGINX_SUFFIX, (int)(HM_NAME_MAX - NGINX_SUFFIX_BYTES),
+             machine->text);
+    return hm_name_of(text);
+}
+
+bool hm_permits_is_nginx_name(const struct hm_name *name, struct hm_name *machine)
+{
+    return name->size > NGINX_SUFFIX_BYTES &&
+           strcasecmp(name->text + name->size - NGINX_SUFFIX_BYTES, NGINX_SUFFIX) == 0 &&
+           hm_name_set(machine, name->text, name->size - NGINX_SUFFIX_BYTES);
+}
+
+/* ---- the records ---- */
 
 struct hm_range hm_permits_range(const struct hm_view *view, const char *word)
 {
@@ -75,88 +104,125 @@ struct hm_range hm_permits_range(const struct hm_view *view, const char *word)
                              hm_records_after(&view->records, &scope, hm_bytes_of_text(behind))};
 }
 
-bool hm_permits_read(const struct hm_record *record, struct hm_arena *arena, struct hm_permit *out,
-                     struct hm_id *key)
+struct hm_permit_path hm_permits_path(const char *word, const struct hm_name *name)
 {
-    const size_t digits = 2 * sizeof key->bytes;
+    struct hm_permit_path path;
+    snprintf(path.text, sizeof path.text, "%s/%s", word, hm_name_lower(name).text);
+    return path;
+}
+
+struct hm_permit_path hm_permits_key_path(const struct hm_id *id)
+{
+    struct hm_permit_path path;
+    struct hm_id key = hm_key_id_in(id);
+    snprintf(path.text, sizeof path.text, "key/%s", HM_ID_TEXT(&key));
+    return path;
+}
+
+bool hm_permits_read(const struct hm_record *record, struct hm_arena *arena, struct hm_permit *out)
+{
     struct hm_message message;
     if (!record || hm_message_decode_only(record->value, HM_MSG_permit, arena, &message) != HM_OK) {
         return false;
     }
     *out = message.permit;
-    return !key ||
-           (record->key.size > digits &&
-            hm_id_parse((const char *)record->key.data + record->key.size - digits, digits, key));
+    /* The rules replace records while they use what they have read. */
+    out->key.public_key = hm_arena_keep(arena, out->key.public_key);
+    out->nginx.public_key = hm_arena_keep(arena, out->nginx.public_key);
+    return true;
 }
 
-bool hm_permits_find(const struct hm_view *view, const char *word, const struct hm_id *id,
-                     struct hm_arena *arena, struct hm_permit *out)
+bool hm_permits_get(const struct hm_view *view, struct hm_permit_path path, struct hm_arena *arena,
+                    struct hm_permit *out)
 {
-    char key[16 + HM_ID_TEXT_BYTES];
-    snprintf(key, sizeof key, "%s%s%s", word, id ? "/" : "", id ? HM_ID_TEXT(id) : "");
-    return hm_permits_read(hm_records_of(&view->records, HM_SCOPE_PERMITS, hm_bytes_of_text(key)),
-                           arena, out, NULL);
+    return hm_permits_read(
+        hm_records_of(&view->records, HM_SCOPE_PERMITS, hm_bytes_of_text(path.text)), arena, out);
 }
 
-bool hm_permits_is_key_id(const struct hm_name *name)
+struct hm_permit hm_permits_nginx_part(const struct hm_permit *machine, struct hm_arena *arena)
 {
-    return name->size == HM_ID_TEXT_BYTES - 1 && strncmp(name->text, "00000000", 8) == 0;
+    struct hm_label *role = hm_arena_alloc(arena, 1, sizeof *role);
+    role->name = hm_name_of("nginx");
+    return (struct hm_permit){.name = hm_permits_nginx_of(&machine->name),
+                              .key = machine->nginx,
+                              .addr = machine->addr,
+                              .roles = role,
+                              .roles_count = 1,
+                              .had = HM_HAD_NGINX | HM_HAD_STATE,
+                              .token = machine->token};
+}
+
+bool hm_permits_of_key(const struct hm_view *view, const struct hm_id *id, struct hm_arena *arena,
+                       struct hm_permit *out)
+{
+    struct hm_permit found;
+    if (!hm_permits_get(view, hm_permits_key_path(id), arena, &found) ||
+        (!found.revoked &&
+         !hm_permits_get(view, hm_permits_path("node", &found.name), arena, &found))) {
+        return false;
+    }
+    *out = hm_id_fits(id, &found.nginx.id) ? hm_permits_nginx_part(&found, arena) : found;
+    return true;
+}
+
+bool hm_permits_of_name(const struct hm_view *view, const struct hm_name *name,
+                        struct hm_arena *arena, struct hm_permit *out)
+{
+    struct hm_name machine;
+    struct hm_permit found;
+    if (hm_permits_get(view, hm_permits_path("node", name), arena, out)) {
+        return true;
+    }
+    if (!hm_permits_is_nginx_name(name, &machine) ||
+        !hm_permits_get(view, hm_permits_path("node", &machine), arena, &found) ||
+        hm_id_is_none(&found.nginx.id)) {
+        return false;
+    }
+    *out = hm_permits_nginx_part(&found, arena);
+    return true;
 }
 
 bool hm_permits_is_revoked(const struct hm_view *view, const struct hm_id *id)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit permit;
-    struct hm_id key = hm_key_id_in(id);
-    return hm_permits_find(view, "key", &key, &arena, &permit) && permit.revoked;
+    struct hm_permit entry;
+    return hm_permits_get(view, hm_permits_key_path(id), &arena, &entry) && entry.revoked;
 }
 
-bool hm_permits_is_successor(const struct hm_view *view, const struct hm_member *member,
-                             const struct hm_id *id, const struct hm_addr *addr)
+bool hm_permits_is_collision(const struct hm_view *view, const struct hm_id *key_id,
+                             struct hm_bytes public_key)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_permit own;
-    struct hm_permit by;
-    struct hm_id key = hm_key_id_in(&member->id);
-    struct hm_id former = hm_key_id_in(id);
-    return !hm_permits_find(view, "key", &key, &arena, &own) || hm_id_equal(&key, &former) ||
-           hm_addr_same_ip(addr, &member->addr) ||
-           (hm_name_equal_nocase(&own.name, &member->name) &&
-            hm_permits_find(view, "key", &own.by, &arena, &by) &&
-            hm_roles_have(by.roles, by.roles_count, "control"));
+    struct hm_permit permit;
+    return hm_permits_of_key(view, key_id, &arena, &permit) &&
+           !hm_bytes_equal(permit.key.public_key, public_key);
 }
 
 bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *asker,
                          struct hm_role_set *roles, struct hm_member *out)
 {
     HM_LOCAL(hm_arena, arena);
-    struct hm_id key = hm_key_id_in(&asker->id);
-    struct hm_permit own;
-    struct hm_permit all;
-    struct hm_role_set allowed = {.count = 0};
-    if (!hm_permits_find(view, "key", &key, &arena, &own) || own.revoked ||
-        !hm_permits_find(view, "secure", NULL, &arena, &all)) {
+    struct hm_permit permit;
+    if (!hm_permits_of_key(view, &asker->id, &arena, &permit) || permit.revoked) {
         return false;
     }
-    hm_role_set_add(&allowed, own.roles, own.roles_count);
-    hm_role_set_add(&allowed, all.roles, all.roles_count);
-    if (hm_roles_have(own.roles, own.roles_count, "control")) { /* it could allow them to itself */
-        allowed = hm_permits_wanted(asker);
-    }
+    bool allows_any = hm_permit_allows(&permit, "control"); /* it could allow them to itself */
+    bool has_nginx =
+        hm_member_has_role(asker, "nginx") && (allows_any || hm_permit_allows(&permit, "nginx"));
     roles->count = 0;
     HM_EACH(asker->roles, asker->roles_count, role) {
-        hm_role_set_add(roles, role,
-                        hm_roles_have(allowed.items, allowed.count, role->name.text) &&
-                            !hm_name_is(&role->name, HM_ROLE_LITE));
+        /* Without nginx, this pseudo-role would give a plain host all records. */
+        bool is_allowed = hm_name_is(&role->name, HM_NGINX_NO_SITES)
+                              ? has_nginx
+                              : allows_any || hm_permit_allows(&permit, role->name.text);
+        if (is_allowed && !hm_name_is(&role->name, HM_ROLE_LITE)) {
+            hm_role_set_add(roles, role, 1);
+        }
     }
-    /* Without nginx this word would count as a role, and give a plain host all records. */
-    bool has_nginx = hm_roles_have(roles->items, roles->count, "nginx");
-    HM_KEEP(roles->items, roles->count, role,
-            has_nginx || !hm_name_is(&role->name, HM_NGINX_NO_SITES));
     *out = *asker;
     out->roles = roles->items;
     out->roles_count = roles->count;
-    if (is_plain_host(out) && !hm_roles_have(allowed.items, allowed.count, HM_ROLE_STATE)) {
+    if (is_plain_host(out) && !allows_any && !hm_permit_allows(&permit, HM_ROLE_STATE)) {
         out->feeds = 0;
     }
     return true;

@@ -1,26 +1,34 @@
-/* Who may be a member of a secure cluster, and with which roles: the records of scope permits
- * (docs/security/node-keys.md). A cluster that is open has none. Letters are messages
- * signed_letter, and all other values messages `permit`:
+/* Authorization records: which machines may be members, and with which roles
+ * (docs/security/node-keys.md). They are records of scope permits, whose values are messages
+ * `permit`. Names in their keys are in lower case.
  *
- *   secure             the cluster is secure; `roles` are allowed to all members
- *   key/KEY            the permit of a key
- *   lite/NAME          `by` is the id of the lite host that may have this name, in lower case
- *   token/TOKEN        `by` is the key that has made this join token
- *   letter/KEY/SIGNER  one control node has introduced another one
- *   open/ROLE          role dns or nginx had a secret while the cluster was open
- *   exposed/ROLE       `name` was revoked, and could read the secrets of role dns or nginx
- *   exposed/state      the same for role control: it could tell consumers false records */
+ *   node/NAME      the authorization record of a machine
+ *   key/KEY        `name` is the machine that has this key; with `revoked`, the deny list
+ *   revoked/NAME   tokens for this name that were issued before `away_ms` are invalid
+ *   lite/NAME      `key.id` is the id of the lite client that may have this name
+ *   all-lites      any lite client may register under a free name
+ *   exposed/ROLE   `name` was revoked, and could read the secrets of role dns or nginx */
 #pragma once
 
 #include "core/state/state.h"
 #include "core/wire/node_key.h"
 #include "core/wire/role_records.h"
 
-#define HM_ROLE_LITE        "lite" /* the word of `hivemind allow` for lite hosts; no member has it */
-#define HM_ROLE_STATE       "state" /* that for a plain host which carries feed `state` */
-#define HM_EXPOSED_STATE    HM_EXPOSED "state"
-#define HM_PERMITS_MAX      16384u
+#define HM_ROLE_LITE        "lite"  /* the argument of `hivemind allow` for lite clients */
+#define HM_ROLE_STATE       "state" /* the pseudo-role of a plain host that carries feed `state` */
+#define HM_PERMITS_MAX      16384u  /* machines; also the size of the deny list */
 #define HM_PERMIT_ROLES_MAX 64u
+
+/* The roles whose machines know secrets, as bits. HM_HAD_STATE: any role that reads all records. */
+enum {
+    HM_HAD_DNS = 1,
+    HM_HAD_NGINX = 2,
+    HM_HAD_DC = 4,
+    HM_HAD_HTTP = 8,
+    HM_HAD_STATE = 16,
+    HM_HAD_CONTROL = 32
+};
+
 /* A set of roles. */
 struct hm_role_set {
     struct hm_label items[HM_PERMIT_ROLES_MAX];
@@ -28,47 +36,74 @@ struct hm_role_set {
 };
 
 bool hm_roles_have(const struct hm_label *roles, uint32_t count, const char *role);
-/* Adds those that the set lacks, as many as fit. */
+/* Adds the roles that the set lacks, as many as fit. */
 void hm_role_set_add(struct hm_role_set *set, const struct hm_label *roles, uint32_t count);
-/* Does the member need the word HM_ROLE_STATE in its permit? */
-bool hm_permits_needs_state(const struct hm_member *member);
-/* What has to be allowed for the member to be as it is described. */
+/* Returns the roles that must be allowed for the member to be as it is described. */
 struct hm_role_set hm_permits_wanted(const struct hm_member *member);
-/* Appends what `wanted` needs and `has` lacks, each word behind a space. False: nothing. */
+/* Appends the roles that `wanted` needs and `has` lacks, each after a space. False: none. */
 bool hm_permits_put_lacking(const struct hm_member *wanted, const struct hm_member *has,
                             struct hm_buf *out);
+static inline bool hm_permit_allows(const struct hm_permit *permit, const char *role)
+{
+    return hm_roles_have(permit->roles, permit->roles_count, role);
+}
+/* Returns HM_HAD_* for all roles that the machine was ever allowed. Role control includes the
+ * others, because a control node can allow itself any role. */
+uint8_t hm_permits_roles_had(const struct hm_permit *permit);
 
-bool hm_state_is_secure(const struct hm_state *state);
-/* The records whose keys begin with this word and a slash. */
+/* Returns the name of the node in a machine's nginx instance. */
+struct hm_name hm_permits_nginx_of(const struct hm_name *machine);
+/* Is the name reserved for an nginx instance? Then `machine` gets the name of its machine. */
+bool hm_permits_is_nginx_name(const struct hm_name *name, struct hm_name *machine);
+
+/* The key of a record of scope permits: WORD/NAME, in lower case. */
+struct hm_permit_path {
+    char text[16 + HM_NAME_MAX];
+};
+struct hm_permit_path hm_permits_path(const char *word, const struct hm_name *name);
+struct hm_permit_path hm_permits_key_path(const struct hm_id *id);
+/* Returns the records whose keys begin with this word and a slash. */
 struct hm_range hm_permits_range(const struct hm_view *view, const char *word);
-/* Decodes a record into `arena`, and with `key` the id behind the slash. False: `record` is NULL,
- * or of another form. */
-bool hm_permits_read(const struct hm_record *record, struct hm_arena *arena, struct hm_permit *out,
-                     struct hm_id *key);
-/* The record WORD/ID, or with an `id` of NULL the record WORD. False: there is none. */
-bool hm_permits_find(const struct hm_view *view, const char *word, const struct hm_id *id,
-                     struct hm_arena *arena, struct hm_permit *out);
-/* Does the name look like the id of a key? No node may have it: `revoke` takes both. */
-bool hm_permits_is_key_id(const struct hm_name *name);
-/* Has this key ever had the right to role nginx, and is now away or without it? It may know the
- * secret of that role, and have made tokens, although no list of members shows an nginx. */
-bool hm_permits_is_hidden_nginx(const struct hm_permit *permit);
-/* Was that key revoked? */
+/* Decodes a record into `arena`. False: `record` is NULL, or of another form. */
+bool hm_permits_read(const struct hm_record *record, struct hm_arena *arena, struct hm_permit *out);
+/* Decodes the record at `path` into `arena`. False: there is none. */
+bool hm_permits_get(const struct hm_view *view, struct hm_permit_path path, struct hm_arena *arena,
+                    struct hm_permit *out);
+/* Returns what the second key of a machine may do: it has the name NAME-nginx, and role nginx. */
+struct hm_permit hm_permits_nginx_part(const struct hm_permit *machine, struct hm_arena *arena);
+/* Finds what the key of a node id, or a key id, may do: its machine's record, the nginx part of
+ * that record, or its entry in the deny list. False: the key is unknown. */
+bool hm_permits_of_key(const struct hm_view *view, const struct hm_id *id, struct hm_arena *arena,
+                       struct hm_permit *out);
+/* The same by the name of a node; never an entry of the deny list. False: the name is free. */
+bool hm_permits_of_name(const struct hm_view *view, const struct hm_name *name,
+                        struct hm_arena *arena, struct hm_permit *out);
+/* Is the key of this node id on the deny list? */
 bool hm_permits_is_revoked(const struct hm_view *view, const struct hm_id *id);
-/* May `member` stand for the host that had its name, with this id and address? In a secure cluster
- * anybody can take a free name, so it needs that one's key or IP address, or a control node has let
- * its key in under this name. */
-bool hm_permits_is_successor(const struct hm_view *view, const struct hm_member *member,
-                             const struct hm_id *id, const struct hm_addr *addr);
+/* Does the id of this public key belong to another public key? A key id has only 96 bits. */
+bool hm_permits_is_collision(const struct hm_view *view, const struct hm_id *key_id,
+                             struct hm_bytes public_key);
 
-/* Gives the member that a node may become: `asker` without the roles that wait for `hivemind
- * allow`, which are in `roles`. False: its key has no permit, or was revoked. */
+/* Gives the member that a node may become: `asker` without the roles that are not allowed. `roles`
+ * holds the roles of `out`. False: its key is not authorized, or was revoked. */
 bool hm_permits_restrict(const struct hm_view *view, const struct hm_member *asker,
                          struct hm_role_set *roles, struct hm_member *out);
-/* Does this lite host have to wait for `hivemind allow`? Then `out` says so. */
+/* Is this lite client not allowed to register? Then `out` has the refusal. */
 bool hm_state_refuses_lite(const struct hm_state *state, const struct hm_lite *lite,
                            struct hm_outcome *out);
-/* Would this admission be refused at that log time? Then `out` says why, and the request need not
- * go into the log. */
+
+/* Would the request be refused at that log time? Then `out` has the refusal, and the request need
+ * not go into the log:
+ *
+ *   HM_NOT_FOUND     the token is unknown
+ *   HM_DENIED        the token is expired, used up, revoked, or for another name; or the daemon
+ *                    that signed the letter lacks role nginx
+ *   HM_CONFLICT      the key was revoked
+ *   HM_NAME_TAKEN    the name belongs to another machine, which the token cannot replace
+ *   HM_EXISTS        the token can replace that machine, once it is no longer a member
+ *   HM_FULL          a table is full
+ *   HM_BAD_ARGUMENT  the request is malformed */
 bool hm_state_refuses_admit(const struct hm_state *state, const struct hm_request_admit *request,
                             uint64_t time_ms, struct hm_outcome *out);
+bool hm_state_refuses_enroll(const struct hm_state *state, const struct hm_request_enroll *request,
+                             uint64_t time_ms, struct hm_outcome *out);

@@ -338,8 +338,7 @@ void hm_state_unbrake(struct hm_state *state, const struct hm_member *member,
     while (hm_view_next_braked(&state->view, &host, &braked)) {
         if (hm_id_equal(&host, &member->id)) {
             unmark(state, &host, out);
-        } else if (hm_name_equal_nocase(&braked.name, &member->name) &&
-                   hm_permits_is_successor(&state->view, member, &host, &braked.addr)) {
+        } else if (hm_name_equal_nocase(&braked.name, &member->name)) {
             release(state, &host, &braked.name, out);
         }
     }

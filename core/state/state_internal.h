@@ -113,22 +113,29 @@ void hm_state_end_reserved(struct hm_state *state, uint64_t until_ms, struct hm_
 
 /* ---- join_token_rules.c ---- */
 
-/* A machine that was told to become a control node has joined: it no longer counts as one that is
- * expected. */
-void hm_state_note_arrival(struct hm_state *state, const struct hm_member *member,
-                           struct hm_outcome *out);
-/* Revokes all join tokens after a recovery or a restore: tokens that were used up or revoked since
- * the recovered state are not known. */
+/* Deletes all online tokens after a recovery or a restore, because the recovered state may lack
+ * their latest uses and revocations. */
 void hm_state_end_tokens(struct hm_state *state, struct hm_outcome *out);
+/* Deletes the records of tokens that expired more than a day ago. */
+void hm_state_expire_tokens(struct hm_state *state, struct hm_outcome *out);
+/* Is there room for another token, after hm_state_expire_tokens? Otherwise `out` is a refusal. */
+bool hm_state_has_room_for_token(const struct hm_state *state, uint64_t time_ms,
+                                 struct hm_outcome *out);
+void hm_state_put_token(struct hm_state *state, const struct hm_token_record *token,
+                        struct hm_outcome *out);
+/* False: the token has no record. */
+bool hm_state_revoke_token(struct hm_state *state, uint32_t id, struct hm_outcome *out);
 
-void hm_state_revoke_token(struct hm_state *state, uint32_t id, struct hm_outcome *out);
-/* Can the key of this request not join by the token that has signed its letter? Otherwise `roles`
- * gets those of the token, or without any those that the node asks for and the token allows. */
-bool hm_state_refuses_token(const struct hm_state *state, const struct hm_request_admit *request,
-                            uint64_t time_ms, struct hm_role_set *roles, struct hm_outcome *out);
-/* Takes a use of that token for a key with `roles`, unless it has got the cluster key by one. */
-void hm_state_use_token(struct hm_state *state, const struct hm_request_admit *request,
-                        const struct hm_role_set *roles, struct hm_outcome *out);
+/* ---- admission_rules.c ---- */
+
+/* Counts the control nodes that do not have the name `except`. With a `time_ms` it includes the
+ * machines that were just admitted as control nodes, up to HM_STATE_CONTROLS_WANTED. */
+size_t hm_state_count_controls(const struct hm_state *state, const struct hm_name *except,
+                               uint64_t time_ms);
+/* Binds the name of the founder, or of the survivor of a recovery, to its key. Another key that had
+ * the name is revoked. */
+void hm_state_authorize_control(struct hm_state *state, const struct hm_member *member,
+                                struct hm_bytes public_key, struct hm_outcome *out);
 
 /* ---- record_rules.c ---- */
 
@@ -146,19 +153,10 @@ void hm_state_remove_lite(struct hm_state *state, const struct hm_lite *lite, bo
 
 /* ---- permit_rules.c ---- */
 
-/* Updates the permit of a member that has come, changed or gone. Roles that it has given up are not
- * allowed any more, nor is role control after a leave. The outcome's index stays. */
+/* Updates the authorization record of a member that has joined, changed or gone. A control node
+ * that gives up its role, or leaves, loses role control. The outcome's index is unchanged. */
 void hm_state_note_permit(struct hm_state *state, const struct hm_member *member, bool is_in,
                           bool has_left, struct hm_outcome *out);
-/* Updates the permit for the name of a lite host that is kept, if the name has one. */
-void hm_state_note_lite(struct hm_state *state, const struct hm_lite *lite, struct hm_outcome *out);
-/* A new token of a node that may not be a control node allows no more than that node has. Without
- * roles it gets those, in `roles`. False: it is refused. */
-bool hm_state_limit_token(struct hm_state *state, struct hm_request_token *request,
-                          struct hm_role_set *roles, struct hm_outcome *out);
-/* Records who has made the token with this id in hexadecimal, or forgets it. */
-void hm_state_note_token(struct hm_state *state, struct hm_bytes token, bool is_made,
-                         struct hm_outcome *out);
 
 /* ---- consumers.c ---- */
 
@@ -192,7 +190,7 @@ void hm_state_remove_member(struct hm_state *state, const struct hm_id *id, enum
 /* ---- removal_brake.c ---- */
 
 /* Before a member is let in: it gets back what the removal brake kept of it. What the brake kept of
- * another member of its name is removed, if this one is its successor. */
+ * an earlier member with its name is removed. */
 void hm_state_unbrake(struct hm_state *state, const struct hm_member *member,
                       struct hm_outcome *out);
 /* Removes what the removal brake keeps of hosts whose keys are revoked. */
@@ -249,8 +247,9 @@ void hm_state_decide(struct hm_state *state, const struct hm_message *request,
         row(fail) row(release)                              /* removal_brake.c */      \
         row(take)                                           /* vhost_reservations.c */ \
         row(keep) row(lapse)                                /* lite_request_rules.c */ \
-        row(token) row(enroll)                              /* join_token_rules.c */   \
-        row(secure) row(admit) row(allow)                   /* permit_rules.c */       \
+        row(token)                                          /* join_token_rules.c */   \
+        row(admit) row(enroll)                              /* admission_rules.c */    \
+        row(allow)                                          /* permit_rules.c */       \
         row(revoke)                                         /* revoke_rules.c */
 #define HM_DECIDE(name)                                                                    \
     void hm_decide_##name(struct hm_state *state, const struct hm_request_##name *request, \

@@ -14,13 +14,12 @@
 #define SIGNATURE_AT         (FRESH_KEY_AT + 32u)
 #define LENGTH_AT            (SIGNATURE_AT + crypto_sign_BYTES)
 #define BODY_AT              (LENGTH_AT + 2u)
-#define MACHINE_AT           (MACHINE_SIGNATURE_AT - crypto_sign_PUBLICKEYBYTES)
 #define MACHINE_SIGNATURE_AT (HM_ENROLL_FRAME_BYTES - crypto_sign_BYTES)
 #define ANSWER_KEY_AT        2u
 #define SEALED_AT            (ANSWER_KEY_AT + 32u)
 #define KEY_PART_BYTES       (2 * HM_KEY_BYTES)
 
-_Static_assert(BODY_AT + HM_ENROLL_BODY_MAX <= MACHINE_AT, "");
+_Static_assert(BODY_AT + HM_ENROLL_BODY_MAX <= MACHINE_SIGNATURE_AT, "");
 _Static_assert(SEALED_AT + 1 + KEY_PART_BYTES + HM_ENROLL_REPLY_MAX + HM_SEAL_TAG_BYTES <=
                    HM_ENROLL_FRAME_BYTES,
                "an answer is not longer than a question");
@@ -131,50 +130,27 @@ void hm_enroll_ask(const struct hm_token *token, const uint8_t secret[HM_ENROLL_
 
 /* ---- the machine's own key ---- */
 
-/* The first bytes of ids that are made from a key. */
-static const uint8_t id_mark[] = {'k', 'e', 'y', '1'};
-
-struct hm_id hm_enroll_machine_of(struct hm_id key_id)
-{
-    memcpy(key_id.bytes, id_mark, sizeof id_mark);
-    return key_id;
-}
-
-static struct hm_id id_of(const uint8_t *public_key)
-{
-    return hm_enroll_machine_of(hm_key_id_of_public(public_key));
-}
-
-struct hm_id hm_enroll_machine(const uint8_t secret[HM_ENROLL_SECRET_BYTES])
-{
-    uint8_t public_key[crypto_sign_PUBLICKEYBYTES];
-    uint8_t secret_key[crypto_sign_SECRETKEYBYTES];
-    crypto_sign_seed_keypair(public_key, secret_key, secret);
-    hm_wipe(secret_key, sizeof secret_key);
-    return id_of(public_key);
-}
-
 void hm_enroll_prove(const uint8_t secret[HM_ENROLL_SECRET_BYTES],
                      uint8_t frame[HM_ENROLL_FRAME_BYTES])
 {
     uint8_t secret_key[crypto_sign_SECRETKEYBYTES];
     uint8_t text[SIGNED_BYTES_MAX];
     size_t body_size = (size_t)hm_seal_get_le(frame + LENGTH_AT, 2);
-    crypto_sign_seed_keypair(frame + MACHINE_AT, secret_key, secret);
+    uint8_t public_key[crypto_sign_PUBLICKEYBYTES];
+    crypto_sign_seed_keypair(public_key, secret_key, secret);
     crypto_sign_detached(frame + MACHINE_SIGNATURE_AT, NULL, text,
                          signed_part(frame, body_size, text), secret_key);
     hm_wipe(secret_key, sizeof secret_key);
 }
 
-bool hm_enroll_is_of(struct hm_bytes frame, const struct hm_id *machine)
+bool hm_enroll_is_of(struct hm_bytes frame, struct hm_bytes public_key)
 {
     uint8_t text[SIGNED_BYTES_MAX];
     size_t body_size = (size_t)hm_seal_get_le(frame.data + LENGTH_AT, 2);
-    struct hm_id id = id_of(frame.data + MACHINE_AT);
-    return hm_id_equal(machine, &id) &&
+    return public_key.size == HM_PUBLIC_KEY_BYTES &&
            crypto_sign_verify_detached(frame.data + MACHINE_SIGNATURE_AT, text,
                                        signed_part(frame.data, body_size, text),
-                                       frame.data + MACHINE_AT) == 0;
+                                       public_key.data) == 0;
 }
 
 /* Reads the content of an answer that opened. Anyone who has seen a token can seal an answer. */
@@ -294,7 +270,6 @@ bool hm_enroll_unwrap(struct hm_message *message, struct hm_arena *arena)
     }
     request.request_enroll.addr = shown->addr;
     request.request_enroll.addr.port = 0;
-    request.request_enroll.time_ms = 0;
     *message = request;
     return true;
 }

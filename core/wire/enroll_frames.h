@@ -5,13 +5,12 @@
  * it:
  *
  *   0x71 | version 1 u8 | check (16) | fresh X25519 key (32) | signature (64) | length u16 | body
- *        | 0... | key of the machine (32) | its signature (64)
+ *        | 0... | signature of the machine (64)
  *
  * `check` is a hash of all that follows it, under the hash of the cluster key that tokens have: a
  * stranger's question costs a node that one hash, and gets no answer. The signature is the token's,
- * over the fresh key and the body, which is a message request_enroll. The machine signs the same:
- * its id, in the body, is a hash of its key, so nobody else asks as this machine, though the id is
- * no secret.
+ * over the fresh key and the body, which is a message request_enroll. The machine signs the same
+ * with the node key that the body names, so nobody else can enroll that key.
  *
  * The answer:
  *
@@ -50,11 +49,7 @@ struct hm_enroll_question {
  * HM_ENROLL_BODY_MAX bytes (asserted). */
 void hm_enroll_ask(const struct hm_token *token, const uint8_t secret[HM_ENROLL_SECRET_BYTES],
                    struct hm_bytes body, uint8_t frame[HM_ENROLL_FRAME_BYTES]);
-/* The id of the machine that has this secret, the seed of its signing key. */
-struct hm_id hm_enroll_machine(const uint8_t secret[HM_ENROLL_SECRET_BYTES]);
-/* The same by the id of that key, which becomes the key of its node. */
-struct hm_id hm_enroll_machine_of(struct hm_id key_id);
-/* Signs a frame of hm_enroll_ask as that machine. */
+/* Signs a frame of hm_enroll_ask with the node key that has this seed. */
 void hm_enroll_prove(const uint8_t secret[HM_ENROLL_SECRET_BYTES],
                      uint8_t frame[HM_ENROLL_FRAME_BYTES]);
 /* Opens the answer to `question`, the whole frame that hm_enroll_ask made. Appends its message and
@@ -103,8 +98,8 @@ bool hm_enroll_unwrap(struct hm_message *message, struct hm_arena *arena);
 /* Some 100 us of work: has the token with this public key (32 bytes) signed what hm_enroll_read
  * or hm_enroll_unwrap took? */
 HM_MUST_USE bool hm_enroll_is_signed(struct hm_bytes frame, struct hm_bytes public_key);
-/* Has the machine with this id sent the frame? */
-HM_MUST_USE bool hm_enroll_is_of(struct hm_bytes frame, const struct hm_id *machine);
+/* Has the machine with this public key signed the frame? */
+HM_MUST_USE bool hm_enroll_is_of(struct hm_bytes frame, struct hm_bytes public_key);
 /* Appends an answer, with the key or (`with_key` false) without. `secret`: random bytes, to be
  * wiped by the caller. The message has at most HM_ENROLL_REPLY_MAX bytes (asserted). HM_BAD_BYTES,
  * with nothing appended: the fresh key is none. */

@@ -24,5 +24,10 @@
 /* And the one by which the log says that other keys are trusted now. Its data is for people. */
 #define HM_KEYS_EVENT "hivemind.keys"
 
+/* The status of a node that needs a token contains one of these; `join` and `doctor` look for them.
+ */
+#define HM_NOT_AUTHORIZED "this node is not authorized"
+#define HM_KEY_REVOKED    "the cluster has revoked the key of this node"
+
 /* The values of `what` in a message key_command. */
-enum { HM_KEYS_LIST, HM_KEYS_ALLOW, HM_KEYS_REVOKE, HM_KEYS_SURVEY, HM_KEYS_SECURE };
+enum { HM_KEYS_ALLOW = 1, HM_KEYS_REVOKE };

@@ -52,8 +52,7 @@ static void put_signed_text(const struct hm_letter *letter, struct hm_buf *out)
     hm_buf_append_text(out, "hivemind letter");
     hm_put_u8(out, letter->kind);
     hm_buf_append(out, letter->key.bytes, sizeof letter->key.bytes);
-    hm_put_u64(out, letter->date.epoch);
-    hm_put_u64(out, letter->date.position);
+    hm_buf_append(out, letter->public_key.data, letter->public_key.size);
 }
 
 void hm_letter_sign(const struct hm_node_key *signer, struct hm_letter *letter,

@@ -31,14 +31,14 @@ struct hm_id hm_node_key_name(const struct hm_node_key *key, struct hm_id random
 
 /* What the signer of a letter says of a key. */
 enum hm_letter_kind {
-    HM_LETTER_JOINS = 1,        /* a join token: it joins by me */
-    HM_LETTER_JOINS_WITH_NGINX, /* the same, and its machine has an nginx */
-    HM_LETTER_NGINX,            /* a node: it is that of the nginx on my machine */
-    HM_LETTER_CONTROL,          /* a control node: it may be a control node, too */
-    HM_LETTER_KEEPALIVE,        /* a lite host: `key` is the hash of a keepalive of mine */
+    HM_LETTER_JOINS = 1, /* a join token admits the key */
+    HM_LETTER_ROOT,      /* the root key admits the key, with any roles */
+    HM_LETTER_NGINX,     /* a daemon admits the key of its machine's nginx instance */
+    HM_LETTER_KEEPALIVE, /* a lite client signs a keepalive; `key` is its hash */
 };
 
-/* Signs `kind`, `key` and `date` of the letter. Its signer and signature are put into `arena`. */
+/* Signs `kind`, `key` and `public_key` of the letter. Its signer and signature are put into
+ * `arena`. */
 void hm_letter_sign(const struct hm_node_key *signer, struct hm_letter *letter,
                     struct hm_arena *arena);
 /* The key id of the signer that the letter names; none: it has no such key. */

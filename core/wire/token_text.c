@@ -12,7 +12,11 @@
 #define CHECK_BITS   14u
 #define CODE_BYTES   34u /* 54 characters are 270 bits: the last two of these bytes are 0 */
 
-_Static_assert(PREFIX_CHARS + CODE_CHARS + 1 == HM_TOKEN_TEXT_BYTES, "");
+#define BASE64 sodium_base64_VARIANT_URLSAFE_NO_PADDING
+
+_Static_assert(PREFIX_CHARS + CODE_CHARS + 2 + HM_TOKEN_CERTIFICATE_BYTES / 3 * 4 ==
+                   HM_TOKEN_TEXT_BYTES,
+               "");
 _Static_assert(CODE_CHARS * 5 == DATA_BYTES * 8 + CHECK_BITS, "");
 _Static_assert(HM_TOKEN_PUBLIC_BYTES == crypto_sign_PUBLICKEYBYTES, "");
 
@@ -125,6 +129,18 @@ enum hm_status hm_token_parse(struct hm_bytes text, struct hm_token *out,
     }
     code.data += PREFIX_CHARS;
     code.size -= PREFIX_CHARS;
+    const uint8_t *dot = memchr(code.data, '.', code.size);
+    out->certificate_size = 0;
+    if (dot) {
+        size_t size = (size_t)(code.data + code.size - dot) - 1;
+        code.size -= size + 1;
+        if (size == 0 ||
+            sodium_base642bin(out->certificate, sizeof out->certificate, (const char *)dot + 1,
+                              size, NULL, &out->certificate_size, NULL, BASE64) != 0) {
+            hm_buf_append_text(error, "invalid join token: the part after the dot is corrupt");
+            return HM_BAD_BYTES;
+        }
+    }
     enum hm_status status = read_code(code, out, error);
     if (status == HM_OK) {
         *addresses = at ? trim((struct hm_bytes){at + 1, (size_t)(text.data + text.size - at) - 1})
@@ -150,7 +166,12 @@ void hm_token_format(const struct hm_token *token, char text[HM_TOKEN_TEXT_BYTES
         }
         text[PREFIX_CHARS + i] = digits[value];
     }
-    text[HM_TOKEN_TEXT_BYTES - 1] = 0;
+    char *end = text + PREFIX_CHARS + CODE_CHARS;
+    *end = token->certificate_size ? '.' : 0;
+    if (token->certificate_size) {
+        sodium_bin2base64(end + 1, (size_t)(text + HM_TOKEN_TEXT_BYTES - end) - 1,
+                          token->certificate, token->certificate_size, BASE64);
+    }
     hm_wipe(bytes, sizeof bytes);
 }
 

@@ -7,20 +7,26 @@
  * that it gets; the 16-byte seed of an Ed25519 signing key, whose public half is in the cluster's
  * log; and 14 bits of a checksum, which finds typing errors before anything is sent. Behind `@` are
  * the nodes to ask. A token is as valuable as the cluster key: everybody who has one that is not
- * used up gets the key. */
+ * used up gets the key.
+ *
+ * An offline token (offline_token.h) has zeros in place of the hash, and continues with a dot and
+ * its certificate in base64url (RFC 4648, section 5, without padding). */
 #pragma once
 
 #include "core/wire/seal.h"
 
-#define HM_TOKEN_HASH_BYTES   16
-#define HM_TOKEN_SEED_BYTES   16
-#define HM_TOKEN_PUBLIC_BYTES 32
-#define HM_TOKEN_SECRET_BYTES 64
-#define HM_TOKEN_TEXT_BYTES   59 /* with its final 0, without addresses */
+#define HM_TOKEN_HASH_BYTES        16
+#define HM_TOKEN_SEED_BYTES        16
+#define HM_TOKEN_PUBLIC_BYTES      32
+#define HM_TOKEN_SECRET_BYTES      64
+#define HM_TOKEN_CERTIFICATE_BYTES 510
+#define HM_TOKEN_TEXT_BYTES        740 /* with a certificate and the final 0, without addresses */
 
 struct hm_token {
     uint8_t key_hash[HM_TOKEN_HASH_BYTES];
-    uint8_t seed[HM_TOKEN_SEED_BYTES]; /* secret */
+    uint8_t seed[HM_TOKEN_SEED_BYTES];               /* secret */
+    uint8_t certificate[HM_TOKEN_CERTIFICATE_BYTES]; /* message token_certificate */
+    size_t certificate_size;                         /* 0: this is not an offline token */
 };
 
 /* Parses a token. `addresses` gets the text behind its '@', a view into `text`; empty: there is

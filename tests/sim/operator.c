@@ -208,7 +208,7 @@ static void revoke_or_undo(struct cluster *cluster, struct cluster_node *leader)
     first = hm_max(first, cluster->names_count < 3 ? cluster->names_count : 0);
     const struct cluster_node *node =
         HM_FIND(cluster->nodes, cluster->count, one,
-                hm_permits_find(hm_node_view(leader->node), "key", &one->key, &arena, &permit) &&
+                hm_permits_of_key(hm_node_view(leader->node), &one->key, &arena, &permit) &&
                     permit.revoked);
     bool undo = node != NULL;
     if (undo ? world->now < cluster->until && sim_chance(world, 800)

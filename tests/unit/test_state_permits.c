@@ -91,7 +91,7 @@ static bool is_permitted(const struct hm_state *state, struct hm_id key)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
-    return hm_permits_find(hm_state_view(state), "key", &key, &arena, &permit) && !permit.revoked;
+    return hm_permits_of_key(hm_state_view(state), &key, &arena, &permit) && !permit.revoked;
 }
 
 static size_t count_of(const struct hm_state *state, const char *word)
@@ -480,8 +480,7 @@ static bool comes_by_token(struct hm_state *state, uint8_t key, struct hm_label 
     assert_int_equal(decide(state, &request).status, HM_OK);
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit;
-    assert_true(
-        hm_permits_find(hm_state_view(state), "key", &admission.letter.key, &arena, &permit));
+    assert_true(hm_permits_of_key(hm_state_view(state), &admission.letter.key, &arena, &permit));
     return hm_roles_have(permit.roles, permit.roles_count, role->name.text);
 }
 

@@ -161,14 +161,10 @@ static bool tell_waiting(struct hm_doctor *doctor)
     hm_doctor_find(doctor, "%s", doctor->verdict);
     hm_doctor_fix(
         doctor,
-        strstr(doctor->verdict, "--undo") && !strstr(doctor->verdict, "without proof")
-            ? "hivemind join --move -  # asks for a token, and joins "
-              "with new keys; if somebody has "
-              "broken in, install the machine anew first"
-        : distrusts
+        distrusts || is_fact(doctor, "joining.obstacle", "allow")
             ? "hivemind join -  # prompts for a token; get one with `hivemind token create` on a "
               "control node"
-            : "# on a control node, `hivemind allow` prints the command that this node waits for");
+            : "# run the command above on a control node");
     return true;
 }
 
@@ -213,74 +209,6 @@ void hm_check_joined(struct hm_doctor *doctor)
     }
 }
 
-/* ---- keys of nodes ---- */
-
-static int compare_keys(const void *a, const void *b)
-{
-    struct hm_id first = hm_key_id_in(&((const struct hm_member_view *)a)->member.id);
-    struct hm_id second = hm_key_id_in(&((const struct hm_member_view *)b)->member.id);
-    return hm_id_compare(&first, &second);
-}
-
-/* Appends the names of the first nodes that wait for `hivemind allow`, with `role` unless that is
- * NULL. False: none waits, or this is not root on a control node that has a quorum. */
-static bool find_waiting(struct hm_doctor *doctor, const char *role, struct hm_buf *names)
-{
-    struct hm_message list;
-    bool told =
-        doctor->has_control && doctor->control.status == HM_OK &&
-        hm_doctor_ask(doctor, &HM_MSG(key_command, .what = HM_KEYS_LIST), HM_MSG_answer, &list);
-    struct hm_bytes rest = told ? list.answer.data : (struct hm_bytes){0}, line;
-    /* The lines are "hivemind allow NAME ROLE.. # remark". */
-    while (names->size < NAMES_BYTES && hm_text_line(&rest, &line)) {
-        if (hm_text_is(hm_text_word(&line), "hivemind") &&
-            hm_text_is(hm_text_word(&line), "allow")) {
-            struct hm_bytes name = hm_text_word(&line), word = name;
-            while (role && (word = hm_text_word(&line)).size && !hm_text_is(word, role)) {
-            }
-            if (word.size) {
-                hm_buf_printf(names, "%s%.*s", names->size ? ", " : "", HM_TEXT(name));
-            }
-        }
-    }
-    return names->size > 0;
-}
-
-/* On control nodes alone, where the commands work that it names. */
-void hm_check_node_keys(struct hm_doctor *doctor)
-{
-    struct hm_message reply;
-    HM_LOCAL(hm_buf, names);
-    if (!hm_doctor_has_role(doctor, "control") || !is_member(doctor) ||
-        !hm_doctor_ask(doctor, &HM_MSG(members_query), HM_MSG_members_reply, &reply)) {
-        return;
-    }
-    if (find_waiting(doctor, NULL, &names)) {
-        hm_doctor_note(doctor,
-                       "these wait for `hivemind allow`: %s; without arguments it prints the "
-                       "commands. Anybody with the cluster key can wait: allow only your own",
-                       hm_buf_text(&names));
-        hm_buf_clear(&names);
-    }
-    struct hm_member_view *all = reply.members_reply.members;
-    size_t count = reply.members_reply.members_count;
-    if (count > 1) {
-        qsort(all, count, sizeof *all, compare_keys);
-    }
-    for (size_t i = 0; i < count; i++) {
-        bool goes_on = i + 1 < count && compare_keys(&all[i], &all[i + 1]) == 0;
-        if (goes_on) {
-            hm_buf_printf(&names, "%s, ", all[i].member.name.text);
-        } else if (names.size) {
-            hm_doctor_note(doctor,
-                           "%s%s have one key, as machines of one image do: each can speak for the "
-                           "others, and `hivemind revoke` of one puts all out",
-                           hm_buf_text(&names), all[i].member.name.text);
-            hm_buf_clear(&names);
-        }
-    }
-}
-
 /* ---- the control plane ---- */
 
 /* Reports a control plane that ends with one of its nodes: one voter, or two, as after one of three
@@ -290,9 +218,6 @@ static void check_voter_count(struct hm_doctor *doctor)
     bool quorum = doctor->has_control && doctor->control.status == HM_OK;
     size_t count = quorum ? doctor->control.nodes_count : 0;
     size_t voting = HM_SUM(doctor->control.nodes, count, node, node->voting);
-    HM_LOCAL(hm_buf, third);
-    bool waits = count == 2 && find_waiting(doctor, "control", &third);
-    const char *advice = waits ? "Allow the waiting node " : "Join another machine";
     if (voting == 1 && count == 1) {
         hm_doctor_note(doctor,
                        "%s is the only control node, so no changes can be committed while it is "
@@ -301,18 +226,13 @@ static void check_voter_count(struct hm_doctor *doctor)
     } else if (voting == 1 && count == 2) { /* two machines are all that some people own */
         hm_doctor_note(doctor,
                        "only 1 of the 2 control nodes is a voter, so no changes can be committed "
-                       "if that node fails. %s%s to get three voters",
-                       advice, hm_buf_text(&third));
+                       "if that node fails. Join another machine to get three voters");
     } else if (voting == 2 && count == 2) {
         hm_doctor_find(doctor,
                        "there are only 2 voters, so the control plane loses quorum if either "
-                       "fails. %s%s to get a third voter",
-                       advice, hm_buf_text(&third));
-        hm_doctor_fix(
-            doctor,
-            waits ? "hivemind allow  # prints the command to run; run it only if you recognize the "
-                    "machine"
-                  : "hivemind token create  # then run `hivemind join TOKEN` on the new machine");
+                       "fails. Join another machine to get a third voter");
+        hm_doctor_fix(doctor,
+                      "hivemind token create  # then run `hivemind join TOKEN` on the new machine");
     }
 }
 

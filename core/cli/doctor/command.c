@@ -34,7 +34,6 @@ static const struct {
     {"voters", hm_check_voters},
     {"split-brain", hm_check_rivals},
     {"membership", hm_check_joined},
-    {"node-keys", hm_check_node_keys},
     {"disk-latency", hm_check_disk_latency},
     {"autostart", hm_check_enabled},
     {"clock", hm_check_clock},

@@ -129,7 +129,6 @@ static enum hm_status put_letter(const struct data *data, const struct hm_setup 
                                  const struct data *daemon, enum hm_letter_kind kind, bool forgets,
                                  struct hm_buf *error)
 {
-    HM_LOCAL(hm_arena, arena);
     HM_LOCAL(hm_buf, bytes);
     HM_LOCAL(hm_buf, before);
     HM_LOCAL(hm_node_key, key);
@@ -137,10 +136,10 @@ static enum hm_status put_letter(const struct data *data, const struct hm_setup 
     hm_node_key_init(&key, data->seed.bytes);
     if (daemon) {
         hm_node_key_init(&signer, daemon->seed.bytes);
+        hm_letter_put_nginx(&signer, &key, &bytes);
+    } else {
+        hm_letter_put_token(asked->token, &key, &bytes);
     }
-    struct hm_message message = HM_MSG(signed_letter, {.kind = (uint8_t)kind, .key = key.id});
-    hm_letter_sign(daemon ? &signer : asked->token, &message.signed_letter.letter, &arena);
-    hm_message_encode(&bytes, &message);
     (void)hm_text_read_in(data->path, HM_NODE_LETTER_FILE, &before);
     bool is_same = hm_bytes_equal(hm_buf_view(&before), hm_buf_view(&bytes));
     /* The daemon has another key than before, as after `control restore`. */
@@ -176,8 +175,7 @@ int hm_setup_step_node_key(struct hm_setup_steps *steps)
     enum hm_status status = make_for(directory, steps->uid, steps->gid, &error);
     status = status == HM_OK ? find_key(directory, asked->seed, false, &data, &error) : status;
     if (status == HM_OK && asked->token) {
-        status = put_letter(&data, asked, NULL,
-                            has_nginx ? HM_LETTER_JOINS_WITH_NGINX : HM_LETTER_JOINS, true, &error);
+        status = put_letter(&data, asked, NULL, HM_LETTER_JOINS, true, &error);
     }
     return hm_went_well(status, &error) ? EXIT_OK : EXIT_FAILED;
 }

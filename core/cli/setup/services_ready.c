@@ -108,7 +108,7 @@ bool hm_setup_is_revoked(void)
     HM_LOCAL(hm_buf, why);
     return HM_FIND(found.gl_pathv, found.gl_pathc, path,
                    ask_verdict_at(*path, &why) == HM_DENIED &&
-                       strstr(hm_buf_text(&why), "hivemind revoke --undo"));
+                       strstr(hm_buf_text(&why), HM_KEY_REVOKED));
 }
 
 enum hm_status hm_setup_ask_any_nginx(struct hm_buf *why)
@@ -169,7 +169,8 @@ static void read_log(struct hm_buf *why)
 static bool needs_person(enum hm_status status, struct hm_buf *verdict)
 {
     return status == HM_NAME_TAKEN || status == HM_DENIED ||
-           (status == HM_NOT_READY && strstr(hm_buf_text(verdict), "hivemind allow "));
+           (status == HM_NOT_READY && (strstr(hm_buf_text(verdict), "hivemind allow ") ||
+                                       strstr(hm_buf_text(verdict), HM_NOT_AUTHORIZED)));
 }
 
 bool hm_setup_await_node(const struct hm_setup_plan *plan, uint32_t timeout_ms, struct hm_buf *why)

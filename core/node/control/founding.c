@@ -196,7 +196,8 @@ static bool does_stand(const struct hm_node *node, const struct hm_electorate *a
     bool asks_nobody = all->there == all->total && node->known_count == 0;
     bool listened = asks_nobody || node->now >= foundation->began_at + HM_NODE_LISTEN_MS;
     /* A token is of a cluster that exists; only `init` overrules it. */
-    return node->config.bootstrap && (foundation->marked || !node->trust->letter.size) &&
+    return node->config.bootstrap &&
+           (foundation->marked || node->config.root_key || !node->trust->letter.size) &&
            hm_addr_is_none(&foundation->heard) &&
            (hm_id_is_none(promised) || hm_id_equal(promised, &node->id)) &&
            is_majority(all->there, all) && listened;
@@ -443,15 +444,12 @@ static void propose_founding(struct hm_node *node)
         foundation->feature_at = node->now + OLDER_JOIN_MS;
     }
     hm_message_encode(&body, &HM_MSG(request_found, .cluster = foundation->cluster,
-                                     .history = hm_random_id(&node->random), .founder = founder));
+                                     .history = hm_random_id(&node->random), .founder = founder,
+                                     .key = {node->trust->key.public_key, HM_PUBLIC_KEY_BYTES}));
     if (hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending) != HM_OK) {
         return;
     }
     foundation->cluster = 0;
-    struct hm_node_with_key own = {node->id, node->trust->key.id};
-    hm_buf_clear(&body);
-    hm_message_encode(&body, &HM_MSG(request_secure, .nodes = &own, .nodes_count = 1));
-    (void)!hm_proposals_propose(node, &node->id, 0, hm_buf_view(&body), &pending);
 }
 
 /* ---- people found one ---- */

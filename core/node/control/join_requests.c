@@ -607,6 +607,9 @@ static void judge_key(struct hm_node *node, const struct hm_id *from, const stru
             ask_joiner(node, join);
         }
     } else if ((status = hm_key_commands_admit(node, &join->member, &why)) != HM_OK) {
+        if (status == HM_EXISTS) { /* its token may replace the member that has its name */
+            end_former_self(node, &join->member);
+        }
         hm_join_reply_send(node, join, status, hm_buf_text(&why));
     } else if (!is_answered) {
         let_wait(node, join);

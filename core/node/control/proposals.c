@@ -1,7 +1,6 @@
 /* Requests to the event log: the leader proposes them, other nodes forward them to it. */
 #include "core/node/control/proposals.h"
 
-#include "core/node/control/key_commands.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/generation.h"
 #include "core/node/shared/incoming_requests.h"
@@ -141,7 +140,8 @@ static bool refuses_unsigned_use(struct hm_message *request, struct hm_arena *ar
     if (request->kind == HM_MSG_request_shown_token) {
         struct hm_bytes question = request->request_shown_token.question;
         refuses = !hm_enroll_unwrap(request, arena) ||
-                  !hm_enroll_is_signed(question, request->request_enroll.public_key);
+                  !hm_enroll_is_signed(question, request->request_enroll.public_key) ||
+                  !hm_enroll_is_of(question, request->request_enroll.key);
     }
     if (refuses) {
         out->status = HM_DENIED;
@@ -217,7 +217,7 @@ static bool refuses_removal(struct hm_node *node, const struct hm_submit *submit
 {
     const struct hm_members *members = &node->view->members;
     bool leaves = request->kind == HM_MSG_request_leave;
-    bool revokes = request->kind == HM_MSG_request_revoke && !request->request_revoke.undo;
+    bool revokes = request->kind == HM_MSG_request_revoke;
     const struct hm_member *voter =
         revokes  ? hm_members_find_name(members, &request->request_revoke.name)
         : leaves ? hm_members_find(members, &submit->session)
@@ -292,7 +292,6 @@ static bool is_refused_early(struct hm_node *node, const struct hm_submit *submi
     }
     if (message.kind == HM_MSG_request_keep &&
         hm_state_refuses_lite(node->control.state, &message.request_keep.lite, out)) {
-        hm_key_commands_note_lite(node, &message.request_keep.lite);
         return knows_log;
     }
     if (!knows_log) {

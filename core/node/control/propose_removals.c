@@ -10,9 +10,10 @@
 #include "core/node/shared/trusted_nodes.h"
 #include "core/state/permits.h"
 
-#define BATCH_MAX        1024u
-#define CONTROLS_MAX     8u /* control nodes that probe a member with few observers */
-#define FAMILY_DEPTH_MAX 8u /* a key that is further down may be of any family */
+#include <string.h>
+
+#define BATCH_MAX    1024u
+#define CONTROLS_MAX 8u /* control nodes that probe a member with few observers */
 
 #define RELEASE_EVERY_MS  500u
 #define RESERVED_EVERY_MS 10000u
@@ -53,25 +54,18 @@ static bool member(void *context, const struct hm_id *id, struct hm_peer *out)
     return found != NULL;
 }
 
-/* A family is a key that a control node has let in, and all that came by it. */
+/* Machines that share a token are one principal. A machine without a token is its own. */
 static bool find_family(void *context, const struct hm_id *id, struct hm_id *out)
 {
     HM_LOCAL(hm_arena, arena);
     const struct hm_node *node = context;
-    struct hm_permit permit;
+    struct hm_permit permit = {0};
     struct hm_id key = hm_key_id_in(id);
-    if (hm_trust_is_control(node, &key)) {
+    if (hm_trust_is_control(node, &key) || !hm_permits_of_key(node->view, id, &arena, &permit)) {
         return false;
     }
-    *out = (struct hm_id){{0}};
-    for (uint32_t i = 0;
-         i < FAMILY_DEPTH_MAX && hm_permits_find(node->view, "key", &key, &arena, &permit); i++) {
-        if (hm_id_is_none(&permit.by) || hm_trust_is_control(node, &permit.by)) {
-            *out = key;
-            break;
-        }
-        key = permit.by;
-    }
+    *out = permit.token ? (struct hm_id){{0}} : key;
+    memcpy(out->bytes, &permit.token, sizeof permit.token); /* a key id begins with zeros */
     return true;
 }
 

@@ -301,7 +301,8 @@ static enum hm_status begin_generation(struct hm_node *node, uint64_t epoch)
     memcpy(&chance, history.bytes, sizeof chance);
     uint64_t generation = epoch << 32 | chance;
     hm_message_encode(&body, &HM_MSG(request_recover, .epoch = epoch, .history = history,
-                                     .survivor = hm_peers_own_member(node, roles)));
+                                     .survivor = hm_peers_own_member(node, roles),
+                                     .key = {node->trust->key.public_key, HM_PUBLIC_KEY_BYTES}));
     struct hm_submission submission = {.request = hm_buf_view(&body)};
     enum hm_status status =
         hm_participant_recover(node->control.log, node->now, generation, &submission);

@@ -252,7 +252,8 @@ static enum hm_status restore_log(const struct restoring *restoring,
                .voters = &self, .voters_count = 1, .state = state);
     HM_LOCAL(hm_buf, recover);
     hm_message_encode(&recover, &HM_MSG(request_recover, .epoch = restoring->epoch,
-                                        .history = config->history, .survivor = config->self));
+                                        .history = config->history, .survivor = config->self,
+                                        .key = {config->public_key, sizeof config->public_key}));
     struct hm_submission submission = {.request = hm_buf_view(&recover)};
     enum hm_status status = hm_logs_begin(restoring->logs, 0, log->log, &snapshot);
     if (status == HM_OK) {

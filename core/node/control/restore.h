@@ -12,6 +12,7 @@ struct hm_restore_config {
     struct hm_member self;    /* with a fresh id of its key, and name, address and roles */
     struct hm_bytes node_key; /* content of the file with that key; empty: none is written */
     struct hm_bytes root_key; /* content of the file root.key; empty: none is written */
+    uint8_t public_key[HM_PUBLIC_KEY_BYTES]; /* of the node */
     uint32_t key_id;
     bool other_key;       /* the backup may be of a cluster with another key */
     uint64_t known_epoch; /* that the node has followed, as other members may; 0: unknown */

@@ -5,6 +5,7 @@
 #include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "core/state/join_token_rules.h"
+#include "core/state/permits.h"
 #include "core/wire/enroll_frames.h"
 
 #define ENROLL_MS        4000u /* a machine that joins waits some seconds longer */
@@ -15,11 +16,15 @@
 void hm_join_tokens_on_change(struct hm_node *node, const struct hm_request *request)
 {
     const struct hm_token_change *change = &request->message->token_change;
-    bool creates = change->public_key.size > 0;
-    struct hm_message body =
-        HM_MSG(request_token, .token = change->token, .public_key = change->public_key,
-               .uses = change->uses, .lasts_ms = change->lasts_ms, .roles = change->roles,
-               .roles_count = change->roles_count);
+    if (!node->is_control) {
+        hm_incoming_answer_status(node, request->token, HM_DENIED,
+                                  "cannot change join tokens: this is not a control node. Run the "
+                                  "command on a control node");
+        return;
+    }
+    bool creates = !change->revoke;
+    struct hm_message body = HM_MSG(request_token, .token = change->token, .revoke = change->revoke,
+                                    .terms = change->terms, .lasts_ms = change->lasts_ms);
     hm_outgoing_command(node, request->token, creates ? HM_CALL_TOKEN : HM_CALL_COMMAND, &body,
                         change->timeout_ms);
 }

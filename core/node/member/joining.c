@@ -20,7 +20,7 @@
 #include "core/node/shared/phase.h"
 #include "core/node/shared/roles.h"
 #include "core/node/shared/trusted_nodes.h"
-#include "core/state/permits.h"
+#include "core/wire/limits.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -150,7 +150,7 @@ uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
     join.join.wanted_count = list_wanted(node, wanted);
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, &join);
-    if (node->phase == HM_PHASE_JOINING) {
+    if (node->phase == HM_PHASE_JOINING || node->config.root_key) { /* the root key adds roles */
         hm_buf_append(&bytes, node->trust->letter.data, node->trust->letter.size);
     }
     hm_act_send_bytes(node, to, hm_buf_view(&bytes));
@@ -588,39 +588,44 @@ static void quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *
     }
 }
 
+/* Appends how this node gets a token that admits it. */
+static void advise_token(const struct hm_node *node, bool needs_new_key, struct hm_buf *out)
+{
+    hm_buf_printf(out, ". Run `hivemind token create --name %s` on a control node, then ",
+                  node->config.name.text);
+    if (node->config.token_file) {
+        hm_buf_printf(out, "write the token to %s%s and restart this node", node->config.token_file,
+                      needs_new_key ? ", delete " HM_NODE_KEY_FILE " in the data directory," : "");
+    } else {
+        hm_buf_printf(out, "run `hivemind join TOKEN` here, or %sset `token_file`",
+                      needs_new_key ? "delete " HM_NODE_KEY_FILE " in the data directory and "
+                                    : "");
+    }
+}
+
 /* Keeps why another node does not let this one in. This node writes all commands in that text
  * itself, by the status. See hm_key_commands_admit() for those of a secure cluster. */
 static void hear_reason(struct hm_node *node, enum hm_status status, struct hm_bytes reason,
                         bool logs)
 {
     HM_LOCAL(hm_buf, why);
-    struct hm_label roles[HM_NODE_ROLES_MAX];
-    struct hm_member own = hm_peers_own_member(node, roles);
     bool is_proved = hm_trust_is_control(node, &node->signer) && !node->is_revoked;
     if (!is_proved && node->now < node->joining->proved_until) {
         return;
     }
     node->joining->proved_until = is_proved ? node->now + PROVED_MS : 0;
     if (status == HM_REMOVED) {
-        hm_buf_printf(
-            &why,
-            "this node is waiting for authorization. On a control node, run `hivemind allow %s",
-            own.name.text);
-        (void)hm_permits_put_lacking(&own, &(struct hm_member){0}, &why);
-        hm_buf_append_text(
-            &why, hm_member_has_role(&own, "nginx") ? "`" : "`, or run `hivemind join TOKEN` here");
+        hm_buf_append_text(&why, HM_NOT_AUTHORIZED);
     } else if (status == HM_CONFLICT) {
         hm_buf_append_text(&why, is_proved ? "" : "reason given, without proof of its origin: ");
-        hm_buf_printf(
-            &why,
-            "the cluster has revoked the key of this node. If that was a mistake, run `hivemind "
-            "revoke --undo %s` on a control node. Otherwise, run `hivemind join --move TOKEN` here",
-            hm_text_is(reason, own.name.text) ? own.name.text : HM_ID_TEXT(&node->trust->key.id));
+        hm_buf_append_text(&why, HM_KEY_REVOKED);
         reason.size = 0;
     }
     quote_reason(reason, is_proved, &why);
     hm_buf_append_text(&why, why.size || status == HM_OK ? "" : hm_status_text(status));
-    if (status == HM_NAME_TAKEN) {
+    if (status == HM_REMOVED || status == HM_CONFLICT) {
+        advise_token(node, status == HM_CONFLICT, &why);
+    } else if (status == HM_NAME_TAKEN) {
         /* By default a node has the host name of its machine, up to the first dot, which may be
          * that of another machine, too. */
         hm_buf_append_text(&why, "; if that is a different machine, give this node a unique name: "

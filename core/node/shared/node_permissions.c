@@ -27,14 +27,14 @@ static const struct rule {
     enum hm_message_kind kind;
     enum who who;
 } rules[] = {
-    {HM_MSG_request_join, OWNER},    {HM_MSG_request_leave, OWNER},
-    {HM_MSG_request_host, OWNER},    {HM_MSG_request_write, READER},
-    {HM_MSG_request_emit, MEMBER},   {HM_MSG_request_keep, KEEPER},
+    {HM_MSG_request_join, OWNER},         {HM_MSG_request_leave, OWNER},
+    {HM_MSG_request_host, OWNER},         {HM_MSG_request_write, READER},
+    {HM_MSG_request_emit, MEMBER},        {HM_MSG_request_keep, KEEPER},
     {HM_MSG_request_take, MEMBER}, /* core/state decides which roles */
-    {HM_MSG_request_token, MEMBER},  {HM_MSG_request_enroll, MEMBER},
+    {HM_MSG_request_token, MEMBER},       {HM_MSG_request_enroll, MEMBER},
     {HM_MSG_request_lapse, READER}, /* core/state checks that the sender keeps the host */
-    {HM_MSG_request_allow, LEADER},  {HM_MSG_request_revoke, LEADER},
-    {HM_MSG_request_secure, LEADER}, {HM_MSG_request_shown_token, MEMBER},
+    {HM_MSG_request_allow, LEADER},       {HM_MSG_request_revoke, LEADER},
+    {HM_MSG_request_shown_token, MEMBER},
 };
 
 static enum who who_may(enum hm_message_kind kind)
@@ -306,7 +306,7 @@ bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_i
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit = {0};
     bool is_revoked = (node->is_control || !hm_trust_is_control(node, key)) &&
-                      hm_permits_find(node->view, "key", key, &arena, &permit) && permit.revoked;
+                      hm_permits_of_key(node->view, key, &arena, &permit) && permit.revoked;
     *had = hm_permits_roles_had(&permit);
     return is_revoked;
 }
@@ -359,8 +359,7 @@ static bool is_true_voter(const struct hm_node *node, const struct hm_raft *raft
         return false;
     }
     struct hm_id key = hm_key_id_in(id);
-    if (!hm_permits_find(node->view, "key", &key, &arena, &permit) ||
-        !(permit.had & HM_HAD_CONTROL)) {
+    if (!hm_permits_of_key(node->view, &key, &arena, &permit) || !(permit.had & HM_HAD_CONTROL)) {
         return true;
     }
     return hm_permissions_keeps_vote(node, id, &permit);

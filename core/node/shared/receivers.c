@@ -30,7 +30,6 @@ static const enum rank needs[] = {
     [HM_MSG_founding] = STRANGER,
     [HM_MSG_give_way] = STRANGER,
     [HM_MSG_trusted_ask] = STRANGER,
-    [HM_MSG_key_probe] = STRANGER,
     [HM_MSG_path_stream] = STRANGER,
     /* These have only terms, indexes, versions, and what DNS tells everybody. */
     [HM_MSG_vote_request] = STRANGER,
@@ -119,7 +118,7 @@ static enum rank rank_of(const struct hm_node *node, const struct hm_id *id,
         return REVOKED;
     }
     *had = 0;
-    bool has_permit = hm_permits_find(node->view, "key", &owner, &arena, &permit);
+    bool has_permit = hm_permits_of_key(node->view, &owner, &arena, &permit);
     bool is_control = hm_permissions_is_control(node, id) ||
                       (has_permit && hm_permissions_keeps_vote(node, id, &permit));
     if (!is_member && !is_control && !has_permit && !hm_trust_find_id(node, id)) {

@@ -99,10 +99,10 @@ enum hm_status hm_trust_recall(struct hm_node *node, const struct hm_disk_file *
         recall_list(node, list->content);
     }
     recall_root_key(node, find_file(files, count, HM_NODE_ROOT_KEY_FILE));
-    if (node->config.token) {
-        message = HM_MSG(signed_letter, {.kind = HM_LETTER_JOINS, .key = trust->key.id});
-        hm_letter_sign(node->config.token, &message.signed_letter.letter, &arena);
-        hm_message_encode(&trust->letter, &message);
+    if (node->config.root_key) {
+        hm_letter_put_root(node->config.root_key, &trust->key, &trust->letter);
+    } else if (node->config.token) {
+        hm_letter_put_token(node->config.token, &trust->key, &trust->letter);
     } else if (letter && hm_message_decode_only(letter->content, HM_MSG_signed_letter, &arena,
                                                 &message) == HM_OK) {
         hm_buf_set(&trust->letter, letter->content);
@@ -210,13 +210,12 @@ void hm_trust_renew(struct hm_node *node)
         return;
     }
     add_control_nodes(node, &list);
-    struct hm_range keys = hm_permits_range(view, "key");
+    struct hm_range keys = hm_permits_range(view, "node");
     for (size_t i = keys.first; i < keys.end && list.nodes_count < CONTROLS_MAX; i++) {
-        struct hm_permit permit;
-        struct hm_id key;
-        bool is_control = hm_permits_read(view->records.items[i], &arena, &permit, &key) &&
-                          hm_roles_have(permit.roles, permit.roles_count, "control");
-        if (is_control && !permit.revoked &&
+        struct hm_permit permit = {0};
+        (void)hm_permits_read(view->records.items[i], &arena, &permit);
+        struct hm_id key = permit.key.id;
+        if (hm_permit_allows(&permit, "control") &&
             !HM_FIND(nodes, list.nodes_count, one, hm_id_equal(&one->key, &key))) {
             nodes[list.nodes_count++] =
                 (struct hm_node_with_key){.key = key, .addr = permit.addr, .control = true};

@@ -1,0 +1,123 @@
+#include "core/wire/offline_token.h"
+
+#include "core/base/assert.h"
+#include "core/base/memory.h"
+
+#include <string.h>
+
+#define ROOT_SIGNS_ADMISSION "hivemind admission"
+
+/* ---- certificates ---- */
+
+size_t hm_token_roles_bytes(const struct hm_token_terms *terms)
+{
+    return HM_SUM(terms->roles, terms->roles_count, role, role->name.size + 1u);
+}
+
+void hm_token_issue(const struct hm_root_key *root, const struct hm_token_terms *terms,
+                    const uint8_t seed[HM_TOKEN_SEED_BYTES], struct hm_token *out)
+{
+    HM_LOCAL(hm_buf, bytes);
+    uint8_t public_key[HM_TOKEN_PUBLIC_BYTES];
+    uint8_t signature[HM_SIGNATURE_BYTES];
+    struct hm_message message = HM_MSG(token_certificate, .terms = *terms);
+    *out = (struct hm_token){.certificate_size = 0};
+    memcpy(out->seed, seed, sizeof out->seed);
+    hm_token_public(out, public_key);
+    message.token_certificate.terms.public_key = (struct hm_bytes){public_key, sizeof public_key};
+    hm_message_encode(&bytes, &message);
+    hm_root_key_sign(root, HM_ROOT_SIGNS_TOKEN, hm_buf_view(&bytes), signature);
+    message.token_certificate.signature = (struct hm_bytes){signature, sizeof signature};
+    hm_buf_clear(&bytes);
+    hm_message_encode(&bytes, &message);
+    HM_ASSERT(bytes.size <= sizeof out->certificate);
+    memcpy(out->certificate, bytes.data, bytes.size);
+    out->certificate_size = bytes.size;
+}
+
+bool hm_token_read_terms(struct hm_bytes certificate, struct hm_arena *arena,
+                         struct hm_token_terms *out)
+{
+    struct hm_message message;
+    if (hm_message_decode_only(certificate, HM_MSG_token_certificate, arena, &message) != HM_OK) {
+        return false;
+    }
+    *out = message.token_certificate.terms;
+    return true;
+}
+
+bool hm_token_is_certified(const struct hm_roots *roots, struct hm_bytes certificate,
+                           struct hm_bytes public_key)
+{
+    HM_LOCAL(hm_arena, arena);
+    HM_LOCAL(hm_buf, text);
+    struct hm_message message;
+    if (certificate.size > HM_TOKEN_CERTIFICATE_BYTES ||
+        hm_message_decode_only(certificate, HM_MSG_token_certificate, &arena, &message) != HM_OK) {
+        return false;
+    }
+    const struct hm_token_certificate *read = &message.token_certificate;
+    hm_message_encode(&text, &HM_MSG(token_certificate, .terms = read->terms));
+    return hm_bytes_equal(read->terms.public_key, public_key) &&
+           hm_roots_verify(roots, HM_ROOT_SIGNS_TOKEN, hm_buf_view(&text), read->signature);
+}
+
+/* ---- letters ---- */
+
+static struct hm_letter letter_for(enum hm_letter_kind kind, const struct hm_node_key *key)
+{
+    return (struct hm_letter){.kind = (uint8_t)kind,
+                              .key = key->id,
+                              .public_key = {key->public_key, sizeof key->public_key}};
+}
+
+static void put_signed_letter(const struct hm_node_key *signer, struct hm_letter letter,
+                              struct hm_buf *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    hm_letter_sign(signer, &letter, &arena);
+    hm_message_encode(out, &HM_MSG(signed_letter, letter));
+}
+
+void hm_letter_put_token(const struct hm_token *token, const struct hm_node_key *key,
+                         struct hm_buf *out)
+{
+    HM_LOCAL(hm_node_key, signer);
+    struct hm_letter letter = letter_for(HM_LETTER_JOINS, key);
+    letter.certificate = hm_token_certificate(token);
+    hm_token_sign_keys(token, signer.public_key, signer.secret);
+    put_signed_letter(&signer, letter, out);
+}
+
+void hm_letter_put_root(const struct hm_root_key *root, const struct hm_node_key *key,
+                        struct hm_buf *out)
+{
+    uint8_t signature[HM_SIGNATURE_BYTES];
+    struct hm_letter letter = letter_for(HM_LETTER_ROOT, key);
+    hm_root_key_sign(root, ROOT_SIGNS_ADMISSION, letter.public_key, signature);
+    letter.signature = (struct hm_bytes){signature, sizeof signature};
+    hm_message_encode(out, &HM_MSG(signed_letter, letter));
+}
+
+void hm_letter_put_nginx(const struct hm_node_key *daemon, const struct hm_node_key *key,
+                         struct hm_buf *out)
+{
+    put_signed_letter(daemon, letter_for(HM_LETTER_NGINX, key), out);
+}
+
+bool hm_letter_is_authentic(const struct hm_letter *letter, const struct hm_roots *roots)
+{
+    if (letter->public_key.size != HM_PUBLIC_KEY_BYTES) {
+        return false;
+    }
+    struct hm_id key = hm_key_id_of_public(letter->public_key.data);
+    if (!hm_id_equal(&key, &letter->key)) {
+        return false;
+    }
+    if (letter->kind == HM_LETTER_ROOT) {
+        return hm_roots_verify(roots, ROOT_SIGNS_ADMISSION, letter->public_key, letter->signature);
+    }
+    return hm_letter_is_signed(letter) &&
+           (letter->certificate.size == 0 ||
+            hm_token_is_certified(roots, letter->certificate, letter->signer));
+}
