@@ -264,7 +264,7 @@ const struct hm_call_hooks hm_node_call_hooks[HM_CALL_KIND_COUNT] = {
     [HM_CALL_BACKUP] = {.send = hm_backup_send_call,
                         .answered = hm_backup_call_answered,
                         .expired = hm_backup_call_expired},
-    [HM_CALL_CONTROL] = {.answered = hm_outdated_disk_answered},
+    [HM_CALL_CONTROL] = {.answered = hm_dropped_role_answered},
     [HM_CALL_PATHS] = {.send = hm_connectivity_try, .expired = hm_connectivity_tell},
     [HM_CALL_ROLE] = {.answered = hm_role_messages_answered, .expired = hm_role_messages_expired},
 };
@@ -375,7 +375,7 @@ static void handle_request(struct hm_node *node, const struct hm_request *reques
                                   hm_generation_fence_text());
         return;
     }
-    if (node->becomes_another && hm_id_is_none(&request->from) &&
+    if (node->is_rolled_back && hm_id_is_none(&request->from) &&
         !find_row(request->message->kind)->fenced) {
         hm_incoming_answer_status(
             node, request->token, HM_NOT_READY,

@@ -25,7 +25,7 @@
 
 const char *hm_health_phase_text(const struct hm_node *node)
 {
-    if (node->becomes_another) {
+    if (node->is_rolled_back) {
         return "rejoining, because the data directory was rolled back";
     }
     switch (node->phase) {
@@ -79,7 +79,7 @@ static bool is_outside(struct hm_node *node, char *text, size_t size)
                  HM_TEXT(why));
         return true;
     }
-    if (node->phase != HM_PHASE_MEMBER || node->becomes_another) {
+    if (node->phase != HM_PHASE_MEMBER || node->is_rolled_back) {
         bool has_left = node->phase == HM_PHASE_STOPPED && node->leaves; /* nginx still answers */
         snprintf(text, size, "%s: %s", node->config.name.text,
                  has_left ? "left the cluster; the node rejoins at its next start or reload"

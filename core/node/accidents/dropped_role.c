@@ -52,8 +52,14 @@ static bool has_other_place(const struct hm_node *node)
                        hm_raft_has_quorum((*named)->upkeep.raft, node->now));
 }
 
-void hm_dropped_role_answered(struct hm_node *node, const struct hm_control_reply *reply)
+void hm_dropped_role_answered(struct hm_node *node, struct hm_call *call,
+                              const struct hm_message *message)
 {
+    const struct hm_control_reply *reply = &message->control_reply;
+    hm_calls_remove(&node->calls, call->id);
+    if (message->kind != HM_MSG_control_reply) {
+        return;
+    }
     bool is_of_leader = HM_FIND(reply->nodes, reply->nodes_count, one, one->leads && one->known);
     if (node->gives_up_control && node->phase == HM_PHASE_MEMBER && is_of_leader &&
         !HM_FIND(reply->nodes, reply->nodes_count, one, hm_id_equal(&one->id, &node->id)) &&

@@ -1,12 +1,9 @@
 /* A control node whose data directory is an older copy: a restored snapshot of its machine, a
  * copied directory. core/engine/raft_forgotten.c says why that matters, and brings the log up to
- * date; the votes that the node gave stay forgotten. So it leaves the cluster, puts its control
- * data aside, and joins under another id, of which nobody remembers anything. Until the new id
- * votes, a second or so, the others are a quorum only together. Where one of them is away, the node
- * goes on under its id instead: its log is whole as soon as it has caught up, and it gives no vote
- * before those that it has forgotten are void. In a secure cluster the node always keeps its id,
- * because leaving would withdraw its authorization for role control. The original of a clone is in
- * this situation, too, if the clone has run under its id in the meantime.
+ * date; the votes that the node gave stay forgotten. The node keeps its id, because leaving would
+ * withdraw its authorization for role control. Its log is complete as soon as it has caught up, and
+ * it does not vote until the votes that it has forgotten have expired. The original of a clone is
+ * in this situation, too, if the clone has run under its id in the meantime.
  *
  * Two signs: the leader says so, or the log has a later start of this node than its disk. */
 #include "core/node/accidents/accidents.h"
@@ -14,14 +11,11 @@
 
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/data_directory.h"
-#include "core/node/shared/outgoing_requests.h"
 #include "core/node/shared/peers.h"
-#include "core/node/shared/trusted_nodes.h"
 
 #include <stdio.h>
 #include <string.h>
 
-#define LOOK_MS    1000u
 #define LEADERS_MS 500u /* until the leaders of named logs are heard */
 
 /* This file lists the named logs that this node may not lead, though it is their only voter. The
@@ -31,23 +25,15 @@
 
 struct hm_outdated_disk {
     bool told;     /* that the data directory is an older copy */
-    bool asked;    /* the leader was asked whether the others are a quorum without this node */
     bool checked;  /* its named logs were compared with the whole event log */
     bool marked;   /* MARK_FILE is there */
-    hm_ms look_at; /* until when it may answer; before that, until when leaders may be heard */
+    hm_ms look_at; /* until when the node waits for the leaders of its logs */
 };
-
-/* Asks the leader which voters it hears. */
-static void ask_leader(struct hm_node *node)
-{
-    node->outdated_disk->look_at = node->now + LOOK_MS;
-    hm_outgoing_ask(node, HM_CALL_CONTROL, 0, node->now + LOOK_MS, &HM_MSG(control_query));
-}
 
 void hm_outdated_disk_note_set_back(struct hm_node *node, const char *sign)
 {
     if (!node->outdated_disk->told) {
-        node->outdated_disk->told = node->becomes_another = true;
+        node->outdated_disk->told = node->is_rolled_back = true;
         node->outdated_disk->checked = false;
         node->outdated_disk->look_at = node->now + LEADERS_MS;
         hm_act_log(node, HM_LOG_WARN, "data directory was rolled back", "evidence=\"%s\"", sign);
@@ -131,7 +117,7 @@ static void check_named_logs(struct hm_node *node)
     disk->marked = waits;
 }
 
-/* Has each log in which this node votes a leader, which can remove it? The image may be older than
+/* Does each log in which this node votes have a leader? The image may be older than
  * a log, or than this node's vote in it, so the event log has to be up to date first. */
 static bool has_leaders(const struct hm_node *node)
 {
@@ -144,21 +130,20 @@ static bool has_leaders(const struct hm_node *node)
     return hm_raft_is_current(node->control.raft);
 }
 
-/* Asks the leader as soon as this node is a member. The older copy may have been noticed before,
- * while the node was starting or joining. */
+/* All logs of the node were in the outdated directory, so each of them must catch up before the
+ * node votes. The rollback may have been noticed while the node was starting or joining. */
 static void pump_set_back(struct hm_node *node)
 {
     const struct hm_outdated_disk *disk = node->outdated_disk;
     if (node->caught_up && (disk->told || disk->marked || !disk->checked)) {
         check_named_logs(node);
     }
-    if (node->phase < HM_PHASE_MEMBER) {
-        node->outdated_disk->asked = false;
-    } else if (node->becomes_another && !node->outdated_disk->asked &&
-               node->phase == HM_PHASE_MEMBER &&
-               (has_leaders(node) || node->now >= disk->look_at)) {
-        node->outdated_disk->asked = true;
-        ask_leader(node);
+    if (node->is_rolled_back && node->phase == HM_PHASE_MEMBER &&
+        (has_leaders(node) || node->now >= disk->look_at)) {
+        node->is_rolled_back = false;
+        hm_raft_note_forgotten(node->control.raft);
+        hm_named_logs_note_forgotten(node);
+        hm_act_log(node, HM_LOG_WARN, "keeping the node ID", "next=\"catching up before voting\"");
     }
 }
 
@@ -173,54 +158,16 @@ void hm_outdated_disk_note_start(struct hm_node *node, const struct hm_id *id, u
     }
 }
 
-/* Keeps the id. All logs of the node were in the outdated directory, so each of them must catch up
- * before the node votes. */
-static void stay(struct hm_node *node, const char *reason)
-{
-    node->becomes_another = false;
-    hm_raft_note_forgotten(node->control.raft);
-    hm_named_logs_note_forgotten(node);
-    hm_act_log(node, HM_LOG_WARN, "keeping the node ID", "reason=\"%s\" next=\"catching up\"",
-               reason);
-}
-
-static bool is_leaving(const struct hm_node *node)
-{
-    return node->phase == HM_PHASE_MEMBER && node->becomes_another && node->outdated_disk->asked;
-}
-
-static void tick_set_back(struct hm_node *node)
-{
-    if (is_leaving(node) && node->now >= node->outdated_disk->look_at) {
-        stay(node, "no leader has answered or committed the leave");
-    }
-}
-
 static hm_ms set_back_deadline(const struct hm_node *node)
 {
-    return node->phase == HM_PHASE_MEMBER && node->becomes_another ? node->outdated_disk->look_at
-                                                                   : HM_NEVER;
-}
-
-void hm_outdated_disk_answered(struct hm_node *node, struct hm_call *call,
-                               const struct hm_message *message)
-{
-    const struct hm_control_reply *reply = &message->control_reply;
-    hm_calls_remove(&node->calls, call->id);
-    if (message->kind != HM_MSG_control_reply) {
-        return;
-    }
-    if (!is_leaving(node)) {
-        hm_dropped_role_answered(node, reply);
-        return;
-    }
-    stay(node, "leaving the cluster would withdraw the control role");
+    return node->phase == HM_PHASE_MEMBER && node->is_rolled_back ? node->outdated_disk->look_at
+                                                                  : HM_NEVER;
 }
 
 const struct hm_part hm_part_outdated_disk = {
     .size = sizeof(struct hm_outdated_disk),
     .needs = HM_NEEDS_LOG,
-    .tick = tick_set_back,
+    .tick = pump_set_back,
     .deadline = set_back_deadline,
     .pump = pump_set_back,
 };

@@ -75,9 +75,9 @@ struct hm_node {
     /* This control node has applied all that was committed before it joined or started. */
     bool caught_up;
     uint64_t caught_up_index; /* index of the last event before that */
-    /* The control data on disk is an older copy, which will be put aside; see
+    /* The control data on disk is an older copy, and the node has not caught up; see
      * accidents/outdated_disk.c. */
-    bool becomes_another;
+    bool is_rolled_back;
     /* Addresses to ask after a restart, as in file `identity`. */
     struct hm_addr known[HM_NODE_KNOWN_MAX];
     size_t known_count;
