@@ -2,12 +2,12 @@
  * in a temporary directory. */
 #include "core/cli/cli.h"
 #include "core/cli/dev_nginx.h"
+#include "core/cli/keygen.h"
 #include "core/cli/module_loader.h"
 #include "core/cli/run.h"
 #include "core/cli/setup.h"
 #include "core/conf/quote.h"
 #include "core/conf/value.h"
-#include "core/io/key_file.h"
 #include "core/io/socket.h"
 #include "core/machine/generated_file.h"
 
@@ -161,14 +161,15 @@ static bool write_file(const char *path, const struct hm_buf *text)
 static bool write_config(const struct dev *dev, const char *path)
 {
     HM_LOCAL(hm_buf, text);
-    put_path(dev, "key_file", "key", &text);
+    put_path(dev, "key_file", "cluster.key", &text);
     put_path(dev, "data_dir", "data", &text);
     hm_buf_append_text(&text, "name: ");
     hm_conf_put_value(HM_CONF_YAML, dev->name.text, &text);
     hm_buf_printf(&text,
-                  "\nroles: [%s]\nadvertise: 127.0.0.1:%u\n"
-                  "control: {bootstrap: true}\nlog_level: warn\n",
+                  "\nroles: [%s]\nadvertise: 127.0.0.1:%u\nlog_level: warn\n"
+                  "control:\n  bootstrap: true\n  ",
                   hm_buf_text(dev->roles), dev->port);
+    put_path(dev, "root_key", "root.key", &text);
     if (dev->has_http) {
         hm_buf_printf(&text, "http: {listen: \"127.0.0.1:%u\"}\n", dev->page_port);
     }
@@ -184,17 +185,6 @@ static bool write_config(const struct dev *dev, const char *path)
     return write_file(path, &text);
 }
 
-static bool write_key(const struct dev *dev)
-{
-    char path[DIRECTORY_BYTES + 8];
-    struct hm_key key;
-    struct hm_buf error = {0};
-    snprintf(path, sizeof path, "%s/key", dev->directory);
-    bool written = hm_went_well(hm_keyfile_generate(path, &key, &error), &error);
-    hm_key_wipe(&key);
-    return written;
-}
-
 /* ---- further nodes ---- */
 
 /* Starts node NUMBER, called NAME-NUMBER, which joins the first one. */
@@ -205,7 +195,7 @@ static bool start_node(struct dev *dev, unsigned number)
     uint16_t port;
     HM_LOCAL(hm_buf, text);
     snprintf(file, sizeof file, "%s/%u.yaml", dev->directory, number);
-    put_path(dev, "key_file", "key", &text);
+    put_path(dev, "key_file", "cluster.key", &text);
     snprintf(name, sizeof name, "%u", number);
     put_path(dev, "data_dir", name, &text);
     snprintf(name, sizeof name, "%u.sock", number);
@@ -215,8 +205,9 @@ static bool start_node(struct dev *dev, unsigned number)
     }
     hm_buf_printf(&text,
                   "name: %s-%u\nroles: [control, host]\nadvertise: 127.0.0.1:%u\n"
-                  "join: [\"127.0.0.1:%u\"]\nlog_level: error\n",
+                  "join: [\"127.0.0.1:%u\"]\nlog_level: error\ncontrol:\n  ",
                   dev->name.text, number, port, dev->port);
+    put_path(dev, "root_key", "root.key", &text);
     dev->others[number - 1] =
         write_file(file, &text)
             ? hm_dev_start((char *[]){"/proc/self/exe", "run", "-c", file, NULL})
@@ -316,8 +307,8 @@ static int run_dev(struct hm_given *given)
     }
     dev->own_socket = needs_own_socket(&dev->name) || access(HM_SETUP_FILE, F_OK) == 0;
     snprintf(file, sizeof file, "%s/dev.yaml", dev->directory);
-    if (write_key(dev) && free_port(&dev->port) && free_port(&dev->dns_port) &&
-        free_port(&dev->page_port) && write_config(dev, file)) {
+    if (hm_keygen_write_cluster(dev->directory, false) && free_port(&dev->port) &&
+        free_port(&dev->dns_port) && free_port(&dev->page_port) && write_config(dev, file)) {
         const struct hm_run_options run = {file, true, on_ready, dev};
         dev->nginx.directory = dev->directory;
         dev->nginx.name = &dev->name;

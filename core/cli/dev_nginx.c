@@ -33,11 +33,12 @@ static void print_config(const struct hm_dev_nginx *nginx, struct hm_buf *out)
     hm_buf_printf(out,
                   "load_module %s;\n%sworker_processes 1;\ndaemon off;\npid %s/nginx.pid;\n"
                   "error_log %s/nginx.log notice;\nevents { worker_connections 64; }\n"
-                  "hivemind {\n    name %s-nginx;\n    key_file %s/key;\n    join 127.0.0.1:%u;\n"
+                  "hivemind {\n    name %s-nginx;\n    key_file %s/cluster.key;\n"
+                  "    token_file %s/nginx.token;\n    join 127.0.0.1:%u;\n"
                   "    listen 127.0.0.1:%u;\n    state %s/nginx;\n    socket %s/nginx.sock;\n}\n"
                   "http {\n    access_log off;\n",
                   nginx->module, geteuid() == 0 ? "user root;\n" : "", dir, dir, nginx->name->text,
-                  dir, nginx->join_port, nginx->port, dir, dir);
+                  dir, dir, nginx->join_port, nginx->port, dir, dir);
     for (size_t i = 0; i < HM_COUNT(temporary); i++) {
         hm_buf_printf(out, "    %s_temp_path %s/nginx-%s;\n", temporary[i], dir, temporary[i]);
     }

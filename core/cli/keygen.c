@@ -1,5 +1,7 @@
 /* `hivemind keygen`: generates the key files of a cluster, or one plain key. */
+#include "core/cli/keygen.h"
 #include "core/base/assert.h"
+
 #include "core/cli/cli.h"
 #include "core/cli/join_token.h"
 #include "core/io/key_file.h"
@@ -51,9 +53,6 @@ static bool write_files(const char *directory, const struct secret_file *files, 
             return false;
         }
     }
-    HM_EACH(files, count, file) {
-        printf("%s: %s\n", build_path(directory, file->name, &path), file->purpose);
-    }
     return true;
 }
 
@@ -70,7 +69,7 @@ static void format_token(const struct hm_root_key *root, const char *first, cons
     hm_wipe(&made, sizeof made);
 }
 
-static bool generate_cluster_files(const char *directory)
+bool hm_keygen_write_cluster(const char *directory, bool lists_files)
 {
     HM_LOCAL(hm_root_key, root);
     struct hm_key key;
@@ -91,6 +90,9 @@ static bool generate_cluster_files(const char *directory)
         {"nginx.token", "for nginx (token_file); valid for one year", tokens[2]},
     };
     bool done = write_files(directory, files, HM_COUNT(files));
+    HM_EACH(files, done && lists_files ? HM_COUNT(files) : 0, file) {
+        printf("%s/%s: %s\n", directory, file->name, file->purpose);
+    }
     hm_wipe(tokens, sizeof tokens);
     hm_wipe(key_text, sizeof key_text);
     hm_wipe(root_text, sizeof root_text);
@@ -123,7 +125,7 @@ static int run_keygen(struct hm_given *given)
         hm_complain("invalid options: use either --cluster or --output");
         return EXIT_USAGE;
     }
-    bool done = directory ? generate_cluster_files(directory) : generate_plain_key(file);
+    bool done = directory ? hm_keygen_write_cluster(directory, true) : generate_plain_key(file);
     return done ? EXIT_OK : EXIT_FAILED;
 }
 
