@@ -6,6 +6,7 @@
 # their sections into that file, as in all-in-one.yaml. Two of these examples cannot run side by
 # side: they would use the same data directory, control socket and port.
 key_file: /etc/hivemind/cluster.key
+token_file: /etc/hivemind/dns.token # both files are from `hivemind keygen --cluster DIR`
 join: [10.0.0.1, 10.0.0.2, 10.0.0.3] # edit this: the addresses of your control nodes
 roles: [dns]
 

@@ -31,7 +31,7 @@ the changes that do not require a restart. The reload fails if other changes rem
 EXAMPLE = """\
 key_file: /etc/hivemind/cluster.key
 roles: [control, dns, host]
-control: {bootstrap: true}
+control: {bootstrap: true, root_key: /etc/hivemind/root.key}
 dns: {zones: [{name: home.arpa}]}
 services:
   - name: films

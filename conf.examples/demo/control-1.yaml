@@ -8,4 +8,4 @@ roles: [control, http, names]
 http: {listen: 127.77.0.1}
 # This node bootstraps the cluster, so it has no `join` list. In production, list the other control
 # nodes under `join`, so that it cannot bootstrap a second cluster while the first is running.
-control: {bootstrap: true}
+control: {bootstrap: true, root_key: /tmp/hivemind-demo/root.key}

@@ -7,3 +7,4 @@ advertise: 127.77.0.2
 join: [127.77.0.1, 127.77.0.2, 127.77.0.3]
 roles: [control, http, names]
 http: {listen: 127.77.0.2}
+control: {root_key: /tmp/hivemind-demo/root.key}

@@ -1,6 +1,7 @@
 # Demo DNS server: serves the cluster's services in the zone demo.test.
 name: dns-2
 key_file: /tmp/hivemind-demo/cluster.key
+token_file: /tmp/hivemind-demo/dns.token
 data_dir: /tmp/hivemind-demo/dns-2
 socket: /tmp/hivemind-demo/dns-2.sock
 advertise: 127.77.0.12

@@ -1,6 +1,7 @@
 # Demo host: registers a web server with an HTTP health check.
 name: web-2
 key_file: /tmp/hivemind-demo/cluster.key
+token_file: /tmp/hivemind-demo/host.token
 data_dir: /tmp/hivemind-demo/web-2
 socket: /tmp/hivemind-demo/web-2.sock
 advertise: 127.77.0.32
