@@ -1,5 +1,5 @@
-"""What the keys of nodes cost. The peer is an open cluster of the same build, whose events travel by datagram. A virtual
-host is answered only when it is committed, so its name shows when the event has come."""
+"""Measures the cost of node authentication. A virtual host resolves only after it is committed, so its name shows when
+the event has reached a DNS server."""
 
 import pathlib
 import subprocess
@@ -35,36 +35,36 @@ def spreads(host, servers, prefix):
     return took
 
 
-def revocations(c1, servers):
-    """Milliseconds from the start of the command until no server answers for the machine."""
-    clients = [Dns("127.0.0.1", server.dns_port, "h1.host.home.arpa", A) for server in servers]
+def revocations(cluster, servers):
+    """Milliseconds from the start of the command until no server resolves the host's name."""
     took = []
-    for _ in range(REVOCATIONS):
-        until("it is served", lambda: all(client.ask() for client in clients))
+    for number in range(REVOCATIONS):
+        host = cluster.admit(f"revoked-{number}", "host")
+        clients = [Dns("127.0.0.1", server.dns_port, f"{host.name}.host.home.arpa", A) for server in servers]
+        until("the host resolves", lambda: all(client.ask() for client in clients))
         start = time.monotonic()
-        done(c1, "revoke", "h1")
+        done(cluster.nodes["c1"], "revoke", host.name)
         times, _ = race({i: lambda c=c: not c.ask() for i, c in enumerate(clients)}, start)
         took.append(max(times.values()) * 1000)
-        done(c1, "revoke", "--undo", "h1")
+        host.kill()
+        for client in clients:
+            client.close()
     return took
 
 
-def measure(secure):
+def measure():
     with Secure() as cluster:
-        c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None)
+        cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None)
         servers = [cluster.node(f"d{i}", "dns") for i in range(SERVERS)]
         host = cluster.node("h1", "host")
         for node in cluster.nodes.values():
             until("it is ready", node.start().is_healthy)
-        if secure:
-            done(c1, "control secure", "--now")
-            until("all know", lambda: all(node.facts()["secure"] == "yes" for node in cluster.nodes.values()))
         results = {"no loss": spreads(host, servers, "a")}
         subprocess.run(["nft", "-f", "-"], text=True, check=True,
                        input=LOSS.format(ports=", ".join(str(server.port) for server in servers)))
         results["3 % loss"] = spreads(host, servers, "b")
         subprocess.run(["nft", "delete", "table", "ip", "bench"], check=True)
-        return results, revocations(c1, servers) if secure else None
+        return results, revocations(cluster, servers)
 
 
 def main():
@@ -73,11 +73,10 @@ def main():
     figures.add("signatures of a stream, accepting end", accepts / 1000, "ms", 0.3)
     figures.add("signatures of a stream, connecting end", connects / 1000, "ms", 0.3)
     figures.add("bytes that they add", size, "bytes", 300)
-    (opened, _), (secured, revoked) = measure(False), measure(True)
-    for network, values in secured.items():
+    delays, revoked = measure()
+    for network, values in delays.items():
         for share in 50, 90, 99:
-            figures.add(f"first to last of {SERVERS} DNS servers, {network}, p{share}", percentile(values, share), "ms",
-                        peer="open", peer_value=percentile(opened[network], share))
+            figures.add(f"first to last of {SERVERS} DNS servers, {network}, p{share}", percentile(values, share), "ms")
     figures.add("revoke to the last DNS server, worst", max(revoked), "ms", 100)
     print(figures.table())
 

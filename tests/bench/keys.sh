@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# keys.sh: what a secure cluster costs beside an open one: a handshake, events to seven DNS servers
+# keys.sh: measures the cost of node authentication: a handshake, events to seven DNS servers
 # with and without loss, and `revoke`; see keys.py. As root, for a network of its own.
 # packages: nftables
 set -euo pipefail

@@ -7,6 +7,7 @@
 #include "core/node/catalog/catalog.h"
 #include "core/node/shared/module_inside.h"
 #include "modules/modules.h"
+#include "tests/test_keys.h"
 
 #include <malloc.h>
 #include <stdio.h>
@@ -89,6 +90,7 @@ int main(int argc, char **argv)
                                     .module_count = 4};
     uint64_t count = argc > 1 ? strtoull(argv[1], NULL, 10) : 1000;
     uint64_t in_flight = argc > 2 ? strtoull(argv[2], NULL, 10) : 64;
+    give_root_key(&config);
     bench.node = hm_node_new(&config, &error);
     HM_ASSERT(bench.node != NULL && in_flight > 0);
     HM_ASSERT(hm_node_start(bench.node, bench.now, 1700000000000, NULL, 0, &error) == HM_OK);

@@ -50,7 +50,7 @@ PROXY = "load_module %(module)s;" + HEAD + "".join(
     }
 }
 pid %(dir)s/pid;
-hivemind { key_file %(dir)s/key; include more*.conf; state %(state)s; socket %(dir)s/node.sock; }
+hivemind { key_file %(dir)s/key; token_file %(dir)s/nginx.token; include more*.conf; state %(state)s; socket %(dir)s/node.sock; }
 """
 
 

@@ -49,7 +49,10 @@ class Hivemind:
                             "HIVEMIND_MODULES": str(self.build / "modules")}
         self.voices = Voices()
         self.whole = re.compile(r"^whole$", re.M)
-        self.run("keygen", "-o", self.dir / "cluster.key")
+        self.run("keygen", "--cluster", self.dir)
+        (self.dir / "member.token").touch(mode=0o600)
+        (self.dir / "member.token").write_text(
+            self.run("token", "create", "--root", self.dir / "root.key", "--roles", "host,teller"))
         for number in range(1, count + 1):
             self.write(number, count)
 
@@ -59,7 +62,12 @@ class Hivemind:
                            role="control" if number <= FIRST else "host",
                            teller=self.build / "tests" / "bench" / "teller.so")
         others = [address(n) for n in range(1, FIRST + 1) if n != number]
-        text += "control: {bootstrap: true}\n" if number == 1 else f"join: [{', '.join(others)}]\n"
+        if number <= FIRST:
+            text += f"control: {{bootstrap: {str(number == 1).lower()}, root_key: {self.dir}/root.key}}\n"
+        else:
+            text += f"token_file: {self.dir}/member.token\n"
+        if number > 1:
+            text += f"join: [{', '.join(others)}]\n"
         self.file(number).write_text(text)
 
     def file(self, number):

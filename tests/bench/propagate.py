@@ -29,6 +29,7 @@ IDLE_SECONDS = 10
 
 HOST = """name: {name}
 key_file: {dir}/cluster.key
+token_file: {dir}/host.token
 data_dir: {dir}/{name}
 socket: {dir}/{host}.sock
 advertise: {address}

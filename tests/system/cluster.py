@@ -3,6 +3,7 @@ function test_NAME(). main() runs all of them, or those named on the command lin
 failures."""
 
 import contextlib
+import hashlib
 import json
 import os
 import pathlib
@@ -85,13 +86,30 @@ def hivemind(*arguments, env=None, timeout=30):
                           check=False)
 
 
+def generate_keys(key):
+    """Writes a new cluster key to the path `key`, and root.key and the tokens of `keygen --cluster` next to it."""
+    done = hivemind("keygen", "--cluster", key.parent)
+    assert done.returncode == 0, done.stderr
+    (key.parent / "cluster.key").rename(key)
+
+
+def write_token(file, root, *options):
+    """Signs an offline token with the root key in the file `root`, and writes the token to `file`. Returns `file`."""
+    done = hivemind("token", "create", "--root", root, *options)
+    assert done.returncode == 0, done.stderr
+    file.touch(mode=0o600)
+    file.write_text(done.stdout)
+    return file
+
+
 PROGRAMS_BEFORE_1_0 = set()  # filled by tests that run such a release
 
 
 class Node:
-    """A daemon with files of its own in the cluster's directory. `text`: lines added to its configuration."""
+    """A daemon with files of its own in the cluster's directory. `text`: lines added to its configuration.
+    `admitted=False`: the node gets neither the root key nor a token."""
 
-    def __init__(self, cluster, name, port, roles, text, host="127.0.0.1", data=None):
+    def __init__(self, cluster, name, port, roles, text, host="127.0.0.1", data=None, admitted=True):
         self.cluster, self.name, self.port = cluster, name, port
         self.dir = cluster.dir / name
         self.dir.mkdir()
@@ -102,9 +120,33 @@ class Node:
         self.socket = cluster.dir / f"{name}.sock"
         self.log = cluster.dir / f"{name}.log"
         self.process = None
+        self.admitted = admitted
+        self.token = self.dir / "token"
         self.text = (f"key_file: {cluster.key}\nname: {name}\nroles: [{roles}]\n"
                      f"advertise: {host}:{port}\ndata_dir: {self.data}\nsocket: {self.socket}\n{text}")
         self.file.write_text(self.text)
+        self.credentials = None  # the root key, name and roles for which write_credentials() has run
+        self.write_credentials()
+
+    def write_credentials(self):
+        """Gives a control node the root key, and any other node a token for the name and roles that its configuration
+        file has now. The setting is in a file of its own, so that tests can replace the configuration file."""
+        text = self.file.read_text()
+        key, name, roles = (re.search(rf"^{setting}: \[?([^]\n]+)", text, re.M) for setting in ("key_file", "name", "roles"))
+        setting = self.file.with_suffix(".d") / "credentials.yaml"
+        root = key and pathlib.Path(key[1]).with_name("root.key")
+        if not (self.admitted and name and roles and root and root.exists()) or re.search("token_file:|root_key:", text):
+            setting.unlink(missing_ok=True)
+            self.credentials = None
+        elif self.credentials != (root, name[1], roles[1]):
+            self.credentials = root, name[1], roles[1]
+            roles = roles[1].replace(",", " ").split()
+            setting.parent.mkdir(exist_ok=True)
+            if "control" in roles:
+                setting.write_text(f"control: {{root_key: {root}}}\n")
+            else:
+                write_token(self.token, root, "--name", name[1], "--roles", ",".join(roles))
+                setting.write_text(f"token_file: {self.token}\n")
 
     def config_file(self):
         """The configuration file for the node's program. For a release before 1.0, a copy with that release's keys."""
@@ -115,6 +157,7 @@ class Node:
         return copy
 
     def start(self, env=None):
+        self.write_credentials()
         with self.log.open("a") as log:
             self.process = subprocess.Popen([*self.inside, str(self.program), "run", "-c", str(self.config_file())],
                                             stdout=log, stderr=log, stdin=subprocess.DEVNULL,
@@ -175,9 +218,14 @@ class Cluster:
         self.dir = pathlib.Path(tempfile.mkdtemp(prefix="hm-test-"))
         self.key = self.dir / "key"
         self.nodes = {}
-        done = hivemind("keygen", "-o", self.key)
-        assert done.returncode == 0, done.stderr
-        self.key_id = done.stdout.split()[-1]
+        self.root = self.dir / "root.key"
+        self.nginx_token = self.dir / "nginx.token"
+        generate_keys(self.key)
+        self.key_id = hashlib.blake2b(bytes.fromhex(self.key.read_text()[:64]), digest_size=32).digest()[3::-1].hex()
+
+    def token(self, name, roles, *options):
+        """Returns the path of a new offline token for one machine."""
+        return write_token(self.dir / f"token-of-{name}", self.root, "--name", name, "--roles", roles.replace(" ", ""), *options)
 
     def add(self, name, port, roles, text="", **where):
         node = Node(self, name, port, roles, text, **where)

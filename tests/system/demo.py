@@ -132,7 +132,7 @@ class Cluster:
             text = text.replace(EXAMPLE_DIR, str(self.dir))
             text = text.replace("modules/ngx_hivemind.so", str(self.module))
             (self.dir / example.name).write_text(text)
-        self.hivemind("keygen", "-o", self.dir / "cluster.key")
+        self.hivemind("keygen", "--cluster", self.dir)
 
     @staticmethod
     def free_net():

@@ -9,12 +9,12 @@ export ASAN_OPTIONS=intercept_tls_get_addr=0 # as in cluster.py
 hivemind=$(realpath "$1")
 place=$(mktemp -d)
 trap 'rm -rf "$place"' EXIT
-"$hivemind" keygen -o "$place/cluster.key"
+"$hivemind" keygen --cluster "$place"
 if [ $# = 2 ]; then
     count=0
     cp -r "$2" "$place/examples"
     for file in "$place"/examples/*.yaml "$place"/examples/*/*.yaml; do
-        sed -i "s|^key: [^ ]*|key: $place/cluster.key|" "$file"
+        sed -i "s|/etc/hivemind/|$place/|; s|/tmp/hivemind-demo/|$place/|" "$file"
         "$hivemind" check-config "$file"
         count=$((count + 1))
     done

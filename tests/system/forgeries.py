@@ -28,7 +28,7 @@ from forged_values import Reader, forge_key, forge_value
 from nginx import start_backend
 from nginx_acme import Authority
 from nginx_revoked import add_nginx, https
-from secure import Secure, allow_what_it_says, done
+from secure import Secure, done
 from test_puppets import LIST, WRITE, Puppet, Refused, modules
 
 ZONE, TOKEN, SESSION = "home.arpa", "t" * 40, "SESSION"
@@ -97,8 +97,6 @@ dns:
             node.data.mkdir(mode=0o700)
             (node.data / "founder").touch()
         node.start()
-        if name != "c1":
-            allow_what_it_says(cluster.nodes["c1"], node)
         until("it answers", lambda: node.ask("dns zones").returncode == 0)
         return node
 

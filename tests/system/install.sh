@@ -17,8 +17,8 @@ if [[ $root =~ ^$place/usr(/local)?$ && ! -d $place/etc/hivemind ]]; then
     echo "not installed: /etc/hivemind"
     exit 1
 fi
-"$root/bin/hivemind" keygen -o "$place/key"
-sed "s|^key: .*|key: $place/key|" "$root/share/doc/hivemind/conf.examples/all-in-one.yaml" >"$place/example.yaml"
+"$root/bin/hivemind" keygen --cluster "$place/keys"
+sed "s|/etc/hivemind/|$place/keys/|" "$root/share/doc/hivemind/conf.examples/all-in-one.yaml" >"$place/example.yaml"
 HIVEMIND_MODULES=$root/lib/hivemind/modules "$root/bin/hivemind" check-config "$place/example.yaml"
 
 # A role from outside the tree, built against what is installed: as its own text says.
@@ -33,7 +33,7 @@ mkdir "$place/modules"
 )
 [ "$(pkg-config --variable=moduledir hivemind-module)" != "" ]
 cat >"$place/node.yaml" <<END
-key_file: $place/key
+key_file: $place/keys/cluster.key
 modules: [$place/modules]
 roles: [webhook]
 webhook: {command: /bin/true}

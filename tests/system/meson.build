@@ -13,12 +13,13 @@ if nginx_module
     dependencies: [nginx, ngx_table, io])
   nginx_sticky = shared_module('ngx_sticky', 'sticky.c', name_prefix: '', c_args: nginx_module_args,
     dependencies: nginx)
+  nginx_env = ['HIVEMIND_BUILD=' + meson.project_build_root()] # for `hivemind keygen`
   test('nginx', find_program('nginx.py'), args: [nginx_line_module], suite: 'plain',
-    timeout: 120, depends: nginx_sticky)
-  test('nginx_sites', find_program('nginx_sites.py'), args: [nginx_line_module], suite: 'plain')
-  test('nginx_sticky', find_program('nginx_sticky.py'), args: [nginx_line_module], suite: 'plain')
-  test('nginx_stream', find_program('nginx_stream.py'), args: [nginx_line_module, ngx_stream_hivemind], suite: 'plain', timeout: 120)
-  test('nginx_silent', find_program('nginx_silent.py'), args: [nginx_line_module, ngx_stream_hivemind], suite: 'plain',
+    timeout: 120, depends: nginx_sticky, env: nginx_env)
+  test('nginx_sites', find_program('nginx_sites.py'), args: [nginx_line_module], suite: 'plain', env: nginx_env)
+  test('nginx_sticky', find_program('nginx_sticky.py'), args: [nginx_line_module], suite: 'plain', env: nginx_env)
+  test('nginx_stream', find_program('nginx_stream.py'), args: [nginx_line_module, ngx_stream_hivemind], env: nginx_env, suite: 'plain', timeout: 120)
+  test('nginx_silent', find_program('nginx_silent.py'), args: [nginx_line_module, ngx_stream_hivemind], env: nginx_env, suite: 'plain',
     timeout: 120)
   foreach name, file : {'example_nginx': 'conf.examples/nginx.conf', 'manual_nginx': 'docs/how-to/nginx-module.md'}
     test(name, fewer_rights, suite: 'plain',

@@ -5,14 +5,15 @@
 Everything runs on loopback, on free ports, with files in a directory of its own. The tests do not sleep
 for fixed times: they repeat a check until it passes or its deadline is over."""
 
+import atexit
 import contextlib
 import errno
+import functools
 import http.client
 import http.server
 import json
 import os
 import pathlib
-import random
 import shutil
 import signal
 import socket
@@ -25,7 +26,7 @@ import time
 
 import metrics_table
 import rights
-from cluster import DEADLINE_S, free_ports, until
+from cluster import DEADLINE_S, free_ports, generate_keys, until
 
 MODULE = os.path.abspath(sys.argv[1])
 STICKY = os.path.join(os.path.dirname(MODULE), "ngx_sticky.so")
@@ -140,6 +141,7 @@ error_log %(dir)s/error.log notice;
 events { worker_connections 512; }
 hivemind {
     key_file %(dir)s/key;
+    token_file %(dir)s/nginx.token;
     join %(join)s;
     include more*.conf;
     state %(state)s;
@@ -182,6 +184,15 @@ http {
 """
 
 
+@functools.cache
+def shared_keys():
+    """Returns a directory with the key files that all nginx instances of this process use by default."""
+    directory = pathlib.Path(tempfile.mkdtemp(prefix="hm-keys-"))
+    atexit.register(shutil.rmtree, directory)
+    generate_keys(directory / "key")
+    return directory
+
+
 class Nginx:
     def __init__(self, directory):
         self.dir = pathlib.Path(directory)
@@ -190,12 +201,16 @@ class Nginx:
                        "join": "127.0.0.1:1 127.0.0.2", "state": f"{directory}/state"}
         (self.dir / "more.conf").write_text(f"listen 127.0.0.1:{self.node};\n")
         self.write(CONFIG)
-        self.key = random.Random(1).randbytes(32)
-        (self.dir / "key").write_text(self.key.hex() + "\n")
-        (self.dir / "key").chmod(0o600)
+        self.use_keys(shared_keys())
         self.inside = []  # a command to run nginx with
         self.masters = []  # process ids of nginx's master processes; the last one is in charge
         self.refused = set()  # error lines in nginx's log that a test has caused on purpose
+
+    def use_keys(self, directory):
+        """Copies the key files of a cluster from `directory`."""
+        for name in "key", "root.key", "nginx.token":
+            shutil.copy(directory / name, self.dir)
+        self.key = bytes.fromhex((self.dir / "key").read_text()[:64])
 
     def write(self, text, name="conf"):
         (self.dir / name).write_text(text % self.values)

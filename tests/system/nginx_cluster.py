@@ -53,7 +53,7 @@ class Cluster:
     def __init__(self, directory, port):
         self.file = directory / "one_node.log"
         with self.file.open("w") as log:
-            self.process = subprocess.Popen([ONE_NODE, directory / "key", str(port)], text=True,
+            self.process = subprocess.Popen([ONE_NODE, directory / "key", directory / "root.key", str(port)], text=True,
                                             stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=log)
         expect(self.process.stdout.readline(), "ready\n")
 

@@ -38,16 +38,15 @@ def secrets(nginx):
     return re.findall(".{64}", next((nginx.dir / "state").rglob("nginx-keys")).read_bytes().hex())
 
 
-def add_nginx(cluster, stack, name, waits=True, more=""):
+def add_nginx(cluster, stack, name, more=""):
     (cluster.dir / name).mkdir()
     nginx, control = Nginx(cluster.dir / name), cluster.nodes["c1"]
-    (nginx.dir / "key").write_text(cluster.key.read_text())
+    nginx.use_keys(cluster.dir)
     nginx.values["join"] = f"127.0.0.1:{control.port}"
     nginx.values["https"], nginx.values["proof"] = free_ports(2)
     nginx.write(CONFIG.replace("test-nginx;", f"{name}; {more}").rstrip()[:-1] + SERVERS + PROOF + "}\n")
     nginx.start()
     stack.callback(nginx.stop)
-    until("it is allowed", lambda: not waits or control.ask("allow", name, "nginx").returncode == 0)
     return nginx
 
 
@@ -108,31 +107,11 @@ def test_nginx_is_revoked(cluster, stack):
     assert "new ACME account" in https(first, "account", "rotate")
 
 
-def test_image_from_before_the_keys(cluster, stack):
-    cluster.dir.chmod(0o755)
-    control = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
-    nginx = add_nginx(cluster, stack, "front", waits=False)
-
-    def status():
-        return hivemind("status", "--socket", nginx.dir / "node.sock").stdout
-    until("it is in", lambda: status().startswith("healthy"))
-    done(control, "control secure", "--now")
-    until("it knows", lambda: list((nginx.dir / "state").rglob("trusted")))
-    nginx.stop()
-    for name in "node.key", "trusted":
-        next((nginx.dir / "state").rglob(name)).unlink()
-    nginx.start()
-    until("it waits", lambda: "hivemind allow front nginx" in status())
-    done(control, "allow", re.search(r"node_key\s+(\w+)", status())[1], "nginx")
-    until("it is in again", lambda: status().startswith("healthy"), 60)
-
-
 def test_no_other_name_of_the_role_gets_its_secret(cluster, stack):
     """An nginx with `sites off` has a second role, for which the node guards no question."""
     cluster.dir.chmod(0o755)
     control = cluster.found()
-    back = add_nginx(cluster, stack, "back", waits=False, more="sites off;")
-    until("it is allowed", lambda: control.ask("allow", "back", "nginx", "no-sites").returncode == 0)
+    back = add_nginx(cluster, stack, "back", more="sites off;")
     front = add_nginx(cluster, stack, "front")
     until("it is added", lambda: "added a certificate" in https(front, "add", nginx_https.Authority(
         cluster.dir / "own").make("own", "own.example")))
@@ -179,31 +158,6 @@ def test_each_one_notices_it(cluster, stack):
     until("they say so", lambda: all("has revoked" in status(nginx) for nginx in everyone[:6]), 60)
 
 
-def test_many_have_missed_secure(cluster, stack):
-    """They still take each other for members, and some probe no control node."""
-    cluster.dir.chmod(0o755)
-    control = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
-    everyone = [add_nginx(cluster, stack, f"n{n}", waits=False) for n in range(24)]
-    away = everyone[:10]
-
-    def statuses():
-        return [hivemind("status", "--socket", nginx.dir / "node.sock").stdout for nginx in away]
-
-    def nft(rules):
-        subprocess.run(["nft", "-f", "-"], input=rules, text=True, check=True)
-    until("all are in", lambda: len(control.members()) == 25 and all(told.startswith("healthy") for told in statuses()), 60)
-    ports = "{" + ", ".join(str(nginx.node) for nginx in away) + "}"
-    nft(f"table ip cut {{ chain in {{ type filter hook input priority 0; udp sport {ports} udp dport != {ports} drop; "
-        f"udp dport {ports} udp sport != {ports} drop; tcp dport {ports} drop; tcp sport {ports} drop; }}; }}")
-    until("they have failed", lambda: len(control.members()) == 15, 60)
-    done(control, "control secure", "--now")
-    nft("delete table ip cut")
-    until("each says that it waits", lambda: all("hivemind allow" in told for told in statuses()), 90)
-    for n in range(len(away)):
-        until("it is allowed", lambda: control.ask("allow", f"n{n}", "nginx").returncode == 0)
-    until("they are in", lambda: all(told.startswith("healthy") for told in statuses()))
-
-
 def test_many_are_newer_than_an_image(cluster, stack):
     """They are ahead of the log, so they pull nothing, and some probe no control node."""
     cluster.dir.chmod(0o755)
@@ -220,7 +174,7 @@ def test_many_are_newer_than_an_image(cluster, stack):
     shutil.rmtree(control.data)
     (cluster.dir / "image").rename(control.data)
     control.start()
-    until("each says that it waits", lambda: all("hivemind allow" in told for told in statuses()), 150)
+    until("the offline token admits every instance again", lambda: len(control.members()) == 25, 150)
 
 
 def main():
@@ -231,8 +185,8 @@ def main():
         sys.exit(77)
     for private in "/run", "/dev/shm":
         subprocess.run(["mount", "-t", "tmpfs", "none", private], check=True)
-    for test in (test_the_thief_deletes_records, test_image_from_before_the_keys, test_no_other_name_of_the_role_gets_its_secret,
-                 test_each_one_notices_it, test_many_have_missed_secure, test_many_are_newer_than_an_image,
+    for test in (test_the_thief_deletes_records, test_no_other_name_of_the_role_gets_its_secret,
+                 test_each_one_notices_it, test_many_are_newer_than_an_image,
                  test_nginx_is_revoked):
         with Secure() as cluster, contextlib.ExitStack() as stack:
             test(cluster, stack)

@@ -176,7 +176,7 @@ def test_accidents(nginx, ports):
     feed(nginx, ports, "draining")
     reload(nginx, STICKY)
     stay(visitors, "reload")
-    (nginx.dir / "key").write_text(os.urandom(32).hex())
+    (nginx.dir / "key").write_text(os.urandom(32).hex() + (nginx.dir / "key").read_text()[64:])
     workers = nginx.processes("worker process")
     reload(nginx, STICKY)
     until("the workers with the old key are gone", lambda: not any(map(alive, workers)))

@@ -1,8 +1,8 @@
-/* one_node KEYFILE PORT: a cluster of one small process, for tests of programs that join it: roles
- * control, host and store, a journal in memory, on loopback. The host is in Stockholm, and its
- * replica of the dataset "blog" is 1.5 s late. Prints "ready", then reads the services of the host
- * from standard input: each line replaces them, with three words for each service, `SERVICE PORT
- * VHOST`; "-" as VHOST: none. */
+/* one_node KEYFILE ROOTFILE PORT: a cluster of one small process, for tests of programs that join
+ * it: roles control, host and store, a journal in memory, on loopback. The host is in Stockholm,
+ * and its replica of the dataset "blog" is 1.5 s late. Prints "ready", then reads the services of
+ * the host from standard input: each line replaces them, with three words for each service,
+ * `SERVICE PORT VHOST`; "-" as VHOST: none. */
 #include "core/base/memory.h"
 #include "core/conf/tree.h"
 #include "core/io/daemon.h"
@@ -123,19 +123,21 @@ int main(int argc, char **argv)
     static const struct hm_module *const modules[] = {&control, &host, &store};
     struct hm_addr addr = {.family = 4, .ip = {127, 0, 0, 1}};
     struct hm_key key;
+    struct hm_root_key root;
     struct hm_buf error = {0};
     struct hm_daemon *daemon;
     uv_loop_t loop;
-    if (argc != 3) {
+    if (argc != 4) {
         return 2;
     }
-    addr.port = (uint16_t)strtol(argv[2], NULL, 10);
+    addr.port = (uint16_t)strtol(argv[3], NULL, 10);
     struct hm_node_config node = {
         .name = hm_name_of("one"),
         .addr = addr,
         .roles = {hm_name_of("control"), hm_name_of("host"), hm_name_of("store")},
         .role_count = 3,
         .bootstrap = true,
+        .root_key = &root,
         .serve_joins = true,
         .voters_target = 1,
         .modules = modules,
@@ -144,6 +146,7 @@ int main(int argc, char **argv)
         .node = &node, .key = &key, .events = {NULL, on_log, on_ready, on_stopped, NULL}};
     uv_loop_init(&loop);
     if (hm_keyfile_read(argv[1], &key, &error) != HM_OK ||
+        hm_keyfile_read_root(argv[2], &root, &error) != HM_OK ||
         hm_sockets_open(&addr, &config.sockets, &error) != HM_OK ||
         hm_daemon_open(&loop, &config, &daemon, &error) != HM_OK) {
         fprintf(stderr, "one_node: %.*s\n", (int)error.size, (const char *)error.data);

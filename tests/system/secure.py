@@ -1,4 +1,4 @@
-"""Secure clusters for tests (docs/security/node-keys.md), on loopback."""
+"""Clusters for the tests of node keys (docs/security/node-keys.md), on loopback."""
 
 import re
 
@@ -7,15 +7,15 @@ from cluster import Cluster, free_ports, until
 
 
 class Secure(Cluster):
-    """Control node c1 founds the cluster as `hivemind init` does."""
+    """Control node c1 bootstraps the cluster, with the marker file that `hivemind init` writes."""
 
-    def node(self, name, roles, text="", join="c1"):
+    def node(self, name, roles, text="", join="c1", admitted=True):
         port, dns_port = free_ports(2)
         if "dns" in roles:
             text += f"dns: {{listen: ['127.0.0.1:{dns_port}'], zones: [{{name: home.arpa}}]}}\n"
         if join:
             text += f"join: ['127.0.0.1:{self.nodes[join].port}']\n"
-        node = self.add(name, port, roles, text)
+        node = self.add(name, port, roles, text, admitted=admitted)
         node.dns_port = dns_port
         return node
 
@@ -24,13 +24,11 @@ class Secure(Cluster):
         node.data.mkdir(mode=0o700)
         (node.data / "founder").touch()
         until("it is founded", node.start().is_healthy)
-        assert node.facts()["secure"] == "yes"
         return node
 
-    def admit(self, name, roles, text="", join="c1", by="c1"):
-        """Starts a node, and lets it in by the command that it names."""
+    def admit(self, name, roles, text="", join="c1"):
+        """Starts a node, and waits until its token or root key has admitted it."""
         node = self.node(name, roles, text, join).start()
-        allow_what_it_says(self.nodes[by], node)
         until(f"{name} is ready", node.is_healthy)
         return node
 

@@ -121,7 +121,7 @@ class Proxy:
         self.file = cluster.dir / "nginx.conf"
         self.file.write_text(f"""load_module {NGINX_MODULE}; user root; daemon off; worker_processes 1; events {{ }}
             pid {cluster.dir}/nginx.pid; error_log {cluster.dir}/{PROXY}.log info;
-            hivemind {{ name {PROXY}; key_file {cluster.key}; join 10.9.0.1 10.9.0.2 10.9.0.3;
+            hivemind {{ name {PROXY}; key_file {cluster.key}; token_file {cluster.nginx_token}; join 10.9.0.1 10.9.0.2 10.9.0.3;
                        state {cluster.dir}/{PROXY}; socket {cluster.dir}/{PROXY}.sock; }}
             http {{ access_log off; server {{ listen 8080; location / {{ hivemind_status; }} }} }}""")
         self.process = subprocess.Popen([*place.inside, NGINX, "-c", str(self.file)])

@@ -286,7 +286,7 @@ def test_all_follow():
         config = cluster.dir / "nginx.conf"
         config.write_text(f"""load_module {BUILD}/nginx/ngx_hivemind.so; user root; daemon off; events {{ }}
             pid {cluster.dir}/nginx.pid; error_log {cluster.dir}/px.log;
-            hivemind {{ name px; key_file {cluster.key}; join {one.address}; state {cluster.dir}/px;
+            hivemind {{ name px; key_file {cluster.key}; token_file {cluster.nginx_token}; join {one.address}; state {cluster.dir}/px;
                        socket {cluster.dir}/px.sock; }}""")
         if NGINX and (BUILD / "nginx" / "ngx_hivemind.so").exists():
             disk = places.Disk(cluster.dir / "px", 16)
@@ -309,6 +309,7 @@ def test_all_follow():
             with contextlib.suppress(OSError):
                 return dns_query(one.address, "video.home.arpa", port=53)
             return None
+        assert control.ask("allow", "--all", "lite").returncode == 0
         with Lite(cluster, "cam", "--join", one.address, "--service", "video:80", interval="600",
                   prefix=camera.inside):
             until("the camera is served", lambda: served() == {camera.address})

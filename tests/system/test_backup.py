@@ -231,10 +231,11 @@ def test_a_backup_misses_nothing():
         other.file.write_text(other.text.replace("roles: [control]", "roles: [control, names]")
                               .replace("name: c9", "name: h1"))
         bad(restore(other, file, "--yes"), 1, "name h1 belongs to")
-        key = cluster.dir / "other.key"
-        assert hivemind("keygen", "-o", key).returncode == 0
+        key = cluster.dir / "other-keys" / "cluster.key"
+        assert hivemind("keygen", "--cluster", key.parent).returncode == 0
         other.file.write_text(other.text.replace("roles: [control]", "roles: [control, names]")
                               .replace(str(cluster.key), str(key)))
+        other.write_credentials()
         bad(restore(other, file, "--yes"), 1, "--other-key")
         with file.open("rb") as content:
             subprocess.run([str(HIVEMIND), "control", "restore", "-", "-c", str(other.file), "--yes",

@@ -33,7 +33,7 @@ GROUPS = {
     ("role",): ["list", "add", "remove"],
     ("log",): ["create", "list", "delete", "append", "session", "read", "follow", "members", "add",
                "remove", "transfer", "snapshot"],
-    ("control",): ["status", "bootstrap", "secure", "backup", "restore", "recover", "rejoin"],
+    ("control",): ["status", "bootstrap", "backup", "restore", "recover", "rejoin"],
     ("names",): ["register", "check", "release", "list"],
     ("dns",): ["zones", "forget", "commit", "add", "set", "remove", "list", "import", "export", "serial",
               "transfer", "notify", "query", "key add",
@@ -340,8 +340,8 @@ def valid_key():
     """The path of a key file that a node accepts."""
     directory = pathlib.Path(tempfile.mkdtemp())
     atexit.register(shutil.rmtree, directory)
-    expect(0, "keygen", "-o", directory / "key")
-    return directory / "key"
+    expect(0, "keygen", "--cluster", directory)
+    return directory / "cluster.key"
 
 
 def test_check_config_reads_the_key_file():

@@ -17,7 +17,7 @@ import sys
 import tempfile
 
 import places
-from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until
+from cluster import BUILD, ENVIRONMENT, HIVEMIND, Cluster, free_ports, hivemind, until, write_token
 
 USER, UID = "daemon", 1
 STRANGER = 65534
@@ -89,8 +89,13 @@ class Machine:
         self.dir.mkdir()
         os.chown(self.dir, UID, UID)
         self.file, self.key, self.data = (self.dir / n for n in ("node.yaml", "key", "disk/its data"))
-        shutil.copy(world.key, self.key)
-        os.chown(self.key, UID, UID)
+        for secret in world.key, world.dir / "root.key":
+            os.chown(shutil.copy(secret, self.dir), UID, UID)
+        token = write_token(self.dir / "token", self.dir / "root.key", "--name", name, "--roles", "host,dns")
+        os.chown(token, UID, UID)
+        self.file.with_suffix(".d").mkdir()
+        (self.file.with_suffix(".d") / "credentials.yaml").write_text(
+            f"control: {{root_key: {self.dir}/root.key}}\n" if "control" in roles else f"token_file: {token}\n")
         self.file.write_text(
             f"key_file: {self.key}\nname: {name}\nroles: [{roles}]\nuser: {USER}\n"
             f"join: [10.9.0.1, 10.9.0.2, 10.9.0.3]\ndata_dir: {self.data}\n"
@@ -530,7 +535,7 @@ def start_nginx(world):
     shutil.copy(BUILD / "nginx" / "ngx_hivemind.so", NGINX_MODULES)
     (enabled / "50-mod-http-hivemind.conf").write_text(f"load_module {NGINX_MODULES}/ngx_hivemind.so;\n")
     (enabled / "80-hivemind.conf").write_text(
-        f"hivemind {{ key_file {world.web.key}; join 10.9.0.1 10.9.0.2; state /var/lib/nginx/hivemind; }}\n")
+        f"hivemind {{ key_file {world.web.key}; token_file {world.dir}/nginx.token; join 10.9.0.1 10.9.0.2; state /var/lib/nginx/hivemind; }}\n")
     world.web.run("nginx")
     until("nginx runs", pathlib.Path("/run/nginx.pid").exists)
     until("nothing is wrong with it", lambda: not world.web.doctor())

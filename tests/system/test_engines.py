@@ -42,7 +42,7 @@ server.server_close()
 NGINX = """load_module {module};
 pid {dir}/nginx.pid;
 events {{ }}
-hivemind {{ key_file {key}; join {address}:9610; listen {address}:9611; state {dir}/nginx; }}
+hivemind {{ key_file {key}; token_file {dir}/nginx.token; join {address}:9610; listen {address}:9611; state {dir}/nginx; }}
 http {{
     access_log off;
     upstream sites {{ hivemind vhost=$host; }}

@@ -16,7 +16,7 @@ from test_federation import says, site, three
 # nginx as `init` sets it up, as much of it as an authority sees.
 NGINX = """load_module %(build)s/nginx/ngx_hivemind.so;
 user root; pid %(dir)s/pid; error_log %(dir)s/log; events { }
-hivemind { name nginx; key_file %(key)s; join %(join)s; listen 9611; state %(dir)s/state; socket %(dir)s/socket; }
+hivemind { name nginx; key_file %(key)s; token_file %(token)s; join %(join)s; listen 9611; state %(dir)s/state; socket %(dir)s/socket; }
 http {
     access_log off;
     server {
@@ -53,7 +53,7 @@ def test_certificates():
             says(dc.dc("gip", "add", "shop.example", "--service", "web"), "shop.example is a GIP")
             own = place / str(number)
             (own / "state").mkdir(parents=True)
-            (own / "conf").write_text(NGINX % {"build": cluster.BUILD, "dir": own, "key": dc.key, "join": dc.places[0].address})
+            (own / "conf").write_text(NGINX % {"build": cluster.BUILD, "dir": own, "key": dc.key, "token": dc.nginx_token, "join": dc.places[0].address})
             server = subprocess.Popen([*dc.places[0].inside, "nginx", "-c", own / "conf", "-g", "daemon off;"])
             stack.callback(server.wait)
             stack.callback(server.terminate)

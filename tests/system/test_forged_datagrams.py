@@ -51,7 +51,7 @@ def decrypt(key, header, context, sealed):
 
 class Attacker:
     def __init__(self, node, seed):
-        self.key = bytes.fromhex(Path(re.search(r"key\w*: (\S+)", node.file.read_text())[1]).read_text().split()[0])
+        self.key = bytes.fromhex(Path(re.search(r"key\w*: (\S+)", node.file.read_text())[1]).read_text()[:64])
         public_key, self.secret_key = call("crypto_sign_seed_keypair", [32, 64], seed)
         key_id = hashlib.blake2b(public_key, digest_size=16).digest()[4:]
         self.process = Process(public_key, os.urandom(4) + key_id, os.urandom(8))

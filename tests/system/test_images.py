@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Control nodes of a secure cluster come back from images of different ages (docs/explanation/failure-scenarios.md)."""
+"""Control nodes come back from images of different ages (docs/explanation/failure-scenarios.md)."""
 
 import shutil
 import signal

@@ -173,10 +173,10 @@ def test_wrong_options():
         assert done.returncode == 1 and "\n  sudo hivemind init\n" in done.stderr, done
 
         # A node that was set up by hand.
-        one.run("systemd-sysusers; hivemind keygen -o /etc/hivemind/cluster.key; "
-                "chown hivemind /etc/hivemind/cluster.key")
+        one.run("systemd-sysusers; hivemind keygen --cluster /etc/hivemind; "
+                "chown hivemind /etc/hivemind/*.key")
         one.write("/etc/hivemind/control.yaml", "key_file: /etc/hivemind/cluster.key\nroles: [control]\n"
-                                                "control: {bootstrap: true}\n")
+                                                "control: {bootstrap: true, root_key: /etc/hivemind/root.key}\n")
         one.run("systemctl start hivemind@control")
         done = one.run("hivemind init", check=False)
         assert "hivemind@control.service) on UDP 10.9.0.1:9610" in done.stderr, done

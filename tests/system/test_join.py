@@ -158,7 +158,7 @@ def test_founder_without_data():
         before = read(hosts[1], "status")["details"]["id"]
         hosts[1].run(f"systemctl stop hivemind; hivemind join {hosts[2].run('hivemind token create').stdout}")
         facts = read(hosts[1], "status")["details"]
-        assert (facts["id"], facts["secure"]) == (before, "yes"), "a stopped voter stays what it was"
+        assert facts["id"] == before, "a stopped voter stays what it was"
 
         # A member whose key is gone gets that of its cluster again.
         hosts[2].run("rm /etc/hivemind/cluster.key")

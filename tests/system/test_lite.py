@@ -63,6 +63,7 @@ class Answering(Cluster):
                      ).start()
         for node in self.nodes.values():
             until(f"{node.name} is there", node.is_healthy)
+        secure.done(self.nodes["c1"], "allow", "--all", "lite")
 
     def answer(self, server, name):
         try:
@@ -280,7 +281,7 @@ def test_it_says_which_virtual_host_is_refused():
             cluster.answers("video", HERE)
 
 
-def test_a_secure_cluster_lets_devices_wait():
+def test_devices_need_authorization():
     with Secure() as cluster:
         c1 = cluster.found()
         dns = cluster.admit("d1", "dns")
@@ -290,24 +291,21 @@ def test_a_secure_cluster_lets_devices_wait():
                         f"{service}:80", device=secret * 32)
 
         def waits(lite, name, service):
-            until("it says what it waits for", lambda: lite.said(f"`hivemind allow {name} lite`"))
-            listed = re.findall(rf"hivemind allow {name} lite .* id (\w{{32}})", secure.done(c1, "allow"))
-            assert any(map(lite.said, listed)), "the whole id, since anybody can choose its beginning"
+            """Returns the arguments of the `allow` command that the lite client prints."""
+            found = until("it prints the command", lambda: re.search(rf"hivemind allow ({name} lite \w{{32}})", lite.log.read_text()))
             assert not is_served(dns, service)
+            return found[1].split()
 
         with device("Cam", "1", "video") as first:
-            waits(first, "Cam", "video")
-            assert "no node cam" in secure.refused(c1, "allow", "cam", "host")
-            secure.done(c1, "allow", "cam", "lite")
+            secure.done(c1, "allow", *waits(first, "Cam", "video"))
             until("it is served", lambda: is_served(dns, "video"))
             assert first.stop() == 0 and not first.said("could guess")
         with device("Cam", "2", "other") as other:  # the name is free, but not for another key
             waits(other, "Cam", "other")
         with device("Cam", "1", "again") as first:
             until("the permit has lasted", lambda: is_served(dns, "again"))
-            assert "in place of the device at 127.0.0.1" in secure.done(c1, "allow")
             first.log.write_text("")
-            assert "The device cam is out, and waits" in secure.done(c1, "revoke", "cam")
+            secure.done(c1, "revoke", "cam")
             until("it is out", lambda: not is_served(dns, "again"))
             waits(first, "Cam", "again")
 
@@ -319,7 +317,6 @@ def test_a_secure_cluster_lets_devices_wait():
         with device("lamp", "3", "glow"), device("fan", "4", "wind") as fan:
             until("it has got a permit", lambda: is_served(dns, "glow"))
             waits(fan, "fan", "wind")
-            assert "Devices that it kept believe it" in secure.done(c1, "revoke", "d1")
 
 
 def test_names_are_looked_up():

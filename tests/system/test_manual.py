@@ -82,8 +82,8 @@ def test_limits():
 def test_zone_settings():
     """A node takes what the pages about transfers and signatures say to write into its file."""
     with tempfile.TemporaryDirectory() as place:
-        file, key = (pathlib.Path(place, name) for name in ("node.yaml", "key"))
-        assert hivemind("keygen", "-o", key).returncode == 0
+        file, key = (pathlib.Path(place, name) for name in ("node.yaml", "cluster.key"))
+        assert hivemind("keygen", "--cluster", place).returncode == 0
         for page in "zone-transfers.md", "secondary-zones.md", "dynamic-updates.md", "dnssec.md":
             blocks = re.findall(r"^( *)```yaml\n(.*?)^ *```", (ROOT / "docs/how-to" / page).read_text(), re.M | re.S)
             assert blocks, page

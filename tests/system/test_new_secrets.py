@@ -9,7 +9,7 @@ import tempfile
 
 from cluster import free_ports, hivemind, main, until
 from rights import needs
-from secure import Secure, allow_what_it_says, done, refused, roles_of, set_roles
+from secure import Secure, done, refused, roles_of, set_roles
 from test_dnssec import CLOCK_LIBRARY, ZONE, check, dig, unbound
 from test_modules import build_forger
 
@@ -22,7 +22,6 @@ class Servers(Secure):
         self.clock.write_text("-86400")
         self.env = {"LD_PRELOAD": CLOCK_LIBRARY, "HIVEMIND_CLOCK": str(self.clock), "ASAN_OPTIONS": "verify_asan_link_order=0"}
         self.control = self.found()
-        done(self.control, "allow", "--all", "dns", "host")
         servers = [self.admit(f"d{n}", "dns") for n in range(1, count + 1)]
         self.ds = until("the zone has a key", lambda: self.control.ask("dns ds", ZONE).stdout.strip())
         self.add_key(servers[0], "office")
@@ -61,9 +60,7 @@ def test_what_nobody_reads_ends_with_the_revocation():
         server, = cluster.begin(1)
         control, old = cluster.control, keys(server)
         build_forger(cluster)
-        done(control, "allow", "--all", "--force", "forger")
         thief = cluster.node("junk", "dns, forger", f"modules: [{cluster.dir}/forger.so]\n").start()
-        allow_what_it_says(control, thief)
         until("its last record is listed", lambda: "6.6.6.6" in server.ask("dns list", ZONE).stdout)
         done(control, "revoke", "junk")
         until("doctor says why nothing is replaced", lambda: "has the secret of role dns" in server.ask("doctor").stdout, 60)
@@ -234,7 +231,6 @@ def test_lost_key_is_forgotten_by_a_new_server():
         lost.kill()
         last.start()
         new = cluster.node("d3", "dns").start()
-        allow_what_it_says(cluster.control, new)
         told = until("it is forgotten", lambda: re.search("Discarded.*", new.ask("dns rollover", ZONE, "--lost", "--yes").stdout), 60)[0]
         assert "its DS record remain" in told, told
         until("the new server signs, too", lambda: keys(new), 90)

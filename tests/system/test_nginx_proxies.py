@@ -3,19 +3,18 @@
 
 import contextlib
 import http.client
-import os
 import pathlib
 import re
 import subprocess
 import tempfile
 
 import rights
-from cluster import BUILD, DEADLINE_S, free_ports, main, until
+from cluster import BUILD, DEADLINE_S, free_ports, generate_keys, main, until
 
 NGINX_STREAM = pathlib.Path("/usr/lib/nginx/modules/ngx_stream_module.so")
 CONFIG = """load_module {build}/nginx/ngx_hivemind.so; {modules}
 pid {dir}/pid; error_log stderr; events {{ }}
-hivemind {{ name test; key_file {dir}/key; listen 127.0.0.1:{node}; state {dir}/state; socket {dir}/socket; sites off; }}
+hivemind {{ name test; key_file {dir}/key; token_file {dir}/nginx.token; listen 127.0.0.1:{node}; state {dir}/state; socket {dir}/socket; sites off; }}
 http {{
     access_log off; client_body_temp_path {dir}/t; proxy_temp_path {dir}/t; fastcgi_temp_path {dir}/t;
     uwsgi_temp_path {dir}/t; scgi_temp_path {dir}/t;
@@ -30,8 +29,7 @@ def nginx_directory():
     with tempfile.TemporaryDirectory(prefix="hm-nginx-") as name:
         directory = pathlib.Path(name)
         directory.chmod(0o755)
-        (directory / "key").write_text(os.urandom(32).hex() + "\n")
-        (directory / "key").chmod(0o600)
+        generate_keys(directory / "key")
         yield directory
 
 

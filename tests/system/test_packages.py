@@ -28,6 +28,7 @@ SIZE_MAX_KIB = 8 * 1024
 ZONE = "home.test"
 # A second node, as the template runs it.
 HOST = """key_file: /etc/hivemind/cluster.key
+token_file: /etc/hivemind/second.token
 name: second
 advertise: 10.9.0.1:9620
 join: [10.9.0.1]
@@ -132,8 +133,10 @@ def test_life_of_a_package():
         assert one.run("find /proc/[0-9]* -maxdepth 0 -user hivemind-nginx").stdout, "nginx's node has its own user"
         one.run("hivemind announce web 8080 --socket /run/hivemind/one.sock")
         one.write("/etc/hivemind/second.yaml", HOST)
+        token = one.run("hivemind token create --roles host --socket /run/hivemind/one.sock").stdout
+        one.write("/etc/hivemind/second.token", re.search(r"hm1-\w+", token)[0])
+        one.run("chown hivemind /etc/hivemind/second.token; chmod 600 /etc/hivemind/second.token")
         one.run("systemctl start hivemind@second")
-        until("it is let in", lambda: one.run("hivemind allow second host --socket /run/hivemind/one.sock", check=False).returncode == 0)
         until("it is a member", lambda: "second" in one.run("hivemind members --all --socket /run/hivemind/one.sock").stdout)
         one.run("systemctl start hivemind-backup; test -s /var/backups/hivemind/control.backup")  # of the first node
         assert re.search("^host +one second$", one.run("hivemind role list").stdout, re.M)
@@ -317,7 +320,7 @@ def test_tarball():
         assert "NLnet" in bare.run("cat /usr/local/share/doc/hivemind/licenses/libldns").stdout
         assert "OpenSSL" in bare.run("cat /usr/local/share/doc/hivemind/licenses/libssl").stdout
         # A host name by /etc/hosts, through the libc that is in the program.
-        bare.write("/etc/hivemind/second.yaml", HOST.replace("10.9.0.1]", "bare]").replace("10.9.0.1", bare.address))
+        bare.write("/etc/hivemind/second.yaml", re.sub("token_file.*\n", "", HOST).replace("10.9.0.1]", "bare]").replace("10.9.0.1", bare.address))
         bare.run("systemctl start hivemind@second")
         bare.write("/root/other.yaml", "key_file: /k\nroles: [host]\nmodules: [/root/other.so]\nmiddlewares: [other]\n")
         bare.write("/root/other.so", "")

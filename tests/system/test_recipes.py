@@ -409,8 +409,9 @@ def test_container():
         three.run("umask 077; mkdir /etc/hivemind; cat >/etc/hivemind/cluster.key",
                   text=one.read("/etc/hivemind/cluster.key"))
         recipe.run(three)
-        until("it is allowed", lambda: one.run("podman exec hivemind hivemind allow films-1 lite",
-                                               check=False).returncode == 0)
+        command = until("the lite client prints the command", lambda: re.search(
+            r"hivemind allow films-1 lite \w+", three.run("podman logs announce-films 2>&1").stdout))[0]
+        one.run(f"podman exec hivemind {command}")
         until("films are answered", lambda: is_answered(two, "films.home.arpa"))
         three.run("podman stop announce-films")
         until("films are withdrawn", lambda: not is_answered(two, "films.home.arpa"))

@@ -87,7 +87,7 @@ def test_a_survivor_goes_on():
     with Cluster() as cluster:
         nodes, join, dns, host, server = start(cluster)
         nodes[2].stop()
-        nodes[2].file.with_suffix(".d").mkdir()
+        nodes[2].file.with_suffix(".d").mkdir(exist_ok=True)
         (nodes[2].file.with_suffix(".d") / "store.yaml").write_text("roles: [store]\n")
         nodes[2].start()
         until("it has a dataset", lambda: "replicas on c3" in nodes[2].ask("store create", "shared").stdout)

@@ -20,7 +20,7 @@ VISITOR, VISITOR_6, OFFICE, OFFICE_6 = "203.0.113.9", "2001:db8:2::9", "203.0.11
 GATEWAY, GATEWAY_6, PROXY = "192.168.7.1", "fd07::1", "198.51.100.1"
 CONFIG = """load_module %(module)s;
 user root; pid %(dir)s/pid; error_log %(dir)s/log notice; events { }
-hivemind { name %(name)s; key_file %(key)s; join 127.0.0.1:%(join)d; listen 127.0.0.1:%(node)d; state %(dir)s/state; socket %(dir)s/socket; }
+hivemind { name %(name)s; key_file %(key)s; token_file %(token)s; join 127.0.0.1:%(join)d; listen 127.0.0.1:%(node)d; state %(dir)s/state; socket %(dir)s/socket; }
 http {
     access_log off;
     client_body_temp_path %(dir)s/t; proxy_temp_path %(dir)s/t; fastcgi_temp_path %(dir)s/t; uwsgi_temp_path %(dir)s/t; scgi_temp_path %(dir)s/t;
@@ -76,6 +76,7 @@ class Proxy:
         self.dir = cluster.dir / name
         (self.dir / "state").mkdir(parents=True)
         self.values = {"module": module, "dir": self.dir, "name": name, "key": cluster.key, "join": join,
+                       "token": cluster.token(name, "nginx, no-sites"),
                        **dict(zip(("http", "node", "tls"), free_ports(3)))}
         is_apart = "HIVEMIND_INSIDE" in os.environ  # in a network of its own IPv4 comes as mapped addresses
         self.values.update(listen=f"{'[::]' if is_apart else '127.0.0.1'}:{self.values['http']}", mapped="ipv6only=off" * is_apart)

@@ -52,6 +52,9 @@ class ReadmeCluster(Cluster):
         self.network = f"127.78.{random.randrange(256)}."
         self.dns_port, self.http_port = free_ports(2)
         self.cleanup = contextlib.ExitStack()
+        self.keys = self.dir / "keys"
+        assert "`hivemind keygen --cluster DIR`" in README
+        assert hivemind("keygen", "--cluster", self.keys).returncode == 0
 
     def __exit__(self, *failure):
         self.cleanup.close()
@@ -61,10 +64,10 @@ class ReadmeCluster(Cluster):
         return f"{self.network}{machine}"
 
     def localize(self, block):
-        return replace_once(block, "/etc/hivemind/cluster.key", str(self.key)).replace("10.0.0.", self.network)
+        return block.replace("/etc/hivemind/", f"{self.keys}/").replace("10.0.0.", self.network)
 
     def start_node(self, machine, block):
-        node = self.add(f"machine-{machine}", None, "", "")
+        node = self.add(f"machine-{machine}", None, "", "", admitted=False)
         node.file.write_text(self.localize(block))
         checked = hivemind("check-config", node.file)
         assert checked.returncode == 0, checked

@@ -82,10 +82,10 @@ def place():
 def test_refused():
     """Where it may not read or write, the error says what, who it is, and what to do."""
     with place() as at:
-        key = at.home / "key"
+        key = at.home / "cluster.key"
         at.expect(1, "keygen", "-o", "/etc/key", said="cannot create the key file /etc/key: Permission "
                   "denied; grant access to this user (uid 65534)")
-        at.expect(0, "keygen", "-o", key)
+        at.expect(0, "keygen", "--cluster", at.home)
         text = f"key_file: {key}\nname: a\nroles: [host]\nadvertise: 127.0.0.1:{free_ports(1)[0]}\n"
         file = at.write("a.yaml", text)
         at.expect(1, "run", "-c", file, said=": Permission denied; grant access to this user (uid 65534), or "
@@ -111,12 +111,13 @@ def test_refused():
 def test_two_nodes():
     """Two nodes with their sockets in one directory: commands ask which, and are told in two ways."""
     with place() as at, contextlib.ExitStack() as stack:
-        at.expect(0, "keygen", "-o", at.home / "key")
+        at.expect(0, "keygen", "--cluster", at.home)
         ports = free_ports(2)
         for name, port in zip("ab", ports):
-            file = at.write(f"{name}.yaml", f"key_file: {at.home}/key\nname: {name}\nroles: [control]\n"
+            file = at.write(f"{name}.yaml", f"key_file: {at.home}/cluster.key\nname: {name}\nroles: [control]\n"
                             f"advertise: 127.0.0.1:{port}\njoin: [127.0.0.1:{ports[0]}]\n"
-                            f"data_dir: {at.home}/{name}\ncontrol: {{bootstrap: {str(name == 'a').lower()}}}\n")
+                            f"data_dir: {at.home}/{name}\n"
+                            f"control: {{bootstrap: {str(name == 'a').lower()}, root_key: {at.home}/root.key}}\n")
             stack.enter_context(at.running("run", "-c", file))
         sockets = [at.runtime / "hivemind" / f"{name}.sock" for name in "ab"]
         until("both are there", lambda: all(socket.exists() for socket in sockets))

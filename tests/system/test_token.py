@@ -98,7 +98,7 @@ def test_any_member_gives_the_key():
         refused(machine, token, "new-3", "was revoked")
         log = "".join(node.log.read_text() for node in cluster.nodes.values())
         assert token.split("@")[0] not in log and "cluster key given" in log
-        assert cluster.key.read_text().strip() not in log
+        assert cluster.key.read_text()[:64] not in log
 
 
 def test_token_is_typed():
@@ -186,7 +186,7 @@ def test_somebody_on_the_way():
         told = joined(machine, token, "new-1")
         assert len(relay.answers) == 3 and len(set(relay.answers)) == 1, "one answer, three times"
         assert len(set(relay.questions)) == 1
-        key = bytes.fromhex(cluster.key.read_text().strip())
+        key = bytes.fromhex(cluster.key.read_text()[:64])
         assert not any(key in frame for frame in relay.questions + relay.answers)
         assert all(len(answer) <= len(relay.questions[0]) for answer in relay.answers)
 

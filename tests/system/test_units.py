@@ -14,7 +14,7 @@ from cluster import main, until
 from installed import install
 
 FILE = "/etc/hivemind/hivemind.yaml"
-FOUNDER = "key_file: /etc/hivemind/cluster.key\nroles: [control, host]\ncontrol: {bootstrap: true}\n"
+FOUNDER = "key_file: /etc/hivemind/cluster.key\nroles: [control, host]\ncontrol: {bootstrap: true, root_key: /etc/hivemind/root.key}\n"
 DEPLOYED = "/home" + "/deploy"
 # Each passes in a shell, as the user of the node.
 COMMANDS = {
@@ -38,7 +38,7 @@ def ask(host, name, address, port, command):
 
 def prepare(host):
     install(host)
-    host.run("systemd-sysusers; hivemind keygen -o /etc/hivemind/cluster.key; chown hivemind /etc/hivemind/cluster.key")
+    host.run("systemd-sysusers; hivemind keygen --cluster /etc/hivemind; chown hivemind /etc/hivemind/*.key /etc/hivemind/*.token")
 
 
 def served(host):
@@ -50,7 +50,7 @@ def test_boot():
     """The machine's boot ends while the control plane is away; then the node is ready when it is a member."""
     with machine.Machine("web", "10.9.0.5") as web:
         prepare(web)
-        web.write(FILE, "key_file: /etc/hivemind/cluster.key\njoin: [10.9.0.1]\nroles: [host]\n")
+        web.write(FILE, "key_file: /etc/hivemind/cluster.key\ntoken_file: /etc/hivemind/host.token\njoin: [10.9.0.1]\nroles: [host]\n")
         web.run("systemctl enable hivemind; systemctl stop multi-user.target; "
                 "systemctl start --no-block multi-user.target")
         state = "systemctl is-active multi-user.target"
@@ -61,8 +61,8 @@ def test_boot():
         # The machine is shut down while another of its services needs long: traffic leaves at once, not after restart_grace.
         plane = pathlib.Path(web.dir) / "plane.yaml"
         plane.write_text(f"key_file: {web.root}/etc/hivemind/cluster.key\nname: plane\ndata_dir: {web.dir}/data\nsocket: {web.dir}/s\n"
-                         "roles: [control]\ncontrol: {bootstrap: true}\n")
-        web.write(FILE, f"key_file: /etc/hivemind/cluster.key\njoin: [{machine.GATEWAY}]\nroles: [host]\nservices: [{{name: web, port: 80}}]\n")
+                         f"roles: [control]\ncontrol: {{bootstrap: true, root_key: {web.root}/etc/hivemind/root.key}}\n")
+        web.write(FILE, f"key_file: /etc/hivemind/cluster.key\ntoken_file: /etc/hivemind/host.token\njoin: [{machine.GATEWAY}]\nroles: [host]\nservices: [{{name: web, port: 80}}]\n")
         hivemind = machine.BUILD / "bin" / "hivemind"
         with subprocess.Popen([hivemind, "run", "-c", plane]) as node, contextlib.ExitStack() as stack:
             stack.callback(node.terminate)
