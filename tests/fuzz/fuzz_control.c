@@ -12,6 +12,7 @@
 #include "core/state/view.h"
 #include "tests/node_inside.h"
 #include "tests/publish_config.h"
+#include "tests/test_keys.h"
 
 #include <string.h>
 
@@ -171,7 +172,7 @@ static void receive(struct world *world, unsigned from, bool stream, uint64_t cl
     hm_buf_append(&payload, addr.ip, 4);
     hm_put_varint(&payload, addr.port);
     hm_buf_append(&payload, messages.data, messages.size);
-    hm_node_receive(world->node, world->now, &addr, stream, cluster, hm_buf_view(&payload));
+    receive_frame(world->node, world->now, &addr, stream, cluster, hm_buf_view(&payload));
     hm_buf_fini(&payload);
     drain(world);
 }
@@ -198,6 +199,7 @@ static void begin(struct world *world)
         .modules = modules,
         .module_count = 1};
     world->now = 1000;
+    give_root_key(&config);
     world->node = hm_node_new(&config, &error);
     HM_ASSERT(world->node != NULL);
     enum hm_status status = hm_node_start(world->node, world->now, 1000000, NULL, 0, &error);
@@ -207,8 +209,8 @@ static void begin(struct world *world)
     HM_ASSERT(hm_node_is_ready(world->node));
     hm_buf_fini(&error);
     world->ids[NODE] = hm_node_id(world->node);
-    world->ids[MEMBER] = (struct hm_id){{2}};
-    world->ids[STRANGER] = (struct hm_id){{3}};
+    world->ids[MEMBER] = peer_id(MEMBER);
+    world->ids[STRANGER] = peer_id(STRANGER);
     struct hm_label performs[] = {{hm_name_of("control")}, {hm_name_of("dns")}};
     struct hm_member member = {.id = world->ids[MEMBER],
                                .name = hm_name_of("two"),
@@ -218,8 +220,13 @@ static void begin(struct world *world)
                                .feeds = 3,
                                .boot = 1,
                                .feature = HM_FEATURE_LEVEL};
-    send(world, MEMBER,
-         &(struct hm_message){.kind = HM_MSG_join, .join = {.call = 1, .member = member}});
+    HM_LOCAL(hm_buf, join);
+    hm_message_encode(&join, &HM_MSG(join, .call = 1, .member = member));
+    hm_letter_put_root(test_root(), peer_key(MEMBER), &join);
+    for (unsigned attempt = 0; attempt < 2; attempt++) { /* the first join authorizes the key */
+        receive(world, MEMBER, true, world->cluster, hm_buf_view(&join));
+        pass(world, 10);
+    }
     for (unsigned stream = 0; stream < 2; stream++) { /* the leader probes whoever asks */
         send(
             world, MEMBER,

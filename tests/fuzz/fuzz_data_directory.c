@@ -9,6 +9,7 @@
 #include "core/node/consumer/kept_state.h"
 #include "core/node/node.h"
 #include "core/node/shared/data_format.h"
+#include "tests/test_keys.h"
 #include "tests/unit/journal_disk.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
@@ -56,10 +57,11 @@ static void make_content(enum hm_message_kind kind, uint8_t seed, struct hm_buf 
         message.state_snapshot.cluster = CLUSTER;
         message.state_snapshot.time_ms = 1000000;
     } else if (kind == HM_MSG_trusted_nodes) {
-        struct hm_node_key key;
-        hm_node_key_init(&key, key_seed);
         message.trusted_nodes.cluster = CLUSTER;
-        message.trusted_nodes.own = seed % 2 ? key.id : message.trusted_nodes.own;
+        if (seed % 2) {
+            message.trusted_nodes.root =
+                (struct hm_bytes){test_root()->public_key, HM_PUBLIC_KEY_BYTES};
+        }
     }
     hm_message_encode(out, &message);
     hm_arena_fini(&arena);
@@ -126,6 +128,7 @@ static bool run_node(struct disk *disk, uint8_t which)
                                     .modules = modules,
                                     .module_count = 1};
     memcpy(config.key_seed, key_seed, sizeof key_seed);
+    give_root_key(&config);
     struct hm_node *node = hm_node_new(&config, &error);
     HM_ASSERT(node);
     hm_ms now = 1000;

@@ -5,6 +5,8 @@
 #include "core/state/state.h"
 #include "tests/unit/backup_feed.h"
 
+#include <string.h>
+
 static enum hm_status write_ops(void *context, const struct hm_disk_op *ops, size_t count)
 {
     return sim_disk_do(context, ops, count);
@@ -28,12 +30,24 @@ bool sim_back_up(sim_ask_piece *ask, void *context, struct hm_buf *out)
     return good;
 }
 
-bool sim_restore(struct sim_world *world, struct hm_bytes file, const struct hm_member *self,
+bool sim_restore(struct sim_world *world, struct hm_bytes file, struct hm_member *self,
                  struct sim_disk *disk, struct sim_restored *out)
 {
     struct hm_buf error = {0};
     struct hm_backup_check check;
-    struct hm_restore_config config = {.self = *self, .history = hm_random_id(&world->random)};
+    struct hm_key seed = {{0}};
+    struct hm_node_key key;
+    char key_text[HM_KEY_TEXT_BYTES];
+    HM_EACH(seed.bytes, sizeof seed.bytes, byte) {
+        *byte = (uint8_t)sim_between(world, 0, UINT8_MAX);
+    }
+    hm_node_key_init(&key, seed.bytes);
+    hm_key_format(&seed, key_text);
+    self->id = hm_node_key_name(&key, hm_random_id(&world->random));
+    struct hm_restore_config config = {.self = *self,
+                                       .node_key = hm_bytes_of_text(key_text),
+                                       .history = hm_random_id(&world->random)};
+    memcpy(config.public_key, key.public_key, sizeof config.public_key);
     bool good = hm_backup_check(&check, true, next_bytes, &file, &error) == HM_OK &&
                 hm_restore_may(&check, &config, &error) == HM_OK;
     if (good) {

@@ -10,6 +10,7 @@
 #include "tests/node_inside.h"
 #include "tests/publish_config.h"
 #include "tests/sim/plant.h"
+#include "tests/test_keys.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -591,6 +592,8 @@ void cluster_boot(struct cluster *cluster, size_t slot)
     for (size_t i = 0; i < HM_KEY_BYTES; i++) {
         node->config.key_seed[i] = (uint8_t)sim_between(world, 0, UINT8_MAX);
     }
+    struct hm_token token;
+    give_credentials(&node->config, CLUSTER_WALL_START_MS + world->now, &token);
     node->node = hm_node_new(&node->config, &error);
     HM_ASSERT(node->node != NULL);
     struct hm_disk_file files[SIM_FILES_MAX];
@@ -762,7 +765,7 @@ void cluster_init(struct cluster *cluster, uint64_t seed, bool loud)
     cluster->fanout = narrow ? 1 : 0;
     cluster->has_turns = seed % 2;
     cluster->upgrades = seed % 3 == 0;
-    cluster->secures = seed % 5 >= 3;
+    cluster->revokes = seed % 5 >= 3;
     cluster->until = sim_between(world, 10000, 30000);
     cluster->settle_ms = 40000;
 }
@@ -783,9 +786,7 @@ void cluster_start(struct cluster *cluster)
     if (cluster->accident.rounds) {
         accidents_start(cluster);
     }
-    if (cluster->secures) {
-        operator_start_keys(cluster);
-    }
+    operator_start_keys(cluster);
     if (cluster->calm) {
         return;
     }

@@ -69,7 +69,6 @@ struct cluster_node {
     struct hm_version published; /* its newest */
     struct cluster_served served[CLUSTER_NODES_MAX + CLUSTER_LITES_MAX];
     size_t served_count;
-    bool had_open_pushes; /* as its bootstrap said at the last check */
     uint64_t seen_index;
 };
 
@@ -106,7 +105,7 @@ struct cluster {
     bool upgrades;  /* nodes go to the next release as they start again, at last all of them */
     bool calm;      /* nothing goes wrong by itself */
     bool churns;    /* hosts change all the time, and many go out and come in again */
-    bool secures;   /* nodes have keys, and the operator makes the cluster secure */
+    bool revokes;   /* the operator revokes machines, and reinstalls them */
     hm_ms until;
     hm_ms settle_ms; /* from then to the end */
     hm_ms brake_ms;  /* how long the removal brake holds; 0: as long as usual */

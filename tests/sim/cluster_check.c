@@ -314,11 +314,6 @@ static void check_served(struct cluster_node *node, const struct hm_view *view,
 {
     size_t cursor = 0;
     const struct hm_catalog_host *host;
-    /* When the cluster has become secure, a consumer drops what is neither signed nor committed. */
-    if (node->had_open_pushes && !node->node->bootstrap->has_open_pushes) {
-        node->served_count = 0;
-    }
-    node->had_open_pushes = node->node->bootstrap->has_open_pushes;
     while ((host = hm_catalog_next_host(catalog, &cursor))) {
         bool member = hm_members_find(&view->members, &host->id) != NULL;
         uint64_t joined = joined_at(view, host);

@@ -12,6 +12,7 @@
 #include "modules/dc/federation_list.h"
 #include "modules/modules.h"
 #include "tests/publish_config.h"
+#include "tests/test_keys.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -310,8 +311,8 @@ static void arrive(void *context, uint64_t cluster, struct hm_bytes bytes)
     memcpy(id.bytes, hm_get_bytes(&in, sizeof id.bytes).data, sizeof id.bytes);
     struct hm_id own = to->node ? hm_node_id(to->node) : (struct hm_id){0};
     if (to->node && (hm_id_is_none(&id) || hm_id_equal(&id, &own))) {
-        hm_node_receive(to->node, fed.world.now, is_stream ? NULL : &from->config.addr, is_stream,
-                        cluster, (struct hm_bytes){in.at, hm_reader_left(&in)});
+        receive_frame(to->node, fed.world.now, is_stream ? NULL : &from->config.addr, is_stream,
+                      cluster, (struct hm_bytes){in.at, hm_reader_left(&in)});
         pump(to);
     }
 }
@@ -409,6 +410,7 @@ static void boot(void *context, uint64_t number, struct hm_bytes bytes)
     node->config.boot_least = (WALL_START_MS + fed.world.now) / 1000;
     node->wake_at = HM_NEVER;
     memcpy(node->config.key_seed, &node->config.seed, sizeof node->config.seed);
+    give_root_key(&node->config);
     node->node = hm_node_new(&node->config, &error);
     size_t count = sim_disk_read(&node->disk, files);
     if (!node->node || hm_node_start(node->node, fed.world.now, WALL_START_MS + fed.world.now,

@@ -16,6 +16,7 @@
 #include "tests/publish_config.h"
 #include "tests/sim/backup_restore.h"
 #include "tests/sim/disk.h"
+#include "tests/test_keys.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -121,7 +122,7 @@ static void deliver(void *context, uint64_t number, struct hm_bytes bytes)
             node->heard[sender->slot] = mark;
         }
         if (stream || opens) {
-            hm_node_receive(node->node, crowd->world.now, &from, stream, mark, payload);
+            receive_frame(node->node, crowd->world.now, &from, stream, mark, payload);
             pump(node);
         }
     } else if (sender->runs && !node->silent && !stream) {
@@ -216,6 +217,8 @@ static void boot(void *context, uint64_t number, struct hm_bytes bytes)
     node->wake_at = HM_NEVER;
     node->config.seed = sim_between(&node->crowd->world, 0, UINT32_MAX);
     memcpy(node->config.key_seed, &node->slot, sizeof node->slot);
+    struct hm_token token;
+    give_credentials(&node->config, 0, &token);
     node->node = hm_node_new(&node->config, &error);
     HM_ASSERT(node->node != NULL);
     size_t count = sim_disk_read(&node->disk, files);
@@ -389,11 +392,7 @@ static void restore(struct crowd_node *node, struct hm_bytes file)
 {
     struct sim_restored restored;
     struct hm_label role = {.name = hm_name_of("control")};
-    struct hm_node_key key;
-    memcpy(node->config.key_seed, &node->slot, sizeof node->slot);
-    hm_node_key_init(&key, node->config.key_seed);
-    struct hm_member self = {.id = hm_node_key_name(&key, hm_random_id(&node->crowd->world.random)),
-                             .name = node->config.name,
+    struct hm_member self = {.name = node->config.name,
                              .addr = node->config.addr,
                              .roles = &role,
                              .roles_count = 1,

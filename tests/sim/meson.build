@@ -21,14 +21,8 @@ foreach name : ['figure_8', 'unpersisted', 'longer_log', 'full_disk', 'set_back'
     'cluster_not_kept', 'two_releases', 'recovery', 'restore', 'keeper_falls', 'dc_refused', 'dc_returns']
   test('sim_' + name, sim, args: ['--scenario', name], suite: 'sim')
 endforeach
-# Seeds that end in 3, 4, 8 or 9 have secure clusters.
-foreach name : ['wiped_founder', 'node_set_back', 'replaced', 'role_returns', 'recovery', 'restore']
-  test('sim_secure_' + name, sim, args: ['--scenario', name, '3'], suite: 'sim')
-endforeach
 # A replica that is set back writes with times that others regard as known.
 test('sim_store_set_back', sim, args: ['store', '2009', '9'], suite: 'sim')
-# A control node cannot write its key when the cluster is made secure.
-test('sim_key_on_full_disk', sim, args: ['lost', '20069'], suite: 'sim')
 # A DNS server was removed, and has hosts alone as neighbours, which it does not believe.
 test('sim_removed_dns', sim, args: ['names', '1022'], suite: 'sim')
 test('sim_dc_add', sim, args: ['--scenario', 'dc_add'], suite: 'plain_simulations')

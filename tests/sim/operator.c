@@ -3,7 +3,7 @@
 #include "core/node/control/recovery.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/trusted_nodes.h"
-#include "core/state/permits.h"
+#include "core/state/permit_rules.h"
 #include "core/wire/limits.h"
 #include "tests/node_inside.h"
 #include "tests/sim/cluster.h"
@@ -81,8 +81,8 @@ static bool recover(struct cluster *cluster)
     uint64_t before = hm_node_generation(node->node);
     uint64_t index = hm_node_view(node->node)->index;
     uint64_t position = hm_node_view(node->node)->members_position;
-    if (hm_trust_is_secure(node->node) && !hm_trust_is_control(node->node, &node->key)) {
-        return false; /* `control secure` has put it out, and nobody would follow it */
+    if (!hm_trust_is_control(node->node, &node->key)) {
+        return false; /* it was never admitted, so no node would follow it */
     }
     writers_look(cluster, node);
     cluster_ask(node, CONNECTION,
@@ -166,62 +166,44 @@ void operator_start(struct cluster *cluster)
 
 /* ---- keys ---- */
 
-static void allow_if_needed(struct cluster_node *leader, const struct cluster_node *node)
+static void allow_lite_clients(struct cluster_node *leader)
 {
-    HM_LOCAL(hm_buf, lacking);
-    struct hm_label roles[HM_NODE_ROLES_MAX];
-    struct hm_member own = hm_peers_own_member(node->node, roles);
-    struct hm_member allowed;
-    struct hm_role_set kept;
-    if (!hm_permits_restrict(hm_node_view(leader->node), &own, &kept, &allowed) ||
-        hm_permits_put_lacking(&own, &allowed, &lacking)) {
-        cluster_ask(leader, CONNECTION,
-                    &HM_MSG(key_command, .what = HM_KEYS_ALLOW,
-                            .name = hm_name_of(HM_ID_TEXT(&node->key)), .roles = roles,
-                            .roles_count = own.roles_count, .timeout_ms = LOOK_MS));
-    }
-}
-
-static void allow_devices(struct cluster_node *leader)
-{
-    HM_LOCAL(hm_arena, arena);
     struct hm_label lite = {hm_name_of(HM_ROLE_LITE)};
-    struct hm_permit all;
-    if (hm_permits_find(hm_node_view(leader->node), "secure", NULL, &arena, &all) &&
-        all.roles_count == 0) {
+    if (leader->cluster->lite_count && !hm_permits_allows_all_lites(hm_node_view(leader->node))) {
         cluster_ask(leader, CONNECTION,
                     &HM_MSG(key_command, .what = HM_KEYS_ALLOW, .roles = &lite, .roles_count = 1,
                             .timeout_ms = LOOK_MS));
     }
 }
 
-/* Now and then revokes a node by mistake, and takes that back. A control node is spared where
- * others are lost, set up anew or were revoked before, and so is one without which the log of names
- * has no quorum. */
-static void revoke_or_undo(struct cluster *cluster, struct cluster_node *leader)
+/* Starts a machine with an empty disk, and therefore with a new key and a new token. */
+static void reinstall(struct cluster *cluster, struct cluster_node *node)
 {
-    HM_LOCAL(hm_arena, arena);
+    sim_trace(&cluster->world, "%s: reinstalled", node->config.name.text);
+    cluster_crash(cluster, node->slot, true);
+    sim_net_died(&cluster->net, node->slot, false);
+    sim_disk_wipe(&node->disk);
+    cluster_boot(cluster, node->slot);
+}
+
+/* Now and then revokes a machine that is not a control node, and reinstalls it some time later. */
+static void revoke_or_reinstall(struct cluster *cluster, struct cluster_node *leader)
+{
     struct sim_world *world = &cluster->world;
-    struct hm_permit permit;
-    size_t first =
-        cluster->recovers || cluster->founders || cluster->puts_aside ? cluster->control_count : 0;
-    first = hm_max(first, cluster->names_count < 3 ? cluster->names_count : 0);
-    const struct cluster_node *node =
+    struct cluster_node *revoked =
         HM_FIND(cluster->nodes, cluster->count, one,
-                hm_permits_of_key(hm_node_view(leader->node), &one->key, &arena, &permit) &&
-                    permit.revoked);
-    bool undo = node != NULL;
-    if (undo ? world->now < cluster->until && sim_chance(world, 800)
-             : cluster->calm || world->now >= cluster->until || sim_chance(world, 950)) {
-        return;
+                one->runs && hm_permits_is_revoked(hm_node_view(leader->node), &one->key));
+    if (revoked && (world->now >= cluster->until || sim_chance(world, 200))) {
+        reinstall(cluster, revoked);
+    } else if (!revoked && world->now < cluster->until && sim_chance(world, 50)) {
+        const struct hm_name *name =
+            &cluster->nodes[sim_between(world, cluster->control_count, cluster->count - 1)]
+                 .config.name;
+        sim_trace(world, "%s: revoke", name->text);
+        cluster_ask(
+            leader, CONNECTION,
+            &HM_MSG(key_command, .what = HM_KEYS_REVOKE, .name = *name, .timeout_ms = LOOK_MS));
     }
-    node = undo ? node : &cluster->nodes[sim_between(world, first, cluster->count - 1)];
-    /* One that is told that it may not be a control node starts again without its log. */
-    cluster->puts_aside = cluster->puts_aside || node->slot < cluster->control_count;
-    sim_trace(world, "%s: revoke%s", node->config.name.text, undo ? " --undo" : "");
-    cluster_ask(leader, CONNECTION,
-                &HM_MSG(key_command, .what = HM_KEYS_REVOKE, .undo = undo,
-                        .name = node->config.name, .timeout_ms = LOOK_MS));
 }
 
 static void look_at_keys(void *context, uint64_t, struct hm_bytes)
@@ -231,17 +213,9 @@ static void look_at_keys(void *context, uint64_t, struct hm_bytes)
         if (!answers(leader) || !hm_node_is_leader(leader->node)) {
             continue;
         }
-        if (!hm_trust_is_secure(leader->node)) {
-            cluster_ask(leader, CONNECTION,
-                        &HM_MSG(key_command, .what = HM_KEYS_SECURE, .timeout_ms = LOOK_MS));
-            continue;
-        }
-        allow_devices(leader);
-        revoke_or_undo(cluster, leader);
-        HM_EACH(cluster->nodes, cluster->count, node) {
-            if (node->runs && leader->runs) {
-                allow_if_needed(leader, node);
-            }
+        allow_lite_clients(leader);
+        if (cluster->revokes && !cluster->calm && leader->runs) {
+            revoke_or_reinstall(cluster, leader);
         }
     }
     if (!cluster->world.failed) {
@@ -251,9 +225,7 @@ static void look_at_keys(void *context, uint64_t, struct hm_bytes)
 
 void operator_start_keys(struct cluster *cluster)
 {
-    /* Where only the planned things go wrong, it is done before them. */
-    hm_ms latest = cluster->calm ? 0 : cluster->until / 2;
-    sim_after(&cluster->world, sim_between(&cluster->world, 0, latest), look_at_keys, cluster, 0);
+    sim_after(&cluster->world, 0, look_at_keys, cluster, 0);
 }
 
 /* ---- what is looked at ---- */
@@ -278,10 +250,8 @@ void operator_check(struct cluster_node *node)
 
 void operator_check_end(struct cluster *cluster)
 {
-    HM_EACH(cluster->nodes, cluster->secures ? cluster->count : 0, node) {
-        if (node->runs && !hm_trust_is_secure(node->node)) {
-            sim_fail(&cluster->world, "%s takes the cluster for open", node->config.name.text);
-        } else if (node->runs && node->node->trust->withholds_control) {
+    HM_EACH(cluster->nodes, cluster->count, node) {
+        if (node->runs && node->node->trust->withholds_control) {
             sim_fail(&cluster->world, "%s works without role control", node->config.name.text);
         }
     }

@@ -10,8 +10,7 @@ struct cluster;
 struct cluster_node;
 
 void operator_start(struct cluster *cluster);
-/* Makes the cluster secure at some time, and from then on allows each node what it waits for.
- * Some nodes are revoked for a while. */
+/* Allows all lite clients. With `revokes`, also revokes some machines, and reinstalls them. */
 void operator_start_keys(struct cluster *cluster);
 /* From now on that generation counts: what was decided behind this event, and this position of feed
  * members, is decided anew. */

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A seed replays exactly: replay.sh SIM KIND runs some twice and compares their traces byte by byte.
 set -euo pipefail
-for seed in 3 15; do # a secure cluster, and an open one
+for seed in 3 15; do # with revocations, and without
     first=$({ "$1" "$2" "$seed" || true; } | sha256sum)
     again=$({ "$1" "$2" "$seed" || true; } | sha256sum)
     if [ "$first" != "$again" ]; then

@@ -434,27 +434,19 @@ static bool ask_piece(void *context, const struct hm_backup_query *query, struct
     return cluster.reply.size > 0;
 }
 
-/* Into the disk of a node that lost it, which starts from it under a new id. In a secure cluster it
- * gets the key of the node that made the backup. */
-static void restore(struct cluster_node *node, struct hm_bytes file, struct cluster_node *source)
+/* Restores the backup into the disk of a node that lost it. The node starts with a new key and id.
+ */
+static void restore(struct cluster_node *node, struct hm_bytes file)
 {
-    HM_LOCAL(hm_buf, key);
-    hm_buf_set(&key, *sim_disk_safe(&source->disk, HM_NODE_KEY_FILE));
     struct hm_label role = {.name = hm_name_of(node->role)};
-    struct hm_member self = {.id = hm_random_id(&cluster.world.random),
-                             .name = node->config.name,
+    struct hm_member self = {.name = node->config.name,
                              .addr = node->config.addr,
                              .roles = &role,
                              .roles_count = 1,
                              .boot = 1,
                              .feature = node->config.feature};
     struct sim_restored restored;
-    self.id = hm_node_key_name(&(struct hm_node_key){.id = source->key}, self.id);
     if (sim_restore(&cluster.world, file, &self, &node->disk, &restored)) {
-        struct hm_disk_op op = {
-            .kind = HM_DISK_REPLACE, .file = HM_NODE_KEY_FILE, .bytes = hm_buf_view(&key)};
-        enum hm_status status = sim_disk_do(&node->disk, &op, 1);
-        HM_ASSERT(status == HM_OK);
         /* What lets it in is on the disk of the only voter: that is a commit. */
         cluster.joined[cluster.joined_count++] = self.id;
         cluster_boot(&cluster, node->slot);
@@ -491,7 +483,7 @@ bool scenario_restore(uint64_t seed, bool loud, struct sim_totals *totals, char 
         struct sim_disk *disk = &cluster.nodes[survivor].disk;
         const struct sim_disk before = *disk;
         disk->latency_min = disk->latency_max = 300;
-        restore(&cluster.nodes[survivor], hm_buf_view(&file), &cluster.nodes[source]);
+        restore(&cluster.nodes[survivor], hm_buf_view(&file));
         cluster_run(&cluster, cluster.world.now + 1000);
         disk->latency_min = before.latency_min;
         disk->latency_max = before.latency_max;

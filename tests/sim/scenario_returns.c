@@ -158,16 +158,12 @@ bool scenario_node_set_back(uint64_t seed, bool loud, struct sim_totals *totals,
         boot(slot);
         cluster_run(&cluster, world->now + 500); /* it is found out */
         await(slot, true, 3, BACK_MS);
-        /* Of a leader that has gone and no start in between nothing tells, and nothing need. */
-        bool shows = starts || hm_node_term(cluster.nodes[other].node) == term;
-        bool changes_id = shows && !cluster.secures; /* leaving would withdraw role control */
-        if (!world->failed && changes_id == hm_id_equal(&id, &node->id)) {
-            sim_fail(world, "%s has %s id", node->config.name.text,
-                     changes_id ? "kept its" : "another");
+        if (!world->failed && !hm_id_equal(&id, &node->id)) {
+            sim_fail(world, "%s has another id", node->config.name.text);
         }
-        /* A node that keeps its id abstains until any vote that it has forgotten has expired. */
+        /* The node abstains until any vote that it has forgotten has expired. */
         for (hm_ms end = world->now + BACK_MS;
-             !changes_id && world->now < end && hm_raft_abstains(node->node->control.raft);) {
+             world->now < end && hm_raft_abstains(node->node->control.raft);) {
             cluster_run(&cluster, world->now + 100);
         }
         fall(other);

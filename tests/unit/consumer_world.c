@@ -32,7 +32,7 @@ struct hm_member member_of(uint8_t number, uint64_t joined)
     }
     char name[8];
     snprintf(name, sizeof name, "n%u", number);
-    return (struct hm_member){.id = {{number}},
+    return (struct hm_member){.id = peer_id(number),
                               .name = hm_name_of(name),
                               .addr = addr_at(number),
                               .roles = &roles[role],
@@ -100,7 +100,10 @@ static void write_files(struct world *world, const struct hm_act *act)
 {
     for (size_t i = 0; i < act->op_count && world->disk_status == HM_OK; i++) {
         const struct hm_disk_op *op = &act->ops[i];
-        struct hm_disk_file *file = &world->disk[strcmp(op->file, HM_NODE_STATE_FILE) == 0];
+        size_t slot = strcmp(op->file, HM_NODE_STATE_FILE) == 0     ? 1
+                      : strcmp(op->file, HM_NODE_TRUSTED_FILE) == 0 ? 2
+                                                                    : 0;
+        struct hm_disk_file *file = &world->disk[slot];
         hm_bytes_free(file->content);
         snprintf(file->name, sizeof file->name, "%s", op->file);
         file->content = hm_bytes_copy(op->bytes);
@@ -131,12 +134,12 @@ static void hear(struct world *world, uint8_t from, const struct hm_message *mes
 {
     struct hm_buf payload = {0};
     struct hm_addr addr = addr_at(from);
-    hm_buf_append(&payload, (const uint8_t[16]){from}, 16);
+    hm_buf_append(&payload, peer_id(from).bytes, 16);
     hm_put_u8(&payload, 4);
     hm_buf_append(&payload, addr.ip, 4);
     hm_put_varint(&payload, addr.port);
     hm_message_encode(&payload, message);
-    hm_node_receive(world->node, world->now, NULL, true, world->mark, hm_buf_view(&payload));
+    receive_frame(world->node, world->now, NULL, true, world->mark, hm_buf_view(&payload));
     hm_buf_fini(&payload);
 }
 
@@ -146,8 +149,27 @@ void say(struct world *world, uint8_t from, const struct hm_message *message)
     drain(world);
 }
 
+/* Sends the list of trusted nodes, as a control node does before it answers a join. */
+static void send_trusted_nodes(struct world *world, uint8_t from, uint64_t index)
+{
+    uint8_t certificate[HM_SIGNATURE_BYTES];
+    struct hm_node_with_key nodes[PEER];
+    for (uint8_t i = CONTROL_1; i <= PEER; i++) {
+        nodes[i - 1] =
+            (struct hm_node_with_key){peer_id(i), peer_key(i)->id, addr_at(i), i != PEER};
+    }
+    hm_certificate_issue(test_root(), CLUSTER, &peer_key(from)->id, certificate);
+    say(world, from,
+        &HM_MSG(trusted_nodes, .call = world->join_call, .cluster = CLUSTER,
+                .date = {world->epoch, index}, .nodes = nodes, .nodes_count = PEER,
+                .certificate = {certificate, sizeof certificate}));
+}
+
 void let_in(struct world *world, uint8_t from, size_t others, uint64_t position)
 {
+    if (from <= CONTROL_2) {
+        send_trusted_nodes(world, from, position);
+    }
     struct hm_member members[HOST_2 + 1];
     members[0] = member_of(SELF, 1);
     members[0].id = hm_node_id(world->node);
@@ -178,11 +200,12 @@ void config_of(struct hm_buf *out, uint16_t port)
 void push(struct world *world, uint8_t host, uint64_t seq)
 {
     struct hm_buf config = {0};
+    HM_LOCAL(hm_buf, signed_config);
     config_of(&config, (uint16_t)(8000 + seq));
+    struct hm_host_state state = {peer_id(host), {1, seq}, hm_buf_view(&config)};
     say(world, host,
-        &(struct hm_message){
-            .kind = HM_MSG_push,
-            .push.state = {.host = {{host}}, .version = {1, seq}, .config = hm_buf_view(&config)}});
+        &HM_MSG(push,
+                .state = hm_host_state_sign(peer_key(host), CLUSTER, &state, &signed_config)));
     hm_buf_fini(&config);
 }
 
@@ -217,7 +240,7 @@ void answer_page(struct world *world, uint8_t from, uint64_t position, uint8_t f
     struct hm_buf values[2] = {{0}};
     char keys[2][HM_ID_TEXT_BYTES];
     for (size_t i = 0; i < count; i++) {
-        struct hm_id host = {{(uint8_t)(first + i)}};
+        struct hm_id host = peer_id((uint8_t)(first + i));
         struct hm_buf config = {0};
         config_of(&config, (uint16_t)(8000 + seq));
         hm_message_encode(
@@ -255,10 +278,10 @@ void lite_config_of(struct hm_buf *out, uint8_t place)
 
 void answer_pull_with_lite(struct world *world, uint64_t position, uint64_t boot, uint8_t place)
 {
-    struct hm_lite lite = {.id = {{LITE}},
+    struct hm_lite lite = {.id = peer_id(LITE),
                            .name = hm_name_of("cam"),
                            .addr = addr_at(place),
-                           .keeper = {{PEER}},
+                           .keeper = peer_id(PEER),
                            .joined = position};
     struct hm_buf config = {0};
     struct hm_buf values[2] = {{0}};
@@ -293,12 +316,12 @@ void answer_pull_with_lite(struct world *world, uint64_t position, uint64_t boot
 
 uint64_t served(const struct world *world, uint8_t host)
 {
-    struct hm_id id = {{host}};
+    struct hm_id id = peer_id(host);
     const struct hm_catalog_host *found = hm_catalog_host(hm_node_catalog(world->node), &id);
     return found ? found->version.seq : 0;
 }
 
-void start_from(struct world *world, const struct hm_disk_file files[2], size_t count)
+void start_from(struct world *world, const struct hm_disk_file *files, size_t count)
 {
     struct hm_buf error = {0};
     *world = (struct world){.now = 1000, .modules = {&dns_module}, .epoch = 1};
@@ -313,6 +336,7 @@ void start_from(struct world *world, const struct hm_disk_file files[2], size_t 
                                     .seed = 7,
                                     .modules = world->modules,
                                     .module_count = 1};
+    pin_test_root(&config);
     world->node = hm_node_new(&config, &error);
     assert_non_null(world->node);
     assert_int_equal(hm_node_start(world->node, world->now, 1000000, files, count, &error), HM_OK);
@@ -330,8 +354,9 @@ void start(struct world *world)
 void finish(struct world *world)
 {
     hm_node_free(world->node);
-    hm_bytes_free(world->disk[0].content);
-    hm_bytes_free(world->disk[1].content);
+    HM_EACH(world->disk, HM_COUNT(world->disk), file) {
+        hm_bytes_free(file->content);
+    }
 }
 
 void start_serving(struct world *world)

@@ -7,6 +7,8 @@
 #include "core/node/consumer/kept_state.h"
 #include "core/node/shared/module_inside.h"
 #include "core/state/state.h"
+#include "core/wire/signatures.h"
+#include "tests/test_keys.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>
@@ -41,7 +43,7 @@ struct world {
     uint64_t told_seq;           /* and the version of the first host among them */
     uint64_t let_in_at;          /* the position of its last digest, */
     size_t named;                /* and how many members that had */
-    struct hm_disk_file disk[2]; /* its identity, and its copy of the state */
+    struct hm_disk_file disk[3]; /* its identity, its copy of the state, and its trusted nodes */
     enum hm_status disk_status;  /* HM_NO_SPACE: nothing more gets there */
 };
 
@@ -74,7 +76,7 @@ void lite_config_of(struct hm_buf *out, uint8_t place);
 /* A lite host that has lived since `position`. */
 void answer_pull_with_lite(struct world *world, uint64_t position, uint64_t boot, uint8_t place);
 uint64_t served(const struct world *world, uint8_t host);
-void start_from(struct world *world, const struct hm_disk_file files[2], size_t count);
+void start_from(struct world *world, const struct hm_disk_file *files, size_t count);
 void start(struct world *world);
 void finish(struct world *world);
 /* A member, with what the two hosts had committed at position 10 and pushed since. */

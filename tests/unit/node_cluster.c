@@ -225,6 +225,11 @@ void boot(struct cluster *cluster, size_t number)
         files[file_count++] = (struct hm_disk_file){HM_NODE_FOUNDER_FILE};
     }
     struct hm_node_config *config = &cluster->configs[number];
+    struct hm_token token;
+    pin_test_root(config);
+    if (!cluster->has_own_credentials[number]) {
+        give_credentials(config, cluster->now + 1000000, &token);
+    }
     config->seed++;
     cluster->dead[number] = false;
     cluster->cluster_ids[number] = 0;
@@ -243,6 +248,7 @@ size_t start(struct cluster *cluster, const char *name, const struct hm_module *
     size_t number = cluster->count++;
     struct hm_node_config *config = &cluster->configs[number];
     cluster->modules[number][0] = module;
+    cluster->has_own_credentials[number] = cluster->token || cluster->without_token;
     *config = (struct hm_node_config){
         .name = hm_name_of(name),
         .addr = addr_of(number),

@@ -6,6 +6,7 @@
 #include "core/conf/tree.h"
 #include "core/node/catalog/catalog.h"
 #include "core/node/shared/module_inside.h"
+#include "tests/test_keys.h"
 
 #define NODES_MAX    16
 #define DELAY_MS     1u
@@ -45,7 +46,11 @@ struct cluster {
     size_t door;        /* whom those that start ask to be let in */
     size_t doors;       /* or so many, from the first on; 0: that one */
     uint64_t boot_least;
-    const struct hm_node_key *token; /* by which they ask to be let in; NULL: none */
+    /* By default a control node that starts gets the root key, and any other node an offline token.
+     */
+    const struct hm_token *token;        /* the nodes that start use this token instead */
+    bool without_token;                  /* the nodes that start get neither */
+    bool has_own_credentials[NODES_MAX]; /* one of these two was set at the node's first start */
     struct hm_node *nodes[NODES_MAX];
     struct hm_node_config configs[NODES_MAX];
     const struct hm_module *modules[NODES_MAX][1];

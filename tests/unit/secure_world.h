@@ -1,5 +1,5 @@
-/* A secure cluster of seven nodes (node_cluster.h), and an intruder who has the cluster key. He
- * chooses the id and the source address of each frame, but signs only with keys that he has. */
+/* A cluster of seven nodes (node_cluster.h), and an attacker who has the cluster key. The attacker
+ * chooses the id and the source address of each frame, but can sign only with its own keys. */
 #pragma once
 
 #include "core/node/member/joining.h"
@@ -205,24 +205,11 @@ static inline void revoke_node(struct cluster *cluster, size_t number)
     run_for(cluster, 100);
 }
 
-static inline void make_secure(struct cluster *cluster)
-{
-    command(cluster, HM_KEYS_SECURE, "", NULL);
-    expect_answer(cluster, HM_BUSY, "asked for their keys");
-    run_for(cluster, 100);
-    command(cluster, HM_KEYS_SECURE, "", NULL);
-    expect_answer(cluster, HM_OK, "");
-    run_for(cluster, 5000);
-    for (size_t i = 0; i < cluster->count; i++) {
-        assert_true(hm_trust_is_secure(cluster->nodes[i]));
-    }
-}
-
 static inline void begin(struct cluster *cluster)
 {
     *cluster = (struct cluster){.as_owner = true};
     start_seven(cluster);
-    make_secure(cluster);
+    run_for(cluster, 5000);
     assert_int_equal(members(cluster, leader_of(cluster)), 7);
 }
 

@@ -1,4 +1,5 @@
 #include "tests/unit/state_fixture.h"
+#include "tests/authorized_joins.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>
@@ -46,7 +47,7 @@ struct hm_outcome apply(struct hm_state *state, uint8_t session, uint64_t seq,
                                    .seq = seq,
                                    .time_ms = 1000 + seq,
                                    .request = hm_buf_view(&body)};
-    hm_replica_apply(replica_of(state), &entry, 0, &outcome);
+    apply_with_authorized_joins(replica_of(state), &entry, &outcome);
     hm_buf_fini(&body);
     return outcome;
 }

@@ -7,7 +7,9 @@
 #include "core/node/logs/named_logs.h"
 #include "core/node/shared/module_inside.h"
 #include "core/node/shared/node_struct.h"
+#include "tests/authorized_joins.h"
 #include "tests/node_inside.h"
+#include "tests/test_keys.h"
 #include "tests/unit/backup_feed.h"
 #include "tests/unit/test.h"
 
@@ -21,7 +23,7 @@
 
 static struct hm_id id_of(uint8_t number)
 {
-    return (struct hm_id){{number}};
+    return (struct hm_id){{number, 0, 0, 0, 1, number}}; /* each id has its own key id */
 }
 
 static struct hm_label control_role = {{7, "control"}};
@@ -43,7 +45,8 @@ static void apply(struct hm_replica *replica, const struct hm_message *request)
     struct hm_buf body = {0};
     struct hm_outcome outcome;
     hm_message_encode(&body, request);
-    hm_replica_apply(replica, &(struct hm_log_request){.request = hm_buf_view(&body)}, 0, &outcome);
+    apply_with_authorized_joins(replica, &(struct hm_log_request){.request = hm_buf_view(&body)},
+                                &outcome);
     assert_int_equal(outcome.status, HM_OK);
     hm_buf_fini(&body);
 }
@@ -553,6 +556,7 @@ static void start_as(struct running *running, struct disk *disk, const char *nam
                                     .seed = 5,
                                     .modules = modules,
                                     .module_count = 1};
+    give_root_key(&config);
     running->node = hm_node_new(&config, &error);
     const struct hm_disk_file *files = files_of(disk);
     assert_int_equal(

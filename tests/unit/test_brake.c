@@ -3,6 +3,7 @@
 #include "core/base/memory.h"
 #include "core/log/replica.h"
 #include "core/state/state.h"
+#include "tests/authorized_joins.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>
@@ -19,7 +20,7 @@ struct world {
 
 static struct hm_id id_of(uint8_t number)
 {
-    return (struct hm_id){{number}};
+    return (struct hm_id){{number, 0, 0, 0, 1, number}}; /* each id has its own key id */
 }
 
 static void open_state(struct world *world)

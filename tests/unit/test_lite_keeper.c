@@ -6,6 +6,7 @@
 #include "core/log/replica.h"
 #include "core/state/state.h"
 #include "core/wire/host_config.h"
+#include "tests/authorized_joins.h"
 #include "tests/unit/net.h"
 #include "tests/unit/test.h"
 
@@ -76,7 +77,7 @@ static struct hm_outcome apply(struct world *world, size_t keeper, struct hm_byt
                                    .seq = ++world->seq,
                                    .time_ms = world->net.now,
                                    .request = request};
-    hm_replica_apply(&world->replica, &entry, 0, &outcome);
+    apply_with_authorized_joins(&world->replica, &entry, &outcome);
     return outcome;
 }
 

@@ -6,6 +6,7 @@
 #include "core/node/shared/module_inside.h"
 #include "core/node/shared/outgoing_requests.h"
 #include "modules/modules.h"
+#include "tests/test_keys.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>
@@ -219,8 +220,8 @@ static void send(struct pair *pair, size_t from, const struct hm_act *act)
     size_t to = 1 - from;
     if (pair->nodes[to] && hm_addr_equal(&act->addr, &pair->configs[to].addr)) {
         struct hm_bytes copy = hm_bytes_copy(act->bytes);
-        hm_node_receive(pair->nodes[to], pair->now, &pair->configs[from].addr, act->stream,
-                        pair->clusters[from], copy);
+        receive_frame(pair->nodes[to], pair->now, &pair->configs[from].addr, act->stream,
+                      pair->clusters[from], copy);
         hm_bytes_free(copy);
     } else if (act->stream) {
         struct hm_addr addr = act->addr;
@@ -289,6 +290,8 @@ static void boot(struct pair *pair, size_t number)
         files[i].content = hm_buf_view(&pair->files[i].content);
     }
     pair->configs[number].seed++;
+    struct hm_token token;
+    give_credentials(&pair->configs[number], 0, &token);
     pair->nodes[number] = hm_node_new(&pair->configs[number], &error);
     assert_non_null(pair->nodes[number]);
     assert_int_equal(
@@ -327,6 +330,7 @@ static void start_pair(struct pair *pair)
             .serve_joins = true,
             .durable = i == 1,
             .seed = 7000u * (i + 1u),
+            .key_seed = {(uint8_t)(i + 1)},
             .modules = i ? host_modules : center_modules,
             .module_count = 4,
         };

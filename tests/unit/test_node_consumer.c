@@ -13,7 +13,7 @@ TEST(test_a_copy_counts_until_the_cluster_is_reached)
     start_serving(&before);
     PASS_UNTIL(&before, before.disk[1].content.size);
     told_all = 0;
-    start_from(&world, before.disk, 2);
+    start_from(&world, before.disk, 3);
     assert_int_equal(told_all, 1);
     assert_int_equal(served(&world, HOST_1), 3);
     assert_int_equal(served(&world, HOST_2), 3);
@@ -34,7 +34,7 @@ static void event_of_host(struct world *world, uint64_t position, uint64_t seq)
     struct hm_buf config = {0};
     config_of(&config, (uint16_t)(8000 + seq));
     struct hm_message changed = {.kind = HM_MSG_host_changed,
-                                 .host_changed.state = {.host = {{HOST_1}},
+                                 .host_changed.state = {.host = peer_id(HOST_1),
                                                         .version = {1, seq},
                                                         .config = hm_buf_view(&config)}};
     hear_event(world, STATE, position, position, &changed);
@@ -99,7 +99,7 @@ TEST(test_no_records_of_the_place_left_are_taken)
     struct world world;
     start_serving(&world);
     uint64_t call = world.pull_call;
-    struct hm_id gone = {{HOST_2}};
+    struct hm_id gone = peer_id(HOST_2);
     event(&world, STATE, 3000, 3000,
           &(struct hm_message){.kind = HM_MSG_host_removed, .host_removed.host = gone});
     PASS_UNTIL(&world, world.fed_by);
@@ -170,7 +170,8 @@ static uint64_t committed(const struct world *world, uint8_t host)
 {
     struct hm_arena arena = {0};
     struct hm_host_state state = {0};
-    (void)hm_view_host(hm_node_view(world->node), &(struct hm_id){{host}}, &arena, &state);
+    struct hm_id id = peer_id(host);
+    (void)hm_view_host(hm_node_view(world->node), &id, &arena, &state);
     hm_arena_fini(&arena);
     return state.version.seq;
 }
@@ -244,7 +245,7 @@ TEST(test_no_member_of_before_is_taken)
 {
     struct world world;
     start_serving(&world);
-    struct hm_id gone = {{HOST_2}};
+    struct hm_id gone = peer_id(HOST_2);
     struct hm_message failed = {
         .kind = HM_MSG_member_failed,
         .member_failed = {.member = {.id = gone, .name = hm_name_of("n5")}}};
@@ -276,7 +277,7 @@ TEST(test_who_went_meanwhile_counts_no_more)
 
 static uint8_t place_served(const struct world *world)
 {
-    struct hm_id id = {{LITE}};
+    struct hm_id id = peer_id(LITE);
     const struct hm_catalog_host *found = hm_catalog_host(hm_node_catalog(world->node), &id);
     return found ? found->config->addresses[0].addr.ip[3] : 0;
 }
@@ -303,7 +304,7 @@ TEST(test_a_lite_host_may_have_begun_anew_meanwhile)
             lite_config_of(&config, 30);
             say(&world, PEER,
                 &(struct hm_message){.kind = HM_MSG_push,
-                                     .push.state = {{{LITE}}, {7, 4}, hm_buf_view(&config)}});
+                                     .push.state = {peer_id(LITE), {7, 4}, hm_buf_view(&config)}});
             assert_int_equal(place_served(&world), 30);
         }
     }
@@ -319,7 +320,7 @@ TEST(test_what_is_handed_out_is_of_the_place_that_it_names)
     struct hm_label host = {.name = hm_name_of("host")};
     struct hm_message failed = {
         .kind = HM_MSG_member_failed,
-        .member_failed = {.member = {.id = {{HOST_2}}, .name = hm_name_of("n5")}}};
+        .member_failed = {.member = {.id = peer_id(HOST_2), .name = hm_name_of("n5")}}};
     start_serving(&world);
     event_of_host(&world, 11, 6);
     say(&world, PEER, &(struct hm_message){.kind = HM_MSG_records_pull});
@@ -364,7 +365,7 @@ TEST(test_new_addresses_are_noted_for_ever)
     start_serving(&world);
     for (uint8_t number = 30; number < 30 + HM_RAFT_VOTERS_MAX; number++) {
         struct hm_member control = member_of(CONTROL_1, ++index);
-        control.id = (struct hm_id){{number}};
+        control.id = peer_id(number);
         control.name.text[0] = (char)number;
         control.addr = addr_at(number);
         struct hm_message joined = {.kind = HM_MSG_member_joined, .member_joined.member = control};
@@ -478,7 +479,7 @@ TEST(test_a_recovery_skips_nothing)
 {
     struct hm_message failed = {
         .kind = HM_MSG_member_failed,
-        .member_failed = {.member = {.id = {{HOST_2}}, .name = hm_name_of("n5")}}};
+        .member_failed = {.member = {.id = peer_id(HOST_2), .name = hm_name_of("n5")}}};
     for (uint8_t first = MEMBERS; first <= STATE; first++) {
         struct world world;
         struct hm_buf body = {0};
@@ -543,7 +544,7 @@ TEST(test_a_recovery_makes_nothing_whole)
 /* Does a hint about the first host make it a suspect? */
 static bool hint_counts(struct world *world, uint8_t from, uint64_t incarnation)
 {
-    struct hm_id target = {{HOST_1}};
+    struct hm_id target = peer_id(HOST_1);
     struct hm_message hint = {
         .kind = HM_MSG_hint,
         .hint = {.target = target, .incarnation = incarnation, .suspected = true}};
@@ -621,7 +622,7 @@ TEST(test_frames_that_name_nobody)
 {
     struct world world;
     start_serving(&world);
-    struct hm_id target = {{HOST_1}};
+    struct hm_id target = peer_id(HOST_1);
     struct hm_addr addr = addr_at(HOST_2);
     struct hm_buf payload = {0};
     hm_buf_append(&payload, (const uint8_t[17]){HOST_2}, 17);

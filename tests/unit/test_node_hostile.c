@@ -8,6 +8,7 @@
 #include "core/node/shared/module_inside.h"
 #include "core/node/shared/node_struct.h"
 #include "core/state/state.h"
+#include "tests/test_keys.h"
 #include "tests/unit/test.h"
 
 #include <stdio.h>
@@ -44,7 +45,7 @@ static struct hm_member friend_of(uint8_t number)
 {
     static struct hm_label roles[3];
     roles[0].name = hm_name_of(number % 2 ? "dns" : "control");
-    struct hm_member member = {.id = {{number}},
+    struct hm_member member = {.id = peer_id(number),
                                .addr = {.family = 4, .ip = {10, 0, 0, number}, .port = 9610},
                                .roles = roles,
                                .roles_count = 1,
@@ -97,15 +98,17 @@ static void say(struct victim *victim, uint8_t from, const struct hm_message *me
     struct hm_addr addr = {.family = 4, .ip = {10, 0, 0, from}, .port = 9610};
     bool stream = hm_message_class(message->kind) != HM_CLASS_DATAGRAM ||
                   hm_random_chance(&victim->random, 500);
-    hm_buf_append(&payload, (const uint8_t[16]){from}, 16);
+    hm_buf_append(&payload, peer_id(from).bytes, 16);
     hm_put_u8(&payload, stream ? 4 : 0);
     if (stream) {
         hm_buf_append(&payload, addr.ip, 4);
         hm_put_varint(&payload, addr.port);
     }
     hm_message_encode(&payload, message);
-    hm_node_receive(victim->node, victim->now, &addr, stream, victim->cluster,
-                    hm_buf_view(&payload));
+    if (message->kind == HM_MSG_join && message->join.hops == 0) {
+        hm_letter_put_root(test_root(), peer_key(from), &payload);
+    }
+    receive_frame(victim->node, victim->now, &addr, stream, victim->cluster, hm_buf_view(&payload));
     drain(victim);
     hm_buf_fini(&payload);
 }
@@ -115,6 +118,14 @@ static void pass(struct victim *victim, hm_ms duration)
     for (hm_ms until = victim->now + duration; victim->now < until; victim->now += 10) {
         hm_node_tick(victim->node, victim->now);
         drain(victim);
+    }
+}
+
+/* The first join authorizes the key, and the second is answered. */
+static void ask_to_join(struct victim *victim, uint8_t number, const struct hm_member *member)
+{
+    for (unsigned attempt = 0; attempt < 2; attempt++) {
+        say(victim, number, &HM_MSG(join, .call = 1, .member = *member));
     }
 }
 
@@ -146,6 +157,8 @@ static void start(struct victim *victim, const struct hm_module *module, uint64_
                                     .seed = seed,
                                     .modules = victim->modules,
                                     .module_count = 1};
+    pin_test_root(&config);
+    config.root_key = control ? test_root() : NULL;
     victim->node = hm_node_new(&config, &error);
     assert_non_null(victim->node);
     assert_int_equal(hm_node_start(victim->node, victim->now, 1000000, NULL, 0, &error), HM_OK);
@@ -155,14 +168,19 @@ static void start(struct victim *victim, const struct hm_module *module, uint64_
     for (uint8_t i = 0; i < FRIENDS; i++) {
         friends[i] = friend_of(i + 1);
         if (control) {
-            say(victim, i + 1,
-                &(struct hm_message){.kind = HM_MSG_join,
-                                     .join = {.call = 1, .member = friends[i]}});
+            ask_to_join(victim, i + 1, &friends[i]);
             answer_probes(victim, i + 1);
         }
     }
     if (!control) {
         victim->cluster = CLUSTER;
+        uint8_t certificate[HM_SIGNATURE_BYTES];
+        struct hm_node_with_key leader = {peer_id(2), peer_key(2)->id, friends[1].addr, true};
+        hm_certificate_issue(test_root(), CLUSTER, &leader.key, certificate);
+        say(victim, 2,
+            &HM_MSG(trusted_nodes, .call = victim->join_call, .cluster = CLUSTER,
+                    .date = {1, FRIENDS}, .nodes = &leader, .nodes_count = 1,
+                    .certificate = {certificate, sizeof certificate}));
         say(victim, 2,
             &(struct hm_message){.kind = HM_MSG_joined,
                                  .joined = {.call = victim->join_call,
@@ -300,7 +318,7 @@ static void add_host(struct victim *victim)
     struct hm_member host = friend_of(6);
     host.roles = &role;
     host.feeds = 0;
-    say(victim, 6, &(struct hm_message){.kind = HM_MSG_join, .join = {.call = 1, .member = host}});
+    ask_to_join(victim, 6, &host);
     answer_probes(victim, 6);
     pass(victim, 300);
     assert_non_null(hm_members_find(&hm_node_view(victim->node)->members, &host.id));

@@ -5,6 +5,7 @@
 #include "core/node/logs/named_logs.h"
 #include "core/node/node.h"
 #include "tests/node_inside.h"
+#include "tests/test_keys.h"
 
 struct survivor {
     hm_ms now;
@@ -120,6 +121,7 @@ static void begin(struct survivor *survivor)
                                                .seed = 7,
                                                .modules = survivor->modules,
                                                .module_count = 1};
+    give_root_key(&survivor->config);
     boot_survivor(survivor);
     tick_for(survivor, 3000);
     assert_true(hm_node_is_leader(survivor->node));

@@ -1,13 +1,14 @@
 /* Sessions of members in the event log, when a member is removed and returns with the same id. */
 #include "core/log/replica.h"
 #include "core/state/state.h"
+#include "tests/authorized_joins.h"
 #include "tests/unit/test.h"
 
 static struct hm_replica replica;
 
 static struct hm_member member_of(uint8_t number, const char *name)
 {
-    return (struct hm_member){.id = {{number}},
+    return (struct hm_member){.id = {{number, 0, 0, 0, 1, number}},
                               .name = hm_name_of(name),
                               .addr = {.family = 4, .ip = {10, 0, 0, number}, .port = 9610},
                               .boot = 1,
@@ -20,7 +21,7 @@ static struct hm_outcome apply(uint8_t session, uint64_t seq, const struct hm_me
     struct hm_outcome outcome;
     hm_message_encode(&body, request);
     hm_replica_apply(&replica,
-                     &(struct hm_log_request){.session = {{session}},
+                     &(struct hm_log_request){.session = {{session, 0, 0, 0, 1, session}},
                                               .seq = seq,
                                               .time_ms = 1000 + seq,
                                               .request = hm_buf_view(&body)},

@@ -1,0 +1,74 @@
+/* For tests of the state machine whose subject is not admission. */
+#pragma once
+
+#include "core/log/replica.h"
+#include "core/state/permits.h"
+#include "core/state/state_internal.h"
+
+static inline void set_permit_record(struct hm_state *state, struct hm_permit_path path,
+                                     const struct hm_permit *permit)
+{
+    HM_LOCAL(hm_buf, value);
+    struct hm_name scope = hm_name_of(HM_SCOPE_PERMITS);
+    struct hm_bytes key = hm_bytes_of_text(path.text);
+    if (permit) {
+        hm_message_encode(&value, &(struct hm_message){.kind = HM_MSG_permit, .permit = *permit});
+        hm_records_put(&state->view.records, &scope, key, hm_buf_view(&value), state->view.index);
+    } else {
+        hm_records_delete(&state->view.records, &scope, key, state->view.index);
+    }
+}
+
+/* Writes the authorization record that a member has after its join, without an event. False: the
+ * key or the name is known already, and nothing was written. */
+static inline bool lend_authorization(struct hm_state *state, const struct hm_member *member)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_role_set roles = hm_permits_wanted(member);
+    struct hm_permit permit;
+    if (hm_permits_of_key(&state->view, &member->id, &arena, &permit) ||
+        hm_permits_of_name(&state->view, &member->name, &arena, &permit)) {
+        return false;
+    }
+    permit = (struct hm_permit){.name = member->name,
+                                .key.id = hm_key_id_in(&member->id),
+                                .addr = member->addr,
+                                .roles = roles.items,
+                                .roles_count = roles.count,
+                                .is_control = hm_member_has_role(member, "control")};
+    permit.had = hm_permits_roles_had(&permit);
+    set_permit_record(state, hm_permits_path("node", &member->name), &permit);
+    set_permit_record(state, hm_permits_key_path(&member->id),
+                      &(struct hm_permit){.name = member->name});
+    return true;
+}
+
+/* Like hm_replica_apply(), but unknown nodes that join in this entry are authorized while it is
+ * applied. They keep no authorization record, so the events and indexes that a test sees are only
+ * those of its own requests. */
+static inline void apply_with_authorized_joins(struct hm_replica *replica,
+                                               const struct hm_log_request *entry,
+                                               struct hm_outcome *out)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_state *state = replica->context;
+    struct hm_message request;
+    struct hm_joiner *joiners = NULL;
+    struct hm_joiner single;
+    uint32_t count = 0;
+    if (hm_message_decode_only(entry->request, HM_MSG_request_join, &arena, &request) == HM_OK) {
+        single = (struct hm_joiner){.member = request.request_join.member};
+        joiners = &single;
+        count = 1;
+    } else if (hm_message_decode_only(entry->request, HM_MSG_request_joins, &arena, &request) ==
+               HM_OK) {
+        joiners = request.request_joins.joiners;
+        count = request.request_joins.joiners_count;
+    }
+    HM_KEEP(joiners, count, joiner, lend_authorization(state, &joiner->member));
+    hm_replica_apply(replica, entry, 0, out);
+    HM_EACH(joiners, count, joiner) {
+        set_permit_record(state, hm_permits_path("node", &joiner->member.name), NULL);
+        set_permit_record(state, hm_permits_key_path(&joiner->member.id), NULL);
+    }
+}
