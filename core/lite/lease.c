@@ -270,6 +270,11 @@ static enum lite_news take_refusal(struct lite_lease *lease, hm_ms now,
         size_t size = strlen(lease->reason);
         snprintf(lease->reason + size, sizeof lease->reason - size,
                  "; if another device uses this name, choose a different --name");
+    } else if (kept->status == HM_DENIED) {
+        size_t size = strlen(lease->reason);
+        snprintf(lease->reason + size, sizeof lease->reason - size,
+                 ". On a control node, run `hivemind allow %s lite %s`", lease->name.text,
+                 HM_ID_TEXT(&lease->id));
     }
     return LITE_REFUSED;
 }

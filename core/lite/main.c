@@ -15,11 +15,11 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 #define FRAME_BYTES_MAX 2048
-#define SECRET_DIGITS   32 /* as /etc/machine-id has */
 #define EXIT_FAILED     1
 #define EXIT_SILENT     4
 
@@ -44,36 +44,42 @@ static void on_signal(int)
 
 /* ---- identity ---- */
 
-static size_t read_machine_id(char *out, size_t size)
+/* Creates the file with the private key, and its directory. HM_EXISTS: another process was first. */
+static enum hm_status generate_secret(const char *path, struct hm_key *out, struct hm_buf *error)
 {
-    FILE *file = fopen("/etc/machine-id", "re");
-    size_t read = file ? fread(out, 1, size, file) : 0;
-    if (file) {
-        fclose(file);
+    HM_LOCAL(hm_buf, directory);
+    const char *slash = strrchr(path, '/');
+    if (slash) {
+        hm_buf_append(&directory, path, (size_t)(slash - path));
+        (void)mkdir(hm_buf_text(&directory), 0700); /* creating the file reports a failure */
     }
-    return read;
+    return hm_keyfile_generate(path, out, error);
 }
 
-/* Derives the key, and with it the id, from the device and the name. It is the same after a
- * restart, so a device gets its name back at once. It differs between devices, so a second device
- * with the same name is refused. The cluster key is no part of it, as that may change. */
-static void make_key(const struct lite_options *options, struct hm_node_key *key)
+/* Derives the key, and with it the id, from the private key file and the name, so that clients with
+ * different names can share the file. False, after printing the reason: the file is unusable. */
+static bool load_key(const struct lite_options *options, struct hm_node_key *key)
 {
-    HM_LOCAL(hm_buf, text);
+    HM_LOCAL(hm_buf, error);
+    struct hm_key secret;
     uint8_t seed[HM_KEY_BYTES];
-    char machine[256] = "";
-    if (read_machine_id(machine, sizeof machine - 1) == 0) {
-        gethostname(machine, sizeof machine - 1);
+    enum hm_status status = HM_EXISTS;
+    if (access(options->private_key, F_OK) != 0) {
+        status = generate_secret(options->private_key, &secret, &error);
     }
-    const char *device = options->device ? options->device : machine;
-    if (strspn(device, "0123456789abcdefABCDEF-") < SECRET_DIGITS) {
-        lite_say("warning: anyone with the cluster key could guess this lite client's key. Provide "
-                 "%d random hexadecimal digits in %s",
-                 SECRET_DIGITS, options->device ? "--device" : "/etc/machine-id or --device");
+    if (status == HM_EXISTS) {
+        hm_buf_clear(&error);
+        status = hm_keyfile_read(options->private_key, &secret, &error);
     }
-    hm_buf_printf(&text, "key of hivemind-lite %s %s", options->name.text, device);
-    crypto_generichash(seed, sizeof seed, text.data, text.size, NULL, 0);
+    if (status != HM_OK) {
+        lite_say("cannot load this client's private key (--private-key): %.*s", HM_TEXT(error));
+        return false;
+    }
+    hm_key_derive(&secret, hm_name_bytes(&options->name), seed);
     hm_node_key_init(key, seed);
+    hm_wipe(seed, sizeof seed);
+    hm_key_wipe(&secret);
+    return true;
 }
 
 /* ---- the socket ---- */
@@ -284,6 +290,10 @@ int main(int argc, char **argv)
     if (error.size > 0) {
         lite_say("%.*s", HM_TEXT(error));
     }
+    struct hm_node_key own;
+    if (!load_key(&lite.options, &own)) {
+        return EXIT_FAILED;
+    }
     uint64_t salt;
     randombytes_buf(&salt, sizeof salt);
     hm_sealer_init(&lite.sealer, &lite.key, salt);
@@ -293,7 +303,8 @@ int main(int argc, char **argv)
                                      .version = {hm_wall_ms(), 2},
                                      .config = hm_buf_view(&lite.config),
                                      .interval_ms = lite.options.interval_ms};
-    make_key(&lite.options, &lite.lease.key);
+    lite.lease.key = own;
+    hm_node_key_fini(&own);
     lite.lease.id = hm_lite_id_of(&lite.lease.key.id);
     /* Answers are not signed, and may be replayed: only the number of the call ties them to this
      * process. */

@@ -12,6 +12,7 @@
 
 #define INTERVAL_MS_MAX 3600000.0
 #define WEIGHT          100
+#define PRIVATE_KEY_FILE "/var/lib/hivemind-lite/private.key"
 #define KEY_FILE        "/etc/hivemind/cluster.key"
 
 void lite_print(enum hm_priority priority, const char *format, ...)
@@ -41,8 +42,8 @@ static const char help[] =
     "  -i, --interval=S         seconds between keepalives (default: 5); the services are\n"
     "                           removed after three missed keepalives\n"
     "  -k, --key=FILE           cluster key file (default: " KEY_FILE ")\n"
-    "  -d, --device=TEXT        secret from which this client's key is derived\n"
-    "                           (default: /etc/machine-id, or else the host name)\n"
+    "  -p, --private-key=FILE   this client's own key; generated if the file does not exist\n"
+    "                           (default: " PRIVATE_KEY_FILE ")\n"
     "      --once               exit if rejected (exit code 1) or if no member responds (4)\n"
     "      --retry              retry with exponential backoff (default)\n"
     "      --help, --version\n"
@@ -208,7 +209,7 @@ static const struct option table[] = {
     {"address", required_argument, NULL, 'a'},
     {"interval", required_argument, NULL, 'i'},
     {"key", required_argument, NULL, 'k'},
-    {"device", required_argument, NULL, 'd'},
+    {"private-key", required_argument, NULL, 'p'},
     {"once", no_argument, NULL, OPTION_ONCE},
     {"retry", no_argument, NULL, OPTION_RETRY},
     {"help", no_argument, NULL, OPTION_HELP},
@@ -235,8 +236,8 @@ static bool read_option(struct lite_options *options, int option)
     case 'k':
         options->key = optarg;
         return true;
-    case 'd':
-        options->device = optarg;
+    case 'p':
+        options->private_key = optarg;
         return true;
     case OPTION_ONCE:
     case OPTION_RETRY:
@@ -249,10 +250,10 @@ static bool read_option(struct lite_options *options, int option)
 
 bool lite_options_read(struct lite_options *options, int argc, char **argv, int *code)
 {
-    *options = (struct lite_options){.key = KEY_FILE, .interval_ms = LITE_INTERVAL_MS};
+    *options = (struct lite_options){.key = KEY_FILE, .private_key = PRIVATE_KEY_FILE, .interval_ms = LITE_INTERVAL_MS};
     options->config.services = options->services;
     options->config.addresses = options->addresses;
-    for (int option; (option = getopt_long(argc, argv, "j:n:s:H:a:i:k:d:", table, NULL)) != -1;) {
+    for (int option; (option = getopt_long(argc, argv, "j:n:s:H:a:i:k:p:", table, NULL)) != -1;) {
         if (option == OPTION_HELP || option == OPTION_VERSION) {
             fputs(option == OPTION_HELP ? help : "hivemind-lite " HM_VERSION "\n", stdout);
             *code = 0;

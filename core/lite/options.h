@@ -12,8 +12,7 @@
 
 struct lite_options {
     const char *key;    /* path of the key file */
-    const char *device; /* text that distinguishes this device from others; NULL: the program finds
-                           one */
+    const char *private_key; /* path of the file with this client's own key */
     bool once;
     struct hm_name name;
     uint32_t interval_ms;

@@ -24,7 +24,7 @@ class Lite:
                  prefix=()):
         self.log = cluster.dir / f"{name}.{device or 'lite'}.log"
         self.command = [*prefix, LITE, "--name", name, "--interval", interval, "--key", key or cluster.key,
-                        "--device", device or name, *arguments]
+                        "--private-key", cluster.dir / "lite-keys" / (device or name), *arguments]
         self.process = None
 
     def __enter__(self):
