@@ -4,11 +4,13 @@
 #include "core/cli/setup.h"
 #include "core/cli/setup/choose_settings.h"
 #include "core/cli/setup/node_and_nginx_config.h"
+#include "core/io/clock.h"
 #include "core/io/enroll.h"
 #include "core/io/interface_addresses.h"
 #include "core/io/key_file.h"
 #include "core/io/text_file.h"
 #include "core/machine/generated_file.h"
+#include "core/state/permits.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -16,6 +18,8 @@
 
 #define SERVICES_MAX     32
 #define TOKEN_TEXT_BYTES 1024
+/* How long to wait for the removal of a member with this name: twice the default restart_grace. */
+#define PREDECESSOR_MS 60000u
 
 enum {
     KEY_ROLE = 0x500,
@@ -135,8 +139,16 @@ static bool read_token(struct join *own, struct hm_token *token, struct hm_bytes
     if (strcmp(own->text, "-") == 0 && !hm_read_secret("join token", own->text, sizeof own->text)) {
         return false;
     }
-    return hm_went_well(hm_token_parse(hm_bytes_of_text(own->text), token, addresses, &error),
-                        &error);
+    if (!hm_went_well(hm_token_parse(hm_bytes_of_text(own->text), token, addresses, &error), &error)) {
+        return false;
+    }
+    if (token->certificate_size) {
+        hm_complain("cannot join: an offline token cannot fetch the cluster key. Use it as "
+                    "`token_file`, or run `hivemind token create` on a control node");
+        hm_token_wipe(token);
+        return false;
+    }
+    return true;
 }
 
 /* ---- the present state of this machine ---- */
@@ -144,9 +156,9 @@ static bool read_token(struct join *own, struct hm_token *token, struct hm_bytes
 enum standing {
     NEW,  /* it has no cluster key */
     SAME, /* it has the key of the token's cluster */
+    REVOKED, /* the cluster has revoked this machine, or its nginx instance */
     /* The following need --move; OTHER_NAME also accepts --rename. */
     OTHER_NAME, /* as SAME, but the requested name differs from the node's name */
-    REVOKED,    /* the cluster has put this machine out */
     ANOTHERS    /* the key belongs to another cluster */
 };
 
@@ -233,21 +245,7 @@ static void complain_of_another(const struct join *own, enum standing standing)
 {
     HM_LOCAL(hm_buf, who);
     bool member = hm_setup_is_member(&who);
-    if (standing == REVOKED && member && own->present.is_inside) {
-        hm_complain("cannot join: node %s is a member, but its nginx reports that it was revoked. "
-                    "If that was a mistake, run on a control node:\n"
-                    "  hivemind revoke --undo %s-nginx\n"
-                    "Otherwise, remove nginx from the cluster (see `hivemind help maintenance`), "
-                    "or join the whole machine as a new node, without its services:\n"
-                    "  hivemind join --move TOKEN",
-                    own->present.name.text, own->present.name.text);
-    } else if (standing == REVOKED) {
-        hm_complain("cannot join: a node on this machine reports that the cluster has revoked it. "
-                    "If that was a mistake, run on a control node:\n"
-                    "  hivemind revoke --undo NAME\n"
-                    "If the machine was compromised, reinstall it. Otherwise, join with new keys:\n"
-                    "  hivemind join --move TOKEN");
-    } else if (standing == OTHER_NAME) {
+    if (standing == OTHER_NAME || standing == REVOKED) {
         hm_complain("cannot join: this machine is already node %s of this cluster. To rename it "
                     "and keep its services, run:\n"
                     "  hivemind join --rename %s TOKEN\n"
@@ -349,6 +347,47 @@ static void take_enrolled(struct join *own, bool is_configured)
     own->setup.join_count = told->control_count;
 }
 
+/* Lists the roles that the machine will have, besides control if the cluster needs that. */
+static uint32_t list_wanted_roles(const struct join *own, bool is_configured,
+                                  struct hm_label out[HM_SETUP_ROLE_COUNT])
+{
+    unsigned roles = own->setup.roles | (is_configured ? own->present.roles : 0);
+    uint32_t count = 0;
+    if (roles == 0) {
+        roles = HM_SETUP_HOST | HM_SETUP_DNS | (has_nginx() ? HM_SETUP_NGINX : 0);
+    }
+    HM_EACH(hm_setup_roles, HM_SETUP_ROLE_COUNT, row) {
+        if (roles & row->role) {
+            out[count++].name = hm_name_of(row->name);
+        }
+    }
+    return count;
+}
+
+/* As hm_enroll(), but waits while an earlier machine with this name is still a member. */
+static enum hm_status enroll_after_predecessor(const struct hm_enroll_ask *ask,
+                                               struct hm_enrolled *out, struct hm_buf *error)
+{
+    hm_ms until = hm_now_ms() + PREDECESSOR_MS;
+    enum hm_status status = hm_enroll(ask, out, error);
+    if (status == HM_EXISTS) {
+        hm_complain("%s. Waiting up to %u s until that member is removed", hm_buf_text(error),
+                    PREDECESSOR_MS / 1000);
+    }
+    while (status == HM_EXISTS && hm_now_ms() < until) {
+        sleep(1);
+        hm_buf_clear(error);
+        status = hm_enroll(ask, out, error);
+    }
+    if (status == HM_EXISTS) {
+        hm_buf_printf(error,
+                      ". Choose another name with --name. To replace that machine, stop it or run "
+                      "`hivemind revoke %s` on a control node",
+                      ask->name.text);
+    }
+    return status;
+}
+
 /* Gives the setup the token together with the answer, and without one nothing. `moves`: the present
  * files will be put aside. Complains of a failure, which is one of hm_enroll(). */
 static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token *token,
@@ -358,8 +397,11 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
     const struct hm_enrolled *told = &own->enrolled;
     struct hm_buf error = {0};
     bool is_configured = !moves && access(HM_SETUP_FILE, F_OK) == 0;
+    struct hm_label roles[HM_SETUP_ROLE_COUNT];
     struct hm_enroll_ask ask = {
         .token = token,
+ .roles = roles,
+ .role_count = list_wanted_roles(own, is_configured, roles),
         .secret = &own->secret,
         .addresses = addresses,
         .name = own->name.size ? own->name : hm_setup_default_name(),
@@ -370,10 +412,13 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
         return status;
     }
     struct hm_key present;
-    if (!moves && hm_setup_find_node_key(&ask.name, own->setup.roles, &present)) {
+    if (!moves && !own->setup.renews_keys && hm_setup_find_node_key(&ask.name, own->setup.roles, &present)) {
         ask.node_key = &present;
     }
-    status = hm_enroll(&ask, &own->enrolled, &error);
+    if (own->setup.roles == HM_SETUP_NGINX && !is_configured) {
+        ask.name = hm_permits_nginx_of(&ask.name);
+    }
+    status = enroll_after_predecessor(&ask, &own->enrolled, &error);
     hm_key_wipe(&present);
     if (!hm_went_well(status, &error)) {
         return status;
@@ -401,9 +446,8 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
     if (ask.may_control && !is_configured && !told->becomes_control && told->control_total < 3 &&
         !told->role_count) {
         hm_complain(
-            "this machine will not become a control node: other machines are about to, the "
-            "contacted node is not a control node, or the token has already admitted a machine "
-            "without role control. If the cluster still needs a control node, run here:\n"
+            "this machine will not become a control node: other machines are about to, or the token "
+            "lacks role control. If the cluster still needs a control node, run here:\n"
             "  hivemind role add control");
     }
     if (own->setup.zone_count == HM_SETUP_ZONES_MAX) {
@@ -455,7 +499,7 @@ static int go_on(void)
         return EXIT_OK;
     }
     hm_complain("a token is required: this machine has not joined a cluster, or only its nginx "
-                "has. Run `hivemind token create` on a member, then run here:\n"
+                "has. Run `hivemind token create` on a control node, then run here:\n"
                 "  hivemind join TOKEN");
     return EXIT_USAGE;
 }
@@ -497,12 +541,20 @@ static int move_machine(struct hm_given *given, const struct hm_token *token,
     code = code == EXIT_OK && standing == OTHER_NAME ? check_other_control(&own->enrolled) : code;
     code = code == EXIT_OK ? check_roles(&own->setup, true) : code;
     code = code == EXIT_OK ? hm_setup_move_out(choose_move(given, standing), own->name.text) : code;
-    if (code == EXIT_OK && standing == REVOKED) {
-        puts("  left to you:     if no other machine has role dns, store or nginx, copy "
-             "dns-keys, store and\n"
-             "                   nginx-keys back from the old files: `hivemind help joining`");
-    }
     return code;
+}
+
+/* Gives a revoked machine new keys, and keeps its data. If only its nginx instance was revoked, the
+ * daemon admits the new key, and the token stays unused. */
+static int renew_keys(struct hm_given *given, const struct hm_token *token,
+                      struct hm_bytes addresses)
+{
+    struct join *own = given->own;
+    own->setup.renews_keys = true;
+    if (own->present.is_inside && access(HM_SETUP_FILE, F_OK) == 0) {
+        return EXIT_OK;
+    }
+    return hm_status_exit_code(ask_cluster(given, token, addresses, false));
 }
 
 /* Asks the cluster, unless the node of this machine shows that it is inside. Files show nothing:
@@ -526,6 +578,9 @@ static int use_token(struct hm_given *given, const struct hm_token *token,
     }
     if ((standing > SAME && may_move) || (standing == OTHER_NAME && may_rename)) {
         return move_machine(given, token, addresses, standing);
+    }
+    if (standing == REVOKED && !has_other_name(own)) {
+        return renew_keys(given, token, addresses);
     }
     if (standing > SAME) {
         complain_of_another(own, standing);
@@ -610,7 +665,7 @@ static int run_join(struct hm_given *given)
                     "used. See the errors above");
         code = EXIT_FAILED;
     }
-    if (code == EXIT_OK && given->words[0] && !own->setup.token && !own->is_unanswered) {
+    if (code == EXIT_OK && given->words[0] && !own->setup.token && !own->is_unanswered && !own->setup.renews_keys) {
         puts("This machine is already a member of the cluster, so the token was not used.");
     }
     if (code == EXIT_OK && !own->setup.dry_run) {
@@ -628,7 +683,7 @@ const struct hm_command hm_command_join = {
     .words = "[TOKEN|-]",
     .help = "set up this machine as a node of an existing cluster",
     .doc = "Set up this machine as a node of an existing cluster. Create the token with `hivemind "
-           "token create` on a member. The command uses the token to fetch the cluster key, writes "
+           "token create` on a control node. The command uses the token to fetch the cluster key, writes "
            "the configuration, starts the node and nginx, and waits until they respond.\vWith -, "
            "the command prompts for the token or reads it from standard input. This keeps the "
            "token out of the process list and the shell history, which matters most with sudo and "

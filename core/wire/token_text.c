@@ -124,7 +124,7 @@ enum hm_status hm_token_parse(struct hm_bytes text, struct hm_token *out,
     struct hm_bytes code = {text.data, at ? (size_t)(at - text.data) : text.size};
     if (!has_prefix(code)) {
         hm_buf_append_text(error, "invalid join token: a token begins with " PREFIX
-                                  "; create a token with `hivemind token create` on a member");
+                                  "; create a token with `hivemind token create` on a control node");
         return HM_BAD_BYTES;
     }
     code.data += PREFIX_CHARS;

@@ -42,8 +42,7 @@ static void pass_on(struct hm_module_ctx *ctx, struct hm_vip_request *request)
     ask.timeout_ms = request->rank ? HM_VIP_NEXT_MS : 0;
     if (host->size && standing.is_outside) {
         hm_vip_tell(ctx, &request->token, HM_DENIED, "",
-                    "nginx on that host is not a cluster member: run `hivemind allow` on a control "
-                    "node to see whether it is waiting for authorization");
+                    "nginx on that host is not a cluster member: run `hivemind doctor` on that host");
     } else if (host->size ? !standing.passes : !standing.first.size) {
         hm_vip_tell(
             ctx, &request->token, HM_DENIED, "",

@@ -159,8 +159,7 @@ static void check_nginx_node(struct hm_doctor *doctor)
             return;
         }
         if (obstacle && strcmp(obstacle, "allow") == 0) {
-            hm_doctor_fix(doctor, "# run the command above on a control node; `hivemind allow` "
-                                  "there lists the waiting nodes");
+            hm_doctor_fix(doctor, "# run the command above on a control node");
         } else if (strncmp(node.verdict, "cut off", 7) == 0) {
             hm_doctor_fix(doctor,
                           "hivemind doctor --socket /run/hivemind/%s.sock  # checks whether a "

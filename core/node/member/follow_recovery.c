@@ -31,7 +31,7 @@ struct hm_follow_recovery {
     hm_ms answered_at;
     bool is_revoked; /* a trusted control node has said so in that answer */
     /* A trusted control node that may have been recovered. It is asked again while it refuses this
-     * node, since `hivemind allow` knows only nodes that go on asking. */
+     * node, since this node's token may still be accepted. */
     struct hm_peer survivor;
     hm_ms again_at; /* 0: it is not asked */
 };
@@ -213,8 +213,8 @@ bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size
     if (following->is_revoked) {
         snprintf(text, size,
                  "stale: the control plane was restored at %s and lists this node's key as "
-                 "revoked. If that is a mistake, run `hivemind revoke --undo %s` there",
-                 HM_ADDR_TEXT(&following->answered_by), HM_ID_TEXT(&node->trust->key.id));
+                 "revoked. Create a token there and run `hivemind join TOKEN` here",
+                 HM_ADDR_TEXT(&following->answered_by));
         return true;
     }
     snprintf(text, size,
@@ -224,8 +224,7 @@ bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size
              HM_ADDR_TEXT(&following->answered_by),
              node->is_control
                  ? ", after you move this node's control data away (see `hivemind help recovery`)"
-             : following->again_at ? ", or run the command that `hivemind allow` lists there"
-                                   : "");
+             : "");
     return true;
 }
 

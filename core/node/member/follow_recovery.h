@@ -22,5 +22,5 @@ void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_peer *
  * it: it is not let in there, or does not believe that control node. False: that is not so. */
 bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size);
 /* Soon sends a join to one of the trusted control nodes that are no members, unless one is planned.
- * If that node was recovered, this one follows it, or waits there for `hivemind allow`. */
+ * If that node was recovered, this one follows it once that node has admitted it. */
 void hm_follow_recovery_ask_absent(struct hm_node *node);
