@@ -139,7 +139,8 @@ static bool read_token(struct join *own, struct hm_token *token, struct hm_bytes
     if (strcmp(own->text, "-") == 0 && !hm_read_secret("join token", own->text, sizeof own->text)) {
         return false;
     }
-    if (!hm_went_well(hm_token_parse(hm_bytes_of_text(own->text), token, addresses, &error), &error)) {
+    if (!hm_went_well(hm_token_parse(hm_bytes_of_text(own->text), token, addresses, &error),
+                      &error)) {
         return false;
     }
     if (token->certificate_size) {
@@ -154,8 +155,8 @@ static bool read_token(struct join *own, struct hm_token *token, struct hm_bytes
 /* ---- the present state of this machine ---- */
 
 enum standing {
-    NEW,  /* it has no cluster key */
-    SAME, /* it has the key of the token's cluster */
+    NEW,     /* it has no cluster key */
+    SAME,    /* it has the key of the token's cluster */
     REVOKED, /* the cluster has revoked this machine, or its nginx instance */
     /* The following need --move; OTHER_NAME also accepts --rename. */
     OTHER_NAME, /* as SAME, but the requested name differs from the node's name */
@@ -400,8 +401,8 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
     struct hm_label roles[HM_SETUP_ROLE_COUNT];
     struct hm_enroll_ask ask = {
         .token = token,
- .roles = roles,
- .role_count = list_wanted_roles(own, is_configured, roles),
+        .roles = roles,
+        .role_count = list_wanted_roles(own, is_configured, roles),
         .secret = &own->secret,
         .addresses = addresses,
         .name = own->name.size ? own->name : hm_setup_default_name(),
@@ -412,7 +413,8 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
         return status;
     }
     struct hm_key present;
-    if (!moves && !own->setup.renews_keys && hm_setup_find_node_key(&ask.name, own->setup.roles, &present)) {
+    if (!moves && !own->setup.renews_keys &&
+        hm_setup_find_node_key(&ask.name, own->setup.roles, &present)) {
         ask.node_key = &present;
     }
     if (own->setup.roles == HM_SETUP_NGINX && !is_configured) {
@@ -445,10 +447,10 @@ static enum hm_status ask_cluster(struct hm_given *given, const struct hm_token 
             HM_ADDR_TEXT(&told->member));
     if (ask.may_control && !is_configured && !told->becomes_control && told->control_total < 3 &&
         !told->role_count) {
-        hm_complain(
-            "this machine will not become a control node: other machines are about to, or the token "
-            "lacks role control. If the cluster still needs a control node, run here:\n"
-            "  hivemind role add control");
+        hm_complain("this machine will not become a control node: other machines are about to, or "
+                    "the token "
+                    "lacks role control. If the cluster still needs a control node, run here:\n"
+                    "  hivemind role add control");
     }
     if (own->setup.zone_count == HM_SETUP_ZONES_MAX) {
         hm_setup_tell_zones(&own->setup);
@@ -665,7 +667,8 @@ static int run_join(struct hm_given *given)
                     "used. See the errors above");
         code = EXIT_FAILED;
     }
-    if (code == EXIT_OK && given->words[0] && !own->setup.token && !own->is_unanswered && !own->setup.renews_keys) {
+    if (code == EXIT_OK && given->words[0] && !own->setup.token && !own->is_unanswered &&
+        !own->setup.renews_keys) {
         puts("This machine is already a member of the cluster, so the token was not used.");
     }
     if (code == EXIT_OK && !own->setup.dry_run) {
@@ -683,7 +686,8 @@ const struct hm_command hm_command_join = {
     .words = "[TOKEN|-]",
     .help = "set up this machine as a node of an existing cluster",
     .doc = "Set up this machine as a node of an existing cluster. Create the token with `hivemind "
-           "token create` on a control node. The command uses the token to fetch the cluster key, writes "
+           "token create` on a control node. The command uses the token to fetch the cluster key, "
+           "writes "
            "the configuration, starts the node and nginx, and waits until they respond.\vWith -, "
            "the command prompts for the token or reads it from standard input. This keeps the "
            "token out of the process list and the shell history, which matters most with sudo and "

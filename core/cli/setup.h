@@ -68,8 +68,8 @@ struct hm_setup {
     /* The join token that has got `key`; NULL: the cluster was not asked, or has
      * not answered. */
     const struct hm_token *token;
-    bool renews_keys; /* of nginx, and with a `seed` of the daemon: they were revoked */
-    const struct hm_key *seed;          /* for a node that has no key yet; NULL: a random one */
+    bool renews_keys;          /* of nginx, and with a `seed` of the daemon: they were revoked */
+    const struct hm_key *seed; /* for a node that has no key yet; NULL: a random one */
     const struct hm_root_key *root_key; /* that was found beside the backup; NULL: none */
     /* The backup of a lost cluster, checked with its content, which this machine brings back; NULL:
      * none */

@@ -14,6 +14,7 @@
 #include "core/io/text_file.h"
 #include "core/io/thread_posts.h"
 #include "core/io/transport.h"
+#include "core/state/permits.h"
 #include "core/wire/token_text.h"
 
 #include <malloc.h>
@@ -284,6 +285,14 @@ static bool knows_sender(void *context, const struct hm_id *id, const struct hm_
 {
     const struct hm_daemon *daemon = context;
     return hm_node_knows(daemon->node, id, key_id);
+}
+
+static bool is_impostor(void *context, const uint8_t public_key[HM_PUBLIC_KEY_BYTES])
+{
+    const struct hm_daemon *daemon = context;
+    struct hm_id key_id = hm_key_id_of_public(public_key);
+    return hm_permits_is_collision(hm_node_view(daemon->node), &key_id,
+                                   (struct hm_bytes){public_key, HM_PUBLIC_KEY_BYTES});
 }
 
 static void on_stream_up(void *context, const struct hm_addr *addr)
@@ -654,9 +663,9 @@ enum hm_status hm_daemon_open(uv_loop_t *loop, const struct hm_daemon_config *co
 {
     struct hm_daemon *daemon = hm_alloc(1, sizeof *daemon);
     const struct hm_transport_events events = {
-        daemon,         on_received, on_stream_up,     on_stream_down,      on_refused,
-        on_enroll,      expects,     on_cluster_asked, on_cluster_answered, on_stream_moves,
-        judge_receiver, knows_sender};
+        daemon,         on_received,  on_stream_up,     on_stream_down,      on_refused,
+        on_enroll,      expects,      on_cluster_asked, on_cluster_answered, on_stream_moves,
+        judge_receiver, knows_sender, is_impostor};
     *daemon = (struct hm_daemon){
         .loop = loop,
         .events = config->events,

@@ -206,7 +206,8 @@ static bool is_from_signer(struct hm_in_link *link, struct hm_bytes payload)
         return hm_id_is_none(&link->peer_key) ||
                hm_bytes_begin(payload, (struct hm_bytes){link->peer.bytes, sizeof link->peer});
     }
-    bool good = hm_hello_read(link->handshake, payload, &link->seal, &link->peer_key);
+    bool good = hm_hello_read(link->handshake, payload, &link->seal, &link->peer_key) &&
+                !hm_transport_is_impostor(link->transport, link->handshake);
     if (good) {
         memcpy(link->peer.bytes, payload.data, sizeof link->peer);
     }

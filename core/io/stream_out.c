@@ -318,7 +318,8 @@ static bool seal_proof(struct hm_out_link *link, bool is_signed)
     if (is_signed) {
         randombytes_buf(handshake.secret, sizeof handshake.secret);
         good = hm_hello_make(&handshake, transport->own, &transport->self, link->ours, link->theirs,
-                             hm_buf_extend(&proof, HM_HELLO_BYTES), &link->seal, &link->key);
+                             hm_buf_extend(&proof, HM_HELLO_BYTES), &link->seal, &link->key) &&
+               !hm_transport_is_impostor(transport, &handshake);
         hm_wipe(&handshake, sizeof handshake);
         transport->signatures += 2;
     }

@@ -148,8 +148,10 @@ static void init_peers(struct hm_transport *transport)
 {
     uint64_t seed;
     randombytes_buf(&seed, sizeof seed);
-    transport->peers = (struct hm_peer_seal){
-        .key = &transport->key, .sealer = &transport->sealer, .self = &transport->self};
+    transport->peers = (struct hm_peer_seal){.key = &transport->key,
+                                             .sealer = &transport->sealer,
+                                             .self = &transport->self,
+                                             .is_impostor = transport->events.is_impostor};
     hm_peer_sessions_init(&transport->peers.sessions, transport->limits.senders_max, seed,
                           transport->events.knows, transport->events.context);
 }

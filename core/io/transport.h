@@ -62,6 +62,9 @@ struct hm_transport_events {
      * separate table. May be NULL: nobody is a stranger.
      */
     bool (*knows)(void *context, const struct hm_id *id, const struct hm_id *key_id);
+    /* Does the key id of this public key belong to another public key? Then no stream or datagram
+     * session is established. May be NULL. */
+    bool (*is_impostor)(void *context, const uint8_t public_key[HM_PUBLIC_KEY_BYTES]);
 };
 
 /* The receiver of a payload. */

@@ -212,3 +212,10 @@ void hm_in_fini(struct hm_transport *transport);
 /* Sets the options of every TCP connection: no delay, and detection of dead peers. SWIM detects
  * failures sooner, so this only cleans up. */
 void hm_stream_options(const struct hm_transport *transport, int fd, int idle_s);
+
+static inline bool hm_transport_is_impostor(const struct hm_transport *transport,
+                                            const struct hm_handshake *handshake)
+{
+    const struct hm_transport_events *events = &transport->events;
+    return events->is_impostor && events->is_impostor(events->context, handshake->peer_key);
+}

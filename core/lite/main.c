@@ -44,7 +44,8 @@ static void on_signal(int)
 
 /* ---- identity ---- */
 
-/* Creates the file with the private key, and its directory. HM_EXISTS: another process was first. */
+/* Creates the file with the private key, and its directory. HM_EXISTS: another process was first.
+ */
 static enum hm_status generate_secret(const char *path, struct hm_key *out, struct hm_buf *error)
 {
     HM_LOCAL(hm_buf, directory);

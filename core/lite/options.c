@@ -10,10 +10,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#define INTERVAL_MS_MAX 3600000.0
-#define WEIGHT          100
+#define INTERVAL_MS_MAX  3600000.0
+#define WEIGHT           100
 #define PRIVATE_KEY_FILE "/var/lib/hivemind-lite/private.key"
-#define KEY_FILE        "/etc/hivemind/cluster.key"
+#define KEY_FILE         "/etc/hivemind/cluster.key"
 
 void lite_print(enum hm_priority priority, const char *format, ...)
 {
@@ -250,7 +250,8 @@ static bool read_option(struct lite_options *options, int option)
 
 bool lite_options_read(struct lite_options *options, int argc, char **argv, int *code)
 {
-    *options = (struct lite_options){.key = KEY_FILE, .private_key = PRIVATE_KEY_FILE, .interval_ms = LITE_INTERVAL_MS};
+    *options = (struct lite_options){
+        .key = KEY_FILE, .private_key = PRIVATE_KEY_FILE, .interval_ms = LITE_INTERVAL_MS};
     options->config.services = options->services;
     options->config.addresses = options->addresses;
     for (int option; (option = getopt_long(argc, argv, "j:n:s:H:a:i:k:p:", table, NULL)) != -1;) {

@@ -11,7 +11,7 @@
 #define LITE_ADDRESSES_MAX 4
 
 struct lite_options {
-    const char *key;    /* path of the key file */
+    const char *key;         /* path of the key file */
     const char *private_key; /* path of the file with this client's own key */
     bool once;
     struct hm_name name;

@@ -51,6 +51,9 @@ static bool has_public_key(const struct hm_endpoint *endpoint, const uint8_t *pu
 static enum hm_status find_secret(struct hm_peer_seal *seal, const struct hm_endpoint *peer,
                                   uint8_t secret[HM_KEY_BYTES])
 {
+    if (seal->is_impostor && seal->is_impostor(seal->sessions.context, peer->public_key)) {
+        return HM_DENIED;
+    }
     struct hm_session_cursor cursor = {0};
     const struct hm_peer_session *sibling =
         hm_peer_sessions_next_of_key(&seal->sessions, &peer->id, &cursor);

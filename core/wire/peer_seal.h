@@ -56,6 +56,9 @@ struct hm_peer_seal {
     struct hm_sealer *sealer;
     const struct hm_node_key *own;
     const struct hm_id *self; /* derived from `own` */
+    /* Does the key id of this public key belong to another public key? Called with the context of
+     * `sessions`; may be NULL. */
+    bool (*is_impostor)(void *context, const uint8_t public_key[HM_PUBLIC_KEY_BYTES]);
 
     struct hm_peer_sessions sessions; /* initialized by the caller */
     struct hm_agreement cache[32];    /* by a hash of the key id */

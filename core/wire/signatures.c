@@ -32,6 +32,12 @@ struct hm_id hm_signature_signer(struct hm_bytes body)
                                        : (struct hm_id){{0}};
 }
 
+struct hm_bytes hm_signature_public_key(struct hm_bytes body)
+{
+    struct hm_signature read;
+    return read_signature(body, &read) ? read.signer : (struct hm_bytes){0};
+}
+
 /* Sets `out` to the body with a signature of `text` behind it. */
 static struct hm_bytes sign_body(const struct hm_node_key *signer, const struct hm_buf *text,
                                  struct hm_bytes body, struct hm_buf *out)

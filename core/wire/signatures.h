@@ -10,6 +10,8 @@
 struct hm_bytes hm_signature_cut(struct hm_bytes body);
 /* The key id of the signer that such a body names, unchecked; none: it has no signature. */
 struct hm_id hm_signature_signer(struct hm_bytes body);
+/* The signer's public key, unchecked, as a view into `body`; empty: it has no signature. */
+struct hm_bytes hm_signature_public_key(struct hm_bytes body);
 
 /* The event without its signature; it points into `event`. */
 struct hm_event hm_event_unsigned(const struct hm_event *event);

@@ -50,12 +50,13 @@ static void put_proof(struct hm_handshake *handshake, size_t at, const struct hm
     crypto_sign_detached(proof + SIGNATURE_AT, NULL, text.data, text.size, own->secret);
 }
 
-static bool check_proof(const struct hm_handshake *handshake, size_t at, struct hm_id *peer)
+static bool check_proof(struct hm_handshake *handshake, size_t at, struct hm_id *peer)
 {
     HM_LOCAL(hm_buf, text);
     const uint8_t *proof = handshake->sent + at;
     put_signed_text(handshake, at, &text);
     *peer = hm_key_id_of_public(proof);
+    memcpy(handshake->peer_key, proof, sizeof handshake->peer_key);
     return crypto_sign_verify_detached(proof + SIGNATURE_AT, text.data, text.size, proof) == 0;
 }
 

@@ -23,6 +23,7 @@
 struct hm_handshake {
     uint8_t secret[HM_KEY_BYTES]; /* of the fresh key */
     uint8_t sent[HM_PREAMBLE_BYTES + HM_SIGNED_GREETING_BYTES + HM_HELLO_BYTES];
+    uint8_t peer_key[HM_PUBLIC_KEY_BYTES]; /* of the other end, once its proof was checked */
 };
 
 void hm_preamble_mark(const struct hm_key *key, uint8_t preamble[HM_PREAMBLE_BYTES]);

@@ -123,8 +123,9 @@ enum hm_status hm_token_parse(struct hm_bytes text, struct hm_token *out,
     const uint8_t *at = text.size > 0 ? memchr(text.data, '@', text.size) : NULL;
     struct hm_bytes code = {text.data, at ? (size_t)(at - text.data) : text.size};
     if (!has_prefix(code)) {
-        hm_buf_append_text(error, "invalid join token: a token begins with " PREFIX
-                                  "; create a token with `hivemind token create` on a control node");
+        hm_buf_append_text(error,
+                           "invalid join token: a token begins with " PREFIX
+                           "; create a token with `hivemind token create` on a control node");
         return HM_BAD_BYTES;
     }
     code.data += PREFIX_CHARS;

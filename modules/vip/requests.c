@@ -41,8 +41,9 @@ static void pass_on(struct hm_module_ctx *ctx, struct hm_vip_request *request)
     request->rank = host->size || !next.first.size ? 0 : standing.rank;
     ask.timeout_ms = request->rank ? HM_VIP_NEXT_MS : 0;
     if (host->size && standing.is_outside) {
-        hm_vip_tell(ctx, &request->token, HM_DENIED, "",
-                    "nginx on that host is not a cluster member: run `hivemind doctor` on that host");
+        hm_vip_tell(
+            ctx, &request->token, HM_DENIED, "",
+            "nginx on that host is not a cluster member: run `hivemind doctor` on that host");
     } else if (host->size ? !standing.passes : !standing.first.size) {
         hm_vip_tell(
             ctx, &request->token, HM_DENIED, "",

@@ -173,7 +173,9 @@ int hm_setup_step_node_key(struct hm_setup_steps *steps)
         return EXIT_OK;
     }
     enum hm_status status = make_for(directory, steps->uid, steps->gid, &error);
-    status = status == HM_OK ? find_key(directory, asked->seed, asked->renews_keys && asked->seed, &data, &error) : status;
+    status = status == HM_OK ? find_key(directory, asked->seed, asked->renews_keys && asked->seed,
+                                        &data, &error)
+                             : status;
     if (status == HM_OK && asked->token) {
         status = put_letter(&data, asked, NULL, HM_LETTER_JOINS, true, &error);
     }
@@ -196,8 +198,10 @@ int hm_setup_give_nginx_key(const struct hm_setup_plan *plan)
     if (status == HM_OK) {
         /* An earlier installation may have left a key. `revoke` ends a token only for the key that
          * has asked with it. */
-        const struct hm_key *seed = is_alone && (!plan->configured || asked->renews_keys) ? asked->seed : NULL;
-        status = find_key(HM_SETUP_NGINX_DATA "/node", seed, seed || asked->renews_keys, &data, &error);
+        const struct hm_key *seed =
+            is_alone && (!plan->configured || asked->renews_keys) ? asked->seed : NULL;
+        status =
+            find_key(HM_SETUP_NGINX_DATA "/node", seed, seed || asked->renews_keys, &data, &error);
     }
     if (status == HM_OK && !is_alone) {
         status = find_key((const char *)plan->place.data.data, NULL, false, &daemon, &error);

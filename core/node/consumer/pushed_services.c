@@ -5,6 +5,7 @@
 #include "core/node/consumer/first_copy.h"
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/trusted_nodes.h"
+#include "core/state/permits.h"
 #include "core/wire/host_config.h"
 #include "core/wire/signatures.h"
 
@@ -43,7 +44,8 @@ static enum hm_status check_signature(const struct hm_node *node, const struct h
         return HM_OK;
     }
     struct hm_id signer = hm_signature_signer(state->config);
-    if (state->version.boot < member->boot || !hm_id_fits(&state->host, &signer)) {
+    if (state->version.boot < member->boot || !hm_id_fits(&state->host, &signer) ||
+        hm_permits_is_collision(node->view, &signer, hm_signature_public_key(state->config))) {
         return HM_DENIED;
     }
     return hm_host_state_is_signed(state, node->cluster) ? HM_OK : HM_BAD_BYTES;

@@ -91,7 +91,8 @@ bool hm_founding_status_text(const struct hm_node *node, char *text, size_t size
         snprintf(
             text, size,
             "no cluster: this node is new or has lost its data. To join a cluster, run `hivemind "
-            "token create` on a control node, then `hivemind join TOKEN` here. If there are no other "
+            "token create` on a control node, then `hivemind join TOKEN` here. If there are no "
+            "other "
             "members, run `hivemind init --restore BACKUP` or `hivemind control bootstrap`");
         return true;
     }

@@ -224,7 +224,7 @@ bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size
              HM_ADDR_TEXT(&following->answered_by),
              node->is_control
                  ? ", after you move this node's control data away (see `hivemind help recovery`)"
-             : "");
+                 : "");
     return true;
 }
 
