@@ -26,7 +26,8 @@ static enum hm_status propose_admission(struct hm_node *node, const struct hm_me
 {
     const struct hm_letter *letter = node->letter;
     struct hm_outcome refusal = {.status = HM_OK};
-    if (!letter || !hm_id_fits(&joiner->id, &letter->key)) {
+    if (!letter || !hm_id_equal(&letter->key, &node->signer) ||
+        !hm_id_fits(&joiner->id, &letter->key)) {
         return HM_REMOVED;
     }
     if (!hm_letter_is_authentic(letter, &node->config.roots)) {

@@ -1,0 +1,568 @@
+/* Tokens, authorization records and revocation in the replicated state. The state machine verifies
+ * no signature, so the letters here have none. */
+#include "core/log/replica.h"
+#include "core/state/join_token_rules.h"
+#include "core/state/permits.h"
+#include "core/wire/enroll_frames.h"
+#include "core/wire/offline_token.h"
+#include "tests/unit/test.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define LEADER 1u
+#define DAY_MS HM_TOKEN_DAY_MS
+
+/* A cluster whose only member is c1, which has key LEADER. */
+struct world {
+    struct hm_state *state;
+    struct hm_replica replica;
+    uint64_t now_ms;
+    struct hm_arena arena;
+};
+
+static void world_fini(struct world *world)
+{
+    hm_replica_fini(&world->replica);
+    hm_state_free(world->state);
+    hm_arena_fini(&world->arena);
+}
+
+/* The public key of node or token `number`; the id of such a token is `number`. */
+static struct hm_bytes key_of(struct world *world, uint16_t number)
+{
+    uint8_t key[HM_PUBLIC_KEY_BYTES] = {(uint8_t)number, (uint8_t)(number >> 8)};
+    return hm_arena_keep(&world->arena, (struct hm_bytes){key, sizeof key});
+}
+
+static struct hm_id id_of(struct world *world, uint16_t number)
+{
+    struct hm_id id = hm_key_id_of_public(key_of(world, number).data);
+    id.bytes[0] = 1;
+    return id;
+}
+
+/* Splits "host dns" into labels. */
+static struct hm_label *split_roles(struct world *world, const char *text, uint32_t *count)
+{
+    struct hm_label *roles = hm_arena_alloc(&world->arena, 8, sizeof *roles);
+    char role[HM_NAME_MAX + 1];
+    *count = 0;
+    for (int used; sscanf(text, "%63s%n", role, &used) == 1; text += used) {
+        roles[(*count)++].name = hm_name_of(role);
+    }
+    return roles;
+}
+
+static struct hm_member member_of(struct world *world, uint16_t key, const char *name,
+                                  const char *roles)
+{
+    struct hm_member member = {
+        .id = id_of(world, key),
+        .name = hm_name_of(name),
+        .addr = {.family = 4, .ip = {10, 0, (uint8_t)(key >> 8), (uint8_t)key}, .port = 9610},
+        .boot = 1,
+        .feature = HM_FEATURE_LEVEL};
+    member.roles = split_roles(world, roles, &member.roles_count);
+    return member;
+}
+
+static struct hm_outcome apply_as(struct world *world, uint16_t origin,
+                                  const struct hm_message *request)
+{
+    HM_LOCAL(hm_buf, body);
+    struct hm_outcome outcome;
+    hm_message_encode(&body, request);
+    struct hm_log_request entry = {
+        .session = id_of(world, origin), .time_ms = ++world->now_ms, .request = hm_buf_view(&body)};
+    hm_replica_apply(&world->replica, &entry, 0, &outcome);
+    return outcome;
+}
+
+static enum hm_status apply(struct world *world, const struct hm_message *request)
+{
+    return apply_as(world, LEADER, request).status;
+}
+
+static void begin(struct world *world)
+{
+    world->state = hm_state_new();
+    world->now_ms = 1000;
+    hm_replica_init(&world->replica, &hm_state_machine, world->state);
+    assert_int_equal(apply(world, &HM_MSG(request_found, .cluster = 7, .history = {{9}},
+                                          .founder = member_of(world, LEADER, "c1", "control"),
+                                          .key = key_of(world, LEADER))),
+                     HM_OK);
+}
+
+static const struct hm_view *view_of(const struct world *world)
+{
+    return hm_state_view(world->state);
+}
+
+static struct hm_token_terms terms_of(struct world *world, uint16_t token, const char *roles,
+                                      uint32_t uses)
+{
+    struct hm_token_terms terms = {.public_key = key_of(world, token),
+                                   .uses = uses,
+                                   .issued_ms = ++world->now_ms,
+                                   .until_ms = world->now_ms + 30 * DAY_MS};
+    terms.roles = split_roles(world, roles, &terms.roles_count);
+    return terms;
+}
+
+static enum hm_status create(struct world *world, struct hm_token_terms terms)
+{
+    return apply(world, &HM_MSG(request_token, .token = hm_state_token_id(terms.public_key),
+                                .terms = terms, .lasts_ms = DAY_MS));
+}
+
+static enum hm_status join(struct world *world, uint16_t key, const char *name, const char *roles)
+{
+    return apply_as(world, key, &HM_MSG(request_join, member_of(world, key, name, roles))).status;
+}
+
+/* Admits a node by the letter, and lets it join. */
+static enum hm_status admit(struct world *world, struct hm_letter letter, uint16_t key,
+                            const char *name, const char *roles)
+{
+    letter.public_key = key_of(world, key);
+    enum hm_status status =
+        apply(world, &HM_MSG(request_admit, letter, member_of(world, key, name, roles)));
+    return status == HM_OK ? join(world, key, name, roles) : status;
+}
+
+static struct hm_letter online(struct world *world, uint16_t token)
+{
+    return (struct hm_letter){.kind = HM_LETTER_JOINS, .signer = key_of(world, token)};
+}
+
+static struct hm_letter offline(struct world *world, struct hm_token_terms terms)
+{
+    HM_LOCAL(hm_buf, bytes);
+    hm_message_encode(&bytes, &HM_MSG(token_certificate, .terms = terms));
+    return (struct hm_letter){.kind = HM_LETTER_JOINS,
+                              .signer = terms.public_key,
+                              .certificate = hm_arena_keep(&world->arena, hm_buf_view(&bytes))};
+}
+
+static struct hm_letter by_daemon(struct world *world, uint16_t key)
+{
+    return (struct hm_letter){.kind = HM_LETTER_NGINX, .signer = key_of(world, key)};
+}
+
+static const struct hm_letter by_root = {.kind = HM_LETTER_ROOT};
+
+static enum hm_status enroll(struct world *world, uint16_t token, uint16_t key, const char *name,
+                             struct hm_enroll_answer *out)
+{
+    struct hm_message message =
+        HM_MSG(request_enroll, .public_key = key_of(world, token), .key = key_of(world, key),
+               .name = hm_name_of(name), .control = true);
+    message.request_enroll.roles = split_roles(world, "host", &message.request_enroll.roles_count);
+    struct hm_outcome outcome = apply_as(world, LEADER, &message);
+    if (outcome.status == HM_OK && out) {
+        assert_true(outcome.data.size <= HM_ENROLL_REPLY_MAX - 70 - 9); /* signature, cluster id */
+        assert_int_equal(hm_message_decode_only(hm_arena_keep(&world->arena, outcome.data),
+                                                HM_MSG_enroll_answer, &world->arena, &message),
+                         HM_OK);
+        *out = message.enroll_answer;
+    }
+    return outcome.status;
+}
+
+static void remove_member(struct world *world, uint16_t key)
+{
+    assert_int_equal(apply_as(world, key, &HM_MSG(request_leave, id_of(world, key))).status, HM_OK);
+}
+
+static struct hm_revocation revoke_by(struct world *world, const char *name, uint32_t token)
+{
+    struct hm_message result;
+    struct hm_outcome outcome =
+        apply_as(world, LEADER, &HM_MSG(request_revoke, hm_name_of(name), token));
+    assert_int_equal(outcome.status, HM_OK);
+    assert_int_equal(
+        hm_message_decode_only(outcome.data, HM_MSG_revocation, &world->arena, &result), HM_OK);
+    return result.revocation;
+}
+
+static enum hm_status allow(struct world *world, const char *name, const char *roles, bool undo)
+{
+    struct hm_message request = HM_MSG(request_allow, .name = hm_name_of(name), .undo = undo);
+    request.request_allow.roles = split_roles(world, roles, &request.request_allow.roles_count);
+    return apply(world, &request);
+}
+
+static bool is_member(struct world *world, uint16_t key)
+{
+    struct hm_id id = id_of(world, key);
+    return hm_members_find(&view_of(world)->members, &id) != NULL;
+}
+
+static bool is_revoked(struct world *world, uint16_t key)
+{
+    struct hm_id id = id_of(world, key);
+    return hm_permits_is_revoked(view_of(world), &id);
+}
+
+/* With a `role` of NULL: is the key authorized at all? */
+static bool is_allowed(struct world *world, uint16_t key, const char *role)
+{
+    struct hm_id id = id_of(world, key);
+    struct hm_permit permit;
+    return hm_permits_of_key(view_of(world), &id, &world->arena, &permit) && !permit.revoked &&
+           (!role || hm_permit_allows(&permit, role));
+}
+
+/* ---- tokens ---- */
+
+TEST(test_only_control_nodes_create_tokens_within_the_limits)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    assert_int_equal(admit(&world, by_root, 2, "h", "host"), HM_OK);
+    struct hm_token_terms terms = terms_of(&world, 10, "host", 1);
+    struct hm_message request =
+        HM_MSG(request_token, .token = 10, .terms = terms, .lasts_ms = 8 * DAY_MS);
+    assert_int_equal(apply(&world, &request), HM_BAD_ARGUMENT);
+    request.request_token.terms.ephemeral = true;
+    assert_int_equal(apply_as(&world, 2, &request).status, HM_DENIED);
+    assert_int_equal(apply(&world, &request), HM_OK);
+    assert_int_equal(create(&world, terms_of(&world, 11, "host", 0)), HM_BAD_ARGUMENT);
+    assert_int_equal(create(&world, terms_of(&world, 11, "control", 2)), HM_BAD_ARGUMENT);
+    terms = terms_of(&world, 11, "control", 1);
+    terms.ephemeral = true;
+    assert_int_equal(create(&world, terms), HM_BAD_ARGUMENT);
+}
+
+TEST(test_a_token_ends_by_uses_time_or_revocation)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    assert_int_equal(enroll(&world, 10, 2, "a", NULL), HM_NOT_FOUND);
+    for (uint16_t token = 10; token < 13; token++) {
+        assert_int_equal(create(&world, terms_of(&world, token, "host", 1)), HM_OK);
+    }
+    assert_int_equal(enroll(&world, 10, 2, "a", NULL), HM_OK);
+    assert_int_equal(enroll(&world, 10, 2, "a", NULL), HM_OK); /* the answer was lost */
+    assert_int_equal(enroll(&world, 10, 3, "b", NULL), HM_DENIED);
+    assert_int_equal(join(&world, 2, "a", "host"), HM_OK);
+    assert_int_equal(enroll(&world, 10, 2, "a", NULL), HM_DENIED);
+    assert_int_equal(apply(&world, &HM_MSG(request_token, .token = 11, .revoke = true)), HM_OK);
+    assert_int_equal(enroll(&world, 11, 3, "b", NULL), HM_DENIED);
+    world.now_ms += DAY_MS;
+    assert_int_equal(enroll(&world, 12, 3, "b", NULL), HM_DENIED);
+    world.now_ms += DAY_MS;
+    assert_int_equal(create(&world, terms_of(&world, 13, "host", 1)), HM_OK);
+    assert_int_equal(enroll(&world, 12, 3, "b", NULL), HM_NOT_FOUND);
+}
+
+TEST(test_default_tokens_make_three_control_nodes)
+{
+    HM_LOCAL(world, world);
+    struct hm_enroll_answer answer;
+    begin(&world);
+    assert_int_equal(create(&world, terms_of(&world, 9, "", 2)), HM_OK);
+    assert_int_equal(enroll(&world, 9, 9, "shared", &answer), HM_OK);
+    assert_false(answer.becomes_control);
+    assert_true(is_allowed(&world, 9, "host") && !is_allowed(&world, 9, "dns"));
+    for (uint16_t i = 0; i < 4; i++) { /* none of the machines has joined when the next enrolls */
+        assert_int_equal(create(&world, terms_of(&world, 10 + i, "", 1)), HM_OK);
+        assert_int_equal(enroll(&world, 10 + i, 2 + i, (char[]){(char)('a' + i), 0}, &answer),
+                         HM_OK);
+        assert_int_equal(answer.becomes_control, i < 2);
+        assert_int_equal(is_allowed(&world, 2 + i, "control"), i < 2);
+        assert_int_equal(answer.roles_count, 0);
+    }
+}
+
+TEST(test_an_offline_token_outlasts_a_recovery_and_never_fetches_the_key)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_letter letter = offline(&world, terms_of(&world, 10, "host", 2));
+    assert_int_equal(admit(&world, letter, 2, "a", "host dns"), HM_OK);
+    assert_false(is_allowed(&world, 2, "dns"));
+    assert_int_equal(enroll(&world, 10, 3, "b", NULL), HM_NOT_FOUND);
+    assert_int_equal(create(&world, terms_of(&world, 11, "host", 1)), HM_OK);
+    assert_int_equal(apply(&world, &HM_MSG(request_recover, .history = {{8}},
+                                           .survivor = member_of(&world, LEADER, "c1", "control"),
+                                           .key = key_of(&world, LEADER))),
+                     HM_OK);
+    assert_int_equal(admit(&world, online(&world, 11), 3, "b", "host"), HM_NOT_FOUND);
+    assert_int_equal(admit(&world, letter, 3, "b", "host"), HM_OK);
+    assert_int_equal(admit(&world, letter, 4, "c", "host"), HM_DENIED);
+}
+
+TEST(test_an_unused_offline_token_can_be_revoked)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_token_terms terms = terms_of(&world, 10, "host", 0);
+    assert_int_equal(apply(&world, &HM_MSG(request_token, .token = 10, .revoke = true)),
+                     HM_NOT_FOUND);
+    assert_int_equal(
+        apply(&world, &HM_MSG(request_token, .token = 10, .revoke = true, .terms = terms)), HM_OK);
+    world.now_ms += 20 * DAY_MS;
+    assert_int_equal(create(&world, terms_of(&world, 11, "host", 1)), HM_OK);
+    assert_int_equal(admit(&world, offline(&world, terms), 2, "a", "host"), HM_DENIED);
+}
+
+TEST(test_the_largest_enrollment_answer_fits)
+{
+    HM_LOCAL(world, world);
+    HM_LOCAL(hm_buf, roles);
+    struct hm_enroll_answer answer;
+    begin(&world);
+    for (uint16_t i = 0; i < 8; i++) {
+        char zone[64];
+        snprintf(zone, sizeof zone, "%050u", i);
+        hm_buf_printf(&roles, " r%030u", i);
+        assert_int_equal(admit(&world, by_root, 2 + i, (char[]){(char)('a' + i), 0}, "control"),
+                         HM_OK);
+        struct hm_change change = {hm_name_of(HM_SCOPE_ZONES), hm_bytes_of_text(zone), true};
+        assert_int_equal(
+            apply(&world, &HM_MSG(request_write, .changes = &change, .changes_count = 1)), HM_OK);
+    }
+    assert_int_equal(create(&world, terms_of(&world, 20, hm_buf_text(&roles), 1)), HM_OK);
+    assert_int_equal(enroll(&world, 20, 20, "new", &answer), HM_OK);
+    assert_int_equal(answer.controls_count, 8);
+    assert_int_equal(answer.zones_count, 8);
+}
+
+/* ---- names ---- */
+
+TEST(test_a_name_is_bound_to_one_key_and_one_member)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_letter shared = offline(&world, terms_of(&world, 10, "host", 0));
+    assert_int_equal(join(&world, 2, "a", "host"), HM_REMOVED);
+    assert_int_equal(admit(&world, shared, 2, "a", "host"), HM_OK);
+    assert_int_equal(join(&world, 2, "b", "host"), HM_REMOVED);
+    struct hm_member second = member_of(&world, 2, "a", "host");
+    second.id.bytes[0] = 2;
+    second.addr.port++;
+    assert_int_equal(apply(&world, &HM_MSG(request_join, second)), HM_NAME_TAKEN);
+    remove_member(&world, 2);
+    assert_int_equal(admit(&world, shared, 3, "A", "host"), HM_NAME_TAKEN);
+    assert_int_equal(apply(&world, &HM_MSG(request_join, second)), HM_OK);
+}
+
+TEST(test_a_named_or_single_use_token_replaces_a_removed_machine)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_token_terms named = terms_of(&world, 10, "host", 0);
+    named.name = hm_name_of("a");
+    assert_int_equal(admit(&world, offline(&world, named), 2, "b", "host"), HM_DENIED);
+    assert_int_equal(admit(&world, offline(&world, named), 2, "a", "host"), HM_OK);
+    assert_int_equal(admit(&world, offline(&world, named), 3, "a", "host"), HM_EXISTS);
+    remove_member(&world, 2);
+    assert_int_equal(admit(&world, offline(&world, named), 3, "a", "host"), HM_OK);
+    assert_true(is_revoked(&world, 2));
+
+    assert_int_equal(create(&world, terms_of(&world, 11, "host", 1)), HM_OK);
+    assert_int_equal(enroll(&world, 11, 4, "c1", NULL), HM_NAME_TAKEN);
+    assert_int_equal(enroll(&world, 11, 4, "a", NULL), HM_EXISTS);
+    remove_member(&world, 3);
+    assert_int_equal(enroll(&world, 11, 4, "a", NULL), HM_OK);
+}
+
+TEST(test_ephemeral_names_are_released)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_token_terms terms = terms_of(&world, 10, "host", 0);
+    struct hm_letter other = offline(&world, terms_of(&world, 11, "host", 0));
+    terms.ephemeral = true;
+    assert_int_equal(admit(&world, offline(&world, terms), 2, "box", "host"), HM_OK);
+    assert_int_equal(admit(&world, offline(&world, terms), 3, "box", "host"), HM_EXISTS);
+    remove_member(&world, 2);
+    assert_int_equal(admit(&world, other, 3, "box", "host"), HM_NAME_TAKEN);
+    assert_int_equal(admit(&world, offline(&world, terms), 3, "box", "host"), HM_OK);
+    assert_false(is_allowed(&world, 2, NULL) || is_revoked(&world, 2));
+    remove_member(&world, 3);
+    world.now_ms += DAY_MS;
+    assert_int_equal(admit(&world, other, 4, "new", "host"), HM_OK);
+    assert_false(is_allowed(&world, 3, NULL));
+}
+
+TEST(test_a_full_table_evicts_only_ephemeral_records)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_token_terms ephemeral = terms_of(&world, 10, "host", 0);
+    ephemeral.ephemeral = true;
+    assert_int_equal(admit(&world, offline(&world, ephemeral), 2, "box", "host"), HM_OK);
+    for (uint16_t key = 3; key <= HM_PERMITS_MAX; key++, hm_arena_clear(&world.arena)) {
+        char name[16];
+        snprintf(name, sizeof name, "m%05u", key);
+        assert_int_equal(
+            apply(&world, &HM_MSG(request_admit, by_root, member_of(&world, key, name, "host"))),
+            HM_OK);
+    }
+    assert_int_equal(admit(&world, by_root, 20000, "x", "host"), HM_FULL);
+    remove_member(&world, 2);
+    assert_int_equal(admit(&world, by_root, 20000, "x", "host"), HM_OK);
+    assert_int_equal(admit(&world, by_root, 20001, "y", "host"), HM_FULL);
+}
+
+TEST(test_a_key_is_identified_by_all_its_bytes)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_id id = id_of(&world, LEADER);
+    struct hm_letter letter = offline(&world, terms_of(&world, 10, "host", 0));
+    letter.public_key = key_of(&world, 2); /* as if it had the leader's key id */
+    assert_false(hm_permits_is_collision(view_of(&world), &id, key_of(&world, LEADER)));
+    assert_true(hm_permits_is_collision(view_of(&world), &id, letter.public_key));
+    assert_int_equal(
+        apply(&world, &HM_MSG(request_admit, letter, member_of(&world, LEADER, "x", "host"))),
+        HM_BAD_ARGUMENT);
+}
+
+TEST(test_nginx_is_the_second_key_of_its_machine)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_letter token = offline(&world, terms_of(&world, 10, "host nginx", 0));
+    assert_int_equal(admit(&world, by_root, 2, "web", "host"), HM_OK);
+    assert_int_equal(admit(&world, by_daemon(&world, 2), 3, "web-nginx", "nginx"), HM_DENIED);
+    assert_int_equal(allow(&world, "web", "nginx dns", false), HM_OK);
+    assert_int_equal(admit(&world, by_daemon(&world, 2), 3, "db-nginx", "nginx"), HM_DENIED);
+    assert_int_equal(admit(&world, by_daemon(&world, 2), 3, "web-nginx", "nginx dns"), HM_OK);
+    assert_false(is_allowed(&world, 3, "dns"));
+    assert_int_equal(admit(&world, by_daemon(&world, 3), 4, "web-nginx", "nginx"), HM_DENIED);
+    assert_int_equal(admit(&world, token, 4, "web-nginx", "nginx"), HM_NAME_TAKEN);
+    assert_int_equal(admit(&world, by_daemon(&world, 2), 4, "web-nginx", "nginx"), HM_OK);
+    assert_false(is_member(&world, 3) || is_allowed(&world, 3, NULL));
+    assert_int_equal(allow(&world, "web", "nginx", true), HM_CONFLICT);
+
+    /* A daemon cannot displace an nginx instance that has a token of its own. */
+    assert_int_equal(admit(&world, token, 5, "lb-nginx", "nginx host"), HM_OK);
+    assert_false(is_allowed(&world, 5, "host"));
+    assert_int_equal(admit(&world, token, 6, "lb", "host"), HM_OK);
+    assert_int_equal(admit(&world, by_daemon(&world, 6), 7, "lb-nginx", "nginx"), HM_NAME_TAKEN);
+    assert_int_equal(revoke_by(&world, "lb", 0).node_total, 2);
+    assert_int_equal(revoke_by(&world, "web", 0).node_total, 2);
+    assert_true(is_revoked(&world, 4) && is_revoked(&world, 5) && !is_member(&world, 4));
+}
+
+/* ---- roles ---- */
+
+TEST(test_roles_are_a_ceiling_and_a_demotion_ends_role_control)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    assert_int_equal(allow(&world, "a", "dns", false), HM_NOT_FOUND);
+    assert_int_equal(admit(&world, by_root, 2, "a", "host store"), HM_OK);
+    assert_int_equal(allow(&world, "a", "store", true), HM_CONFLICT);
+    assert_int_equal(join(&world, 2, "a", "host"), HM_OK);
+    assert_true(is_allowed(&world, 2, "store"));
+    assert_int_equal(allow(&world, "a", "store", true), HM_OK);
+    assert_false(is_allowed(&world, 2, "store"));
+
+    assert_int_equal(allow(&world, "a", "control", false), HM_OK);
+    assert_int_equal(join(&world, 2, "a", "control dns"), HM_OK);
+    assert_int_equal(join(&world, 2, "a", "dns"), HM_OK);
+    assert_true(is_allowed(&world, 2, "dns") && !is_allowed(&world, 2, "control"));
+    assert_true(revoke_by(&world, "a", 0).had & HM_HAD_CONTROL);
+}
+
+TEST(test_a_restored_node_rebinds_its_name)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    assert_int_equal(admit(&world, by_daemon(&world, LEADER), 2, "c1-nginx", "nginx"), HM_OK);
+    assert_int_equal(apply(&world, &HM_MSG(request_recover, .history = {{8}},
+                                           .survivor = member_of(&world, 3, "c1", "control"),
+                                           .key = key_of(&world, 3))),
+                     HM_OK);
+    assert_true(is_revoked(&world, LEADER) && is_allowed(&world, 3, "control"));
+    assert_true(is_allowed(&world, 2, "nginx") && is_member(&world, 2));
+}
+
+/* ---- revocation ---- */
+
+static void announce(struct world *world, uint16_t key, const char *first, const char *second)
+{
+    HM_LOCAL(hm_buf, config);
+    struct hm_service services[] = {{hm_name_of(first), 80}, {hm_name_of(second), 81}};
+    hm_message_encode(&config, &HM_MSG(host_config, .services = services, .services_count = 2));
+    struct hm_message request =
+        HM_MSG(request_host, .state = {id_of(world, key), {1, 1}, hm_buf_view(&config)});
+    assert_int_equal(apply_as(world, key, &request).status, HM_OK);
+}
+
+TEST(test_revocation_is_final_and_frees_the_name)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_letter shared = offline(&world, terms_of(&world, 10, "host dns", 0));
+    struct hm_token_terms earlier = terms_of(&world, 11, "host", 0);
+    earlier.name = hm_name_of("a");
+    assert_int_equal(admit(&world, shared, 2, "a", "host"), HM_OK);
+    assert_int_equal(admit(&world, shared, 3, "b", "host"), HM_OK);
+    announce(&world, 2, "web", "db");
+    announce(&world, 3, "web", "mail");
+
+    struct hm_revocation result = revoke_by(&world, "A", 0);
+    assert_int_equal(result.service_total, 1);
+    assert_string_equal(result.services[0].name.text, "db");
+    assert_int_equal(result.shared_token, 10);
+    assert_int_equal(result.had, HM_HAD_DNS | HM_HAD_STATE);
+    assert_non_null(hm_records_of(&view_of(&world)->records, HM_SCOPE_PERMITS,
+                                  hm_bytes_of_text(HM_EXPOSED "dns")));
+    assert_true(!is_member(&world, 2) && is_member(&world, 3));
+
+    struct hm_token_terms later = terms_of(&world, 12, "host", 0);
+    later.name = earlier.name;
+    assert_int_equal(join(&world, 2, "a", "host"), HM_REMOVED);
+    assert_int_equal(admit(&world, offline(&world, later), 2, "a", "host"), HM_CONFLICT);
+    assert_int_equal(admit(&world, shared, 4, "z", "host"), HM_DENIED);
+    assert_int_equal(admit(&world, offline(&world, earlier), 4, "a", "host"), HM_DENIED);
+    assert_int_equal(apply(&world, &HM_MSG(request_revoke, hm_name_of("a"))), HM_NOT_FOUND);
+    assert_int_equal(admit(&world, offline(&world, later), 4, "a", "host"), HM_OK);
+    assert_int_equal(apply(&world, &HM_MSG(request_revoke, hm_name_of("c1"))), HM_BAD_ARGUMENT);
+}
+
+TEST(test_all_machines_of_a_token_are_revoked)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    struct hm_letter shared = offline(&world, terms_of(&world, 10, "host", 0));
+    for (uint16_t i = 0; i < 12; i++) {
+        assert_int_equal(admit(&world, shared, 2 + i, (char[]){(char)('a' + i), 0}, "host"), HM_OK);
+    }
+    remove_member(&world, 2);
+    assert_int_equal(admit(&world, by_root, 20, "other", "host"), HM_OK);
+    struct hm_revocation result = revoke_by(&world, "", 10);
+    assert_true(result.node_total == 12 && result.nodes_count == 8 && is_revoked(&world, 2));
+    assert_int_equal(view_of(&world)->members.count, 2);
+}
+
+TEST(test_a_lite_client_needs_its_id_and_a_free_name)
+{
+    HM_LOCAL(world, world);
+    struct hm_label lite = {hm_name_of(HM_ROLE_LITE)};
+    struct hm_outcome out = {0};
+    begin(&world);
+    struct hm_lite cam = {.id = {{5}}, .name = hm_name_of("cam")};
+    struct hm_lite other = {.id = {{6}}, .name = cam.name};
+    assert_true(hm_state_refuses_lite(world.state, &cam, &out));
+    assert_int_equal(apply(&world, &HM_MSG(request_allow, cam.name, &lite, 1, .lite = cam.id)),
+                     HM_OK);
+    assert_false(hm_state_refuses_lite(world.state, &cam, &out));
+    assert_true(hm_state_refuses_lite(world.state, &other, &out));
+    assert_int_equal(admit(&world, by_root, 2, "cam", "host"), HM_NAME_TAKEN);
+    assert_true(revoke_by(&world, "cam", 0).is_lite);
+    assert_true(hm_state_refuses_lite(world.state, &cam, &out));
+
+    assert_int_equal(allow(&world, "", HM_ROLE_LITE, false), HM_OK);
+    assert_false(hm_state_refuses_lite(world.state, &other, &out));
+    assert_int_equal(admit(&world, by_root, 2, "cam", "host"), HM_OK);
+    remove_member(&world, 2);
+    assert_true(hm_state_refuses_lite(world.state, &other, &out));
+}
