@@ -183,7 +183,7 @@ static void create_token(struct hm_state *state, const struct hm_request_token *
     if (token.default_roles) {
         bool gives_control =
             token.terms.uses == 1 && !token.terms.ephemeral &&
-            hm_state_count_controls(state, &(struct hm_name){0}, 0) < HM_STATE_CONTROLS_WANTED;
+            hm_state_count_controls(state, &token.terms.name, 0) < HM_STATE_CONTROLS_WANTED;
         token.terms.roles = defaults;
         token.terms.roles_count = HM_COUNT(defaults) - !gives_control;
     }

@@ -20,6 +20,7 @@
 #include "core/node/shared/phase.h"
 #include "core/node/shared/roles.h"
 #include "core/node/shared/trusted_nodes.h"
+#include "core/state/permits.h"
 #include "core/wire/limits.h"
 
 #include <stdio.h>
@@ -588,9 +589,19 @@ static void quote_reason(struct hm_bytes reason, bool is_proved, struct hm_buf *
     }
 }
 
-/* Appends how this node gets a token that admits it. */
+/* Appends how this node is admitted: by a token, or as the nginx instance of its machine. */
 static void advise_token(const struct hm_node *node, bool needs_new_key, struct hm_buf *out)
 {
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message letter;
+    struct hm_name machine;
+    if (!needs_new_key && hm_permits_is_nginx_name(&node->config.name, &machine) &&
+        hm_message_decode_only(hm_buf_view(&node->trust->letter), HM_MSG_signed_letter, &arena,
+                               &letter) == HM_OK &&
+        letter.signed_letter.letter.kind == HM_LETTER_NGINX) {
+        hm_buf_printf(out, ". On a control node, run `hivemind allow %s nginx`", machine.text);
+        return;
+    }
     hm_buf_printf(out, ". Run `hivemind token create --name %s` on a control node, then ",
                   node->config.name.text);
     if (node->config.token_file) {
