@@ -118,6 +118,7 @@ foreach name : [
     'keys',
     'images',
     'roles_end',
+    'admission',
     'root_key',
     'backup',
     'brake',

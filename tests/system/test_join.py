@@ -20,6 +20,10 @@ def read(host, command):
     return json.loads(host.run(f"hivemind {command} --format json").stdout)
 
 
+def new_token(host, options=""):
+    return host.run(f"hivemind token create {options}").stdout.strip()
+
+
 def controls(host):
     return sorted(m["name"] for m in read(host, "members --all")["members"] if "control" in m["roles"])
 
@@ -35,7 +39,8 @@ def test_four_machines():
         offered = re.search(r"add a machine: +hivemind join (hm1-\w+@10.9.0.1)\n", said)[1]
         again = first.run("hivemind init --zone corp.test").stdout
         assert "hm1-" not in again and "`hivemind token create` here" in again, again
-        token = first.run("hivemind token create --uses 2").stdout.strip()
+        tokens = [offered, new_token(first), new_token(first)]
+        token = tokens[1]
         # Two zones without names of hosts: one of records alone, and a copy whose primary answers nobody.
         zones = "".join(f"\n    - {{name: {zone}, sources: [{source}]}}" for zone, source in
                         (("moved.test", "records"), ("old.test", "{secondary: {from: [10.9.0.250]}}")))
@@ -51,8 +56,8 @@ def test_four_machines():
         running = [subprocess.Popen(host.inside("sh", "-c", f"hivemind join - {more}"), stdin=subprocess.PIPE,
                                     stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
                    for host, more in zip(others, ("", "", "| head -c 1"))]
-        for process in running:
-            process.stdin.write((offered if process is running[0] else token) + "\n")
+        for process, own in zip(running, tokens):
+            process.stdin.write(own + "\n")
             process.stdin.close()
         for host, process in zip(others, running):
             said = process.stdout.read()
@@ -140,13 +145,12 @@ def test_founder_without_data():
         for host in hosts:
             install(host)
         hosts[0].run("hivemind init")
-        token = hosts[0].run("hivemind token create --uses 2").stdout.strip()
         for host in hosts[1:]:
-            host.run(f"hivemind join {token}")
+            host.run(f"hivemind join {new_token(hosts[0])}")
         until("all three vote", lambda: read(hosts[1], "status")["details"].get("control.voters") == "3")
         hosts[0].run("systemctl stop hivemind; rm -r /var/lib/hivemind/*; systemctl start hivemind")
         assert "`hivemind join TOKEN` here" in hosts[0].run("hivemind status", check=False).stdout
-        token = hosts[1].run("hivemind token create").stdout.strip()
+        token = new_token(hosts[1], "--name m1")
         assert "conf.d/join.yaml <==" in hosts[0].run(f"hivemind join --dry-run {token}").stdout
         hosts[0].run("mkdir /etc/hivemind/hivemind.d")  # the node reads that instead
         assert "hivemind.d/join.yaml <==" in hosts[0].run(f"hivemind join --dry-run {token}").stdout
@@ -172,7 +176,7 @@ def test_founder_without_data():
                      "sed -i 's/\"10.9.0.[0-9]*\"/\"10.9.0.99\"/' /etc/hivemind/hivemind.yaml; systemctl start hivemind")
         assert "no node listed under `join` has responded" in hosts[2].run("hivemind status", check=False).stdout
         # So it does after a run that has failed before it wrote them.
-        token = hosts[0].run("hivemind token create --uses 2").stdout.strip()
+        token = new_token(hosts[0], "--name m3")
         assert "does not have role" in hosts[2].run(f"hivemind join --role host,vip {token}", check=False).stderr
         print(hosts[2].run(f"hivemind join {token}").stdout)
         until("it is a member", lambda: len(read(hosts[0], "members --all")["members"]) == 3)
@@ -272,7 +276,7 @@ def test_moved():
             third.run("hivemind revoke m2-nginx")
             said = second.run("hivemind init", check=False)
             assert "revoked" in said.stderr, said
-            third.run("hivemind revoke --undo m2-nginx")
+            second.run(f"hivemind join {new_token(third)}")
             until("it is back, and leaves once more", lambda: second.run(leave, check=False).returncode == 0, 60)
             assert "still a member" not in second.run("hivemind leave").stderr
             until("its node has ended", lambda: second.run("systemctl is-active hivemind", check=False).stdout == "inactive\n")
@@ -401,7 +405,7 @@ def test_nginx_comes_later():
         assert "Install nginx" not in said and "NAME.corp.test" in said, said
         command = re.search(r"reverse proxy: .*\n +(.*)", said)[1]
         said = second.run(command, check=False, timeout=30).stderr  # its node may not let an nginx in
-        first.run(re.search("`(hivemind allow m2-nginx nginx)`", said)[1])
+        first.run(re.search("`(hivemind allow m2 nginx)`", said)[1])
         assert "--vhost web.corp.test" in second.run(command).stdout
         assert r"corp\.test" in second.run("nginx -T").stdout
         assert "m2-nginx" in [m["name"] for m in read(first, "members --all")["members"]]
@@ -419,25 +423,6 @@ def test_nginx_comes_later():
         assert r"corp\.test" in second.run("nginx -T").stdout
 
 
-def test_an_nginx_that_is_away_is_listed():
-    """It may be that of the revoked machine, under another name."""
-    with contextlib.ExitStack() as stack:
-        first, host, proxy = (stack.enter_context(machine.Machine(f"m{i}", f"10.9.0.{i}")) for i in (1, 2, 3))
-        install(first)
-        install(host)
-        install(proxy, "nginx")
-        first.run("hivemind init")
-        for one, role in (host, "host"), (proxy, "nginx"):
-            one.run("hivemind join " + first.run(f"hivemind token create --roles {role}").stdout)
-        key = read(proxy, "status")["details"]["node_key"]
-        proxy.run("hivemind leave")
-        assert key not in first.run("hivemind allow").stdout
-        assert "keys that have had role nginx" in first.run("hivemind revoke m2").stdout
-        assert f"hivemind revoke {key}" in first.run("hivemind allow").stdout
-        first.run(f"hivemind allow --undo {key} nginx")  # its tokens and what it knows outlast the role
-        assert f"hivemind revoke {key}" in first.run("hivemind allow").stdout
-
-
 def test_a_repeated_join_adds_no_nginx():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first)
@@ -453,7 +438,8 @@ def test_a_repeated_join_adds_no_nginx():
         assert "did not finish" in second.run("hivemind join --role nginx", check=False).stderr
         assert "nginx are running" in second.run("rm /etc/nginx/conf.d/bad.conf; hivemind join").stdout
         first.run("hivemind revoke m2-nginx")
-        until("it knows", lambda: "only its nginx" in second.run(join, check=False).stderr, 60)
+        until("nginx has a new key", lambda: second.run(join, check=False).returncode == 0
+              and "m2-nginx" in first.run("hivemind members --all").stdout, 60)
         second.run("rm /etc/nginx/*/80-hivemind.conf /etc/nginx/conf.d/hivemind.conf /etc/hivemind/*.d/nginx.yaml; "
                    "systemctl restart nginx hivemind")
         assert "nothing to change" in second.run(join).stdout
@@ -463,14 +449,15 @@ def test_no_vip_for_an_nginx_that_waits():
     with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("m2", "10.9.0.2") as second:
         install(first, "nginx")
         install(second, "nginx")
-        first.run("hivemind init --roles control,dns,host,nginx,vip; hivemind allow --all vip; hivemind vip add 10.9.0.100 --service nginx-sites")
+        first.run("hivemind init --roles control,dns,host,nginx,vip; hivemind vip add 10.9.0.100 --service nginx-sites")
         second.run("hivemind join --role host " + first.run("hivemind token create").stdout)
+        first.run("hivemind allow m2 vip")
         second.run("hivemind role add vip")
-        assert "hivemind allow m2-nginx nginx" in second.run("hivemind init --roles nginx", check=False, timeout=30).stderr
+        assert "hivemind allow m2 nginx" in second.run("hivemind init --roles nginx", check=False, timeout=30).stderr
         until("it passes its check", lambda: re.search("m2 .*passing", first.run("hivemind services nginx-sites").stdout))
         said = first.run("hivemind vip move 10.9.0.100 m2", check=False).stderr
-        assert "nginx on that host is not a cluster member" in said and "`hivemind allow`" in said, said
-        first.run("hivemind allow m2-nginx nginx")
+        assert "nginx on that host is not a cluster member" in said, said
+        first.run("hivemind allow m2 nginx")
         until("it moves", lambda: first.run("hivemind vip move 10.9.0.100 m2", check=False).returncode == 0)
         # Its holder gives nginx up, and the other nginx cannot take it.
         first.run("hivemind drain")
@@ -490,8 +477,9 @@ def test_the_vip_of_a_revoked_nginx():
 
         install(first, "nginx")
         install(second, "nginx")
-        first.run("hivemind init --zone corp.test; hivemind role add vip; hivemind allow --all vip")
+        first.run("hivemind init --zone corp.test; hivemind role add vip")
         second.run("hivemind join --role host --role nginx " + first.run("hivemind token create").stdout)
+        first.run("hivemind allow m2 vip")
         second.run("hivemind role add vip")
         first.run("hivemind announce shop 80 --vhost shop.corp.test")
         until("it is added", lambda: first.run("hivemind vip add 10.9.0.100 --sites", check=False).returncode == 0)
@@ -500,7 +488,8 @@ def test_the_vip_of_a_revoked_nginx():
         first.run("hivemind role remove vip; hivemind revoke m2-nginx")
         leads_to("10.9.0.1")
         tells("nginx on m2 is not a cluster member")
-        first.run("hivemind revoke --undo m2-nginx")
+        until("nginx has a new key", lambda: second.run(f"hivemind join {new_token(first)}", check=False).returncode == 0
+              and "m2-nginx" in first.run("hivemind members --all").stdout, 60)
         leads_to("10.9.0.100")
         first.run("hivemind role add vip; hivemind revoke m2-nginx")
         until("m1 takes it", lambda: "10.9.0.100" in first.run("ip addr").stdout)
@@ -524,9 +513,8 @@ def test_a_lost_control_node_is_replaced():
         for host in (first, lost, third, fourth):
             install(host)
         first.run("hivemind init --zone corp.test")
-        token = first.run("hivemind token create --uses 3").stdout.strip()
         for host in (lost, third):
-            host.run(f"hivemind join {token}")
+            host.run(f"hivemind join {new_token(first)}")
         until("all three vote", lambda: len(voters(first)) == 3)
         for words, said in {"add vip dc": "nothing was changed: /etc/hivemind/hivemind.yaml:9:1: role dc needs key: write dc: ",
                             "add vap": "nothing was changed: /etc/hivemind/conf.d/roles.yaml:2:9: unknown role 'vap': did you mean 'vip'?",
@@ -561,7 +549,7 @@ def test_a_lost_control_node_is_replaced():
         first.run("hivemind forget m2")
         until("its services are not missed", lambda: "old" not in first.run("hivemind services 2>&1").stdout)
         done = first.run("hivemind token create --like m5", check=False)
-        assert done.returncode == 3 and "does not know any more which roles m5 had" in done.stderr, done
+        assert done.returncode == 3 and "cannot find the roles of m5" in done.stderr, done
         said = fourth.run(f"hivemind join {first.run('hivemind token create --like m2').stdout}").stdout
         assert "control, dns, host, http and vip are running" in said, said
         assert "CAP_NET_ADMIN" in fourth.run("systemctl show -p AmbientCapabilities hivemind").stdout.upper()
@@ -644,7 +632,7 @@ def test_life_of_keys():
         second.run(f"hivemind join --no-control {token()} && hivemind announce web 8080")
         said = second.run("stat -c '%U %a' /var/lib/hivemind/m2/node.key /var/lib/nginx/hivemind/node/node.key").stdout
         assert said == "hivemind 600\nhivemind-nginx 600\n", said
-        assert "skipping the token's role nginx" in third.run(f"hivemind join {token(second)}").stderr
+        assert "skipping the token's role nginx" in third.run(f"hivemind join {token(first, '--roles dns,host,nginx')}").stderr
         everybody = ["m1", "m1-nginx", "m2", "m2-nginx", "m3"]
         assert names() == everybody
 
@@ -655,10 +643,8 @@ def test_life_of_keys():
         assert "restarted the node: healthy" in first.run("hivemind role add store").stdout
 
         second.run("systemctl stop hivemind; rm /var/lib/hivemind/m2/node.key; systemctl start --no-block hivemind")
-        await_verdict(second, "hivemind allow m2")
-        assert "hivemind allow m2" in second.run("hivemind join", check=False, timeout=20).stderr
-        second.run(f"hivemind join {token()}")
-        assert "No node waits" in first.run("hivemind allow").stdout
+        await_verdict(second, "token create --name m2")
+        second.run(f"hivemind join {token()}", timeout=120)
         assert "web" in first.run("hivemind services").stdout
 
         # Root follows no link of the node's user.
@@ -666,13 +652,10 @@ def test_life_of_keys():
         assert "node.key: Too many levels" in third.run(f"hivemind join {token()}", check=False).stderr
         third.run("mv /root/node.key /var/lib/hivemind/m3; hivemind join")
 
-        said = first.run("hivemind revoke m2", check=False).stderr  # the lost key had this name, too
-        first.run(re.search("several keys have had this name: `(.*?)`", said)[1])
         first.run("hivemind revoke m2")
         await_verdict(second, "has revoked")
-        again = token()
-        assert "hivemind join --move TOKEN" in second.run(f"hivemind join {again}", check=False).stderr
-        second.run(f"hivemind join --move --no-control {again} && hivemind announce web 8080")
+        second.run(f"hivemind join {token()}")  # it gets new keys, and keeps its data
+        until("its service is back", lambda: "web" in first.run("hivemind services").stdout)
         assert names() == everybody
 
         first.run("hivemind control backup /root/backup; systemctl stop hivemind; rm -r /var/lib/hivemind/m1")
@@ -700,13 +683,15 @@ def test_new_keys_under_a_chosen_name():
         first.run("hivemind init")
 
         def join(options=""):
-            said = second.run(f"hivemind join {options} " + first.run("hivemind token create --roles host").stdout).stdout
-            assert ("copy dns-keys" in said) == (options == "--move"), said
+            second.run(f"hivemind join {options} {new_token(first, '--roles host')}", timeout=120)
             assert sorted(m["name"] for m in read(first, "members --all")["members"]) == ["db1", "m1"]
 
         join("--name db1")
         first.run("hivemind revoke db1")
         until("it knows", lambda: "has revoked" in second.run("hivemind status", check=False).stdout, 30)
+        join()
+        first.run("hivemind revoke db1")
+        until("it knows again", lambda: "has revoked" in second.run("hivemind status", check=False).stdout, 30)
         join("--move")
         second.run("rm /var/lib/hivemind/db1/node.key")
         assert "node.key is missing" in second.run("hivemind doctor", check=False).stdout
@@ -718,6 +703,19 @@ def test_new_keys_under_a_chosen_name():
         for _ in range(2):
             assert second.run(unanswered, check=False).returncode != 0
         join()
+
+
+def test_a_rebuilt_machine_waits_for_its_predecessor():
+    with machine.Machine("m1", "10.9.0.1") as first, machine.Machine("web", "10.9.0.2") as old:
+        install(first)
+        install(old)
+        first.run("hivemind init")
+        old.run(f"hivemind join {new_token(first, '--roles host')}")
+        with machine.Machine("web", "10.9.0.3") as rebuilt:
+            install(rebuilt)
+            old.run("systemctl stop hivemind")
+            said = rebuilt.run(f"hivemind join {new_token(first, '--roles host')}", timeout=120).stderr
+            assert "Waiting up to" in said and "10.9.0.3" in first.run("hivemind members --all").stdout, said
 
 
 def test_stopped_nodes():
@@ -762,30 +760,23 @@ def test_stopped_nodes():
         for one, role in (host, "host"), (proxy, "nginx"):
             join = f"hivemind join --role {role} {token()}"
             assert "\n  systemctl start" in one.run(join + " --move", check=False).stderr
-            assert "has revoked the key" in one.run(join, check=False).stderr
-            one.run(join + " --move")
+            assert "was revoked" in one.run(join, check=False).stderr
+            one.run("systemctl start --no-block " + ("hivemind" if one is host else "nginx"))
+            until("it knows", lambda one=one: "has revoked" in one.run("hivemind status", check=False).stdout, 30)
+            one.run(join)
         check_members()
 
-        # A copy of the proxy is refused before it takes the use.
-        with machine.Machine("m4", "10.9.0.4") as copy:
-            install(copy, "nginx")
-            proxy.run("tar cf /root/copy.tar /etc/hivemind /etc/nginx /var/lib/nginx/hivemind/node/node.key /var/lib/nginx/hivemind/node/identity")
-            copy.put(proxy.root / "root/copy.tar", "/root/copy.tar")
-            assert "is a clone of that node" in copy.run(f"tar xf /root/copy.tar -C /; hivemind join {token()}", check=False).stderr
-            assert "--move --name g" in copy.run(f"hivemind join --name g {token()}", check=False).stderr
-            # An image with the key alone is let in, and its address does not hide the proxy from `revoke`.
-            copy.run(f"rm /var/lib/nginx/hivemind/node/identity; hivemind join --name g {token()} && hivemind leave")
         proxy.run(f"hivemind join --role host,nginx {token()}")
         said = first.run("hivemind revoke edge").stdout
-        assert "edge-nginx at 10.9.0.3 is out" in said, said
+        assert "Revoked edge, edge-nginx." in said, said
         proxy.run("systemctl disable --now hivemind")
 
         # Only nginx's key is left of an earlier installation, then also a daemon's. The token ends with the machine.
         for left in "true", "mkdir -p /var/lib/hivemind/m3; hivemind keygen -o /var/lib/hivemind/m3/node.key":
             proxy.run("hivemind leave; systemctl stop nginx; rm -r /etc/hivemind /etc/nginx/*/80-hivemind.conf "
                       f"/etc/nginx/conf.d/hivemind.conf && {left}")
-            proxy.run("hivemind join " + first.run("hivemind token create --roles nginx --uses 9").stdout)
-        assert first.run("hivemind revoke m3-nginx").stdout.count("by which it came, has ended") == 2
+            proxy.run(f"hivemind join {new_token(first, '--roles nginx --uses 9')}")
+            assert "Also revoked its token" in first.run("hivemind revoke m3-nginx").stdout
 
 
 def test_nginx_alone():

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""A key for each node, as operators meet it: allow, revoke, control secure, lost keys, images, letters."""
+"""A key for each node, as operators meet it: lost keys, revoked voters, restores and control certificates."""
 
 import concurrent.futures
 import contextlib
@@ -11,154 +11,14 @@ import signal
 import subprocess
 import sys
 
-from cluster import BUILD, HIVEMIND, free_ports, hivemind, main, until
-from secure import (Secure, allow_what_it_says, done, is_served, refused, roles_of, said, set_roles,
+from cluster import BUILD, HIVEMIND, hivemind, main, until
+from secure import (Secure, allow_what_it_says, done, is_served, refused, said, set_roles,
                     voters)
 
 sys.path.append(str(pathlib.Path(__file__).resolve().parents[1] / "bench"))
 import commands
 
 WEB = "services: [{name: web, port: 8080}]\n"
-
-
-def test_roles_wait():
-    with Secure() as cluster:
-        c1 = cluster.found()
-        dns = cluster.admit("d1", "dns")
-        host = cluster.node("h1", "host", WEB, join="d1").start()
-        until("it is listed", lambda: "hivemind allow h1 host " in done(c1, "allow"))
-        assert c1.members() == ["c1", "d1"]
-        assert "such as c1" in refused(dns, "allow", "h1", "host")
-        assert "no node h2" in refused(c1, "allow", "h2", "host")
-        assert "h1 at 127.0.0.1 may have: host" in done(c1, "allow", host.facts()["id"][:8], "host")
-        until("it serves", lambda: is_served(dns, "web"))
-
-        # A file that was edited stops nothing, also with role control.
-        set_roles(host, "host, store, control")
-        until("it says so", lambda: "hivemind allow h1 store control" in said(host))
-        until("it is listed", lambda: "hivemind allow h1 store control " in done(c1, "allow"))
-        done(host, "announce", "shop", "8081")
-        assert roles_of(c1, "h1") == ["host"] and is_served(dns, "shop")
-        assert "by its name" in refused(c1, "allow", "--all", "control")
-        done(c1, "allow", "--all", "store")
-        until("it has one", lambda: roles_of(c1, "h1") == ["host", "store"])
-        done(c1, "allow", "--all", "--undo", "store")
-        before = host.facts()["id"]
-        allow_what_it_says(c1, host)
-        until("it has the log", lambda: host.leader() == "c1" and host.is_healthy())
-        assert host.facts()["id"] == before and is_served(dns, "shop")
-
-        # A control node takes any role; another one that gives a role up has to be allowed it again.
-        set_roles(c1, "control, host")
-        until("it has it", lambda: roles_of(c1, "c1") == ["control", "host"])
-        other = cluster.admit("h2", "host, store")
-        set_roles(other, "host")
-        until("it is given up", lambda: roles_of(c1, "h2") == ["host"])
-        set_roles(other, "host, store")
-        until("it waits again", lambda: "hivemind allow h2 store" in said(other))
-
-
-def test_doctor_names_who_waits():
-    with Secure() as cluster:
-        c1 = cluster.found()
-        c2 = cluster.admit("c2", "control")
-
-        def told(node):
-            return " ".join(hivemind("doctor", "-c", node.file).stdout.split())
-
-        assert "hivemind allow" not in told(c1)
-        cluster.node("control", "host").start()
-        until("it is named", lambda: "wait for `hivemind allow`: control;" in told(c2))
-        assert "another machine" in told(c2)
-        c3 = cluster.node("c3", "control").start()
-        until("it is named", lambda: "c3" in told(c1))
-        assert "another machine" not in told(c1), told(c1)
-
-        allow_what_it_says(c1, c3)
-        until("all vote", lambda: len(voters(c1)) == 3)
-        done(c3, "leave")
-        until("two vote", lambda: "only 2 voters" in told(c1))
-        cluster.node("c4", "control").start()
-        until("it is named", lambda: "Allow the waiting node c4" in told(c1))
-        assert "token create" not in told(c1), told(c1)
-        host = cluster.admit("h1", "host")
-        set_roles(host, "host, control")
-        until("it waits", lambda: "hivemind allow h1 control" in said(host))
-        assert "hivemind allow h1 control" in told(host) and "another machine" not in told(host), told(host)
-
-
-def test_revoke_names_control_nodes_that_miss_it():
-    with Secure() as cluster:
-        c1 = cluster.found()
-        cluster.admit("c2", "control").kill()
-        until("it is gone", lambda: "c2" not in c1.members())
-        cluster.admit("c3", "control")
-        assert "c2 at 127.0.0.1 may be a control node, is away" in done(c1, "revoke c3")
-
-
-def test_misspelt_roles():
-    with Secure() as cluster:
-        c1 = cluster.found()
-        cluster.admit("h1", "host")
-        for words in ("h1", "host"), ("--all",), ("--all", "--undo"):
-            assert "did you mean 'store'?" in refused(c1, "allow", *words, "stroe")
-        assert "--force" in refused(c1, "allow", "h1", "billing")
-        done(c1, "allow", "--all", "autoscaler", "dns", "lite", "nginx", "state")
-        done(c1, "allow", "--all", "--force", "billing")
-        made = c1.ask("token create", "--roles", "host,stroe")  # the new machine may have more modules
-        assert made.returncode == 0 and "did you mean 'store'?" in made.stderr, made
-        assert "no module" not in c1.ask("token create", "--roles", "control,dns,host,nginx").stderr
-
-        # A copy of the program finds no modules, and takes the role that a node waits for.
-        bare = [shutil.copy(BUILD / "bin/hivemind", cluster.dir), "allow", "--socket", c1.socket, "h2", "store"]
-        assert "no module here has role store" in subprocess.run(bare, capture_output=True, text=True, check=False).stderr
-        cluster.node("h2", "store").start()
-        until("it is allowed", lambda: subprocess.run(bare, capture_output=True, check=False).returncode == 0)
-
-
-def test_role_that_waits_beside_its_former_state():
-    with Secure() as cluster:
-        c1 = cluster.found()
-        host = cluster.admit("h1", "host, store")
-        set_roles(host, "host")
-        until("it is given up", lambda: roles_of(c1, "h1") == ["host"])
-        set_roles(host, "host, store")
-        allow_what_it_says(c1, host)
-        until("it has it", host.is_healthy)
-
-
-def test_token_in_the_configuration():
-    """A container without a lasting disk has a new key at each start."""
-    with Secure() as cluster:
-        c1 = cluster.found()
-        token = c1.data.parent / "token"
-        box = cluster.node("box", "host", f"token_file: {token}\n")
-        assert "`token_file`: No such file" in hivemind("run", "-c", box.file).stderr
-        for uses in ("1", "2"):
-            token.write_text(done(c1, "token create", "--uses", uses, "--roles", "host"))
-            until("it is let in", box.start().is_healthy)
-            box.stop()
-            kept = token.rename(cluster.dir / "kept")
-            until("a member needs no token", box.start().is_healthy)
-            box.stop()
-            token.touch(0o600)
-            until("nor does it mind an empty file", box.start().is_healthy)
-            box.stop()
-            kept.rename(token)
-            assert ("by which it came, has ended" in done(c1, "revoke", "box")) == (uses == "2")
-            shutil.rmtree(box.data)
-        box.start()  # with the token that it has kept, and a new key
-        until("doctor says why not", lambda: "`hivemind allow` prints" in hivemind("doctor", "-c", box.file).stdout)
-        assert "was revoked" in said(box)
-
-        twin = cluster.node("twin", "host")
-        twin.data.mkdir(mode=0o700)
-        shutil.copy(box.data / "node.key", twin.data)
-        allow_what_it_says(c1, box)
-        until("it is in", box.is_healthy)
-        until("both are in", twin.start().is_healthy)
-        told = hivemind("doctor", "-c", c1.file).stdout
-        assert "box, twin have one key" in told or "twin, box have one key" in told, told
 
 
 def test_many_writes_of_a_host_at_once():
@@ -189,46 +49,6 @@ def test_nobody_reads_the_session_of_another():
         assert "paid 2" in done(control, "log read", "audit")
 
 
-def test_revoke():
-    with Secure() as cluster:
-        c1 = cluster.found()
-        c2, dns = cluster.admit("c2", "control"), cluster.admit("d1", "dns")
-        host = cluster.admit("h1", "host", WEB)
-        assert "lacks role dns" in refused(host, "token create", "--roles", "dns")
-        done(host, "token create")
-        until("it serves", lambda: is_served(dns, "web"))
-        assert "switch that machine off" in refused(c2, "revoke", "c1")
-        assert "no node h9" in refused(c2, "revoke", "h9")
-        told = done(c2, "revoke", "h1")
-        assert "h1 at 127.0.0.1 is out" in told and "tokens that it made have ended" in told, told
-        assert "revoked" in done(c1, "token list")
-        until("it is not served", lambda: not is_served(dns, "web"))
-        until("it knows why", lambda: "hivemind revoke --undo h1" in said(host))
-
-        told = refused(host, "announce", "shop", "8081", "--timeout", "1s")
-        assert "hivemind revoke --undo h1" in told and "quorum" not in told and "not served yet" not in told, told
-        told = hivemind("doctor", "-c", host.file).stdout
-        assert "has revoked" in told and "\n    hivemind join --move -" in told, told
-
-        # Neither a new id nor a new name helps its key.
-        host.stop()
-        saved = host.data.with_name("saved")
-        shutil.copytree(host.data, saved)
-        (host.data / "identity").unlink()
-        host.file.write_text(host.text.replace("name: h1", "name: h7"))
-        host.start()
-        until("it knows why", lambda: "hivemind revoke --undo 0" in said(host))
-        assert f"--undo {host.facts()['node_key']}`" in said(host)
-        assert "no node h7" in refused(c1, "allow", "h7", "host")
-        host.stop()
-        shutil.rmtree(host.data)
-        saved.rename(host.data)
-        host.file.write_text(host.text)
-        host.start()
-        assert "h1 at 127.0.0.1 may join again" in done(c1, "revoke", "--undo", "h1")
-        until("it serves", lambda: is_served(dns, "web"))
-
-
 def test_revoked_host_reports_no_commit():
     """No command on a revoked host reports a commit, whether or not the command changes anything."""
     with Secure() as cluster:
@@ -237,16 +57,12 @@ def test_revoked_host_reports_no_commit():
         wiki = ("announce", "wiki", "8082", "--vhost", "wiki.home.arpa", "--internal")
         until("the internal site is committed", lambda: host.ask(*wiki).returncode == 0)
         done(c1, "revoke", "h1")
-        until("the host reports its revocation", lambda: "hivemind revoke --undo h1" in said(host), 70)
+        until("the host reports its revocation", lambda: "has revoked" in said(host), 70)
         unchanged = (wiki, ("announce", "web", "8080"), ("undrain",))
         changing = (("announce", "api", "8081"), ("drain", "web"), ("withdraw", "api"), ("drain",))
         for command in unchanged + changing:
             result = host.ask(*command, "--timeout", "300ms")
             assert result.returncode == 5 and "committed (log index" not in result.stdout, result
-
-        done(c1, "revoke", "--undo", "h1")
-        until("the host commits again", lambda: "committed (log index" in host.ask("announce", "shop", "8083").stdout, 70)
-        assert "shop:8083" in done(c1, "events")
 
 
 def test_nobody_is_told_to_start_a_revoked_voter():
@@ -273,57 +89,12 @@ def test_a_revoked_voter_registers_no_name():
         c2, _ = cluster.admit("c2", "control, names"), cluster.admit("c3", "control")
         until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
         until("names work", lambda: c2.ask("names register", "a", "--owner", "x").returncode == 0)
-        done(c1, "revoke", "c2")
-        until("it knows why", lambda: "hivemind revoke --undo" in said(c2))
+        done(c1, "revoke", "c2", "--yes")
+        until("it knows why", lambda: "has revoked" in said(c2))
         assert "has not admitted node c2" in refused(c2, "names register", "b", "--owner", "x")
-        done(c1, "revoke", "--undo", "c2")
-        until("names work again", lambda: c2.ask("names register", "b", "--owner", "y").returncode == 0, 40)
 
 
-def test_secure():
-    with Secure() as cluster:
-        c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
-        others = [cluster.node(*what).start() for what in (("d1", "dns"), ("h1", "host", WEB), ("h2", "host"))]
-        dns, host, silent = others
-        until("all are in", lambda: all(node.is_healthy() for node in (c1, *others)))
-        assert "hivemind control secure" in refused(c1, "revoke", "h1")
-        before = host.facts()["id"]
-        silent.stop()
-        assert "1 of 4 members would be put out: h2 does not answer" in done(c1, "control secure")
-        assert c1.facts()["secure"] == "no"
-        assert "h2 is put out" in done(c1, "control secure", "--now")
-        until("all know", lambda: all(node.facts()["secure"] == "yes" for node in (c1, dns, host)))
-        assert "already" in done(c1, "control secure", "--now")
-        for node in dns, host, c1:
-            node.stop()
-            until("it is back", node.start().is_healthy)
-        done(host, "announce", "shop", "8081")
-        assert is_served(dns, "shop") and host.facts()["id"] == before
-        allow_what_it_says(c1, silent.start())
-        until("it is in", silent.is_healthy)
-
-
-def test_a_host_has_missed_secure_and_the_new_control_node():
-    with Secure() as cluster:
-        c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
-        c2 = cluster.node("c2", "control")
-        host = cluster.node("h1", "host")
-        until("it is in", host.start().is_healthy)
-        host.stop()
-        host.file.write_text(host.text.replace(f":{c1.port}'", f":{c2.port}'"))
-        until("it has found the node that it knew", host.start().is_healthy)
-        host.signal(signal.SIGSTOP)
-        until("it has failed", lambda: c1.members() == ["c1"], 60)
-        until("the next one is in", c2.start().is_healthy)
-        until("the first one has left", lambda: c1.ask("leave").returncode == 0)
-        until("it is secure", lambda: c2.ask("control secure", "--now").returncode == 0)
-        host.signal(signal.SIGCONT)
-        until("it says that it waits", lambda: "hivemind allow h1 host" in said(host), 120)
-        allow_what_it_says(c2, host)
-        until("it is back", host.is_healthy)
-
-
-def test_a_node_of_an_open_cluster_loses_its_key():
+def test_a_node_with_a_named_token_loses_its_key():
     """A node id is derived from the node key, so the node joins again under a new id."""
     with Secure() as cluster:
         c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
@@ -336,18 +107,6 @@ def test_a_node_of_an_open_cluster_loses_its_key():
         facts = host.facts()
         assert facts["id"] != before and facts["id"][8:] == facts["node_key"][8:]
         assert c1.members() == ["c1", "h1"]
-
-
-def test_secure_after_one_that_was_interrupted():
-    with Secure() as cluster:
-        c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
-        host = cluster.node("h1", "host").start()
-        until("it is in", host.is_healthy)
-        host.stop()
-        with contextlib.suppress(subprocess.TimeoutExpired):  # the leader waits 3 s for the host
-            subprocess.run([c1.program, "control", "secure", "--socket", c1.socket], timeout=2, check=False)
-        until("it is back", host.start().is_healthy)
-        assert "with 2 of its 2 members" in done(c1, "control secure", "--now")
 
 
 def refuses_to_start_without_key(node, reason):
@@ -373,7 +132,7 @@ def test_the_only_copy_of_the_names_outlasts_a_lost_key():
         assert c2.logged("move journal-* and snapshot-* out of the data directory")
         for path in (c2.data / "node.key", *c2.data.glob("journal-*"), *c2.data.glob("snapshot-*")):
             path.unlink()
-        allow_what_it_says(c1, c2.start())
+        c2.start()
         until("it votes again", lambda: c2.is_healthy() and voters(c1) == ["c1", "c2", "c3"])
 
 
@@ -393,45 +152,6 @@ def test_a_voter_that_a_log_needs_keeps_its_data_without_its_key():
         until("the log goes on", lambda: c1.ask("log append a second").returncode == 0)
 
 
-def test_a_copy_of_a_key_hides_no_nginx():
-    with Secure() as cluster:
-        c1 = cluster.found()
-
-        def start_copy(original, name, host):
-            copy = cluster.add(name, free_ports(1)[0], "host", f"join: ['127.0.0.1:{c1.port}']\n", host=host)
-            copy.data.mkdir(mode=0o700)
-            shutil.copy(original.data / "node.key", copy.data)
-            until(f"{name} is in", copy.start().is_healthy)
-
-        _, host, _, old = [cluster.admit(name, "host") for name in ("h1-nginx", "h1", "h2", "old")]
-        start_copy(host, "z", "127.0.0.3")
-        assert "h1-nginx at 127.0.0.1 is out" in done(c1, "revoke h1")
-        start_copy(old, "h2-nginx", "127.0.0.4")
-        assert f"its nginx: `hivemind revoke {old.facts()['node_key']}`" in done(c1, "revoke h2")
-        nginx = cluster.admit("h3-nginx", "host")
-        for node in old, cluster.nodes["h2-nginx"]:
-            done(node, "leave")
-        start_copy(old, "h3", "127.0.0.5")
-        assert nginx.facts()["node_key"] in done(c1, "revoke", cluster.nodes["h3"].facts()["node_key"])
-
-
-def test_revoke_says_what_it_leaves_as_it_is():
-    with Secure() as cluster:
-        c1, backup = cluster.found(), cluster.dir / "backup"
-        nginx, host, _ = [cluster.admit(name, "host") for name in ("h1-nginx", "h1", "c1-nginx")]
-        assert "such as c1" not in refused(host, "revoke c1")
-        assert "h1-nginx at 127.0.0.1 is out" in done(c1, "revoke h1")
-        assert f"--undo {nginx.facts()['node_key']}" in done(c1, "revoke --undo", host.facts()["node_key"])
-        done(c1, "control backup", str(backup))
-        shutil.copy(c1.data / "node.key", cluster.dir)
-        c1.stop()
-        other = cluster.node("c4", "control", join=None)
-        subprocess.run([HIVEMIND, "control", "restore", backup, "-c", other.file, "--yes"], capture_output=True, check=True)
-        until("it is restored", other.start().is_healthy)
-        result = other.ask("revoke c1")
-        assert "the restored node has its key" in result.stdout, result
-
-
 def test_key_files():
     with Secure() as cluster:
         c1 = cluster.found()
@@ -444,16 +164,6 @@ def test_key_files():
         until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
         assert (host.data / "node.key").stat().st_mode & 0o077 == 0
 
-        # An image: the copy is let in, and one revocation ends both.
-        copy = cluster.node("h2", "host")
-        copy.data.mkdir()
-        shutil.copy(host.data / "node.key", copy.data)
-        until("it is in", copy.start().is_healthy)
-        told = done(c1, "revoke", "h2")
-        assert "h1 at" in told and "h2 at" in told, told
-        done(c1, "revoke", "--undo", "h2")
-        until("both are back", lambda: {"h1", "h2"} <= set(c1.members()))
-
         host.stop()
         (host.data / "node.key").write_text("what\n")
         assert host.start().wait() != 0 and host.logged("node.key in the data directory is corrupt")
@@ -464,14 +174,7 @@ def test_key_files():
             until("it is gone", lambda: node is host or node.name not in c1.members())
             (node.data / "node.key").unlink()
             node.start()
-            listed = until("it waits", lambda: [line for line in done(c2, "allow").splitlines()
-                                                if f" {node.name} " in line])[0]
-            words = listed.split("#")[0].split()[2:]
-            if node is host:  # its former self has stopped, and is still a member
-                assert "2 nodes say that they are h1" in refused(c2, "allow", *words)
-                words[0] = node.facts()["node_key"]
-            done(c2, "allow", *words)
-            until("it is in", node.is_healthy)
+            until("it is in", node.is_healthy, 60)
         until("it votes again", lambda: voters(c1) == ["c1", "c2", "c3"] and c3.leader())
 
 
@@ -552,7 +255,7 @@ def test_a_restore_spares_no_revoked_host():
             until("it is not served", lambda: not is_served(server, "web"), 5)
 
 
-def test_nodes_that_do_not_follow_a_restore_say_so():
+def test_nodes_that_follow_an_earlier_restore_are_reported():
     with Secure() as cluster:
         c1 = cluster.found()
         early = cluster.admit("h1", "host")
@@ -569,8 +272,8 @@ def test_nodes_that_do_not_follow_a_restore_say_so():
 
         restore()
         until("it follows", lambda: early.logged("control plane recovered") and early.is_healthy())
-        until("the other one says what to do", lambda: "hivemind join TOKEN" in said(late))
-        until("it is allowed", lambda: c1.ask("allow", "h2", "host").returncode == 0)
+        late.kill()
+        late.start()  # its offline token is still valid
         until("it is in", lambda: "h2" in c1.members() and late.is_healthy())
 
         # They stay with the first restore, which has the same epoch, until they are called over.
@@ -582,23 +285,7 @@ def test_nodes_that_do_not_follow_a_restore_say_so():
             until("it has come", lambda: early.ask("emit", "on", "--timeout", "1s").returncode == 0, 40)
 
 
-def test_a_restored_backup_has_a_member_as_revoked():
-    with Secure() as cluster:
-        c1, backup = cluster.found(), cluster.dir / "backup"
-        host = cluster.admit("h1", "host")
-        done(c1, "revoke", "h1")
-        done(c1, "control backup", str(backup))
-        done(c1, "revoke", "--undo", "h1")
-        until("it is back", lambda: "h1" in c1.members() and host.is_healthy())
-        c1.kill()
-        assert hivemind("control", "restore", backup, "-c", c1.file, "--yes", "--replace").returncode == 0
-        until("it is restored", c1.start().is_healthy)
-        word = until("it names the way back", lambda: re.search(r"hivemind revoke --undo (\w+)", said(host)))[1]
-        done(c1, "revoke", "--undo", word)
-        until("it is in", lambda: "h1" in c1.members() and host.is_healthy())
-
-
-def test_nodes_that_a_recovered_voter_never_knew_wait_there():
+def test_nodes_that_a_recovered_voter_never_knew_return_by_their_tokens():
     with Secure() as cluster:
         c1, c2, c3 = cluster.found(), cluster.admit("c2", "control"), cluster.admit("c3", "control")
         known = cluster.admit("h0", "host")
@@ -613,13 +300,8 @@ def test_nodes_that_a_recovered_voter_never_knew_wait_there():
         c2.kill()
         c3.start()
         until("it recovers", lambda: c3.ask("control recover", "--yes").returncode == 0)
-        for host in late:
-            until("it waits", lambda: f"allow {host.name} " in c3.ask("allow").stdout, 40)
-            until("it says so", lambda: "hivemind allow" in said(host))
         allow_what_it_says(c3, known)
-        for host in late:
-            done(c3, "allow", host.name, "host")
-        until("they are in", lambda: {"h1", "h2"} <= set(c3.members()) and all(host.is_healthy() for host in late))
+        until("they are in", lambda: {"h1", "h2"} <= set(c3.members()) and all(host.is_healthy() for host in late), 60)
 
 
 def test_restores_over_a_cluster_that_runs():
@@ -688,7 +370,7 @@ def test_voters_go_one_after_the_other():
         with concurrent.futures.ThreadPoolExecutor() as pool:
             leave = pool.submit(nodes[1].ask, "leave")
             until("it has left", lambda: "member left" in nodes[0].log.read_text())
-            done(nodes[0], "revoke", "c3")
+            done(nodes[0], "revoke", "c3", "--yes")
             assert leave.result().returncode == 0
         until("one is left", lambda: voters(nodes[0]) == ["c1"])
         done(nodes[0], "emit", "on")
@@ -699,10 +381,8 @@ def test_a_voter_that_revokes_itself_gets_the_answer():
         c1 = cluster.node("c1", "control", "control: {bootstrap: true}\n", join=None).start()
         nodes = [c1] + [cluster.node(name, "control").start() for name in ("c2", "c3")]
         until("all vote", lambda: voters(c1) == ["c1", "c2", "c3"])
-        done(c1, "control secure", "--now")
-        until("all know", lambda: all(node.facts()["secure"] == "yes" for node in nodes))
         follower = next(node for node in nodes if node.name != c1.facts()["control.leader"])
-        assert f"{follower.name} at 127.0.0.1 is out" in done(follower, "revoke", follower.name)
+        assert f"Revoked {follower.name}" in done(follower, "revoke", follower.name, "--yes")
         until("it knows", lambda: "has revoked" in said(follower))
         assert [node.facts().get("net.forged", "0") for node in nodes if node is not follower] == ["0", "0"]
 
@@ -749,19 +429,13 @@ def test_control_certificates():
         host.kill()
         last = c1
         for name in "c2", "c3":
-            new = cluster.admit(name, "control", join=last.name, by=last.name)
+            new = cluster.admit(name, "control", join=last.name)
             until("it leaves", lambda: last.ask("leave").returncode == 0)
             last.wait()
             until("it leads", lambda: new.leader() == name and new.is_healthy())
             last = new
         until("it is in", host.start().is_healthy)
         assert host.logged("control certificate accepted") and "h1" in last.members()
-
-        # A control node that has left has no role control when it returns.
-        c1.file.write_text(c1.text + f"join: ['127.0.0.1:{last.port}']\n")
-        c1.start()
-        allow_what_it_says(last, c1)
-        until("it has the log", lambda: c1.leader() == "c3" and c1.is_healthy())
         assert member.is_healthy()
 
 

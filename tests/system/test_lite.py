@@ -290,24 +290,30 @@ def test_devices_need_authorization():
             return Lite(cluster, name, "--join", f"127.0.0.1:{c1.port}", "--service",
                         f"{service}:80", device=secret * 32)
 
-        def waits(lite, name, service):
-            """Returns the arguments of the `allow` command that the lite client prints."""
-            found = until("it prints the command", lambda: re.search(rf"hivemind allow ({name} lite \w{{32}})", lite.log.read_text()))
+        def await_refusal(lite, name, service):
+            """Returns the arguments of the `allow` command that the client prints."""
+            pattern = rf"`hivemind allow ({name} lite \w{{32}})`"
+            words = until("it prints the command", lambda: re.search(pattern, lite.log.read_text()))[1].split()
             assert not is_served(dns, service)
-            return found[1].split()
+            return words
 
         with device("Cam", "1", "video") as first:
-            secure.done(c1, "allow", *waits(first, "Cam", "video"))
+            secure.done(c1, "allow", *await_refusal(first, "Cam", "video"))
             until("it is served", lambda: is_served(dns, "video"))
-            assert first.stop() == 0 and not first.said("could guess")
-        with device("Cam", "2", "other") as other:  # the name is free, but not for another key
-            waits(other, "Cam", "other")
+            assert first.stop() == 0
+        key_file = cluster.dir / "lite-keys" / ("1" * 32)
+        assert key_file.stat().st_mode & 0o777 == 0o600
+        with device("Cam", "2", "other") as other:  # the name is unused, but bound to the first key
+            await_refusal(other, "Cam", "other")
         with device("Cam", "1", "again") as first:
-            until("the permit has lasted", lambda: is_served(dns, "again"))
+            until("the authorization has lasted", lambda: is_served(dns, "again"))
             first.log.write_text("")
-            secure.done(c1, "revoke", "cam")
-            until("it is out", lambda: not is_served(dns, "again"))
-            waits(first, "Cam", "again")
+            assert "Revoked lite client cam" in secure.done(c1, "revoke", "cam")
+            until("it is removed", lambda: not is_served(dns, "again"))
+            await_refusal(first, "Cam", "again")
+        key_file.write_text("corrupt")
+        with device("Cam", "1", "again") as first:
+            assert first.process.wait(20) == 1 and first.said("--private-key") and key_file.read_text() == "corrupt"
 
         secure.done(c1, "allow", "--all", "lite")
         with device("lamp", "3", "light") as lamp:
@@ -315,8 +321,8 @@ def test_devices_need_authorization():
             secure.done(c1, "allow", "--all", "--undo", "lite")
             assert lamp.stop() == 0
         with device("lamp", "3", "glow"), device("fan", "4", "wind") as fan:
-            until("it has got a permit", lambda: is_served(dns, "glow"))
-            waits(fan, "fan", "wind")
+            until("the registered device stays authorized", lambda: is_served(dns, "glow"))
+            await_refusal(fan, "fan", "wind")
 
 
 def test_names_are_looked_up():

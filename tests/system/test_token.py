@@ -71,14 +71,18 @@ def test_any_member_gives_the_key():
             return
         cluster, net, machine = there
         host = cluster.nodes["h1"]
-        done = host.ask("token create", "--roles", "control,dns,host,http,names,store,vip,dc,nginx")
+        control = cluster.nodes["c1"]
+        done = control.ask("token create", "--roles", "control,dns,host,http,names,store,vip,dc,nginx")
         assert done.returncode == 2 and "at most 8 roles" in done.stderr, done
-        token = create(host, "--uses", "2")
-        assert token.endswith(f"@{net.places[1].address}") and len(token.split("@")[0]) == 58
+        assert "not a control node" in host.ask("token create").stderr
+        assert joined(machine, create(control), "new-0")["becomes_control"]
+        code, address = create(control, "--uses", "2").split("@")
+        assert address == net.places[0].address and len(code) == 58
+        token = f"{code}@{net.places[1].address}"
         told = joined(machine, token, "new-1")
         assert told["key_id"] == cluster.key_id, told
         assert told["controls"] == [f"{net.places[0].address}:{PORT}"] and told["control_total"] == 1
-        assert told["zones"] == ["home.arpa"] and told["becomes_control"], told
+        assert told["zones"] == ["home.arpa"] and not told["becomes_control"], told
         assert told["seen"].startswith(machine.address), told
         assert joined(machine, token, "new-1") == told, "the answer may have been lost"
         assert not joined(machine, token, "new-2", "--no-control")["becomes_control"]
@@ -87,15 +91,15 @@ def test_any_member_gives_the_key():
         assert done.returncode != 0 and "is used up" in done.stderr, done
         assert host.log.read_text().count("is used up") == 1, "whoever has the token can ask as often as he likes"
         listed = host.json("token list")
-        assert [(t["state"], t["used"], sorted(t["joined"])) for t in listed] == \
+        assert [(t["state"], t["used"], sorted(t["joined"])) for t in listed if t["uses"] == 2] == \
             [("used up", 2, ["new-1", "new-2"])], listed
 
-        assert "leave one out" in host.ask("token create", "--roles", "host", "--like", "c1").stderr
-        token = create(host)
-        refused(machine, token, "c1", "--name gives this machine another one")
-        valid = [t["id"] for t in host.json("token list") if t["state"] == "valid"]
-        assert len(valid) == 1 and host.ask("token revoke", valid[0]).returncode == 0
-        refused(machine, token, "new-3", "was revoked")
+        assert "cannot combine" in control.ask("token create", "--roles", "host", "--like", "c1").stderr
+        made = control.json("token create", "--roles", "host")
+        token = made["token"]
+        refused(machine, token, "c1", "Choose another name with --name")
+        assert control.ask("token revoke", made["id"]).returncode == 0
+        refused(machine, token, "new-3", "is revoked")
         log = "".join(node.log.read_text() for node in cluster.nodes.values())
         assert token.split("@")[0] not in log and "cluster key given" in log
         assert cluster.key.read_text()[:64] not in log
@@ -141,7 +145,7 @@ def test_only_its_owner_makes_one():
         assert by_another("token", "list").returncode == 0
         done = by_another("token", "create")
         assert done.returncode == 1 and "same access as the cluster key" in done.stderr and not done.stdout
-        assert not node.json("token list")
+        assert all(token["offline"] for token in node.json("token list"))
 
 
 class Relay(threading.Thread):
@@ -182,7 +186,7 @@ def test_somebody_on_the_way():
         host = cluster.nodes["h1"]
         net.add(f"{RELAY}/24")
         relay = Relay(net.places[1].address, 2)
-        token = create(host).split("@")[0] + f"@{RELAY}"
+        token = create(cluster.nodes["c1"]).split("@")[0] + f"@{RELAY}"
         told = joined(machine, token, "new-1")
         assert len(relay.answers) == 3 and len(set(relay.answers)) == 1, "one answer, three times"
         assert len(set(relay.questions)) == 1
@@ -199,7 +203,7 @@ def test_somebody_on_the_way():
             assert attacker.recv(2048) == relay.answers[0]
         assert host.json("status")["details"]["index"] == index
         relay.stale = relay.answers[0]
-        token = create(host).split("@")[0] + f"@{RELAY}"
+        token = create(cluster.nodes["c1"]).split("@")[0] + f"@{RELAY}"
         assert joined(machine, token, "new-2")["key_id"] == told["key_id"]
         relay.socket.close()
 
@@ -209,7 +213,7 @@ def test_nobody_answers():
         if not there:
             return
         cluster, net, machine = there
-        code = create(cluster.nodes["h1"]).split("@")[0]
+        code = create(cluster.nodes["c1"]).split("@")[0]
         assert refused(machine, f"{code}@{machine.address}", "new-1", "no node is listening at") == 4
         assert refused(machine, code, "new-1", "append a member's address") == 2
         net.add(f"{SILENT}/24")
@@ -254,17 +258,9 @@ def test_like_tells_the_services():
         assert "announce" not in control.ask("token create", "--like", "h2").stderr, "it is known to have nothing"
         successor.ask(*shlex.split(lines[1])[1:])
         until("the successor has the same", lambda: lines[1] in control.ask("token create", "--like", "h2").stderr)
-        assert "like h2 at 127.0.0.1 means --roles host" in control.ask("token create", "--like", "h2").stderr
+        assert "--like h2 means --roles host" in control.ask("token create", "--like", "h2").stderr
         assert "announce" not in control.ask("token create", "--like", "c1").stderr, "it has no role host"
         assert "different cluster key" not in done.stderr
-        dead.dir.rename(cluster.dir / "former")
-        for name, port in zip(("h1-nginx", "h1"), free_ports(2)):  # anybody can take these names
-            dead = cluster.add(name, port, "host", join_line, data=cluster.dir / f"other-{name}").start()
-            until(f"{name} is ready", dead.is_healthy)
-        dead.kill()
-        until("it is removed", lambda: "h1 " not in control.ask("members", "--all").stdout)
-        assert "with another key before" in control.ask("token create", "--like", "h1").stderr
-        assert "nginx" not in control.ask("token list").stdout
 
 
 def test_like_a_machine_that_ran_quietly():
@@ -293,9 +289,9 @@ services: [{name: mail, port: 25, tags: [own-address=127.0.0.9]}, {name: shop, p
         assert lines() == wanted, like()
         for change in range(120):  # more than HM_STATE_EVENTS_BYTES_MAX
             assert busy.ask("announce", "shop", 80, "--tag", f"t{change}").returncode == 0
-        assert lines() == wanted and "checks in its files" in like(), like()
+        assert lines() == wanted and "health checks from the configuration" in like(), like()
         quiet.kill()
-        until("the limit is named", lambda: "does not know any more what h1 announced" in like())
+        until("the limit is named", lambda: "cannot find any services of h1" in like())
 
 
 if __name__ == "__main__":

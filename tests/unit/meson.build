@@ -102,7 +102,6 @@ unit_tests = [
   ['node_place', ['test_node_place.c'], [node_cluster]],
   ['node_phase', ['test_node_phase.c'], [node_cluster]],
   ['node_required', ['test_node_required.c'], [node_cluster]],
-  ['node_tokens', ['test_node_tokens.c'], [node_cluster]],
   ['own_address', ['test_own_address.c'], [io]],
   ['participant', ['test_participant.c'], [log]],
   ['posts', ['test_posts.c'], [io]],

@@ -341,6 +341,7 @@ TEST(test_a_name_is_bound_to_one_key_and_one_member)
     assert_int_equal(join(&world, 2, "a", "host"), HM_REMOVED);
     assert_int_equal(admit(&world, shared, 2, "a", "host"), HM_OK);
     assert_int_equal(join(&world, 2, "b", "host"), HM_REMOVED);
+    assert_int_equal(admit(&world, shared, 2, "b", "host"), HM_EXISTS); /* a copy of the key */
     struct hm_member second = member_of(&world, 2, "a", "host");
     second.id.bytes[0] = 2;
     second.addr.port++;
