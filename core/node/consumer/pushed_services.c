@@ -51,7 +51,7 @@ static enum hm_status check_signature(const struct hm_node *node, const struct h
     return hm_host_state_is_signed(state, node->cluster) ? HM_OK : HM_BAD_BYTES;
 }
 
-/* In a secure cluster a member signs its configs. Those of a lite host are made by its keeper,
+/* A member signs its configs. Those of a lite host are made by its keeper,
  * which any consumer may be; its next keepalive replaces a false one. */
 static enum hm_status take_push(void *context, const struct hm_host_state *pushed)
 {
@@ -63,6 +63,9 @@ static enum hm_status take_push(void *context, const struct hm_host_state *pushe
         status = check_signature(node, member, &state);
     } else {
         state.config = hm_signature_cut(state.config);
+    }
+    if (!member && !hm_version_can_rise(&state.version, node->now + node->wall_offset)) {
+        status = HM_DENIED;
     }
     status = status == HM_OK ? hm_catalog_push(node->catalog, &state) : status;
     node->dropped += status == HM_BAD_BYTES;
