@@ -389,8 +389,12 @@ bool hm_known_members_outrun(struct hm_node *node, const struct hm_joined *diges
         return false;
     }
     if (node->consumes && node->phase == HM_PHASE_MEMBER &&
-        (slices->fresh_can_wait || hm_trust_borrows_members(node))) {
-        return true; /* its checks ask several control nodes before it goes back (feed_checks.c) */
+        (slices->fresh_can_wait || hm_trust_borrows_members(node) ||
+         node->now >= node->strict_until)) {
+        /* The control node may have no quorum, and may have missed a revocation. This node goes
+         * back only after its checks have found false events (feed_checks.c). */
+        slices->fresh_tries = 0;
+        return true;
     }
     slices->outrun_since = slices->outrun_since ? slices->outrun_since : node->now;
     if (!digest->whole || node->now < slices->outrun_since + CATCH_UP_MS) {
