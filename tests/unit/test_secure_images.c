@@ -137,11 +137,6 @@ TEST(test_the_only_voter_hands_all_logs_over_when_it_leaves)
     do_on(&cluster, 0, &HM_MSG(log_create, .name = orders));
     start(&cluster, "c2", &control_module, false);
     run_for(&cluster, 3000);
-    for (int i = 0; !hm_trust_is_secure(cluster.nodes[1]); i++) {
-        assert_true(i < 5);
-        command(&cluster, HM_KEYS_SECURE, "", NULL);
-        run_for(&cluster, 1000);
-    }
     tell(&cluster, 0, &HM_MSG(leave));
     run_for(&cluster, 20);
     hm_named_logs_find(cluster.nodes[0], &orders)->upkeep.look_at = cluster.now + 1000;

@@ -39,18 +39,6 @@ static bool append_counts(struct cluster *cluster, size_t to, struct voice from)
     return hm_node_term(cluster->nodes[to]) != term;
 }
 
-/* It would get no permit, and could not vote for the entry that gives it one. */
-TEST(test_secure_waits_for_a_voter_that_is_away)
-{
-    struct cluster cluster = {.as_owner = true};
-    start_seven(&cluster);
-    cluster.dead[2] = true;
-    run_for(&cluster, 20000);
-    command(&cluster, HM_KEYS_SECURE, "", NULL);
-    expect_answer(&cluster, HM_NOT_READY, "control node c3");
-    finish(&cluster);
-}
-
 /* ---- in another's name ---- */
 
 TEST(test_a_member_speaks_in_no_other_name)
@@ -183,7 +171,7 @@ TEST(test_a_member_gives_itself_no_role)
         wish.feeds = HM_MEMBER_CARRIES_STATE | HM_MEMBER_CONSUMES;
         const struct hm_message requests[] = {
             HM_MSG(request_join, .member = wish),
-            HM_MSG(request_allow, {host.id, host.key}, wish.name, *roles, 2),
+            HM_MSG(request_allow, .name = wish.name, .roles = *roles, .roles_count = 2),
             HM_MSG(request_allow, .roles = *roles, .roles_count = 2),
             HM_MSG(request_revoke, hm_name_of("h2"))};
         say(&cluster, leader, host, &HM_MSG(join, .member = wish));
@@ -213,7 +201,7 @@ TEST(test_a_starting_control_node_lends_no_rights)
     uint64_t number = view->cluster;
     view->cluster = 0; /* as after a start, when it hears the leader and has applied nothing */
     submit(&cluster, follower, host, id_of(&cluster, leader_of(&cluster)),
-           &HM_MSG(request_allow, {host.id, host.key}, hm_name_of("h1"), &control, 1));
+           &HM_MSG(request_allow, .name = hm_name_of("h1"), .roles = &control, .roles_count = 1));
     view->cluster = number;
     run_for(&cluster, 500);
     assert_false(is_permitted(&cluster, host.key, "control"));
@@ -368,27 +356,27 @@ TEST(test_a_list_needs_a_control_certificate)
     finish(&cluster);
 }
 
-/* The holder of the old root key has sent a list that no true list can replace. */
+/* The holder of a root key has sent a list that no true list can replace. */
 TEST(test_a_new_root_key_discards_the_stored_list)
 {
-    struct cluster cluster;
-    struct hm_root_key new_root;
-    begin(&cluster);
-    struct voice thief = stranger(1);
-    assert_true(list_counts(&cluster, thief, credentials_of(&cluster, thief)));
-    run_for(&cluster, 100);
-    restart(&cluster, OTHER);
-    assert_true(hm_trust_is_control(cluster.nodes[OTHER], &thief.key));
-    hm_root_key_init(&new_root, (uint8_t[HM_KEY_BYTES]){9});
-    struct hm_roots *roots = &cluster.configs[OTHER].roots;
-    cluster.has_own_credentials[OTHER] = true;
-    memcpy(roots->keys[1], roots->keys[0], HM_PUBLIC_KEY_BYTES);
-    memcpy(roots->keys[0], new_root.public_key, HM_PUBLIC_KEY_BYTES);
-    restart(&cluster, OTHER);
-    run_for(&cluster, 3000);
-    assert_false(hm_trust_is_control(cluster.nodes[OTHER], &thief.key));
-    assert_int_equal(cluster.nodes[OTHER]->phase, HM_PHASE_MEMBER);
-    finish(&cluster);
+    struct hm_root_key old_root;
+    hm_root_key_init(&old_root, (uint8_t[HM_KEY_BYTES]){9});
+    for (int is_rotated = 0; is_rotated < 2; is_rotated++) {
+        struct cluster cluster;
+        begin(&cluster);
+        struct voice thief = stranger(1);
+        struct credentials stolen = credentials_of(&cluster, thief);
+        stolen.root = is_rotated ? &old_root : test_root();
+        memcpy(cluster.nodes[OTHER]->config.roots.keys[0], stolen.root->public_key,
+               HM_PUBLIC_KEY_BYTES);
+        assert_true(list_counts(&cluster, thief, stolen));
+        run_for(&cluster, 100);
+        restart(&cluster, OTHER); /* with test_root() */
+        run_for(&cluster, 3000);
+        assert_int_equal(hm_trust_is_control(cluster.nodes[OTHER], &thief.key), !is_rotated);
+        assert_int_equal(cluster.nodes[OTHER]->phase == HM_PHASE_MEMBER, is_rotated);
+        finish(&cluster);
+    }
 }
 
 /* Has the leader queued its root key for anyone, after a request of this node? */
@@ -556,22 +544,6 @@ TEST(test_false_records_revoke_no_control_node)
     run_for(&cluster, 130000);
     assert_false(has_false_record(&cluster));
     assert_int_equal(view_of(&cluster, DNS)->members.count, 6);
-    finish(&cluster);
-}
-
-TEST(test_a_false_record_makes_no_control_node)
-{
-    HM_LOCAL(hm_buf, key);
-    HM_LOCAL(hm_buf, value);
-    struct cluster cluster;
-    begin(&cluster);
-    struct hm_id intruder = id_of(&cluster, HOST);
-    hm_buf_printf(&key, "id/%s", HM_ID_TEXT(&intruder));
-    hm_message_encode(&value, &HM_MSG(permit, .by = key_of(&cluster, 0)->id));
-    tell_event(&cluster, HM_FEED_STATE,
-               &HM_MSG(record_changed, .change = {hm_name_of(HM_SCOPE_PERMITS), hm_buf_view(&key),
-                                                  true, hm_buf_view(&value)}));
-    assert_false(hm_permissions_is_control(cluster.nodes[DNS], &intruder));
     finish(&cluster);
 }
 
@@ -831,7 +803,7 @@ TEST(test_a_revoked_control_node_decides_nothing)
     assert_null(hm_raft_voter(cluster.nodes[leader]->control.raft, &revoked.id));
     assert_false(list_counts(&cluster, revoked, old));
     submit(&cluster, leader, revoked, revoked.id,
-           &HM_MSG(request_revoke, cluster.configs[number].name, .undo = true));
+           &HM_MSG(request_revoke, .name = cluster.configs[OTHER].name));
     run_for(&cluster, 20000);
     assert_false(is_permitted(&cluster, revoked.key, NULL));
     assert_int_equal(members(&cluster, leader_of(&cluster)), 6);

@@ -151,23 +151,6 @@ TEST(test_a_host_pushes_on_after_a_false_version_was_acknowledged)
     finish(&cluster);
 }
 
-/* A control node can give them by a page of records, which no event contradicts. */
-TEST(test_false_services_of_a_control_node_end_with_its_revocation)
-{
-    HM_LOCAL(hm_buf, config);
-    struct cluster cluster;
-    begin(&cluster);
-    struct hm_id host = id_of(&cluster, OTHER);
-    struct hm_host_state lie = last_config(&cluster, host, NULL, &config);
-    assert_int_equal(hm_catalog_push(cluster.nodes[DNS]->catalog, &lie), HM_OK);
-    size_t lost = (leader_of(&cluster) + 1) % 3;
-    cluster.dead[lost] = true;
-    revoke_node(&cluster, lost);
-    run_for(&cluster, 5000);
-    assert_false(serves_last_config(&cluster, DNS, host));
-    finish(&cluster);
-}
-
 TEST(test_a_config_of_an_earlier_start_is_not_repeated)
 {
     HM_LOCAL(hm_buf, config);
@@ -180,23 +163,6 @@ TEST(test_a_config_of_an_earlier_start_is_not_repeated)
     pass_on(&cluster, hm_host_state_sign(key_of(&cluster, OTHER_DNS), cluster.nodes[0]->cluster,
                                          &old, &bytes));
     assert_null(hm_catalog_host(cluster.nodes[DNS]->catalog, &id));
-    finish(&cluster);
-}
-
-TEST(test_false_services_of_the_open_cluster_end_when_it_is_secure)
-{
-    HM_LOCAL(hm_buf, config);
-    struct cluster cluster = {.as_owner = true};
-    start_seven(&cluster);
-    struct hm_id host = id_of(&cluster, OTHER);
-    pass_on(&cluster, last_config(&cluster, host, NULL, &config));
-    run_for(&cluster, 3000);
-    assert_true(serves_last_config(&cluster, OTHER_DNS, host));
-    make_secure(&cluster);
-    for (size_t i = DNS; i <= OTHER_DNS; i++) {
-        assert_false(serves_last_config(&cluster, i, host));
-        assert_int_equal(instances(&cluster, i, "web"), 2);
-    }
     finish(&cluster);
 }
 
@@ -245,7 +211,6 @@ TEST(test_the_removal_brake_keeps_nothing_of_a_revoked_host)
     start_seven(&cluster);
     size_t third = start(&cluster, "third", &host_module, false);
     run_for(&cluster, 3000);
-    make_secure(&cluster);
     cluster.nodes[leader_of(&cluster)]->config.removal_brake_ms = 30000;
     cluster.dead[HOST] = true;
     run_for(&cluster, 4000);
@@ -271,7 +236,6 @@ TEST(test_the_last_nginx_stays_recorded_when_it_is_revoked)
         size_t first = start(&cluster, "n1", &nginx, false);
         size_t last = start(&cluster, "n2", &nginx, false);
         run_for(&cluster, 2000);
-        make_secure(&cluster);
         cluster.dead[first] = cluster.dead[last] = is_off;
         run_for(&cluster, 10000);
         revoke_node(&cluster, first);

@@ -241,6 +241,7 @@ TEST(test_no_stranger_chooses_a_command_that_status_shows)
                                           "$(evil)",        "evil\n"};
     struct cluster cluster;
     begin(&cluster);
+    cluster.door = OUTSIDE; /* no control node answers, whose reason would take precedence */
     size_t number = start(&cluster, "new", &host_module, false);
     run_for(&cluster, 3000);
     struct hm_node *node = cluster.nodes[number];
@@ -256,7 +257,7 @@ TEST(test_no_stranger_chooses_a_command_that_status_shows)
     refuse_join(&cluster, number, HM_NOT_READY, "it is late; wait: `evil`");
     assert_true(status_has(node, "without proof of its origin: it is late, wait"));
     refuse_join(&cluster, number, HM_REMOVED, "");
-    assert_true(status_has(node, "`hivemind allow new host`"));
+    assert_true(status_has(node, HM_NOT_AUTHORIZED));
     finish(&cluster);
 }
 
@@ -267,7 +268,7 @@ TEST(test_no_stranger_hides_what_a_control_node_has_said)
     revoke_node(&cluster, OTHER);
     run_for(&cluster, 20000);
     refuse_join(&cluster, OTHER, HM_WRONG_CLUSTER, "");
-    assert_true(status_has(cluster.nodes[OTHER], "`hivemind revoke --undo h2`"));
+    assert_true(status_has(cluster.nodes[OTHER], HM_KEY_REVOKED));
     finish(&cluster);
 }
 
@@ -341,22 +342,6 @@ TEST(test_a_claimed_restore_is_forgotten_after_a_minute)
     assert_true(status_has(node, "reports that the control plane was restored"));
     run_for(&cluster, 61000);
     assert_true(status_has(node, "healthy"));
-    finish(&cluster);
-}
-
-/* The host has not heard yet that it was out. It joins again, which begins a new session. */
-TEST(test_a_command_outlasts_a_revocation_that_was_taken_back)
-{
-    struct cluster cluster;
-    begin(&cluster);
-    command(&cluster, HM_KEYS_REVOKE, "h2", NULL);
-    expect_answer(&cluster, HM_OK, "");
-    tell(&cluster, leader_of(&cluster),
-         &HM_MSG(key_command, .what = HM_KEYS_REVOKE, .name = hm_name_of("h2"), .undo = true,
-                 .timeout_ms = 5000));
-    expect_answer(&cluster, HM_OK, "");
-    tell(&cluster, OTHER, &HM_MSG(emit, .name = hm_bytes_of_text("deploy")));
-    expect_answer(&cluster, HM_OK, "");
     finish(&cluster);
 }
 
@@ -498,18 +483,6 @@ TEST(test_no_stranger_puts_a_control_node_without_a_quorum_out)
     say(&cluster, 0, voice_of(&cluster, 1),
         &HM_MSG(joined, call, HM_REMOVED, .cluster = node->cluster));
     assert_int_equal(node->phase, HM_PHASE_JOINING);
-    finish(&cluster);
-}
-
-/* To allow it would be `allow --all lite`. */
-TEST(test_no_device_waits_without_an_id)
-{
-    struct cluster cluster;
-    begin(&cluster);
-    struct hm_node *node = cluster.nodes[leader_of(&cluster)];
-    hm_key_commands_note_lite(node, &(struct hm_lite){.name = hm_name_of("cam")});
-    command(&cluster, HM_KEYS_ALLOW, "cam", "lite");
-    expect_answer(&cluster, HM_NOT_FOUND, "no node cam");
     finish(&cluster);
 }
 

@@ -218,9 +218,9 @@ bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size
         return true;
     }
     snprintf(text, size,
-             "stale: %s reports that the control plane was restored there, but that node and this "
-             "node do not trust each other's keys. If you performed the restore, create a token "
-             "there and run `hivemind join TOKEN` here%s",
+             "stale: %s reports that the control plane was restored there, but has not admitted "
+             "this node. If you performed the restore, create a token there and run `hivemind join "
+             "TOKEN` here%s",
              HM_ADDR_TEXT(&following->answered_by),
              node->is_control
                  ? ", after you move this node's control data away (see `hivemind help recovery`)"

@@ -151,7 +151,9 @@ uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to)
     join.join.wanted_count = list_wanted(node, wanted);
     HM_LOCAL(hm_buf, bytes);
     hm_message_encode(&bytes, &join);
-    if (node->phase == HM_PHASE_JOINING || node->config.root_key) { /* the root key adds roles */
+    /* A member sends its credentials, too, if the root key can add roles, or if the cluster was
+     * restored from a backup that lacks this node. */
+    if (node->phase == HM_PHASE_JOINING || node->config.root_key || node->refusal == HM_REMOVED) {
         hm_buf_append(&bytes, node->trust->letter.data, node->trust->letter.size);
     }
     hm_act_send_bytes(node, to, hm_buf_view(&bytes));
