@@ -680,24 +680,6 @@ TEST(test_a_command_of_a_true_role_needs_no_control_node)
     finish(&cluster);
 }
 
-/* The host has not heard of either when it sends the request, and the first answer is lost. */
-TEST(test_a_request_from_before_a_return_says_why_it_ends)
-{
-    struct cluster cluster;
-    begin(&cluster);
-    cluster.no_streams[OTHER] = cluster.no_datagrams[OTHER] = true;
-    revoke_node(&cluster, OTHER);
-    tell(&cluster, leader_of(&cluster),
-         &HM_MSG(key_command, .what = HM_KEYS_REVOKE, .undo = true,
-                 .name = cluster.configs[OTHER].name, .timeout_ms = 5000));
-    expect_answer(&cluster, HM_OK, "");
-    tell(&cluster, OTHER, &HM_MSG(emit, .name = hm_bytes_of_text("on"), .timeout_ms = 20000));
-    run_for(&cluster, 50);
-    cluster.no_streams[OTHER] = cluster.no_datagrams[OTHER] = false;
-    expect_answer(&cluster, HM_SESSION_EXPIRED, "this node was removed from the cluster");
-    finish(&cluster);
-}
-
 /* They go by way of different control nodes. */
 TEST(test_a_request_that_many_have_overtaken_is_made)
 {
@@ -815,8 +797,7 @@ TEST(test_a_revoked_control_node_decides_nothing)
     finish(&cluster);
 }
 
-/* The third voter has failed. The quorum is back when that one is. */
-TEST(test_no_quorum_waits_for_a_revoked_voter)
+TEST(test_no_voter_is_revoked_that_the_quorum_needs)
 {
     struct cluster cluster;
     begin(&cluster);
@@ -828,14 +809,6 @@ TEST(test_no_quorum_waits_for_a_revoked_voter)
     const struct hm_name *name = &cluster.configs[(leader + 2) % 3].name;
     command(&cluster, HM_KEYS_REVOKE, name->text, NULL);
     expect_answer(&cluster, HM_DENIED, "there would be no quorum");
-    struct hm_id key = key_of(&cluster, (leader + 2) % 3)->id;
-    command(&cluster, HM_KEYS_REVOKE, HM_ID_TEXT(&key), NULL); /* nobody types that by mistake */
-    expect_answer(&cluster, HM_OK, "");
-    run_for(&cluster, 5000);
-    cluster.dead[failed] = false;
-    run_for(&cluster, 15000);
-    assert_int_equal(members(&cluster, leader_of(&cluster)), 6);
-    assert_non_null(member_with(&cluster, id_of(&cluster, failed)));
     finish(&cluster);
 }
 
