@@ -113,5 +113,6 @@ nav:
       - Overview: security/index.md
       - Node keys: security/node-keys.md
       - Threat model: security/threat-model.md
+      - Message policy: security/policy.md
       - Rotate the cluster key: security/rotate-cluster-key.md
       - Compromised control node: security/compromised-control-node.md

@@ -66,9 +66,11 @@ void hm_outbox_drop(struct hm_outbox *outbox, enum hm_effect_kind kind);
 bool hm_outbox_is_empty(const struct hm_outbox *outbox);
 void hm_outbox_fini(struct hm_outbox *outbox);
 
+#define HM_OUTBOX_BYTES_MAX (16u << 20)
+
 /* Do more than 16 MiB wait to be taken out? Then questions of other nodes get no answer: a few
  * bytes may ask for many, and they ask again. */
 static inline bool hm_outbox_is_crowded(const struct hm_outbox *outbox)
 {
-    return !hm_outbox_is_empty(outbox) && outbox->bytes.size > (16u << 20);
+    return !hm_outbox_is_empty(outbox) && outbox->bytes.size > HM_OUTBOX_BYTES_MAX;
 }

@@ -142,7 +142,7 @@ static void note_answer(struct hm_node *node, const struct hm_peer *from, uint8_
     }
 }
 
-void hm_connectivity_on_path(struct hm_node *node, const struct hm_peer *from,
+void hm_connectivity_on_path(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message)
 {
     bool stream = message->kind == HM_MSG_path_stream;
@@ -154,18 +154,18 @@ void hm_connectivity_on_path(struct hm_node *node, const struct hm_peer *from,
     uint8_t heard = stream ? message->path_stream.heard : datagram->heard;
     if (heard) {
         if (call == node->connectivity->call && call) {
-            note_answer(node, from, form, heard,
+            note_answer(node, &sender->peer, form, heard,
                         stream ? message->path_stream.wall_ms : datagram->wall_ms);
         }
         return;
     }
-    send_form(node, from, call, HM_PATH_STREAM, form);
+    send_form(node, &sender->peer, call, HM_PATH_STREAM, form);
     /* An answer by datagram tests the way back even if no datagram arrives here. */
     if (form != HM_PATH_FULL) {
-        send_form(node, from, call, HM_PATH_DATAGRAM, form);
+        send_form(node, &sender->peer, call, HM_PATH_DATAGRAM, form);
     }
     if (form != HM_PATH_DATAGRAM) {
-        send_form(node, from, call, HM_PATH_FULL, form);
+        send_form(node, &sender->peer, call, HM_PATH_FULL, form);
     }
 }
 

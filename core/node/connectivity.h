@@ -10,7 +10,7 @@ enum { HM_PATH_DATAGRAM = 1, HM_PATH_FULL = 2, HM_PATH_STREAM = 4, HM_PATH_ALL =
 void hm_connectivity_on_paths(struct hm_node *node, const struct hm_request *request);
 /* Message `path`: a question, which is answered in the same form and over a stream, or an
  * answer. */
-void hm_connectivity_on_path(struct hm_node *node, const struct hm_peer *from,
+void hm_connectivity_on_path(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message);
 
 /* Hooks of HM_CALL_PATHS. */

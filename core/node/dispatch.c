@@ -1,6 +1,6 @@
-/* Finds the handler of each message that arrives: one row for each message. Messages between
- * engines are handled at once; requests pass the middlewares first. A second table has the
- * functions for this node's own calls, one row for each kind. */
+/* Passes each incoming message that the policy (shared/policy.def) allows to its handler. Messages
+ * between engines are handled immediately; requests pass the middlewares first. A second table has
+ * the functions for this node's own calls, one row for each kind. */
 #include "core/node/dispatch.h"
 
 #include "core/base/assert.h"
@@ -38,6 +38,7 @@
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/envelope.h"
 #include "core/node/shared/generation.h"
+#include "core/node/shared/inbound_policy.h"
 #include "core/node/shared/incoming_requests.h"
 #include "core/node/shared/node_permissions.h"
 #include "core/node/shared/outgoing_requests.h"
@@ -50,115 +51,96 @@
 /* More than fit a parcel; other frames have one message, with its extra. */
 #define FRAME_MESSAGES_MAX 512u
 
-typedef void message_handler(struct hm_node *node, const struct hm_peer *from,
+typedef void message_handler(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message);
 typedef void request_handler(struct hm_node *node, const struct hm_request *request);
 
 struct row {
     message_handler *message; /* handles a message between engines, or an answer */
     request_handler *request; /* handles a request, which passes the middlewares and is answered */
-    const char *role;    /* or this role handles it; a node without the role forwards the request */
-    bool peers;          /* other nodes may send the request, not only the control socket */
-    bool strangers;      /* also accepted from nodes that are no members */
-    bool fenced;         /* also accepted while this node is fenced */
-    bool owner;          /* over the control socket: only for root and the node's own user */
-    enum hm_sender from; /* which members may send it */
-    bool command;        /* of the cluster's own, which changes what others have: see
-                            hm_permissions_command */
-    /* The request is never forwarded in this node's own name. Outside the control plane of a secure
-     * cluster all others are taken from control nodes alone: a slice may have false members.
-     */
-    bool not_forwarded;
-    bool passing; /* also accepted from unknown nodes when this node does not know all members */
+    const char *role; /* or this role handles it; a node without the role forwards the request */
 };
 
 /* A digest answers a join: of a joiner, of a member that needs a whole slice, or of one that
  * follows a recovery. */
-static void on_joined(struct hm_node *node, const struct hm_peer *from,
+static void on_joined(struct hm_node *node, const struct hm_sender *sender,
                       const struct hm_message *message)
 {
     if (hm_joining_answers_another(node, &message->joined)) {
         node->dropped++;
         return;
     }
-    hm_follow_recovery_note_answer(node, from, &message->joined);
-    if (hm_follow_trust_takes_digest(node, from, &message->joined) &&
-        !hm_follow_recovery_on_let_in(node, &message->joined) &&
+    hm_follow_recovery_note_answer(node, sender, &message->joined);
+    if (hm_follow_trust_takes_digest(node, sender, &message->joined) &&
+        !hm_follow_recovery_on_let_in(node, sender, &message->joined) &&
         !hm_slice_refresh_on_digest(node, &message->joined)) {
-        hm_joining_on_joined(node, from, message);
+        hm_joining_on_joined(node, sender, message);
     }
 }
 
-static void on_refusal(struct hm_node *node, const struct hm_peer *from,
+static void on_refusal(struct hm_node *node, const struct hm_sender *sender,
                        const struct hm_message *message)
 {
-    if (!hm_follow_recovery_on_refusal(node, from, &message->refusal)) {
-        hm_joining_on_refusal(node, from, message);
+    if (!hm_follow_recovery_on_refusal(node, sender, &message->refusal)) {
+        hm_joining_on_refusal(node, sender, message);
     }
 }
 
+/* Message role_ask has no row: only roles handle it. */
 static const struct row rows[] = {
-    [HM_MSG_ping] = {.message = hm_membership_on_swim, .passing = true},
-    [HM_MSG_ack] = {.message = hm_membership_on_swim, .passing = true},
-    [HM_MSG_probe_request] = {.message = hm_membership_on_swim, .passing = true},
-    [HM_MSG_probe_result] = {.message = hm_membership_on_swim, .passing = true},
-    [HM_MSG_suspect] = {.message = hm_membership_on_swim, .passing = true},
-    [HM_MSG_alive] = {.message = hm_membership_on_swim, .passing = true},
+    [HM_MSG_ping] = {.message = hm_membership_on_swim},
+    [HM_MSG_ack] = {.message = hm_membership_on_swim},
+    [HM_MSG_probe_request] = {.message = hm_membership_on_swim},
+    [HM_MSG_probe_result] = {.message = hm_membership_on_swim},
+    [HM_MSG_suspect] = {.message = hm_membership_on_swim},
+    [HM_MSG_alive] = {.message = hm_membership_on_swim},
     [HM_MSG_stopping] = {.message = hm_membership_on_stopping},
     [HM_MSG_member_stops] = {.message = hm_membership_on_stopping},
-    [HM_MSG_slice_ask] = {.message = hm_known_members_on_slice, .passing = true},
-    [HM_MSG_slice_tell] = {.message = hm_known_members_on_slice, .passing = true},
+    [HM_MSG_slice_ask] = {.message = hm_known_members_on_slice},
+    [HM_MSG_slice_tell] = {.message = hm_known_members_on_slice},
     [HM_MSG_level_ask] = {.message = hm_feature_level_on_message},
-    [HM_MSG_level_tell] = {.message = hm_feature_level_on_message, .from = HM_FROM_CONTROL},
+    [HM_MSG_level_tell] = {.message = hm_feature_level_on_message},
     [HM_MSG_report] = {.message = hm_failures_on_report},
     [HM_MSG_hint] = {.message = hm_suspicion_hints_on_hint},
-    [HM_MSG_feed_event] = {.message = hm_feeds_on_message, .from = HM_FROM_FEED, .passing = true},
-    [HM_MSG_feed_pull] = {.message = hm_feeds_on_message, .from = HM_FROM_FEED, .passing = true},
-    [HM_MSG_feed_range] = {.message = hm_feeds_on_message, .from = HM_FROM_FEED, .passing = true},
-    [HM_MSG_feed_quiet] = {.message = hm_feeds_on_message, .from = HM_FROM_FEED, .passing = true},
-    [HM_MSG_feed_news] = {.message = hm_feeds_on_message, .from = HM_FROM_FEED, .passing = true},
-    [HM_MSG_feed_behind] = {.message = hm_feeds_on_message, .from = HM_FROM_FEED, .passing = true},
-    [HM_MSG_push] = {.message = hm_pushed_configs_on_message,
-                     .from = HM_FROM_HOST,
-                     .passing = true},
+    [HM_MSG_feed_event] = {.message = hm_feeds_on_message},
+    [HM_MSG_feed_pull] = {.message = hm_feeds_on_message},
+    [HM_MSG_feed_range] = {.message = hm_feeds_on_message},
+    [HM_MSG_feed_quiet] = {.message = hm_feeds_on_message},
+    [HM_MSG_feed_news] = {.message = hm_feeds_on_message},
+    [HM_MSG_feed_behind] = {.message = hm_feeds_on_message},
+    [HM_MSG_push] = {.message = hm_pushed_configs_on_message},
     [HM_MSG_pushed] = {.message = hm_own_config_on_pushed},
-    [HM_MSG_reconcile_summary] = {.message = hm_pushed_configs_on_message,
-                                  .from = HM_FROM_CONSUMER},
-    [HM_MSG_reconcile_versions] = {.message = hm_pushed_configs_on_message,
-                                   .from = HM_FROM_CONSUMER},
-    [HM_MSG_reconcile_deltas] = {.message = hm_pushed_configs_on_message, .from = HM_FROM_CONSUMER},
+    [HM_MSG_reconcile_summary] = {.message = hm_pushed_configs_on_message},
+    [HM_MSG_reconcile_versions] = {.message = hm_pushed_configs_on_message},
+    [HM_MSG_reconcile_deltas] = {.message = hm_pushed_configs_on_message},
     [HM_MSG_config_pull] = {.message = hm_own_config_on_pull},
-    /* A voter's Raft messages count whether or not it is a member at the moment. */
-    [HM_MSG_vote_request] = {.message = hm_event_log_on_message, .strangers = true},
-    [HM_MSG_vote_reply] = {.message = hm_event_log_on_message, .strangers = true},
-    [HM_MSG_append] = {.message = hm_event_log_on_message, .strangers = true},
-    [HM_MSG_append_reply] = {.message = hm_event_log_on_message, .strangers = true},
-    [HM_MSG_snapshot_chunk] = {.message = hm_event_log_on_message, .strangers = true},
-    [HM_MSG_snapshot_reply] = {.message = hm_event_log_on_message, .strangers = true},
-    [HM_MSG_timeout_now] = {.message = hm_event_log_on_message, .strangers = true},
-    [HM_MSG_forgotten] = {.message = hm_event_log_on_message, .strangers = true},
-    [HM_MSG_reach_datagram] = {.message = hm_joining_on_reach, .strangers = true},
-    [HM_MSG_reach_stream] = {.message = hm_joining_on_reach, .strangers = true},
-    [HM_MSG_reached] = {.message = hm_join_requests_on_reached, .strangers = true},
-    [HM_MSG_witness] = {.message = hm_join_requests_on_witness, .passing = true},
-    [HM_MSG_moved_ask] = {.message = hm_joining_on_moved_ask, .strangers = true},
-    [HM_MSG_moved_tell] = {.message = hm_join_requests_on_moved_tell, .strangers = true},
-    [HM_MSG_joined] = {.message = on_joined, .strangers = true},
-    [HM_MSG_trusted_ask] = {.message = hm_follow_trust_on_ask, .strangers = true},
-    [HM_MSG_trusted_nodes] = {.message = hm_follow_trust_on_list, .strangers = true},
-    [HM_MSG_root_key_request] = {.message = hm_root_key_transfer_on_request,
-                                 .from = HM_FROM_CONTROL},
-    [HM_MSG_root_key_reply] = {.message = hm_root_key_transfer_on_reply, .from = HM_FROM_CONTROL},
-    [HM_MSG_key_command] = {.request = hm_key_commands_on_command,
-                            .from = HM_FROM_CONTROL,
-                            .peers = true},
-    [HM_MSG_generation] = {.message = hm_follow_recovery_on_generation, .strangers = true},
-    [HM_MSG_refusal] = {.message = on_refusal, .strangers = true, .fenced = true},
-    [HM_MSG_rival] = {.message = hm_other_cluster_on_rival, .strangers = true},
+    [HM_MSG_vote_request] = {.message = hm_event_log_on_message},
+    [HM_MSG_vote_reply] = {.message = hm_event_log_on_message},
+    [HM_MSG_append] = {.message = hm_event_log_on_message},
+    [HM_MSG_append_reply] = {.message = hm_event_log_on_message},
+    [HM_MSG_snapshot_chunk] = {.message = hm_event_log_on_message},
+    [HM_MSG_snapshot_reply] = {.message = hm_event_log_on_message},
+    [HM_MSG_timeout_now] = {.message = hm_event_log_on_message},
+    [HM_MSG_forgotten] = {.message = hm_event_log_on_message},
+    [HM_MSG_reach_datagram] = {.message = hm_joining_on_reach},
+    [HM_MSG_reach_stream] = {.message = hm_joining_on_reach},
+    [HM_MSG_reached] = {.message = hm_join_requests_on_reached},
+    [HM_MSG_witness] = {.message = hm_join_requests_on_witness},
+    [HM_MSG_moved_ask] = {.message = hm_joining_on_moved_ask},
+    [HM_MSG_moved_tell] = {.message = hm_join_requests_on_moved_tell},
+    [HM_MSG_joined] = {.message = on_joined},
+    [HM_MSG_trusted_ask] = {.message = hm_follow_trust_on_ask},
+    [HM_MSG_trusted_nodes] = {.message = hm_follow_trust_on_list},
+    [HM_MSG_root_key_request] = {.message = hm_root_key_transfer_on_request},
+    [HM_MSG_root_key_reply] = {.message = hm_root_key_transfer_on_reply},
+    [HM_MSG_key_command] = {.request = hm_key_commands_on_command},
+    [HM_MSG_generation] = {.message = hm_follow_recovery_on_generation},
+    [HM_MSG_refusal] = {.message = on_refusal},
+    [HM_MSG_rival] = {.message = hm_other_cluster_on_rival},
     [HM_MSG_give_way] = {.message = hm_other_cluster_on_give_way},
-    [HM_MSG_founding] = {.message = hm_founding_on_founding, .strangers = true},
-    [HM_MSG_submitted] = {.message = hm_outgoing_on_submitted, .strangers = true},
-    [HM_MSG_records_page] = {.message = hm_bootstrap_on_page, .from = HM_FROM_READER},
+    [HM_MSG_founding] = {.message = hm_founding_on_founding},
+    [HM_MSG_submitted] = {.message = hm_outgoing_on_submitted},
+    [HM_MSG_records_page] = {.message = hm_bootstrap_on_page},
     [HM_MSG_version_reply] = {.message = hm_serving_report_on_version},
     [HM_MSG_answer] = {.message = hm_outgoing_on_reply},
     [HM_MSG_status_reply] = {.message = hm_outgoing_on_reply},
@@ -167,71 +149,53 @@ static const struct row rows[] = {
     [HM_MSG_instances_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_events_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_control_reply] = {.message = hm_outgoing_on_reply},
-    [HM_MSG_join] = {.request = hm_join_requests_on_join,
-                     .peers = true,
-                     .strangers = true,
-                     .not_forwarded = true},
-    /* Accepted from removed members, which are told that they were removed, and whose leave may be
-     * committed without an answer because the leader died. */
-    [HM_MSG_submit] = {.request = hm_proposals_on_submit, .peers = true, .strangers = true},
-    [HM_MSG_records_pull] = {.request = hm_bootstrap_on_pull,
-                             .from = HM_FROM_READER,
-                             .peers = true,
-                             .not_forwarded = true},
-    [HM_MSG_version_query] = {.request = hm_serving_report_on_query,
-                              .peers = true,
-                              .not_forwarded = true},
-    [HM_MSG_status_query] = {.request = hm_commands_on_status_query,
-                             .peers = true,
-                             .fenced = true,
-                             .not_forwarded = true},
-    [HM_MSG_settings_query] = {.request = hm_node_on_settings_query, .fenced = true},
-    [HM_MSG_instances_query] = {.request = hm_commands_on_instances_query, .peers = true},
-    [HM_MSG_metrics_query] = {.request = hm_metrics_on_query, .fenced = true},
-    [HM_MSG_members_query] = {.request = hm_commands_on_members_query, .peers = true},
-    [HM_MSG_services_query] = {.request = hm_commands_on_services_query, .peers = true},
-    [HM_MSG_events_query] = {.request = hm_commands_on_events_query, .peers = true},
-    [HM_MSG_keepalive] = {.request = hm_lite_hosts_on_keepalive,
-                          .peers = true,
-                          .strangers = true,
-                          .not_forwarded = true},
-    /* Handled by roles alone. */
-    [HM_MSG_role_ask] = {.peers = true, .not_forwarded = true},
+    [HM_MSG_join] = {.request = hm_join_requests_on_join},
+    [HM_MSG_submit] = {.request = hm_proposals_on_submit},
+    [HM_MSG_records_pull] = {.request = hm_bootstrap_on_pull},
+    [HM_MSG_version_query] = {.request = hm_serving_report_on_query},
+    [HM_MSG_status_query] = {.request = hm_commands_on_status_query},
+    [HM_MSG_settings_query] = {.request = hm_node_on_settings_query},
+    [HM_MSG_instances_query] = {.request = hm_commands_on_instances_query},
+    [HM_MSG_metrics_query] = {.request = hm_metrics_on_query},
+    [HM_MSG_members_query] = {.request = hm_commands_on_members_query},
+    [HM_MSG_services_query] = {.request = hm_commands_on_services_query},
+    [HM_MSG_events_query] = {.request = hm_commands_on_events_query},
+    [HM_MSG_keepalive] = {.request = hm_lite_hosts_on_keepalive},
     [HM_MSG_announce] = {.role = "host"},
     [HM_MSG_withdraw] = {.role = "host"},
     [HM_MSG_drain] = {.role = "host"},
     [HM_MSG_change_instance] = {.role = "host"},
     [HM_MSG_containers] = {.role = "host"},
-    [HM_MSG_checks_query] = {.request = hm_check_failures_on_query, .peers = true, .passing = true},
+    [HM_MSG_checks_query] = {.request = hm_check_failures_on_query},
     [HM_MSG_checks_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_paths] = {.request = hm_connectivity_on_paths},
     [HM_MSG_path_datagram] = {.message = hm_connectivity_on_path},
     [HM_MSG_path_stream] = {.message = hm_connectivity_on_path},
     [HM_MSG_take] = {.request = hm_own_config_on_take},
     [HM_MSG_emit] = {.request = hm_user_events_on_emit},
-    [HM_MSG_token_change] = {.request = hm_join_tokens_on_change, .owner = true},
-    [HM_MSG_tokens_query] = {.request = hm_join_tokens_on_query, .peers = true},
+    [HM_MSG_token_change] = {.request = hm_join_tokens_on_change},
+    [HM_MSG_tokens_query] = {.request = hm_join_tokens_on_query},
     [HM_MSG_tokens_reply] = {.message = hm_outgoing_on_reply},
     [HM_MSG_leave] = {.request = hm_commands_on_leave},
-    [HM_MSG_recover] = {.request = hm_recovery_on_recover, .fenced = true},
+    [HM_MSG_recover] = {.request = hm_recovery_on_recover},
     [HM_MSG_found] = {.request = hm_founding_on_found},
-    [HM_MSG_rejoin] = {.request = hm_recovery_on_rejoin, .fenced = true},
-    [HM_MSG_backup_query] = {.request = hm_backup_on_query, .peers = true, .fenced = true},
+    [HM_MSG_rejoin] = {.request = hm_recovery_on_rejoin},
+    [HM_MSG_backup_query] = {.request = hm_backup_on_query},
     [HM_MSG_backup_piece] = {.message = hm_outgoing_on_reply},
-    [HM_MSG_index_query] = {.message = hm_backup_on_index_query, .from = HM_FROM_CONTROL},
+    [HM_MSG_index_query] = {.message = hm_backup_on_index_query},
     [HM_MSG_index_reply] = {.message = hm_backup_on_index_reply},
     [HM_MSG_log_listed] = {.message = hm_outgoing_on_reply},
     [HM_MSG_log_page] = {.message = hm_outgoing_on_reply},
     [HM_MSG_log_members_reply] = {.message = hm_outgoing_on_reply},
-    [HM_MSG_log_create] = {.request = hm_log_admin_on_create, .peers = true},
-    [HM_MSG_log_delete] = {.request = hm_log_admin_on_delete, .command = true, .peers = true},
-    [HM_MSG_log_list] = {.request = hm_log_calls_on_call, .peers = true},
-    [HM_MSG_log_write] = {.request = hm_log_calls_on_call, .peers = true},
-    [HM_MSG_log_read] = {.request = hm_log_calls_on_call, .peers = true},
-    [HM_MSG_log_query] = {.request = hm_log_calls_on_call, .peers = true},
-    [HM_MSG_log_members] = {.request = hm_log_calls_on_call, .peers = true},
-    [HM_MSG_log_change] = {.request = hm_log_calls_on_call, .command = true, .peers = true},
-    [HM_MSG_control_query] = {.request = hm_control_status_on_query, .peers = true, .fenced = true},
+    [HM_MSG_log_create] = {.request = hm_log_admin_on_create},
+    [HM_MSG_log_delete] = {.request = hm_log_admin_on_delete},
+    [HM_MSG_log_list] = {.request = hm_log_calls_on_call},
+    [HM_MSG_log_write] = {.request = hm_log_calls_on_call},
+    [HM_MSG_log_read] = {.request = hm_log_calls_on_call},
+    [HM_MSG_log_query] = {.request = hm_log_calls_on_call},
+    [HM_MSG_log_members] = {.request = hm_log_calls_on_call},
+    [HM_MSG_log_change] = {.request = hm_log_calls_on_call},
+    [HM_MSG_control_query] = {.request = hm_control_status_on_query},
 };
 
 const struct hm_call_hooks hm_node_call_hooks[HM_CALL_KIND_COUNT] = {
@@ -327,7 +291,8 @@ static void pass_on(struct hm_node *node, const struct hm_request *request)
     struct hm_whom whom = whom_of(request->message);
     bool knows_all = node->control.raft != NULL;
     bool is_ours = hm_id_is_none(&request->from) || hm_id_equal(&request->from, &node->id);
-    bool travels = whom.role.size && find_row(request->message->kind)->peers &&
+    bool travels = whom.role.size &&
+                   hm_policy_of(request->message->kind)->senders & HM_FROM_MEMBERS &&
                    !hm_id_equal(&whom.node, &node->id);
     if (ends_here(node, request, &whom)) {
         hm_incoming_answer_status(
@@ -360,40 +325,53 @@ static void pass_on(struct hm_node *node, const struct hm_request *request)
     }
 }
 
-/* Is this command only for root and the node's own user, and the asker neither? */
-static bool is_for_owner(const struct hm_node *node, const struct hm_request *request)
+/* Refuses a command that the policy denies to this local client. Messages of other nodes were
+ * checked before the request was opened. */
+static bool refuses_local_client(struct hm_node *node, const struct hm_request *request)
 {
-    const struct hm_origin *origin = hm_incoming_origin(node, request->token);
-    return find_row(request->message->kind)->owner && !(origin && origin->owner);
+    const struct hm_policy *policy = hm_policy_of(request->message->kind);
+    if (hm_policy_allows(policy, request->sender->class)) {
+        return false;
+    }
+    node->denied++;
+    if (hm_policy_allows(policy, HM_SENDER_LOCAL_OWNER)) {
+        hm_incoming_answer_status(node, request->token, HM_DENIED,
+                                  "permission denied: only root or the daemon's user can run this "
+                                  "command, because it grants the same access as the cluster key");
+    } else {
+        hm_incoming_answer_status(node, request->token, HM_DENIED, "message %s is not a command",
+                                  hm_message_name(request->message->kind));
+    }
+    return true;
 }
 
 static void handle_request(struct hm_node *node, const struct hm_request *request)
 {
-    if (node->phase == HM_PHASE_FENCED && !find_row(request->message->kind)->fenced) {
+    const struct hm_policy *policy = hm_policy_of(request->message->kind);
+    if (node->phase == HM_PHASE_FENCED && !policy->when_fenced) {
+        node->denied++;
         hm_incoming_answer_status(node, request->token, refusal_of(request, HM_STALE),
                                   "node %s: %s", node->config.name.text,
                                   hm_generation_fence_text());
         return;
     }
-    if (node->is_rolled_back && hm_id_is_none(&request->from) &&
-        !find_row(request->message->kind)->fenced) {
+    if (node->is_rolled_back && hm_id_is_none(&request->from) && !policy->when_fenced) {
         hm_incoming_answer_status(
             node, request->token, HM_NOT_READY,
             "node %s is rejoining the cluster, because its data directory was rolled back",
             node->config.name.text);
         return;
     }
-    if (is_for_owner(node, request)) {
-        hm_incoming_answer_status(node, request->token, HM_DENIED,
-                                  "permission denied: only root or the daemon's user can run this "
-                                  "command, because it grants the same access as the cluster key");
+    if (refuses_local_client(node, request)) {
         return;
     }
-    if (find_row(request->message->kind)->command &&
+    if (policy->conditions & HM_IF_COMMAND &&
         !hm_incoming_may_command(node, request->token, &request->from, "control")) {
+        node->denied++;
         return;
     }
-    enum hm_status status = hm_permissions_role_ask(node, &request->from, request->message);
+    enum hm_status status =
+        hm_permissions_role_ask(node, request->sender, &request->from, request->message);
     status = status == HM_OK ? hm_modules_run_chain(node, request) : status;
     if (status == HM_OK) {
         request_handler *handler = find_row(request->message->kind)->request;
@@ -415,8 +393,8 @@ static void handle_request(struct hm_node *node, const struct hm_request *reques
     }
 }
 
-static void open_and_request(struct hm_node *node, struct hm_origin *origin,
-                             const struct hm_message *message)
+static void open_and_request(struct hm_node *node, const struct hm_sender *sender,
+                             struct hm_origin *origin, const struct hm_message *message)
 {
     struct hm_message copy = *message;
     uint64_t *call = hm_incoming_call_of(&copy);
@@ -426,11 +404,12 @@ static void open_and_request(struct hm_node *node, struct hm_origin *origin,
     }
     origin->call = *call;
     origin->asked = message->kind;
-    struct hm_request request = {.message = message, .owner = origin->owner || origin->wraps};
+    struct hm_request request = {
+        .message = message, .owner = origin->owner || origin->wraps, .sender = sender};
     request.from = origin->local || origin->wraps  ? (struct hm_id){{0}}
                    : hm_id_is_none(&origin->asker) ? origin->peer.id
                                                    : origin->asker;
-    request.token = hm_incoming_open(node, origin);
+    request.token = hm_incoming_open(node, sender, origin);
     if (request.token && hm_incoming_takes_body(node, &request)) {
         handle_request(node, &request);
     }
@@ -447,7 +426,8 @@ static void request_command(struct hm_node *node, const struct hm_peer *from,
     if (hm_message_decode(&in, &arena, &command) == HM_OK && hm_reader_left(&in) == 0 &&
         hm_message_class(command.kind) == HM_CLASS_CONTROL && hm_incoming_call_of(&command)) {
         *hm_incoming_call_of(&command) = ask->call;
-        open_and_request(node, &origin, &command);
+        open_and_request(node, &(struct hm_sender){.class = HM_SENDER_LOCAL_USER}, &origin,
+                         &command);
     } else {
         node->dropped++; /* the module is told at the deadline */
     }
@@ -455,73 +435,99 @@ static void request_command(struct hm_node *node, const struct hm_peer *from,
 
 /* ---- messages ---- */
 
-/* Does this node take a request of the present sender that it may have to forward in its own name?
- */
-static bool takes_forwarded(const struct hm_node *node)
+/* Tells a node why its message was denied, if the node can act on that. */
+static void refuse_nonmember(struct hm_node *node, const struct hm_sender *sender,
+                             const struct hm_message *message)
 {
-    return node->is_control || hm_trust_is_control(node, &node->signer);
-}
-
-void hm_dispatch_message(struct hm_node *node, const struct hm_peer *from,
-                         const struct hm_message *message)
-{
-    const struct row *row = find_row(message->kind);
-    /* Borrowed members may lack the control nodes. */
-    bool member = hm_members_find(&node->view->members, &from->id) ||
-                  (hm_trust_borrows_members(node) && hm_trust_is_control(node, &node->signer));
-    /* Only control nodes know all members, and so can refuse others. A control node that has not
-     * applied its log yet accepts everybody, as does one whose log may have ended without it. */
-    bool judges = node->is_control && node->view->cluster != 0 && !node->gives_up_control;
-    /* A module may ask its own node even if the node is no member, as the control socket may. */
-    bool own =
-        hm_id_equal(&from->id, &node->id) && hm_message_class(message->kind) == HM_CLASS_CONTROL;
-    /* One that does not follow its log now, since it is cut off or its disk is full, does not know
-     * new members. */
-    bool passes = member || own || row->strangers ||
-                  (!judges && node->is_control && hm_permissions_is_control(node, &from->id)) ||
-                  (row->passing && !hm_generation_knows_log(node) && !(judges && row->request));
-    if (node->phase == HM_PHASE_FENCED && !row->fenced && !own) {
-        hm_generation_refuse_peer(node, from, HM_STALE, hm_generation_fence_text());
-    } else if (!row->message && !row->request &&
-               hm_message_class(message->kind) != HM_CLASS_CONTROL) {
-        node->dropped++;
-    } else if (!passes) {
-        /* A consumer may probe no control node, but it checks its events there (feed_checks.c). */
-        if (judges && (message->kind == HM_MSG_ping || message->kind == HM_MSG_feed_pull) &&
-            node->phase == HM_PHASE_MEMBER) {
-            hm_generation_refuse_peer(node, from, HM_REMOVED, "not a member; join again");
-        } else if (!judges && row->peers && hm_message_class(message->kind) == HM_CLASS_CONTROL) {
-            struct hm_message copy = *message;
-            hm_act_send(
-                node, from,
-                &HM_MSG(answer, .call = *hm_incoming_call_of(&copy), .status = HM_BUSY,
-                        .reason = hm_bytes_of_text("the node has just started: try again")));
+    enum hm_message_kind kind = message->kind;
+    if (hm_inbound_refuses_nonmembers(node)) {
+        /* A consumer may probe no control node, but it verifies its events there (feed_checks.c).
+         */
+        if ((kind == HM_MSG_ping || kind == HM_MSG_feed_pull) && node->phase == HM_PHASE_MEMBER) {
+            hm_generation_refuse_peer(node, &sender->peer, HM_REMOVED, "not a member; join again");
         }
-    } else if (!hm_permissions_sends(node, &from->id, message, row->from)) {
-        node->dropped++;
-        if (message->kind == HM_MSG_records_pull) {
-            hm_bootstrap_deny(node, from, message->records_pull.call);
-        }
-    } else if (row->message) {
-        row->message(node, from, message);
-    } else if (own && message->kind == HM_MSG_role_ask && message->role_ask.role.size == 0) {
-        request_command(node, from, &message->role_ask);
-    } else if (!row->peers || (!row->not_forwarded && !own && !takes_forwarded(node))) {
-        /* Only the control socket may send it, or a control node. */
-        node->dropped++;
-    } else {
-        bool is_control_itself =
-            hm_trust_is_control(node, &node->signer) && hm_id_is_none(&node->asker);
-        struct hm_origin origin = {
-            .peer = *from,
-            .asker = node->asker,
-            .is_doubted =
-                !own && !(node->is_proved && (hm_bootstrap_is_proved(node) || is_control_itself))};
-        open_and_request(node, &origin, message);
+    } else if (hm_message_class(kind) == HM_CLASS_CONTROL && !find_row(kind)->message) {
+        struct hm_message copy = *message;
+        hm_act_send(node, &sender->peer,
+                    &HM_MSG(answer, .call = *hm_incoming_call_of(&copy), .status = HM_BUSY,
+                            .reason = hm_bytes_of_text("the node has just started: try again")));
     }
 }
 
-/* What other clusters may send: questions to role dc of this very node. */
+static void count_denial(struct hm_node *node)
+{
+    node->denied++;
+    node->dropped++;
+}
+
+/* Applies the policy to a message of a node, and responds to a denial where that is useful. */
+static bool admit_message(struct hm_node *node, const struct hm_sender *sender,
+                          const struct hm_message *message)
+{
+    const struct hm_policy *policy = hm_policy_of(message->kind);
+    /* The commands of this node's modules get their refusal from handle_request(). */
+    bool is_own_command =
+        sender->class == HM_SENDER_SELF && hm_message_class(message->kind) == HM_CLASS_CONTROL;
+    if (node->phase == HM_PHASE_FENCED && !policy->when_fenced && !is_own_command) {
+        node->denied++;
+        hm_generation_refuse_peer(node, &sender->peer, HM_STALE, hm_generation_fence_text());
+        return false;
+    }
+    switch (hm_inbound_check_sender(node, sender, message)) {
+    case HM_INBOUND_NOT_MEMBER:
+        node->denied++;
+        refuse_nonmember(node, sender, message);
+        return false;
+    case HM_INBOUND_DENIED:
+        count_denial(node);
+        if (message->kind == HM_MSG_records_pull) {
+            hm_bootstrap_deny(node, &sender->peer, message->records_pull.call);
+        }
+        return false;
+    case HM_INBOUND_ALLOWED:
+        break;
+    }
+    if (policy->conditions & HM_IF_VOTER &&
+        !hm_event_log_accepts_sender(node, &sender->peer.id, message)) {
+        count_denial(node);
+        if (node->control
+                .logs) { /* the sender may have been promoted while this node was offline */
+            hm_trust_ask(node, &sender->peer);
+        }
+        return false;
+    }
+    return true;
+}
+
+/* Can the roles that the requester has in this node's member list be false? */
+static bool has_unverified_roles(const struct hm_node *node, const struct hm_sender *sender)
+{
+    bool is_control = hm_trust_is_control(node, &sender->key) && hm_id_is_none(&sender->requester);
+    return sender->class != HM_SENDER_SELF &&
+           !(hm_sender_is_signed(sender) && (hm_bootstrap_is_proved(node) || is_control));
+}
+
+static void dispatch_message(struct hm_node *node, const struct hm_sender *sender,
+                             const struct hm_message *message)
+{
+    const struct row *row = find_row(message->kind);
+    if (!admit_message(node, sender, message)) {
+        return;
+    }
+    if (row->message) {
+        row->message(node, sender, message);
+    } else if (sender->class == HM_SENDER_SELF && message->kind == HM_MSG_role_ask &&
+               message->role_ask.role.size == 0) {
+        request_command(node, &sender->peer, &message->role_ask);
+    } else {
+        struct hm_origin origin = {.peer = sender->peer,
+                                   .asker = sender->requester,
+                                   .is_doubted = has_unverified_roles(node, sender)};
+        open_and_request(node, sender, &origin, message);
+    }
+}
+
+/* HM_IF_ROLE_DC of the policy. */
 static bool is_for_dc(const struct hm_node *node, const struct hm_message *message)
 {
     return message->kind == HM_MSG_role_ask && hm_name_is(&message->role_ask.role, "dc") &&
@@ -529,21 +535,30 @@ static bool is_for_dc(const struct hm_node *node, const struct hm_message *messa
            hm_role_messages_has_role(node, &message->role_ask.role);
 }
 
-/* Handles a command of the control socket, which is a message of class CONTROL. All other bytes are
- * dropped. */
-static void take_command(struct hm_node *node, hm_ms now, uint64_t connection, bool owner,
-                         struct hm_bytes bytes)
+static bool admit_other_cluster(const struct hm_node *node, const struct hm_message *message)
+{
+    const struct hm_policy *policy = hm_policy_of(message->kind);
+    return hm_policy_allows(policy, HM_SENDER_OTHER_CLUSTER) &&
+           (!(policy->conditions & HM_IF_ROLE_DC) || is_for_dc(node, message));
+}
+
+/* Handles a command of a local client or of another cluster, which is a message of class CONTROL.
+ * All other bytes are dropped. */
+static void take_command(struct hm_node *node, hm_ms now, uint64_t connection,
+                         enum hm_sender_class class, struct hm_bytes bytes)
 {
     node->now = now;
     struct hm_reader in = hm_reader_of(bytes);
     struct hm_message message;
-    if (hm_message_decode(&in, &node->arena, &message) != HM_OK || hm_reader_left(&in) ||
-        hm_message_class(message.kind) != HM_CLASS_CONTROL ||
-        (connection & HM_NODE_OTHER_CLUSTER && !is_for_dc(node, &message))) {
+    if (hm_message_decode(&in, &node->arena, &message) != HM_OK || hm_reader_left(&in)) {
         node->dropped++;
+    } else if (hm_message_class(message.kind) != HM_CLASS_CONTROL ||
+               (class == HM_SENDER_OTHER_CLUSTER && !admit_other_cluster(node, &message))) {
+        count_denial(node);
     } else {
-        struct hm_origin origin = {.local = true, .owner = owner, .connection = connection};
-        open_and_request(node, &origin, &message);
+        struct hm_origin origin = {
+            .local = true, .owner = class == HM_SENDER_LOCAL_OWNER, .connection = connection};
+        open_and_request(node, &(struct hm_sender){.class = class}, &origin, &message);
     }
     hm_arena_clear(&node->arena);
     node->fed = true;
@@ -551,19 +566,19 @@ static void take_command(struct hm_node *node, hm_ms now, uint64_t connection, b
 
 void hm_node_control(struct hm_node *node, hm_ms now, uint64_t connection, struct hm_bytes message)
 {
-    take_command(node, now, connection, false, message);
+    take_command(node, now, connection, HM_SENDER_LOCAL_USER, message);
 }
 
 void hm_node_control_owner(struct hm_node *node, hm_ms now, uint64_t connection,
                            struct hm_bytes message)
 {
-    take_command(node, now, connection, true, message);
+    take_command(node, now, connection, HM_SENDER_LOCAL_OWNER, message);
 }
 
 void hm_node_cluster_asked(struct hm_node *node, hm_ms now, uint64_t connection,
                            struct hm_bytes message)
 {
-    take_command(node, now, connection | HM_NODE_OTHER_CLUSTER, false, message);
+    take_command(node, now, connection | HM_NODE_OTHER_CLUSTER, HM_SENDER_OTHER_CLUSTER, message);
 }
 
 void hm_node_cluster_answered(struct hm_node *node, hm_ms now, uint64_t number,
@@ -578,7 +593,7 @@ void hm_node_cluster_answered(struct hm_node *node, hm_ms now, uint64_t number,
                         .reason = hm_bytes_of_text(hm_status_text(status)));
     }
     answer.answer.call = number;
-    hm_outgoing_on_reply(node, NULL, &answer);
+    hm_outgoing_on_reply(node, &(struct hm_sender){.class = HM_SENDER_OTHER_CLUSTER}, &answer);
     hm_arena_clear(&node->arena);
     node->fed = true;
 }
@@ -592,7 +607,7 @@ void hm_node_control_closed(struct hm_node *node, hm_ms now, uint64_t connection
 
 void hm_dispatch_mail(struct hm_node *node)
 {
-    struct hm_peer self = {node->id, node->config.addr};
+    struct hm_sender self = {HM_SENDER_SELF, {node->id, node->config.addr}};
     while (node->mail.size) {
         struct hm_buf mail = node->mail;
         node->mail = (struct hm_buf){0};
@@ -603,66 +618,20 @@ void hm_dispatch_mail(struct hm_node *node)
             enum hm_status status =
                 hm_message_decode_first(hm_get_bytes(&in, hm_get_u32(&in)), &arena, &message);
             HM_ASSERT(status == HM_OK);
-            hm_dispatch_message(node, &self, &message);
+            dispatch_message(node, &self, &message);
         }
         hm_buf_fini(&mail);
-    }
-}
-
-/* May a payload with this cluster number in its header be handled? Nodes of other clusters may only
- * ask to join, or lite hosts to be kept. A node without a cluster accepts only messages about its
- * own join. */
-static bool is_of_our_cluster(const struct hm_node *node, uint64_t cluster,
-                              const struct hm_message *message)
-{
-    enum hm_message_kind kind = message->kind;
-    bool probes_joiner = kind == HM_MSG_reach_datagram || kind == HM_MSG_reach_stream ||
-                         kind == HM_MSG_reached || kind == HM_MSG_moved_ask;
-    bool about_joining = kind == HM_MSG_join || kind == HM_MSG_joined || kind == HM_MSG_refusal ||
-                         kind == HM_MSG_keepalive || kind == HM_MSG_founding ||
-                         kind == HM_MSG_rival || kind == HM_MSG_trusted_nodes || probes_joiner;
-    /* Between two generations of one cluster, messages about joining and about who is alive are
-     * accepted (see hear_other_generation). Lite hosts know no generations. */
-    bool crosses =
-        probes_joiner || (kind == HM_MSG_join && message->join.cluster == node->cluster) ||
-        (kind == HM_MSG_joined && message->joined.cluster == node->cluster) ||
-        (kind == HM_MSG_generation && message->generation.cluster == node->cluster) ||
-        (kind == HM_MSG_trusted_ask && message->trusted_ask.cluster == node->cluster) ||
-        (kind == HM_MSG_trusted_nodes && message->trusted_nodes.cluster == node->cluster) ||
-        (kind == HM_MSG_keepalive && message->keepalive.cluster == node->cluster);
-    if (node->cluster == 0 || cluster == 0) {
-        return about_joining;
-    }
-    return cluster == hm_generation_mark(node) || kind == HM_MSG_refusal || kind == HM_MSG_rival ||
-           crosses;
-}
-
-/* Is the message a probe or an answer to one? These are accepted from any generation. */
-static bool is_about_life(const struct hm_node *node, const struct hm_message *message)
-{
-    switch ((int)message->kind) {
-    case HM_MSG_ping:
-    case HM_MSG_ack:
-    case HM_MSG_probe_request:
-    case HM_MSG_probe_result:
-    case HM_MSG_alive:
-    case HM_MSG_stopping:
-        return true;
-    case HM_MSG_suspect: /* a suspicion of another node is handled by the control plane */
-        return hm_id_equal(&message->suspect.target, &node->id);
-    default:
-        return false;
     }
 }
 
 /* Handles probes and their answers from another generation of this cluster. Without them, a node
  * that has not heard of a recovery would be found dead. The sender is told which generation this
  * node follows; the node in the older one then asks to be let in. */
-static void hear_other_generation(struct hm_node *node, const struct hm_peer *from,
+static void hear_other_generation(struct hm_node *node, const struct hm_sender *sender,
                                   const struct hm_message *message)
 {
     struct hm_message heard = *message;
-    bool known = hm_members_find(&node->view->members, &from->id) != NULL;
+    bool known = hm_members_find(&node->view->members, &sender->peer.id) != NULL;
     if (node->phase < HM_PHASE_JOINING || node->phase >= HM_PHASE_FENCED) {
         return;
     }
@@ -673,154 +642,171 @@ static void hear_other_generation(struct hm_node *node, const struct hm_peer *fr
         heard.ack.members = heard.ack.state = (struct hm_place){0};
     }
     if (known || !node->is_control || node->view->cluster == 0) {
-        hm_membership_on_swim(node, from, &heard);
+        hm_membership_on_swim(node, sender, &heard);
     }
-    hm_roll_call_lives(node, &from->id);
+    hm_roll_call_lives(node, &sender->peer.id);
     if (message->kind == HM_MSG_ping || message->kind == HM_MSG_ack) {
-        hm_generation_tell(node, from);
+        hm_generation_tell(node, &sender->peer);
     }
 }
 
-/* May a revoked node send this? Messages about joining, which tell it why it is refused, and
- * probes, which are answered and change nothing. */
-static bool is_for_anybody(enum hm_message_kind kind)
-{
-    bool is_of_log = (kind >= HM_MSG_vote_request && kind <= HM_MSG_forgotten) ||
-                     kind == HM_MSG_submit || kind == HM_MSG_submitted;
-    return kind <= HM_MSG_probe_result || (find_row(kind)->strangers && !is_of_log);
-}
-
-/* In a secure cluster a stream counts only if it is signed. What counts by its sender does not come
- * by datagram. */
-static bool lacks_signature(const struct hm_node *node, const struct hm_id *from, bool stream,
-                            enum hm_message_kind kind)
-{
-    return hm_id_is_none(&node->signer) && (stream || kind == HM_MSG_level_tell ||
-                                            (hm_act_is_feed_datagram(kind) && node->carries_state &&
-                                             hm_permissions_has_rights(node, from)));
-}
-
-/* Reads what belongs to the message that `in` stands behind, into `extra`: who asks a role's
- * question, if a control node says so, or the letter of a joiner or of a lite host. False: the
- * sender passes a question on, and this node cannot tell whether it is a control node. */
-static bool read_extra(struct hm_node *node, const struct hm_peer *from,
-                       const struct hm_message *message, struct hm_reader *in,
-                       struct hm_message *extra)
+/* Reads the attachment that follows a message into `attachment`, and notes it in `sender`: the
+ * requester of a role_ask that a control node forwards, or the letter of a joining node or a lite
+ * client. False: the sender forwards a request, and this node cannot verify its control role. */
+static bool read_attachment(struct hm_node *node, struct hm_sender *sender,
+                            const struct hm_message *message, struct hm_reader *in,
+                            struct hm_message *attachment)
 {
     struct hm_reader next = *in;
-    struct hm_role_ask ask;
     bool signs = message->kind == HM_MSG_join || message->kind == HM_MSG_keepalive;
-    node->asker = (struct hm_id){{0}};
-    node->letter = NULL;
-    if (hm_reader_left(in) == 0 || !(signs || hm_role_ask_unwrap(message, &ask)) ||
-        hm_message_decode(&next, &node->arena, extra) != HM_OK ||
-        extra->kind != (signs ? HM_MSG_signed_letter : HM_MSG_asked_by)) {
+    sender->requester = (struct hm_id){{0}};
+    sender->letter = NULL;
+    if (hm_reader_left(in) == 0 || !(signs || message->kind == HM_MSG_role_ask) ||
+        hm_message_decode(&next, &node->arena, attachment) != HM_OK ||
+        attachment->kind != (signs ? HM_MSG_signed_letter : HM_MSG_asked_by)) {
         return true;
     }
     *in = next;
     if (signs) {
-        node->letter = &extra->signed_letter.letter;
-    } else if (hm_permissions_is_control(node, &from->id)) {
-        node->asker = extra->asked_by.asker;
-    } else if (hm_peers_is_control(node, &from->id)) {
+        sender->letter = &attachment->signed_letter.letter;
+    } else if (hm_permissions_is_control(node, &sender->peer.id)) {
+        sender->requester = attachment->asked_by.asker;
+    } else if (hm_peers_is_control(node, &sender->peer.id)) {
         return false;
     }
     return true;
 }
 
-static void receive(struct hm_node *node, const struct hm_addr *from, bool stream, bool bound,
-                    uint64_t cluster, struct hm_bytes payload)
+/* What the transport reports about a frame. */
+struct frame {
+    const struct hm_addr *source; /* NULL: not known */
+    bool is_stream;
+    bool is_unbound;  /* sealed with the cluster key alone, which authenticates no sender */
+    struct hm_id key; /* that signed the stream; none: no key did */
+    uint64_t cluster; /* from the header */
+};
+
+/* Reads the envelope and classifies the sender. False: the sender's id is not acceptable. */
+static bool read_sender(const struct hm_node *node, const struct frame *frame, struct hm_reader *in,
+                        struct hm_sender *sender)
+{
+    *sender = (struct hm_sender){.key = frame->key};
+    if (!hm_envelope_get(in, &sender->peer) ||
+        (!hm_id_is_none(&frame->key) && !hm_id_fits(&sender->peer.id, &frame->key))) {
+        return false;
+    }
+    if (frame->source) {
+        if (!frame->is_stream && hm_addr_is_none(&sender->peer.addr)) {
+            sender->peer.addr = *frame->source;
+        }
+        sender->source = *frame->source;
+        sender->source.port = 0;
+    }
+    /* Anyone with the cluster key can seal or replay an unbound frame under any id. The keepalive
+     * of a lite client has a challenge, and is signed by the key from which its id is derived. */
+    if (frame->is_unbound) {
+        sender->class = HM_SENDER_LITE;
+        return hm_lite_id_has_key(&sender->peer.id);
+    }
+    sender->class = hm_inbound_classify(node, &sender->peer.id, &sender->key);
+    return true;
+}
+
+/* The refusal contains this node's generation, so a node in an older generation learns of the
+ * recovery. */
+static void refuse_other_cluster(struct hm_node *node, const struct hm_sender *sender,
+                                 const struct hm_message *message)
+{
+    bool joins = message->kind == HM_MSG_join && message->join.cluster != node->cluster;
+    hm_generation_refuse_peer(node, &sender->peer, HM_WRONG_CLUSTER,
+                              joins ? "the node's data directory belongs to another cluster; "
+                                      "to join this cluster, use an empty data directory"
+                                    : "this is another cluster, or the cluster has been "
+                                      "recovered since the last contact");
+}
+
+/* False: the rest of the frame is to be dropped. */
+static bool receive_message(struct hm_node *node, const struct frame *frame,
+                            const struct hm_sender *sender, const struct hm_message *message)
+{
+    /* A frame with this node's own id is an echo, or comes from a clone of this machine. */
+    if (hm_id_equal(&sender->peer.id, &node->id) && message->kind != HM_MSG_moved_ask &&
+        message->kind != HM_MSG_moved_tell) {
+        count_denial(node);
+        return false;
+    }
+    /* A request to the log is valid only inside a submit. */
+    if (hm_message_class(message->kind) == HM_CLASS_REQUEST ||
+        !hm_inbound_accepts_frame(node, sender, frame->is_stream, message->kind)) {
+        count_denial(node);
+        return true;
+    }
+    switch (hm_inbound_check_scope(node, frame->cluster, message)) {
+    case HM_INBOUND_IN_SCOPE:
+        dispatch_message(node, sender, message);
+        break;
+    case HM_INBOUND_LIVENESS_ONLY:
+        hear_other_generation(node, sender, message);
+        break;
+    case HM_INBOUND_OUT_OF_SCOPE:
+        node->denied++;
+        if (frame->is_stream && frame->cluster && node->cluster) {
+            refuse_other_cluster(node, sender, message);
+            return false;
+        }
+        break;
+    }
+    return true;
+}
+
+static void receive_frame(struct hm_node *node, hm_ms now, const struct frame *frame,
+                          struct hm_bytes payload)
 {
     struct hm_reader in = hm_reader_of(payload);
-    struct hm_peer peer = {{{0}}, {0}};
-    if (!hm_envelope_get(&in, &peer) ||
-        (!hm_id_is_none(&node->signer) && !hm_id_fits(&peer.id, &node->signer))) {
-        node->dropped++;
+    struct hm_sender sender;
+    node->now = now;
+    if (!read_sender(node, frame, &in, &sender)) {
+        count_denial(node);
         return;
     }
-    bool is_own_id = hm_id_equal(&peer.id, &node->id); /* from a copy of this machine, or an echo */
-    if (!stream && hm_addr_is_none(&peer.addr)) {
-        peer.addr = *from;
-    }
-    node->source = from ? *from : (struct hm_addr){0};
-    node->source.port = 0;
-    /* The source of a datagram can be forged. */
-    node->first_hand = stream && (!from || hm_addr_same_ip(from, &peer.addr));
-    hm_permissions_judge_sender(node, &peer.id);
-    if (bound && cluster && cluster == hm_generation_mark(node)) {
-        hm_roll_call_answered(node, &peer.id);
+    if (!frame->is_unbound && frame->cluster && frame->cluster == hm_generation_mark(node)) {
+        hm_roll_call_answered(node, &sender.peer.id);
     }
     for (uint32_t count = 0; hm_reader_left(&in); count++) {
         struct hm_message message;
-        struct hm_message extra;
+        struct hm_message attachment;
         hm_arena_clear(&node->arena); /* a list takes far more memory than bytes of the frame */
         if (count == FRAME_MESSAGES_MAX ||
-            hm_message_decode(&in, &node->arena, &message) != HM_OK) {
+            hm_message_decode(&in, &node->arena, &message) != HM_OK ||
+            !read_attachment(node, &sender, &message, &in, &attachment)) {
             node->dropped++;
             break;
         }
-        bool is_clear = read_extra(node, &peer, &message, &in, &extra);
-        bool asks_for_copies =
-            message.kind == HM_MSG_moved_ask || message.kind == HM_MSG_moved_tell;
-        if (!is_clear || (is_own_id && !asks_for_copies)) {
-            node->dropped++;
-            break;
-        }
-        /* Anyone with the cluster key can seal or replay an unbound payload under any id. The
-         * keepalive of a lite client has a challenge, and is signed by the key that the client's id
-         * is derived from. */
-        if (!bound && (message.kind != HM_MSG_keepalive || !hm_lite_id_has_key(&peer.id))) {
-            node->dropped++;
-            break;
-        }
-        if ((!stream && hm_message_class(message.kind) != HM_CLASS_DATAGRAM) ||
-            lacks_signature(node, &peer.id, stream, message.kind) ||
-            (node->is_revoked && !is_for_anybody(message.kind))) {
-            node->dropped++;
-        } else if (is_of_our_cluster(node, cluster, &message)) {
-            hm_dispatch_message(node, &peer, &message);
-        } else if (cluster && node->cluster && is_about_life(node, &message)) {
-            hear_other_generation(node, &peer, &message);
-        } else if (stream && cluster && node->cluster) {
-            /* The refusal has this node's generation, so a node in an older one learns of the
-             * recovery. */
-            bool joins = message.kind == HM_MSG_join && message.join.cluster != node->cluster;
-            hm_generation_refuse_peer(node, &peer, HM_WRONG_CLUSTER,
-                                      joins
-                                          ? "the node's data directory belongs to another cluster; "
-                                            "to join this cluster, use an empty data directory"
-                                          : "this is another cluster, or the cluster has been "
-                                            "recovered since the last contact");
+        if (!receive_message(node, frame, &sender, &message)) {
             break;
         }
     }
-    node->first_hand = node->is_proved = node->is_revoked = false;
-    node->letter = NULL;
-    node->source = (struct hm_addr){0};
-    node->asker = (struct hm_id){{0}};
     hm_arena_clear(&node->arena);
+    node->fed = true;
 }
 
 void hm_node_receive(struct hm_node *node, hm_ms now, const struct hm_addr *from, bool stream,
                      uint64_t cluster, struct hm_bytes payload)
 {
-    node->now = now;
-    receive(node, from, stream, true, cluster, payload);
-    node->fed = true;
+    struct frame frame = {.source = from, .is_stream = stream, .cluster = cluster};
+    receive_frame(node, now, &frame, payload);
 }
 
 void hm_node_receive_signed(struct hm_node *node, hm_ms now, const struct hm_addr *from,
                             const struct hm_id *key_id, uint64_t cluster, struct hm_bytes payload)
 {
-    node->signer = *key_id;
-    hm_node_receive(node, now, from, true, cluster, payload);
-    node->signer = (struct hm_id){{0}};
+    struct frame frame = {.source = from, .is_stream = true, .key = *key_id, .cluster = cluster};
+    receive_frame(node, now, &frame, payload);
 }
 
 void hm_node_receive_unbound(struct hm_node *node, hm_ms now, const struct hm_addr *from,
                              uint64_t cluster, struct hm_bytes payload)
 {
-    node->now = now;
-    receive(node, from, false, false, cluster, payload);
-    node->fed = true;
+    struct frame frame = {.source = from, .is_unbound = true, .cluster = cluster};
+    receive_frame(node, now, &frame, payload);
 }

@@ -1,6 +1,6 @@
 node_sources = files(
   'shared/act_queue.c', 'shared/node_permissions.c', 'shared/data_directory.c', 'shared/envelope.c', 'shared/receivers.c',
-  'shared/data_format.c', 'shared/peers.c', 'shared/phase.c',
+  'shared/policy.c', 'shared/inbound_policy.c', 'shared/data_format.c', 'shared/peers.c', 'shared/phase.c',
   'shared/incoming_requests.c', 'shared/roles.c', 'shared/generation.c', 'shared/outgoing_requests.c',
   'shared/trusted_nodes.c', 'member/follow_trust.c', 'control/key_commands.c',
   'control/root_key_transfer.c',

@@ -109,6 +109,7 @@ unit_tests = [
   ['raft', ['test_raft.c', 'raft_cluster.c'], [engine, wire_random]],
   ['raft_clock', ['test_raft_clock.c'], [engine]],
   ['raft_voters', ['test_raft_voters.c'], [engine]],
+  ['policy', ['test_policy.c', 'policy_matrix.c'], [node_cluster, wire_random]],
   ['receivers', ['test_receivers.c'], [io]],
   ['reconcile', ['test_reconcile.c'], [engine]],
   ['recovery', ['test_recovery.c', 'journal_disk.c'], [node_cluster]],
@@ -150,6 +151,10 @@ endforeach
 print_protocol = executable('print_protocol', 'print_protocol.c', dependencies: io)
 test('protocol', fewer_rights, suite: 'unit', args: [print_protocol, files('../../docs/internals/protocol.md')])
 quick_tests += print_protocol
+
+print_policy = executable('print_policy', 'print_policy.c', dependencies: [node, io])
+test('policy_page', fewer_rights, suite: 'unit', args: [print_policy, files('../../docs/security/policy.md')])
+quick_tests += print_policy
 
 # The Raft engine once more, with its planted bugs.
 raft_sources = [

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "core/node/member/joining.h"
+#include "core/node/shared/envelope.h"
 #include "core/node/shared/peers.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "core/state/join_token_rules.h"
@@ -195,7 +196,10 @@ static inline void command(struct cluster *cluster, uint8_t what, const char *na
 static inline bool is_told_all(const struct hm_node *node, const struct hm_id *id,
                                const struct hm_id *key)
 {
-    return hm_node_judge_receiver(node, id, key, (struct hm_bytes){0}) == HM_OK;
+    HM_LOCAL(hm_buf, payload);
+    hm_envelope_put(node, true, &payload);
+    hm_message_encode(&payload, &HM_MSG(records_page));
+    return hm_node_judge_receiver(node, id, key, hm_buf_view(&payload)) == HM_OK;
 }
 
 static inline void revoke_node(struct cluster *cluster, size_t number)

@@ -577,10 +577,10 @@ TEST(a_write_of_a_node_that_was_removed)
     run_until(&pair, both_are_answered);
     writer.answered = 0;
     writer.numbers[0] = hm_calls_add(&pair.nodes[0]->calls, HM_CALL_WRITE, 3, HM_NEVER)->id;
-    hm_outgoing_on_submitted(pair.nodes[0], NULL,
-                             &HM_MSG(submitted, .call = writer.numbers[0],
-                                     .status = HM_SESSION_EXPIRED,
-                                     .reason = hm_bytes_of_text("request 7 is old")));
+    hm_outgoing_on_submitted(
+        pair.nodes[0], &(struct hm_sender){HM_SENDER_SELF, {hm_node_id(pair.nodes[0])}},
+        &HM_MSG(submitted, .call = writer.numbers[0], .status = HM_SESSION_EXPIRED,
+                .reason = hm_bytes_of_text("request 7 is old")));
     assert_int_equal(writer.answers[0].status, HM_SESSION_EXPIRED);
     assert_non_null(strstr(writer.reason, "may or may not have been applied"));
     finish(&pair);

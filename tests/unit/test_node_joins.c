@@ -225,7 +225,8 @@ TEST(test_only_the_leader_has_a_joiner_looked_for)
     start_seven(&cluster);
     for (size_t from = 0; from < 3; from++) {
         size_t to = hm_node_is_leader(cluster.nodes[(from + 1) % 3]) ? from + 2 : from + 1;
-        struct hm_peer peer = {hm_node_id(cluster.nodes[from]), addr_of(from)};
+        struct hm_sender peer = {HM_SENDER_CONTROL,
+                                 {hm_node_id(cluster.nodes[from]), addr_of(from)}};
         cluster.datagrams[9] = 0;
         hm_join_requests_on_witness(
             cluster.nodes[to % 3], &peer,

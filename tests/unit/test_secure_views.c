@@ -451,8 +451,10 @@ TEST(test_joins_in_the_name_of_a_dns_server_leave_room_for_commands)
     for (size_t i = 0; i < 20000; i++) {
         say(&cluster, 0, in_name_of(&cluster, DNS), &HM_MSG(join, .call = i + 1));
     }
-    cluster.nodes[0]->source = (struct hm_addr){0}; /* as for the control socket */
-    assert_int_not_equal(hm_incoming_open(cluster.nodes[0], &(struct hm_origin){0}), 0);
+    assert_int_not_equal(hm_incoming_open(cluster.nodes[0],
+                                          &(struct hm_sender){.class = HM_SENDER_LOCAL_USER},
+                                          &(struct hm_origin){0}),
+                         0);
     finish(&cluster);
 }
 

@@ -94,8 +94,8 @@ void hm_missed_events_tell(struct hm_node *node, const struct hm_missed *missed)
  *
  * Any node does so, a host as well, and passes the question on to the others that have moved: so
  * control nodes that have all moved find each other by way of one member that they all reach. */
-void hm_moved_voters_note(struct hm_node *node, const struct hm_id *from,
-                          const struct hm_join *join);
+void hm_moved_voters_note(struct hm_node *node, const struct hm_sender *sender,
+                          const struct hm_id *from, const struct hm_join *join);
 /* Forgets the noted address of a control node that was removed, or has moved on since: one that
  * moves back must not be looked for where it was meanwhile. */
 void hm_moved_voters_forget(struct hm_node *node);
@@ -116,9 +116,9 @@ bool hm_moved_voters_text(const struct hm_node *node, char *text, size_t size);
  * mistake: the empty one ends, and its nodes join the other. See
  * docs/explanation/consistency.md. */
 
-void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_peer *from,
+void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message);
-void hm_other_cluster_on_give_way(struct hm_node *node, const struct hm_peer *from,
+void hm_other_cluster_on_give_way(struct hm_node *node, const struct hm_sender *sender,
                                   const struct hm_message *message);
 /* Is this cluster ending in favour of the other one? Then it lets no node in. */
 bool hm_other_cluster_gives_way(const struct hm_node *node);

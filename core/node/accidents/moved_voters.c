@@ -47,15 +47,15 @@ static void introduce(struct hm_node *node, const struct hm_join *join)
     }
 }
 
-void hm_moved_voters_note(struct hm_node *node, const struct hm_id *from,
-                          const struct hm_join *join)
+void hm_moved_voters_note(struct hm_node *node, const struct hm_sender *sender,
+                          const struct hm_id *from, const struct hm_join *join)
 {
     struct hm_moved_voters *all = node->moved_voters;
     const struct hm_member *asker = &join->member;
     const struct hm_addr *committed = committed_address(node, &asker->id);
     bool itself = hm_id_equal(from, &asker->id);
     /* Any member may forward the join, because the voter is then asked to confirm it. */
-    if (!committed || !node->is_proved ||
+    if (!committed || !hm_sender_is_signed(sender) ||
         (node->control.raft && hm_raft_has_quorum(node->control.raft, node->now))) {
         return;
     }

@@ -107,7 +107,7 @@ static bool is_ours(const struct hm_node *node, const struct hm_addr *leader)
            hm_members_find_addr(&node->view->members, leader);
 }
 
-void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_peer *,
+void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_sender *,
                                const struct hm_message *message)
 {
     const struct hm_rival *told = &message->rival;
@@ -159,13 +159,13 @@ static void leave_for(struct hm_node *node, const struct hm_name *name, const st
                  "yielding to other cluster");
 }
 
-void hm_other_cluster_on_give_way(struct hm_node *node, const struct hm_peer *from,
+void hm_other_cluster_on_give_way(struct hm_node *node, const struct hm_sender *sender,
                                   const struct hm_message *message)
 {
     const struct hm_give_way *told = &message->give_way;
     struct hm_peer leader;
     if (node->control.raft && node->phase == HM_PHASE_MEMBER && is_empty(node->view) &&
-        hm_peers_find_leader(node, &leader) && hm_id_equal(&leader.id, &from->id) &&
+        hm_peers_find_leader(node, &leader) && hm_id_equal(&leader.id, &sender->peer.id) &&
         told->cluster != node->cluster && !hm_addr_is_none(&told->addr)) {
         leave_for(node, &told->name, &told->addr);
     }

@@ -401,12 +401,12 @@ static void find_control(struct hm_node *node, const struct hm_records_page *pag
     }
 }
 
-void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *,
+void hm_bootstrap_on_page(struct hm_node *node, const struct hm_sender *sender,
                           const struct hm_message *message)
 {
     const struct hm_records_page *page = &message->records_page;
     struct hm_bootstrap *bootstrap = node->bootstrap;
-    bool is_borrowed = !hm_trust_is_control(node, &node->signer);
+    bool is_borrowed = !hm_trust_is_control(node, &sender->key);
     bool is_answer = page->status == HM_OK || page->status == HM_DENIED;
     bool is_late = page->call >= bootstrap->first_call && page->call < bootstrap->call;
     if (page->call == LOOK_CALL) {

@@ -60,12 +60,12 @@ void hm_bootstrap_reload_catalog(struct hm_node *node);
 /* Part of a page may have come from this host, which is asked for none meanwhile. */
 void hm_bootstrap_stream_moves(struct hm_node *node, const struct hm_addr *addr);
 void hm_bootstrap_on_pull(struct hm_node *node, const struct hm_request *request);
-void hm_bootstrap_on_page(struct hm_node *node, const struct hm_peer *from,
+void hm_bootstrap_on_page(struct hm_node *node, const struct hm_sender *sender,
                           const struct hm_message *message);
-void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_peer *from,
+void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_sender *sender,
                                   const struct hm_message *message);
 /* A hint that a member is suspect, or no longer is, from another node or from this one's SWIM. */
-void hm_suspicion_hints_on_hint(struct hm_node *node, const struct hm_peer *from,
+void hm_suspicion_hints_on_hint(struct hm_node *node, const struct hm_sender *sender,
                                 const struct hm_message *message);
 /* Answers a records_pull of a member that may not read. Only a control node with a quorum does so:
  * others may not know of its roles yet. */

@@ -54,7 +54,8 @@ void hm_lite_hosts_on_keepalive(struct hm_node *node, const struct hm_request *r
                             .reason = hm_bytes_of_text("this node is not a cluster member")));
     } else {
         refresh_doubts(node);
-        (void)hm_lite_keeper_input(&node->keeper, node->now, &from, request->message, node->letter);
+        (void)hm_lite_keeper_input(&node->keeper, node->now, &from, request->message,
+                                   request->sender->letter);
     }
 }
 

@@ -4,24 +4,25 @@
 #include "core/node/catalog/catalog.h"
 #include "core/node/consumer/first_copy.h"
 #include "core/node/shared/act_queue.h"
+#include "core/node/shared/policy.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "core/state/permits.h"
 #include "core/wire/host_config.h"
 #include "core/wire/signatures.h"
 
-void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_peer *from,
+void hm_pushed_configs_on_message(struct hm_node *node, const struct hm_sender *sender,
                                   const struct hm_message *message)
 {
-    bool asks =
-        message->kind == HM_MSG_reconcile_summary || message->kind == HM_MSG_reconcile_versions;
-    if (asks && hm_outbox_is_crowded(&node->reconcile.outbox)) {
+    if (hm_policy_of(message->kind)->quotas & HM_QUOTA_REPLIES &&
+        hm_outbox_is_crowded(&node->reconcile.outbox)) {
         node->dropped++; /* the next round compares again */
         return;
     }
     /* A node that joins has the members of its disk, of which some may be revoked by now. */
-    bool is_own = message->kind == HM_MSG_push && hm_id_equal(&from->id, &message->push.state.host);
+    bool is_own =
+        message->kind == HM_MSG_push && hm_id_equal(&sender->peer.id, &message->push.state.host);
     if (node->consumes && (is_own || node->phase == HM_PHASE_MEMBER)) {
-        (void)hm_reconcile_input(&node->reconcile, node->now, from, message);
+        (void)hm_reconcile_input(&node->reconcile, node->now, &sender->peer, message);
     }
 }
 

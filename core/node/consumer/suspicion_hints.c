@@ -40,10 +40,10 @@ static bool is_of_this_boot(const struct hm_node *node, const struct hm_hint *hi
            (!hint->suspected && boot > host->version.boot);
 }
 
-void hm_suspicion_hints_on_hint(struct hm_node *node, const struct hm_peer *from,
+void hm_suspicion_hints_on_hint(struct hm_node *node, const struct hm_sender *sender,
                                 const struct hm_message *message)
 {
-    bool own = hm_id_equal(&from->id, &node->id);
+    bool own = hm_id_equal(&sender->peer.id, &node->id);
     if (!own && (!node->consumes || !is_of_this_boot(node, &message->hint))) {
         node->dropped++;
         return;

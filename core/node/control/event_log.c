@@ -220,7 +220,9 @@ static void take_notice(struct hm_node *node, const struct hm_log_effect *effect
                    (unsigned long long)hm_raft_snapshot_index(node->control.raft));
         break;
     case HM_RAFT_OTHER_GENERATION:
-        hm_recovery_meet_generation(node, &effect->peer, effect->number);
+        /* The notice does not say which key signed the message, so the claim is unverified. */
+        hm_recovery_meet_generation(node, &(struct hm_sender){.peer = effect->peer},
+                                    effect->number);
         break;
     case HM_RAFT_FORGOTTEN:
         hm_outdated_disk_note_set_back(node, "reported by the leader");
@@ -374,22 +376,25 @@ static bool takes_from_voters(const struct hm_node *node, const struct hm_messag
     return !named || (message->kind != HM_MSG_forgotten && !hm_named_logs_is_kept_out(node, named));
 }
 
-void hm_event_log_on_message(struct hm_node *node, const struct hm_peer *from,
+bool hm_event_log_accepts_sender(struct hm_node *node, const struct hm_id *id,
+                                 const struct hm_message *message)
+{
+    if (!node->control.logs) {
+        return false;
+    }
+    const struct hm_participant *log = hm_logs_find(node->control.logs, message->append.log);
+    return hm_permissions_raft(
+        node, id, log && takes_from_voters(node, message) ? hm_participant_raft(log) : NULL);
+}
+
+void hm_event_log_on_message(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message)
 {
-    const struct hm_participant *log =
-        node->control.logs ? hm_logs_find(node->control.logs, message->append.log) : NULL;
-    if (node->control.logs &&
-        !hm_permissions_raft(node, &from->id,
-                             log && takes_from_voters(node, message) ? hm_participant_raft(log)
-                                                                     : NULL)) {
-        hm_trust_ask(node, from); /* it may have come while this node was away */
-        node->dropped++;
-    } else if (!node->control.logs || node->phase == HM_PHASE_FENCED || awaits_identity(node) ||
-               hm_recovery_meets_other_leader(node, from, message) ||
-               is_of_strange_generation(node, message) ||
-               !is_from_participant(node, from, message) ||
-               hm_logs_input(node->control.logs, node->now, from, message) != HM_OK) {
+    if (!node->control.logs || node->phase == HM_PHASE_FENCED || awaits_identity(node) ||
+        hm_recovery_meets_other_leader(node, sender, message) ||
+        is_of_strange_generation(node, message) ||
+        !is_from_participant(node, &sender->peer, message) ||
+        hm_logs_input(node->control.logs, node->now, &sender->peer, message) != HM_OK) {
         node->dropped++;
     }
 }

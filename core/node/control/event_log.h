@@ -22,5 +22,8 @@ HM_MUST_USE enum hm_status hm_event_log_open(struct hm_node *node, const struct 
 /* Hook of HM_CALL_START. */
 void hm_event_log_start_submitted(struct hm_node *node, const struct hm_call *call,
                                   const struct hm_submitted *answer);
-void hm_event_log_on_message(struct hm_node *node, const struct hm_peer *from,
+void hm_event_log_on_message(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message);
+/* HM_IF_VOTER of the policy: may the node with this id send this Raft message? */
+HM_MUST_USE bool hm_event_log_accepts_sender(struct hm_node *node, const struct hm_id *id,
+                                             const struct hm_message *message);

@@ -294,7 +294,7 @@ static void take_seat(struct hm_node *node, const struct hm_peer *who, uint64_t 
     }
 }
 
-void hm_founding_on_founding(struct hm_node *node, const struct hm_peer *from,
+void hm_founding_on_founding(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message)
 {
     const struct hm_founding *told = &message->founding;
@@ -303,27 +303,28 @@ void hm_founding_on_founding(struct hm_node *node, const struct hm_peer *from,
     if (!joins || (node->is_control && !hm_founding_is_undone(node))) {
         return; /* a node of a cluster says so when it answers a join */
     }
-    bool is_certified = node->is_control && hm_trust_is_certified(node, 0, told->certificate);
+    bool is_certified =
+        node->is_control && hm_trust_is_certified(node, sender, 0, told->certificate);
     if (node->is_control) {
         renew_seats(node);
-        take_seat(node, from, told->answer ? told->call : 0, told->control, is_certified);
+        take_seat(node, &sender->peer, told->answer ? told->call : 0, told->control, is_certified);
     }
     if (node->is_control && told->control) {
-        *place_for(foundation, &from->id) =
-            (struct hm_applicant){.peer = *from,
+        *place_for(foundation, &sender->peer.id) =
+            (struct hm_applicant){.peer = sender->peer,
                                   .name = told->name,
                                   .bootstrap = is_certified && told->bootstrap,
                                   .stands = is_certified && told->stands,
                                   .round = told->round,
                                   .promise = told->promise,
                                   .heard_at = node->now};
-        if (hm_addr_equal(&foundation->heard, &from->addr) && is_certified) {
+        if (hm_addr_equal(&foundation->heard, &sender->peer.addr) && is_certified) {
             /* The node there was in a cluster, and has restarted with an empty disk. */
             foundation->heard = (struct hm_addr){0};
         }
     }
     if (!told->answer && hm_data_files_are_kept(node)) {
-        tell_standing(node, from, told->call, true);
+        tell_standing(node, &sender->peer, told->call, true);
     }
 }
 

@@ -74,7 +74,7 @@ void hm_founding_hear_of_cluster(struct hm_node *node, const struct hm_addr *add
 /* A joining node has contacted this node, which is in no cluster itself: notes its feature level.
  */
 void hm_founding_hear_joiner(struct hm_node *node, const struct hm_join *join);
-void hm_founding_on_founding(struct hm_node *node, const struct hm_peer *from,
+void hm_founding_on_founding(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message);
 void hm_founding_on_found(struct hm_node *node, const struct hm_request *request);
 

@@ -252,18 +252,18 @@ static void try_joiners(struct hm_node *node)
     }
 }
 
-void hm_join_requests_on_reached(struct hm_node *node, const struct hm_peer *from,
+void hm_join_requests_on_reached(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message)
 {
     struct hm_join_requests *joins = node->join_requests;
     if (!hm_node_is_leader(node) && !hm_id_is_none(&joins->asker.id)) {
-        struct hm_message witness =
-            HM_MSG(witness, .call = message->reached.call, .joiner = from->id, .addr = from->addr);
+        struct hm_message witness = HM_MSG(witness, .call = message->reached.call,
+                                           .joiner = sender->peer.id, .addr = sender->peer.addr);
         hm_act_send(node, &joins->asker, &witness);
     }
     for (size_t i = 0; i < joins->count && hm_node_is_leader(node); i++) {
         struct hm_waiting_join *waiting = &joins->items[i];
-        if (hm_id_equal(&waiting->peer.id, &from->id) && !waiting->reached &&
+        if (hm_id_equal(&waiting->peer.id, &sender->peer.id) && !waiting->reached &&
             (!waiting->secret || message->reached.call >> 16 == waiting->secret)) {
             hm_joiner_reach_note(node, &waiting->reach, message->reached.stream);
             (void)try_joiner(node, waiting);
@@ -273,7 +273,7 @@ void hm_join_requests_on_reached(struct hm_node *node, const struct hm_peer *fro
     }
 }
 
-void hm_join_requests_on_witness(struct hm_node *node, const struct hm_peer *from,
+void hm_join_requests_on_witness(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message)
 {
     const struct hm_witness *witness = &message->witness;
@@ -281,12 +281,14 @@ void hm_join_requests_on_witness(struct hm_node *node, const struct hm_peer *fro
     if (!hm_node_is_leader(node)) {
         /* Others would have this node send to anywhere. And an answer that comes to a former leader
          * is no question: the two would ask each other without end. */
-        struct hm_id leader = node->control.raft ? hm_raft_leader(node->control.raft) : from->id;
-        if (!hm_permissions_is_control(node, &from->id) || !hm_id_equal(&leader, &from->id)) {
+        struct hm_id leader =
+            node->control.raft ? hm_raft_leader(node->control.raft) : sender->peer.id;
+        if (!hm_permissions_is_control(node, &sender->peer.id) ||
+            !hm_id_equal(&leader, &sender->peer.id)) {
             return;
         }
         struct hm_message question = HM_MSG(reach_datagram, .call = witness->call);
-        joins->asker = *from;
+        joins->asker = sender->peer;
         hm_act_send(node, &(struct hm_peer){witness->joiner, witness->addr}, &question);
         return;
     }
@@ -301,11 +303,11 @@ void hm_join_requests_on_witness(struct hm_node *node, const struct hm_peer *fro
     }
 }
 
-void hm_join_requests_on_moved_tell(struct hm_node *node, const struct hm_peer *from,
+void hm_join_requests_on_moved_tell(struct hm_node *node, const struct hm_sender *sender,
                                     const struct hm_message *message)
 {
     struct hm_join_requests *joins = node->join_requests;
-    if (hm_id_equal(&from->id, &node->id)) {
+    if (hm_id_equal(&sender->peer.id, &node->id)) {
         struct hm_former_address *former = &node->event_log->former;
         if (former->call && former->call == message->moved_tell.call) {
             former->moved = message->moved_tell.same;
@@ -319,7 +321,7 @@ void hm_join_requests_on_moved_tell(struct hm_node *node, const struct hm_peer *
     bool is_other = !message->moved_tell.same && hm_node_is_leader(node);
     for (size_t i = 0; i < joins->count && is_other; i++) {
         struct hm_waiting_join *waiting = &joins->items[i];
-        if (!hm_id_equal(&waiting->peer.id, &from->id) || waiting->reached ||
+        if (!hm_id_equal(&waiting->peer.id, &sender->peer.id) || waiting->reached ||
             waiting->former.call != message->moved_tell.call) {
             continue;
         }
@@ -353,7 +355,8 @@ static void note_refused(struct hm_node *node, const struct hm_addr *addr, const
 
 /* ---- into the log ---- */
 
-static void let_wait(struct hm_node *node, const struct hm_join *join)
+static void let_wait(struct hm_node *node, const struct hm_sender *sender,
+                     const struct hm_join *join)
 {
     struct hm_join_requests *joins = node->join_requests;
     struct hm_waiting_join *waiting =
@@ -384,7 +387,7 @@ static void let_wait(struct hm_node *node, const struct hm_join *join)
     waiting->join = hm_buf_view(&bytes); /* owned by `waiting` from here on */
     waiting->peer.addr = join->member.addr;
     waiting->call = join->call;
-    waiting->signer = node->signer;
+    waiting->signer = sender->key;
     /* The question over TCP is sent again: it may have been lost with a connection. */
     waiting->reach.asked = false;
     waiting->is_probed = must_be_reached(node, &join->member);
@@ -597,34 +600,34 @@ static void ask_joiner(struct hm_node *node, const struct hm_join *join)
 
 /* The leader of a secure cluster decides a join that it has from the joiner itself, by its key.
  * `is_answered`: the joiner is a member as far as it may be, and waits for more roles. */
-static void judge_key(struct hm_node *node, const struct hm_id *from, const struct hm_join *join,
-                      bool is_answered)
+static void judge_key(struct hm_node *node, const struct hm_sender *sender,
+                      const struct hm_id *from, const struct hm_join *join, bool is_answered)
 {
     HM_LOCAL(hm_buf, why);
     enum hm_status status;
-    if (!hm_id_equal(from, &join->member.id) || hm_id_is_none(&node->signer)) {
+    if (!hm_id_equal(from, &join->member.id) || hm_id_is_none(&sender->key)) {
         if (join->hops) {
             ask_joiner(node, join);
         }
-    } else if ((status = hm_key_commands_admit(node, &join->member, &why)) != HM_OK) {
+    } else if ((status = hm_key_commands_admit(node, sender, &join->member, &why)) != HM_OK) {
         if (status == HM_EXISTS) { /* its token may replace the member that has its name */
             end_former_self(node, &join->member);
         }
         hm_join_reply_send(node, join, status, hm_buf_text(&why));
     } else if (!is_answered) {
-        let_wait(node, join);
+        let_wait(node, sender, join);
     }
 }
 
 /* In a secure cluster the joiner believes a control node, and a consumer only if none answers. The
  * leader is to know what a member waits for. */
-static void answer_unchanged(struct hm_node *node, const struct hm_id *from,
-                             const struct hm_join *join)
+static void answer_unchanged(struct hm_node *node, const struct hm_sender *sender,
+                             const struct hm_id *from, const struct hm_join *join)
 {
     HM_LOCAL(hm_buf, lacking);
     bool waits = hm_permits_put_lacking(
         &join->member, hm_members_find(&node->view->members, &join->member.id), &lacking);
-    if (node->is_control && join->hops && !hm_trust_is_control(node, &node->signer)) {
+    if (node->is_control && join->hops && !hm_trust_is_control(node, &sender->key)) {
         /* The node that passes a join on can change the roles whose members it asks for. */
         ask_joiner(node, join);
         return;
@@ -633,7 +636,7 @@ static void answer_unchanged(struct hm_node *node, const struct hm_id *from,
         hm_join_reply_send(node, join, HM_OK, "");
     }
     if (waits && hm_node_is_leader(node)) {
-        judge_key(node, from, join, true);
+        judge_key(node, sender, from, join, true);
     } else if (node->is_control ? waits && !is_without_leader(node) : !join->hops) {
         pass_on(node, join);
     }
@@ -662,7 +665,7 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
         refuse_copy(node, join, &other.addr);
         return;
     }
-    hm_moved_voters_note(node, &request->from, join);
+    hm_moved_voters_note(node, request->sender, &request->from, join);
     /* A leader that is no member any more still lets others in: no other node could. */
     bool serves = node->phase == HM_PHASE_MEMBER ||
                   (hm_node_is_leader(node) && hm_addr_is_none(&node->event_log->former.addr));
@@ -679,12 +682,12 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
     } else if (!node->config.serve_joins && join->hops == 0) {
         refuse_join(node, join, HM_NOT_READY,
                     "does not serve joins (serve_joins: false); list another member under `join`");
-    } else if (hm_permissions_join(node, &request->from, join) != HM_OK) {
+    } else if (hm_permissions_join(node, &request->from, request->message) != HM_OK) {
         /* No reply: the joining node would mistake it for a refusal of its own request. */
     } else if (is_unchanged_member(node, join)) {
         /* Anybody can ask in a member's name. A digest with missed events has megabytes. A
          * control node's digest without them would make the member skip those events. */
-        bool is_doubted = !node->is_proved;
+        bool is_doubted = !hm_sender_is_signed(request->sender);
         struct hm_join unchanged = *join;
         unchanged.told = is_doubted ? (struct hm_place){0} : join->told;
         if (is_doubted && node->is_control) {
@@ -692,14 +695,14 @@ void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *req
                         "has a different key for this node ID: restore the node's original "
                         "node.key or move that file away, then restart the node");
         } else {
-            answer_unchanged(node, &request->from, &unchanged);
+            answer_unchanged(node, request->sender, &request->from, &unchanged);
         }
     } else if (!hm_node_is_leader(node)) {
         pass_on(node, join);
     } else if (hm_other_cluster_gives_way(node)) {
         refuse_join(node, join, HM_NOT_READY, "is merging into another cluster with the same key");
     } else {
-        judge_key(node, &request->from, join, false);
+        judge_key(node, request->sender, &request->from, join, false);
     }
 }
 

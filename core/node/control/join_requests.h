@@ -8,13 +8,13 @@
 
 void hm_join_requests_on_join(struct hm_node *node, const struct hm_request *request);
 /* Message `reached`: a joiner has got a test message of the leader. */
-void hm_join_requests_on_reached(struct hm_node *node, const struct hm_peer *from,
+void hm_join_requests_on_reached(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message);
 /* The process at the old address of a joiner answers; see accidents/refuse_changed_address.c. */
-void hm_join_requests_on_moved_tell(struct hm_node *node, const struct hm_peer *from,
+void hm_join_requests_on_moved_tell(struct hm_node *node, const struct hm_sender *sender,
                                     const struct hm_message *message);
 /* On the leader: a member reaches a joiner. On any other node: the leader asks whether it does. */
-void hm_join_requests_on_witness(struct hm_node *node, const struct hm_peer *from,
+void hm_join_requests_on_witness(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message);
 /* The log has committed or refused a batch of joins. */
 void hm_join_requests_decided(struct hm_node *node, uint64_t batch,

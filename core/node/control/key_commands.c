@@ -21,12 +21,12 @@ static bool propose(struct hm_node *node, const struct hm_message *request)
 }
 
 /* Proposes the admission of a node by the letter that follows its join. */
-static enum hm_status propose_admission(struct hm_node *node, const struct hm_member *joiner,
-                                        struct hm_buf *why)
+static enum hm_status propose_admission(struct hm_node *node, const struct hm_sender *sender,
+                                        const struct hm_member *joiner, struct hm_buf *why)
 {
-    const struct hm_letter *letter = node->letter;
+    const struct hm_letter *letter = sender->letter;
     struct hm_outcome refusal = {.status = HM_OK};
-    if (!letter || !hm_id_equal(&letter->key, &node->signer) ||
+    if (!letter || !hm_id_equal(&letter->key, &sender->key) ||
         !hm_id_fits(&joiner->id, &letter->key)) {
         return HM_REMOVED;
     }
@@ -43,8 +43,8 @@ static enum hm_status propose_admission(struct hm_node *node, const struct hm_me
     return propose(node, &request) ? HM_OK : HM_BUSY;
 }
 
-enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_member *joiner,
-                                     struct hm_buf *why)
+enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_sender *sender,
+                                     const struct hm_member *joiner, struct hm_buf *why)
 {
     HM_LOCAL(hm_arena, arena);
     struct hm_permit permit = {0};
@@ -53,7 +53,7 @@ enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_membe
         return HM_CONFLICT;
     }
     if (!is_known || !hm_name_equal_nocase(&permit.name, &joiner->name)) {
-        enum hm_status status = propose_admission(node, joiner, why);
+        enum hm_status status = propose_admission(node, sender, joiner, why);
         if (is_known && status == HM_REMOVED) {
             hm_buf_printf(why, "%sits key is bound to the name %s", why->size ? ", and " : "",
                           permit.name.text);
@@ -62,10 +62,10 @@ enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_membe
     }
     /* A token never adds roles to an authorized key, but the root key does. */
     struct hm_role_set wanted = hm_permits_wanted(joiner);
-    if (node->letter && node->letter->kind == HM_LETTER_ROOT &&
+    if (sender->letter && sender->letter->kind == HM_LETTER_ROOT &&
         !hm_permit_allows(&permit, "control") &&
         HM_FIND(wanted.items, wanted.count, role, !hm_permit_allows(&permit, role->name.text))) {
-        (void)propose_admission(node, joiner, why);
+        (void)propose_admission(node, sender, joiner, why);
     }
     return HM_OK;
 }

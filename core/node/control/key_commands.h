@@ -13,5 +13,5 @@ void hm_key_commands_on_command(struct hm_node *node, const struct hm_request *r
  *   HM_EXISTS    its token admits it once the member that has its name is removed
  *   HM_CONFLICT  the key was revoked
  *   HM_BUSY      the admission could not be proposed */
-enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_member *joiner,
-                                     struct hm_buf *why);
+enum hm_status hm_key_commands_admit(struct hm_node *node, const struct hm_sender *sender,
+                                     const struct hm_member *joiner, struct hm_buf *why);

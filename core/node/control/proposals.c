@@ -349,7 +349,7 @@ void hm_proposals_on_submit(struct hm_node *node, const struct hm_request *reque
     }
     hm_incoming_close(node, request->token);
     note_enrollment(submit, &pending);
-    enum hm_status status = hm_permissions_submit(node, &request->from, submit);
+    enum hm_status status = hm_permissions_submit(node, &request->from, request->message);
     struct hm_outcome refusal = {.status = HM_OK};
     if (status == HM_OK && has_too_many_pending(node, &submit->session)) {
         status = HM_BUSY;

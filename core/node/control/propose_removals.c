@@ -172,7 +172,7 @@ static bool may_have_stopped(struct hm_node *node, const struct hm_report *repor
                                     (uint16_t)((end - node->now + 999) / 1000));
 }
 
-void hm_failures_on_report(struct hm_node *node, const struct hm_peer *from,
+void hm_failures_on_report(struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_message *message)
 {
     struct hm_report report = report_in(message);
@@ -181,7 +181,7 @@ void hm_failures_on_report(struct hm_node *node, const struct hm_peer *from,
         is_of_former_life(node, &report) || is_of_stopping(node, &report) ||
         is_of_laggard(node, &report) ||
         (message->kind == HM_MSG_report &&
-         (is_of_former_start(node, from, &report) || may_have_stopped(node, &report)))) {
+         (is_of_former_start(node, &sender->peer, &report) || may_have_stopped(node, &report)))) {
         return;
     }
     /* An observer has heard a later incarnation than the one that stopped, so the target has come
@@ -191,7 +191,7 @@ void hm_failures_on_report(struct hm_node *node, const struct hm_peer *from,
             &node->swim, node->now, &(struct hm_peer){.id = report.target},
             &HM_MSG(alive, .target = report.target, .incarnation = report.incarnation));
     }
-    hm_failure_decision_input(&node->failures->decision, node->now, from, message);
+    hm_failure_decision_input(&node->failures->decision, node->now, &sender->peer, message);
 }
 
 /* Sends the questions of the engine to observers, and proposes what it has decided. */

@@ -17,7 +17,7 @@ struct hm_failures {
  * that is cut off. If it serves nothing itself, that time runs from when the next member is back,
  * which may be a DNS server that has failed and serves on. */
 bool hm_failures_holds_brake(const struct hm_node *node);
-void hm_failures_on_report(struct hm_node *node, const struct hm_peer *from,
+void hm_failures_on_report(struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_message *message);
 /* What observers in a secure cluster send as `joined` of a report: anybody can tell a plain host a
  * false address of a member, where it then finds that member gone. */

@@ -106,33 +106,33 @@ static void note_quorum(struct hm_node *node)
     }
 }
 
-bool hm_recovery_may_claim(const struct hm_node *node)
+bool hm_recovery_may_claim(const struct hm_node *node, const struct hm_sender *sender)
 {
-    return hm_trust_is_control(node, &node->signer) && !node->is_revoked;
+    return hm_trust_is_control(node, &sender->key) && !hm_sender_is_revoked(sender);
 }
 
 /* Was this node left behind by a recovery? Not if it has a quorum, unless that quorum is less than
  * 5 s old and the claim comes from a control node: nodes that were left behind may all have come
  * back together just now. */
-static bool is_left_behind(struct hm_node *node)
+static bool is_left_behind(struct hm_node *node, const struct hm_sender *sender)
 {
     const struct hm_recovery *recovery = node->recovery;
     note_quorum(node);
     bool quorum = hm_raft_has_quorum(node->control.raft, node->now);
-    if (hm_recovery_may_claim(node)) {
+    if (hm_recovery_may_claim(node, sender)) {
         return !quorum || node->now < recovery->quorum_since + SETTLED_MS;
     }
     return !quorum && node->now >= recovery->quorum_seen + ALONE_MS;
 }
 
-static void note_claim(struct hm_node *node, const struct hm_peer *from, uint64_t generation,
+static void note_claim(struct hm_node *node, const struct hm_sender *sender, uint64_t generation,
                        hm_ms for_ms)
 {
     struct hm_recovery *recovery = node->recovery;
     struct hm_generation_claim claim = {.generation = generation,
-                                        .by = from->addr,
+                                        .by = sender->peer.addr,
                                         .until = node->now + for_ms,
-                                        .first_hand = hm_recovery_may_claim(node)};
+                                        .first_hand = hm_recovery_may_claim(node, sender)};
     if (hm_recovery_claim(node) && recovery->claim.first_hand && !claim.first_hand) {
         return; /* a claim that anybody can make does not replace one of the control plane itself */
     }
@@ -141,7 +141,7 @@ static void note_claim(struct hm_node *node, const struct hm_peer *from, uint64_
         hm_act_log(node, HM_LOG_WARN, "conflicting control plane reported",
                    "by=%s epoch=%llu their_epoch=%llu next=\"continuing; to join the other control "
                    "plane, run `hivemind control rejoin` here\"",
-                   HM_ADDR_TEXT(&from->addr), (unsigned long long)node->view->epoch,
+                   HM_ADDR_TEXT(&sender->peer.addr), (unsigned long long)node->view->epoch,
                    (unsigned long long)epoch_of(generation));
     }
     recovery->claim = claim;
@@ -182,17 +182,17 @@ bool hm_recovery_stray_text(const struct hm_node *node, char *text, size_t size)
     return true;
 }
 
-bool hm_recovery_meets_other_leader(struct hm_node *node, const struct hm_peer *from,
+bool hm_recovery_meets_other_leader(struct hm_node *node, const struct hm_sender *sender,
                                     const struct hm_message *message)
 {
     struct hm_raft *raft = node->control.raft;
     struct hm_id leader = hm_raft_leader(raft); /* one that is removing itself */
     bool meets = message->kind == HM_MSG_append && message->append.log == 0 &&
                  message->append.generation == node->generation && hm_raft_is_sole_voter(raft) &&
-                 !hm_id_equal(&leader, &from->id);
+                 !hm_id_equal(&leader, &sender->peer.id);
     if (meets) {
         hm_raft_defer_sole_voter(raft, node->now);
-        note_claim(node, from, node->generation, LEADER_MS);
+        note_claim(node, sender, node->generation, LEADER_MS);
     }
     return meets;
 }
@@ -215,7 +215,7 @@ void hm_recovery_meet_history(struct hm_node *node, const struct hm_peer *leader
     }
 }
 
-void hm_recovery_meet_generation(struct hm_node *node, const struct hm_peer *from,
+void hm_recovery_meet_generation(struct hm_node *node, const struct hm_sender *sender,
                                  uint64_t generation)
 {
     if (!hm_recovery_has_log(node) || generation == node->generation || node->cluster == 0 ||
@@ -225,10 +225,10 @@ void hm_recovery_meet_generation(struct hm_node *node, const struct hm_peer *fro
     }
     /* If two nodes were recovered without knowing of each other, both are fenced, or both go on:
      * people must decide which one counts. */
-    if (is_left_behind(node)) {
+    if (is_left_behind(node, sender)) {
         fence(node, generation);
     } else {
-        note_claim(node, from, generation, CLAIM_MS);
+        note_claim(node, sender, generation, CLAIM_MS);
     }
 }
 

@@ -19,11 +19,11 @@ bool hm_recovery_has_log(const struct hm_node *node);
 /* Is this node the only voter of the event log, and the message an append of another leader? Then
  * this node's disk is a copy from before there were other voters, and the message must not reach
  * its log, which has gone another way. It becomes a claim: the node may not know the sender. */
-bool hm_recovery_meets_other_leader(struct hm_node *node, const struct hm_peer *from,
+bool hm_recovery_meets_other_leader(struct hm_node *node, const struct hm_sender *sender,
                                     const struct hm_message *message);
 /* A node of our cluster is in another generation. A control node that has no quorum was left
  * behind, and is fenced. While it has one, it goes on, and shows the claim to people. */
-void hm_recovery_meet_generation(struct hm_node *node, const struct hm_peer *from,
+void hm_recovery_meet_generation(struct hm_node *node, const struct hm_sender *sender,
                                  uint64_t generation);
 /* The claim of another generation that was heard in the last 10 minutes; NULL: none. */
 const struct hm_generation_claim *hm_recovery_claim(const struct hm_node *node);
@@ -48,4 +48,4 @@ void hm_recovery_say_generation(struct hm_node *node);
 void hm_recovery_on_rejoin(struct hm_node *node, const struct hm_request *request);
 /* May the sender of the message that is being handled say that there is another generation, or
  * another leader? In a secure cluster only a trusted control node may. */
-bool hm_recovery_may_claim(const struct hm_node *node);
+bool hm_recovery_may_claim(const struct hm_node *node, const struct hm_sender *sender);

@@ -28,19 +28,20 @@ void hm_root_key_transfer_request(struct hm_node *node)
     }
 }
 
-void hm_root_key_transfer_on_request(struct hm_node *node, const struct hm_peer *from,
+void hm_root_key_transfer_on_request(struct hm_node *node, const struct hm_sender *sender,
                                      const struct hm_message *message)
 {
     const struct hm_root_key *root = &node->trust->root;
     /* Until the log is applied, the list may still have a node that was demoted or revoked. */
     if (node->caught_up && hm_root_key_is_set(root) &&
         message->root_key_request.cluster == node->cluster &&
-        hm_trust_is_control(node, &node->signer)) {
-        hm_act_send(node, from, &HM_MSG(root_key_reply, .seed = {root->secret, HM_KEY_BYTES}));
+        hm_trust_is_control(node, &sender->key)) {
+        hm_act_send(node, &sender->peer,
+                    &HM_MSG(root_key_reply, .seed = {root->secret, HM_KEY_BYTES}));
     }
 }
 
-void hm_root_key_transfer_on_reply(struct hm_node *node, const struct hm_peer *from,
+void hm_root_key_transfer_on_reply(struct hm_node *node, const struct hm_sender *sender,
                                    const struct hm_message *message)
 {
     HM_LOCAL(hm_root_key, root);
@@ -57,7 +58,7 @@ void hm_root_key_transfer_on_reply(struct hm_node *node, const struct hm_peer *f
     hm_root_key_format(&root, text);
     hm_data_keep_file(node, HM_NODE_ROOT_KEY_FILE, hm_bytes_of_text(text));
     hm_wipe(text, sizeof text);
-    hm_act_log(node, HM_LOG_INFO, "root key received", "from=%s", HM_ADDR_TEXT(&from->addr));
+    hm_act_log(node, HM_LOG_INFO, "root key received", "from=%s", HM_ADDR_TEXT(&sender->peer.addr));
 }
 
 void hm_root_key_transfer_delete(struct hm_node *node)

@@ -9,9 +9,9 @@
  * repeats this until the key has arrived. */
 void hm_root_key_transfer_request(struct hm_node *node);
 /* Handle the messages root_key_request and root_key_reply. Both ends must be control nodes. */
-void hm_root_key_transfer_on_request(struct hm_node *node, const struct hm_peer *from,
+void hm_root_key_transfer_on_request(struct hm_node *node, const struct hm_sender *sender,
                                      const struct hm_message *message);
-void hm_root_key_transfer_on_reply(struct hm_node *node, const struct hm_peer *from,
+void hm_root_key_transfer_on_reply(struct hm_node *node, const struct hm_sender *sender,
                                    const struct hm_message *message);
 /* Removes the root key from memory and from the data directory. */
 void hm_root_key_transfer_delete(struct hm_node *node);

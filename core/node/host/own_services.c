@@ -167,19 +167,19 @@ static void pump_push(struct hm_node *node)
     }
 }
 
-void hm_own_config_on_pull(struct hm_node *node, const struct hm_peer *from,
+void hm_own_config_on_pull(struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_message *message)
 {
     if (hm_id_equal(&message->config_pull.host, &node->id) &&
         !hm_outbox_is_crowded(&node->pusher.outbox)) {
-        hm_push_pulled(&node->pusher, node->now, from, message->config_pull.version);
+        hm_push_pulled(&node->pusher, node->now, &sender->peer, message->config_pull.version);
     }
 }
 
-void hm_own_config_on_pushed(struct hm_node *node, const struct hm_peer *from,
+void hm_own_config_on_pushed(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message)
 {
-    (void)hm_push_input(&node->pusher, node->now, from, message);
+    (void)hm_push_input(&node->pusher, node->now, &sender->peer, message);
 }
 
 static void tick_host(struct hm_node *node)

@@ -33,7 +33,7 @@ void hm_own_config_on_take(struct hm_node *node, const struct hm_request *reques
 void hm_own_config_untaken(struct hm_node *node, const struct hm_call *call);
 
 /* Takes a consumer's acknowledgement of a push, or its question for one. */
-void hm_own_config_on_pushed(struct hm_node *node, const struct hm_peer *from,
+void hm_own_config_on_pushed(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message);
-void hm_own_config_on_pull(struct hm_node *node, const struct hm_peer *from,
+void hm_own_config_on_pull(struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_message *message);

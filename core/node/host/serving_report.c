@@ -209,13 +209,13 @@ void hm_serving_report_nobody(struct hm_node *node, const struct hm_call *call)
     take_members(node, call->id, NULL);
 }
 
-void hm_serving_report_on_version(struct hm_node *node, const struct hm_peer *from,
+void hm_serving_report_on_version(struct hm_node *node, const struct hm_sender *sender,
                                   const struct hm_message *message)
 {
     uint64_t call = message->version_reply.call;
     const struct hm_version *version = &message->version_reply.version;
     const struct hm_call *found = hm_calls_find(&node->calls, call);
-    if (!found || found->kind != HM_CALL_VERSION || !hm_outgoing_is_answer(node, from, found)) {
+    if (!found || found->kind != HM_CALL_VERSION || !hm_outgoing_is_answer(node, sender, found)) {
         return;
     }
     struct hm_change_wait *wait = find_wait(node, found->user);

@@ -13,7 +13,7 @@ void hm_serving_report_begin(struct hm_node *node, uint64_t token, struct hm_ver
                              const struct hm_name *service, const struct hm_addr *addr,
                              uint64_t write, uint32_t timeout_ms);
 void hm_serving_report_on_query(struct hm_node *node, const struct hm_request *request);
-void hm_serving_report_on_version(struct hm_node *node, const struct hm_peer *from,
+void hm_serving_report_on_version(struct hm_node *node, const struct hm_sender *sender,
                                   const struct hm_message *message);
 /* Hooks of HM_CALL_MEMBERS: the list of consumers, or that no node sent one. */
 void hm_serving_report_members(struct hm_node *node, struct hm_call *call,

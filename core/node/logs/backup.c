@@ -218,14 +218,14 @@ static void ask_leader(struct hm_node *node, struct hm_handout *handout, struct 
 }
 
 /* Only the leader of the log answers an index query. */
-void hm_backup_on_index_query(struct hm_node *node, const struct hm_peer *from,
+void hm_backup_on_index_query(struct hm_node *node, const struct hm_sender *sender,
                               const struct hm_message *message)
 {
     const struct hm_index_query *query = &message->index_query;
     struct hm_participant *participant =
         node->control.logs ? hm_logs_find(node->control.logs, query->log) : NULL;
-    struct hm_origin asker = {.peer = *from, .call = query->call, .asked = message->kind};
-    uint64_t token = participant ? hm_incoming_open(node, &asker) : 0;
+    struct hm_origin asker = {.peer = sender->peer, .call = query->call, .asked = message->kind};
+    uint64_t token = participant ? hm_incoming_open(node, sender, &asker) : 0;
     if (!token || hm_participant_read(participant, node->now, TOKEN_BIT | token) != HM_OK) {
         hm_incoming_close(node, token);
     }
@@ -247,12 +247,12 @@ bool hm_backup_index_answered(struct hm_node *node, const struct hm_log_effect *
 }
 
 /* An answer counts only if it comes from the node that was asked last. */
-void hm_backup_on_index_reply(struct hm_node *node, const struct hm_peer *from,
+void hm_backup_on_index_reply(struct hm_node *node, const struct hm_sender *sender,
                               const struct hm_message *message)
 {
     const struct hm_index_reply *reply = &message->index_reply;
     struct hm_call *call = hm_calls_find(&node->calls, reply->call);
-    if (!call || call->kind != HM_CALL_BACKUP || !hm_id_equal(&call->peer.id, &from->id)) {
+    if (!call || call->kind != HM_CALL_BACKUP || !hm_id_equal(&call->peer.id, &sender->peer.id)) {
         node->dropped++;
         return;
     }

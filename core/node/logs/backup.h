@@ -40,9 +40,9 @@ void hm_backup_call_answered(struct hm_node *node, struct hm_call *call,
 void hm_backup_call_expired(struct hm_node *node, const struct hm_call *call);
 /* Between control nodes: the Raft index that a copy must have applied to include everything that is
  * committed now. */
-void hm_backup_on_index_query(struct hm_node *node, const struct hm_peer *from,
+void hm_backup_on_index_query(struct hm_node *node, const struct hm_sender *sender,
                               const struct hm_message *message);
-void hm_backup_on_index_reply(struct hm_node *node, const struct hm_peer *from,
+void hm_backup_on_index_reply(struct hm_node *node, const struct hm_sender *sender,
                               const struct hm_message *message);
 /* An ANSWER of a log; true: it was to an index_query. */
 bool hm_backup_index_answered(struct hm_node *node, const struct hm_log_effect *effect);

@@ -62,12 +62,12 @@ static hm_ms level_deadline(const struct hm_node *node)
     return asks(node) ? node->level_at : HM_NEVER;
 }
 
-void hm_feature_level_on_message(struct hm_node *node, const struct hm_peer *from,
+void hm_feature_level_on_message(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message)
 {
     if (message->kind == HM_MSG_level_ask) {
         if (node->control.state) {
-            hm_act_send(node, from, &HM_MSG(level_tell, .level = hm_feature_level(node)));
+            hm_act_send(node, &sender->peer, &HM_MSG(level_tell, .level = hm_feature_level(node)));
         }
         return;
     }

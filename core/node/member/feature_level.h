@@ -10,5 +10,5 @@ uint32_t hm_feature_level(const struct hm_node *node);
  * that carry feed `state` ask soon, as DNS zones wait for the level; they are few. */
 void hm_feature_level_expect(struct hm_node *node);
 /* Messages level_ask and level_tell. */
-void hm_feature_level_on_message(struct hm_node *node, const struct hm_peer *from,
+void hm_feature_level_on_message(struct hm_node *node, const struct hm_sender *sender,
                                  const struct hm_message *message);

@@ -7,6 +7,7 @@
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/generation.h"
 #include "core/node/shared/phase.h"
+#include "core/node/shared/policy.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "core/wire/signatures.h"
 
@@ -23,10 +24,11 @@ struct hm_refused_events {
         uint32_t asks;     /* since a control node has answered */
     } items[HM_FEED_COUNT];
     uint32_t forgeries;
-    hm_ms ask_at; /* 0: no event was refused lately */
+    bool is_from_control; /* hm_feed_input() is handling a stream that a control node signed */
+    hm_ms ask_at;         /* 0: no event was refused lately */
 };
 
-void hm_feeds_on_message(struct hm_node *node, const struct hm_peer *from,
+void hm_feeds_on_message(struct hm_node *node, const struct hm_sender *sender,
                          const struct hm_message *message)
 {
     /* All messages of feeds start with the feed's number, so it is read through any one of them. */
@@ -40,17 +42,20 @@ void hm_feeds_on_message(struct hm_node *node, const struct hm_peer *from,
         hm_feed_is_ahead(message->feed_pull.after, hm_feed_place(&node->feeds[number]))) {
         return;
     }
-    if (message->kind == HM_MSG_feed_pull && hm_outbox_is_crowded(&node->feeds[number].outbox)) {
+    if (hm_policy_of(message->kind)->quotas & HM_QUOTA_REPLIES &&
+        hm_outbox_is_crowded(&node->feeds[number].outbox)) {
         node->dropped++; /* the asker pulls again */
         return;
     }
     if (message->kind == HM_MSG_feed_range) {
-        hm_feed_checks_on_range(node, from, &message->feed_range);
-        if (hm_trust_is_control(node, &node->signer)) {
+        hm_feed_checks_on_range(node, &sender->peer, &message->feed_range);
+        if (hm_trust_is_control(node, &sender->key)) {
             node->refused_events->items[number].asks = 0;
         }
     }
-    (void)hm_feed_input(&node->feeds[number], node->now, from, message);
+    node->refused_events->is_from_control = hm_trust_is_control(node, &sender->key);
+    (void)hm_feed_input(&node->feeds[number], node->now, &sender->peer, message);
+    node->refused_events->is_from_control = false;
 }
 
 static void apply_event(struct hm_node *node, struct hm_bytes bytes)
@@ -110,7 +115,7 @@ static bool accept_event(void *context, uint8_t feed, const struct hm_event *eve
 {
     struct hm_node *node = context;
     struct hm_refused_events *refused = node->refused_events;
-    if (hm_trust_is_control(node, &node->signer)) {
+    if (refused->is_from_control) {
         return true;
     }
     struct hm_id signer = hm_signature_signer(event->body);

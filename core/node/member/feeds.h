@@ -3,7 +3,7 @@
 
 #include "core/node/shared/node_struct.h"
 
-void hm_feeds_on_message(struct hm_node *node, const struct hm_peer *from,
+void hm_feeds_on_message(struct hm_node *node, const struct hm_sender *sender,
                          const struct hm_message *message);
 /* Has no control node answered this consumer's last checks, for about 8 s? They begin once a
  * minute. */

@@ -45,13 +45,13 @@ static uint64_t number_of(uint64_t generation)
  * some may be dead, and an address under join:. Names there are looked up again, since the control
  * plane may have moved. Only a refusal sets a timer (ask_again): nodes of the newer generation
  * repeat the claim, and each claim may ask again. */
-static void ask_for_digest(struct hm_node *node, const struct hm_peer *from)
+static void ask_for_digest(struct hm_node *node, const struct hm_sender *sender)
 {
     struct hm_follow_recovery *following = node->follow_recovery;
     uint64_t join_count = node->config.join_count;
-    struct hm_peer peers[HM_PEERS_MAX + 2] = {*from};
+    struct hm_peer peers[HM_PEERS_MAX + 2] = {sender->peer};
     if (node->phase == HM_PHASE_JOINING) { /* after `control rejoin` it may know only the dead */
-        node->upward->asks(node, &from->addr);
+        node->upward->asks(node, &sender->peer.addr);
         return;
     }
     if (node->phase != HM_PHASE_MEMBER || node->now < following->ask_at) {
@@ -59,7 +59,7 @@ static void ask_for_digest(struct hm_node *node, const struct hm_peer *from)
     }
     /* Anybody can claim in the name of a known node, and must not use up each turn to ask. */
     size_t count = 1;
-    if (!hm_recovery_may_claim(node)) {
+    if (!hm_recovery_may_claim(node, sender)) {
         count += hm_peers_with_role(node, "control", peers + count, HM_PEERS_MAX);
         if (join_count) {
             uint64_t at = hm_random_below(&node->random, join_count);
@@ -83,15 +83,16 @@ static void ask_for_digest(struct hm_node *node, const struct hm_peer *from)
 
 /* A control node with a log decides by what it sees itself whether it was left behind (recovery.c).
  * Any other node asks the newer generation to let it in. */
-static void hear_generation(struct hm_node *node, const struct hm_peer *from, uint64_t generation)
+static void hear_generation(struct hm_node *node, const struct hm_sender *sender,
+                            uint64_t generation)
 {
-    if (hm_recovery_has_log(node) && !hm_recovery_may_claim(node)) {
-        hm_trust_ask(node, from);
-        hm_recovery_note_stray(node, from, generation);
+    if (hm_recovery_has_log(node) && !hm_recovery_may_claim(node, sender)) {
+        hm_trust_ask(node, &sender->peer);
+        hm_recovery_note_stray(node, &sender->peer, generation);
     } else if (hm_recovery_has_log(node)) {
-        hm_recovery_meet_generation(node, from, generation);
+        hm_recovery_meet_generation(node, sender, generation);
     } else if (node->cluster && number_of(generation) > number_of(node->generation)) {
-        ask_for_digest(node, from);
+        ask_for_digest(node, sender);
     }
 }
 
@@ -103,7 +104,7 @@ static bool has_a_word(const struct hm_node *node, uint64_t theirs)
            number_of(theirs) <= number_of(node->generation);
 }
 
-void hm_follow_recovery_on_generation(struct hm_node *node, const struct hm_peer *from,
+void hm_follow_recovery_on_generation(struct hm_node *node, const struct hm_sender *sender,
                                       const struct hm_message *message)
 {
     const struct hm_generation *told = &message->generation;
@@ -112,12 +113,12 @@ void hm_follow_recovery_on_generation(struct hm_node *node, const struct hm_peer
         return;
     }
     if (has_a_word(node, told->generation)) {
-        hm_generation_tell(node, from);
+        hm_generation_tell(node, &sender->peer);
     }
-    hear_generation(node, from, told->generation);
+    hear_generation(node, sender, told->generation);
 }
 
-bool hm_follow_recovery_on_refusal(struct hm_node *node, const struct hm_peer *from,
+bool hm_follow_recovery_on_refusal(struct hm_node *node, const struct hm_sender *sender,
                                    const struct hm_refusal *refusal)
 {
     if (refusal->cluster != node->cluster || node->cluster == 0) {
@@ -128,9 +129,9 @@ bool hm_follow_recovery_on_refusal(struct hm_node *node, const struct hm_peer *f
         return refusal->status == HM_WRONG_CLUSTER;
     }
     if (has_a_word(node, refusal->generation)) {
-        hm_generation_refuse_peer(node, from, HM_STALE, hm_generation_fence_text());
+        hm_generation_refuse_peer(node, &sender->peer, HM_STALE, hm_generation_fence_text());
     }
-    hear_generation(node, from, refusal->generation);
+    hear_generation(node, sender, refusal->generation);
     return true;
 }
 
@@ -179,7 +180,7 @@ static bool was_asked_for(const struct hm_follow_recovery *following, uint64_t c
     return following->first_call && call >= following->first_call && call <= following->call;
 }
 
-void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_peer *from,
+void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_sender *sender,
                                     const struct hm_joined *digest)
 {
     struct hm_follow_recovery *following = node->follow_recovery;
@@ -188,17 +189,17 @@ void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_peer *
         !(is_refusal || digest->status == HM_OK)) {
         return;
     }
-    bool is_trusted = hm_trust_is_control(node, &node->signer);
+    bool is_trusted = hm_trust_is_control(node, &sender->key);
     bool is_newer = number_of(digest->generation) > number_of(node->generation);
     if (!is_trusted && !is_newer) {
         return; /* a neighbour that was left behind, too */
     }
-    following->answered_by = from->addr;
+    following->answered_by = sender->peer.addr;
     following->answered_in = digest->generation;
     following->answered_at = node->now;
     following->is_revoked = digest->status == HM_CONFLICT && is_trusted;
     if (is_refusal && is_trusted && is_newer && !hm_recovery_has_log(node)) {
-        following->survivor = *from;
+        following->survivor = sender->peer;
         following->again_at = node->now + WAITING_MS;
     }
 }
@@ -228,7 +229,8 @@ bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size
     return true;
 }
 
-bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_joined *digest)
+bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_sender *sender,
+                                  const struct hm_joined *digest)
 {
     struct hm_follow_recovery *following = node->follow_recovery;
     bool asked = was_asked_for(following, digest->call);
@@ -236,7 +238,7 @@ bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_joined *
     bool fresh = node->slices->fresh_at != HM_NEVER && digest->call == node->slices->fresh_call;
     /* A control node of a secure cluster answers a join that was passed on by asking for another.
      */
-    bool is_asked_again = following->first_call && hm_trust_is_control(node, &node->signer) &&
+    bool is_asked_again = following->first_call && hm_trust_is_control(node, &sender->key) &&
                           hm_joining_is_own_call(node, digest->call);
     if (node->phase != HM_PHASE_MEMBER || !(asked || fresh || is_asked_again) ||
         hm_recovery_has_log(node)) {

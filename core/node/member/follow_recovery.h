@@ -7,16 +7,17 @@
 /* A node says that the event log is in another generation. A control node with a log decides by
  * itself whether it was left behind (recovery.h). Any other node asks the other generation to let
  * it in, if that is newer, and stays a member as before until it was let in. */
-void hm_follow_recovery_on_generation(struct hm_node *node, const struct hm_peer *from,
+void hm_follow_recovery_on_generation(struct hm_node *node, const struct hm_sender *sender,
                                       const struct hm_message *message);
 /* The same for a refusal that names another generation. False: the refusal has another reason. */
-bool hm_follow_recovery_on_refusal(struct hm_node *node, const struct hm_peer *from,
+bool hm_follow_recovery_on_refusal(struct hm_node *node, const struct hm_sender *sender,
                                    const struct hm_refusal *refusal);
 /* If the digest is from a newer generation that has let this node in, the node follows it. True:
  * nothing else is to be done with the digest. */
-bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_joined *digest);
+bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_sender *sender,
+                                  const struct hm_joined *digest);
 /* Notes any answer to a join, also one that the node does not believe, for the function below. */
-void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_peer *from,
+void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_sender *sender,
                                     const struct hm_joined *digest);
 /* The verdict of a member of a secure cluster that has asked a newer generation and does not follow
  * it: it is not let in there, or does not believe that control node. False: that is not so. */

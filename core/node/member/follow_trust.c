@@ -20,29 +20,30 @@
 
 /* ---- the list ---- */
 
-void hm_follow_trust_on_ask(struct hm_node *node, const struct hm_peer *from,
+void hm_follow_trust_on_ask(struct hm_node *node, const struct hm_sender *sender,
                             const struct hm_message *)
 {
     /* All nodes that are not members share one answer a second, and use up no member's answer. */
-    bool is_member = hm_members_find(&node->view->members, &from->id);
-    if (hm_generation_may_tell(node, is_member ? &from->id : &node->id, HM_MSG_trusted_nodes)) {
-        hm_trust_send_list(node, from, 0);
+    bool is_member = hm_members_find(&node->view->members, &sender->peer.id);
+    if (hm_generation_may_tell(node, is_member ? &sender->peer.id : &node->id,
+                               HM_MSG_trusted_nodes)) {
+        hm_trust_send_list(node, &sender->peer, 0);
     }
 }
 
-void hm_follow_trust_on_list(struct hm_node *node, const struct hm_peer *from,
+void hm_follow_trust_on_list(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message)
 {
     const struct hm_trusted_nodes *list = &message->trusted_nodes;
     bool had_list = hm_trust_has_list(node);
     bool is_known =
-        list->cluster == node->trust->cluster && hm_trust_is_control(node, &node->signer);
-    if (node->is_revoked || (node->cluster != 0 && list->cluster != node->cluster) ||
-        !(is_known || hm_trust_is_certified(node, list->cluster, list->certificate))) {
+        list->cluster == node->trust->cluster && hm_trust_is_control(node, &sender->key);
+    if (hm_sender_is_revoked(sender) || (node->cluster != 0 && list->cluster != node->cluster) ||
+        !(is_known || hm_trust_is_certified(node, sender, list->cluster, list->certificate))) {
         return;
     }
     hm_trust_take(node, list);
-    if (!hm_trust_is_control(node, &node->signer) && !is_known) {
+    if (!hm_trust_is_control(node, &sender->key) && !is_known) {
         return; /* a former control node, whose list is older */
     }
     if (hm_joining_is_own_call(node, list->call)) {
@@ -51,8 +52,8 @@ void hm_follow_trust_on_list(struct hm_node *node, const struct hm_peer *from,
     node->trust->look_at = node->now;
     if (!is_known && had_list) {
         hm_act_log(node, HM_LOG_INFO, "control certificate accepted", "addr=%s",
-                   HM_ADDR_TEXT(&from->addr));
-        node->upward->asks(node, &from->addr);
+                   HM_ADDR_TEXT(&sender->peer.addr));
+        node->upward->asks(node, &sender->peer.addr);
     }
 }
 
@@ -75,11 +76,11 @@ static void hear_control(struct hm_node *node, const struct hm_joined *digest)
     }
 }
 
-bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_peer *from,
+bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_sender *sender,
                                   const struct hm_joined *digest)
 {
-    const struct hm_node_with_key *sender = hm_trust_find_key(node, &node->signer);
-    bool is_control = sender && sender->control && !node->is_revoked;
+    const struct hm_node_with_key *listed = hm_trust_find_key(node, &sender->key);
+    bool is_control = listed && listed->control && !hm_sender_is_revoked(sender);
     if (is_control && hm_joining_is_own_call(node, digest->call)) {
         hear_control(node, digest);
     }
@@ -90,8 +91,8 @@ bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_peer *fr
         return false;
     }
     if (digest->whole) {
-        hm_trust_ask(node, from);
-        hm_joining_distrust(node, &from->addr);
+        hm_trust_ask(node, &sender->peer);
+        hm_joining_distrust(node, &sender->peer.addr);
         return false;
     }
     /* A node that has just started knows no generation, but that it is no later than its list.
@@ -100,7 +101,7 @@ bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_peer *fr
     bool is_same =
         digest->generation == node->generation ||
         (!node->generation && epoch > HM_EPOCH_FIRST && epoch <= node->trust->date.epoch);
-    bool takes = sender && !node->is_revoked && hm_joining_is_unanswered(node) &&
+    bool takes = listed && !hm_sender_is_revoked(sender) && hm_joining_is_unanswered(node) &&
                  node->refusal == HM_OK && digest->cluster == node->cluster && is_same;
     if (takes) { /* the list may be outdated, since no control node responds */
         node->provenance.trusted = HM_STATE_FROM_DISK;

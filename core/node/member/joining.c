@@ -393,7 +393,7 @@ static void explain_silence(struct hm_node *node)
     joining->silent_since = node->now;
 }
 
-void hm_joining_on_reach(struct hm_node *node, const struct hm_peer *from,
+void hm_joining_on_reach(struct hm_node *node, const struct hm_sender *sender,
                          const struct hm_message *message)
 {
     bool stream = message->kind == HM_MSG_reach_stream;
@@ -406,13 +406,13 @@ void hm_joining_on_reach(struct hm_node *node, const struct hm_peer *from,
         return;
     }
     /* A cluster exists there, even if its answer to the join cannot get through. */
-    hm_founding_hear_of_cluster(node, &from->addr);
+    hm_founding_hear_of_cluster(node, &sender->peer.addr);
     node->joining->by_datagram = node->joining->by_datagram || !stream;
     node->joining->by_stream = node->joining->by_stream || stream;
-    hm_act_send(node, from, &HM_MSG(reached, .call = call, .stream = stream));
+    hm_act_send(node, &sender->peer, &HM_MSG(reached, .call = call, .stream = stream));
 }
 
-void hm_joining_on_moved_ask(struct hm_node *node, const struct hm_peer *from,
+void hm_joining_on_moved_ask(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message)
 {
     uint64_t call = message->moved_ask.call;
@@ -420,9 +420,9 @@ void hm_joining_on_moved_ask(struct hm_node *node, const struct hm_peer *from,
     if (node->phase < HM_PHASE_JOINING || node->phase > HM_PHASE_MEMBER) {
         return;
     }
-    hm_act_send(node, from, &HM_MSG(moved_tell, .call = call, .same = same));
+    hm_act_send(node, &sender->peer, &HM_MSG(moved_tell, .call = call, .same = same));
     if (same) { /* a leader takes a member's roles from itself alone */
-        (void)hm_joining_ask(node, from);
+        (void)hm_joining_ask(node, &sender->peer);
     }
 }
 
@@ -618,11 +618,11 @@ static void advise_token(const struct hm_node *node, bool needs_new_key, struct 
 
 /* Keeps why another node does not let this one in. This node writes all commands in that text
  * itself, by the status. See hm_key_commands_admit() for those of a secure cluster. */
-static void hear_reason(struct hm_node *node, enum hm_status status, struct hm_bytes reason,
-                        bool logs)
+static void hear_reason(struct hm_node *node, const struct hm_sender *sender, enum hm_status status,
+                        struct hm_bytes reason, bool logs)
 {
     HM_LOCAL(hm_buf, why);
-    bool is_proved = hm_trust_is_control(node, &node->signer) && !node->is_revoked;
+    bool is_proved = hm_trust_is_control(node, &sender->key) && !hm_sender_is_revoked(sender);
     if (!is_proved && node->now < node->joining->proved_until) {
         return;
     }
@@ -658,11 +658,11 @@ static void hear_reason(struct hm_node *node, enum hm_status status, struct hm_b
  * hears of it in no other way. A control node sends one when it has no leader (see notice_removal
  * in core/node/control/event_log.c): if the log was recovered without it, or the leader does not
  * let it in, it is no member any more. */
-static void check_membership(struct hm_node *node, const struct hm_peer *from,
+static void check_membership(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_joined *digest)
 {
-    if (!node->is_control && digest->status == HM_CONFLICT && !node->is_revoked &&
-        hm_trust_is_control(node, &node->signer)) {
+    if (!node->is_control && digest->status == HM_CONFLICT && !hm_sender_is_revoked(sender) &&
+        hm_trust_is_control(node, &sender->key)) {
         hm_phase_enter(node, HM_PHASE_JOINING, "refused as revoked");
     }
     if (!node->control.raft || hm_raft_has_quorum(node->control.raft, node->now)) {
@@ -670,20 +670,21 @@ static void check_membership(struct hm_node *node, const struct hm_peer *from,
     }
     if (digest->status == HM_OK && digest->cluster == node->cluster && hm_recovery_has_log(node) &&
         digest->generation != node->generation) {
-        hm_recovery_meet_generation(node, from, digest->generation);
-    } else if (hm_joining_obstacle_of(digest->status) && !hm_recovery_may_claim(node)) {
-        hm_trust_ask(node, from); /* any member was asked; this may be a leader that came since */
+        hm_recovery_meet_generation(node, sender, digest->generation);
+    } else if (hm_joining_obstacle_of(digest->status) && !hm_recovery_may_claim(node, sender)) {
+        hm_trust_ask(
+            node, &sender->peer); /* any member was asked; this may be a leader that came since */
     } else if (hm_joining_obstacle_of(digest->status)) {
         hm_phase_enter(node, HM_PHASE_JOINING, "not admitted by the leader");
     }
 }
 
-void hm_joining_on_joined(struct hm_node *node, const struct hm_peer *from,
+void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
                           const struct hm_message *message)
 {
     const struct hm_joined *digest = &message->joined;
     if (node->phase == HM_PHASE_MEMBER && hm_joining_is_own_call(node, digest->call)) {
-        check_membership(node, from, digest);
+        check_membership(node, sender, digest);
         return;
     }
     if (node->phase != HM_PHASE_JOINING || !hm_joining_is_own_call(node, digest->call)) {
@@ -696,25 +697,25 @@ void hm_joining_on_joined(struct hm_node *node, const struct hm_peer *from,
     if (digest->status == HM_NOT_READY || is_of_before(node, digest) ||
         (digest->status == HM_OK && digest->cluster == node->cluster &&
          hm_known_members_outrun(node, digest))) {
-        hear_reason(node, digest->status ? HM_NOT_READY : HM_OK,
+        hear_reason(node, sender, digest->status ? HM_NOT_READY : HM_OK,
                     digest->status ? digest->reason : (struct hm_bytes){0}, false);
         ask_next_soon(node);
         return;
     }
-    hm_founding_hear_of_cluster(node, &from->addr);
+    hm_founding_hear_of_cluster(node, &sender->peer.addr);
     if (digest->status == HM_OK && digest->cluster == node->cluster && hm_recovery_has_log(node) &&
         digest->generation != node->generation) {
-        hm_recovery_meet_generation(node, from, digest->generation);
+        hm_recovery_meet_generation(node, sender, digest->generation);
         return;
     }
     if (digest->status != HM_OK) {
-        hear_reason(node, (enum hm_status)digest->status, digest->reason, true);
+        hear_reason(node, sender, (enum hm_status)digest->status, digest->reason, true);
         return;
     }
     hm_joining_adopt(node, digest);
 }
 
-void hm_joining_on_refusal(struct hm_node *node, const struct hm_peer *from,
+void hm_joining_on_refusal(struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_message *message)
 {
     const struct hm_refusal *refusal = &message->refusal;
@@ -723,29 +724,31 @@ void hm_joining_on_refusal(struct hm_node *node, const struct hm_peer *from,
     struct hm_peer leader;
     bool is_led = node->control.raft && hm_peers_find_leader(node, &leader);
     /* Senders that are no control nodes share one line a second, as each can claim any address. */
-    if (hm_recovery_may_claim(node) || hm_generation_may_tell(node, &node->id, HM_MSG_refusal)) {
+    if (hm_recovery_may_claim(node, sender) ||
+        hm_generation_may_tell(node, &node->id, HM_MSG_refusal)) {
         HM_LOCAL(hm_buf, reason);
-        quote_reason(refusal->reason, hm_recovery_may_claim(node), &reason);
+        quote_reason(refusal->reason, hm_recovery_may_claim(node, sender), &reason);
         hm_act_log(node, HM_LOG_WARN, "refused by another node",
                    "by=%s status=%s their_cluster=%016llx our_cluster=%016llx reason=\"%.*s\"",
-                   HM_ADDR_TEXT(&from->addr), hm_status_name((enum hm_status)refusal->status),
+                   HM_ADDR_TEXT(&sender->peer.addr),
+                   hm_status_name((enum hm_status)refusal->status),
                    (unsigned long long)refusal->cluster, (unsigned long long)node->cluster,
                    HM_TEXT(hm_buf_view(&reason)));
     }
-    if (refusal->status == HM_REMOVED && refusal->cluster == node->cluster && !node->is_revoked &&
-        hm_permissions_is_control(node, &from->id) && node->phase == HM_PHASE_MEMBER &&
-        (!is_led || hm_id_equal(&leader.id, &from->id))) {
+    if (refusal->status == HM_REMOVED && refusal->cluster == node->cluster &&
+        !hm_sender_is_revoked(sender) && hm_permissions_is_control(node, &sender->peer.id) &&
+        node->phase == HM_PHASE_MEMBER && (!is_led || hm_id_equal(&leader.id, &sender->peer.id))) {
         /* The other node may just be behind. Then the join is answered like that of any member, and
          * changes nothing. */
         hm_phase_enter(node, HM_PHASE_JOINING, "refused as removed");
     } else if (refusal->cluster != 0) {
-        hm_founding_hear_of_cluster(node, &from->addr);
+        hm_founding_hear_of_cluster(node, &sender->peer.addr);
         /* HM_REMOVED only asks for a join, whose answer tells more. A recovered leader tells
          * HM_STALE to each address under its join: that is no member's, also in its generation. */
         bool is_no_news = refusal->status == HM_STALE && refusal->generation &&
                           refusal->generation == node->generation;
         if (node->phase == HM_PHASE_JOINING && refusal->status != HM_REMOVED && !is_no_news) {
-            hear_reason(node, (enum hm_status)refusal->status, refusal->reason, false);
+            hear_reason(node, sender, (enum hm_status)refusal->status, refusal->reason, false);
         }
     }
 }

@@ -18,15 +18,15 @@ uint64_t hm_joining_ask(struct hm_node *node, const struct hm_peer *to);
 /* The join was accepted: the node becomes a member as soon as its cluster is durable. */
 void hm_joining_adopt(struct hm_node *node, const struct hm_joined *digest);
 /* The leader tests over UDP and TCP whether it reaches this joiner, before it lets it in. */
-void hm_joining_on_reach(struct hm_node *node, const struct hm_peer *from,
+void hm_joining_on_reach(struct hm_node *node, const struct hm_sender *sender,
                          const struct hm_message *message);
 /* A node with this node's id asks to join (accidents/refuse_changed_address.c): was that this node?
  */
-void hm_joining_on_moved_ask(struct hm_node *node, const struct hm_peer *from,
+void hm_joining_on_moved_ask(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_message *message);
-void hm_joining_on_joined(struct hm_node *node, const struct hm_peer *from,
+void hm_joining_on_joined(struct hm_node *node, const struct hm_sender *sender,
                           const struct hm_message *message);
-void hm_joining_on_refusal(struct hm_node *node, const struct hm_peer *from,
+void hm_joining_on_refusal(struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_message *message);
 void hm_joining_become_member(struct hm_node *node);
 /* A member probes this node, and so takes it for one. If this node looks for a member to ask, which

@@ -306,7 +306,7 @@ static void refresh_slices(struct hm_node *node)
 
 /* ---- gaps ---- */
 
-void hm_known_members_on_slice(struct hm_node *node, const struct hm_peer *from,
+void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message)
 {
     /* A control node has the rings of all members. Others with all records ask a control node in a
@@ -314,7 +314,7 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_peer *from,
      * counts only from a member of the slice, and while something is missing. */
     if (message->kind == HM_MSG_slice_tell &&
         (node->is_control || node->carries_state || hm_slice_is_whole(&node->slice) ||
-         !hm_slice_holds(&node->slice, &from->id))) {
+         !hm_slice_holds(&node->slice, &sender->peer.id))) {
         return;
     }
     if (message->kind == HM_MSG_slice_tell) {
@@ -330,7 +330,7 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_peer *from,
                 hm_members_put(&node->own_view.members, &member);
             }
         }
-        bool changed = hm_slice_input(&node->slice, node->now, from, message);
+        bool changed = hm_slice_input(&node->slice, node->now, &sender->peer, message);
         node->slices->changed = node->slices->changed || changed;
         forget_useless(node);
         return;
@@ -351,7 +351,7 @@ void hm_known_members_on_slice(struct hm_node *node, const struct hm_peer *from,
         }
         members[tell.slice_tell.members_count++] = *member;
     }
-    hm_act_send(node, from, &tell);
+    hm_act_send(node, &sender->peer, &tell);
 }
 
 static void pump_slice(struct hm_node *node)

@@ -38,7 +38,7 @@ void hm_known_members_reload(struct hm_node *node);
 /* For nodes outside the control plane: replaces the known members by those of a digest, the answer
  * to a join. */
 void hm_known_members_take_digest(struct hm_node *node, const struct hm_joined *digest);
-void hm_known_members_on_slice(struct hm_node *node, const struct hm_peer *from,
+void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message);
 /* Has a whole new slice fetched from the control plane, now or within twice this time. */
 void hm_known_members_want_fresh(struct hm_node *node, hm_ms later);
@@ -65,6 +65,6 @@ void hm_slice_refresh_note_cut_off(struct hm_node *node, bool cut_off);
 void hm_slice_refresh_renew_soon(struct hm_node *node);
 /* A member has sent a probe. A control node at a new address is asked there: the event of its move
  * may have no other way to this node. */
-void hm_slice_refresh_hear_member(struct hm_node *node, const struct hm_peer *from);
+void hm_slice_refresh_hear_member(struct hm_node *node, const struct hm_sender *sender);
 /* True: the digest answered the question for a whole slice, and was used. */
 bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *digest);

@@ -109,7 +109,8 @@ static void hint(struct hm_node *node, const struct hm_id *target, uint64_t inca
 {
     struct hm_message message = HM_MSG(hint, .target = *target, .incarnation = incarnation,
                                        .suspected = suspected, .onward = UINT32_MAX);
-    hm_suspicion_hints_on_hint(node, &(struct hm_peer){node->id, node->config.addr}, &message);
+    hm_suspicion_hints_on_hint(
+        node, &(struct hm_sender){HM_SENDER_SELF, {node->id, node->config.addr}}, &message);
 }
 
 static void repeat_reports(struct hm_node *node)
@@ -267,45 +268,45 @@ static void tell_grace(struct hm_node *node, const struct hm_peer *leader,
 
 /* Message `suspect` goes both ways: an observer reports its suspicion to the leader, and the leader
  * asks the other observers about the suspected member. */
-static void on_suspect(struct hm_node *node, const struct hm_peer *from,
+static void on_suspect(struct hm_node *node, const struct hm_sender *sender,
                        const struct hm_suspect *suspect)
 {
-    bool asked = hm_peers_is_control(node, &from->id);
-    bool own = hm_id_equal(&from->id, &node->id);
+    bool asked = hm_peers_is_control(node, &sender->peer.id);
+    bool own = hm_id_equal(&sender->peer.id, &node->id);
     if (node->control.raft) { /* control nodes observe, too: only the leader passes suspicions on */
         struct hm_id leader = hm_raft_leader(node->control.raft);
-        asked = hm_id_equal(&leader, &from->id);
+        asked = hm_id_equal(&leader, &sender->peer.id);
     }
     if (asked && (!own || !hm_id_equal(&suspect->by, &node->id))) {
-        node->membership->inquirer = *from;
-        tell_grace(node, from, &suspect->target);
+        node->membership->inquirer = sender->peer;
+        tell_grace(node, &sender->peer, &suspect->target);
         hm_swim_inquire(&node->swim, node->now, suspect);
     }
     /* A suspicion counts only when it comes from the observer that it names. */
-    if (hm_id_equal(&suspect->by, &from->id)) {
-        hm_failures_on_report(node, from,
+    if (hm_id_equal(&suspect->by, &sender->peer.id)) {
+        hm_failures_on_report(node, sender,
                               &(struct hm_message){.kind = HM_MSG_suspect, .suspect = *suspect});
     }
 }
 
-void hm_membership_on_swim(struct hm_node *node, const struct hm_peer *from,
+void hm_membership_on_swim(struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_message *message)
 {
     if (message->kind == HM_MSG_suspect && !hm_id_equal(&message->suspect.target, &node->id)) {
-        on_suspect(node, from, &message->suspect);
+        on_suspect(node, sender, &message->suspect);
         return;
     }
     struct hm_message heard = *message;
     if (heard.kind == HM_MSG_stopping) { /* of another generation, and without proof */
         heard.stopping.grace_s = (uint16_t)hm_min(heard.stopping.grace_s, TOLD_GRACE_S);
     }
-    (void)hm_swim_input(&node->swim, node->now, from, &heard);
+    (void)hm_swim_input(&node->swim, node->now, &sender->peer, &heard);
     if (message->kind == HM_MSG_ping) {
-        hm_joining_hear_member(node, from);
-        hm_slice_refresh_hear_member(node, from);
-        note_places(node, from, &message->ping.members, &message->ping.state);
+        hm_joining_hear_member(node, &sender->peer);
+        hm_slice_refresh_hear_member(node, sender);
+        note_places(node, &sender->peer, &message->ping.members, &message->ping.state);
     } else if (message->kind == HM_MSG_ack) {
-        note_places(node, from, &message->ack.members, &message->ack.state);
+        note_places(node, &sender->peer, &message->ack.members, &message->ack.state);
     }
 }
 
@@ -326,7 +327,7 @@ static void pass_on_stopping(struct hm_node *node, const struct hm_message *mess
  * observers have reported the member gone yet or not. The member itself may not know all control
  * nodes, and a datagram may be lost: so every node that hears of the stop tells the control
  * plane. */
-void hm_membership_on_stopping(struct hm_node *node, const struct hm_peer *from,
+void hm_membership_on_stopping(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message)
 {
     struct hm_message told = *message;
@@ -334,18 +335,18 @@ void hm_membership_on_stopping(struct hm_node *node, const struct hm_peer *from,
         return; /* only control nodes are told of the stops of others */
     }
     if (message->kind == HM_MSG_stopping) {
-        told =
-            HM_MSG(member_stops, .target = from->id, .incarnation = message->stopping.incarnation,
-                   .grace_s = message->stopping.grace_s);
+        told = HM_MSG(member_stops, .target = sender->peer.id,
+                      .incarnation = message->stopping.incarnation,
+                      .grace_s = message->stopping.grace_s);
     }
     struct hm_member_stops *stops = &told.member_stops;
-    bool is_from_control = hm_peers_is_control(node, &from->id);
-    if ((!is_from_control && !hm_id_equal(&from->id, &stops->target)) ||
-        (!node->is_proved && !hm_id_equal(&from->id, &node->id))) {
+    bool is_from_control = hm_peers_is_control(node, &sender->peer.id);
+    if ((!is_from_control && !hm_id_equal(&sender->peer.id, &stops->target)) ||
+        (!hm_sender_is_signed(sender) && !hm_id_equal(&sender->peer.id, &node->id))) {
         stops->grace_s = (uint16_t)hm_min(stops->grace_s, TOLD_GRACE_S);
     }
     const struct hm_member *member = hm_members_find(&node->view->members, &stops->target);
-    struct hm_peer target = member ? (struct hm_peer){member->id, member->addr} : *from;
+    struct hm_peer target = member ? (struct hm_peer){member->id, member->addr} : sender->peer;
     if (!hm_id_equal(&target.id, &stops->target) || hm_id_equal(&target.id, &node->id)) {
         return;
     }

@@ -61,18 +61,19 @@ void hm_slice_refresh_note_cut_off(struct hm_node *node, bool cut_off)
     }
 }
 
-void hm_slice_refresh_hear_member(struct hm_node *node, const struct hm_peer *from)
+void hm_slice_refresh_hear_member(struct hm_node *node, const struct hm_sender *sender)
 {
     struct hm_slices *slices = node->slices;
-    if (node->is_control || node->phase != HM_PHASE_MEMBER || node->is_revoked ||
-        node->now < slices->follow_at || !hm_peers_is_control(node, &from->id) ||
-        hm_addr_equal(&hm_members_find(&node->view->members, &from->id)->addr, &from->addr)) {
+    if (node->is_control || node->phase != HM_PHASE_MEMBER || hm_sender_is_revoked(sender) ||
+        node->now < slices->follow_at || !hm_peers_is_control(node, &sender->peer.id) ||
+        hm_addr_equal(&hm_members_find(&node->view->members, &sender->peer.id)->addr,
+                      &sender->peer.addr)) {
         return;
     }
     hm_known_members_want_fresh(node, 0);
     slices->follow_at = node->now + FRESH_SELDOM_MS;
     slices->fresh_at = node->now + FRESH_AGAIN_MS;
-    slices->fresh_call = hm_joining_ask(node, from);
+    slices->fresh_call = hm_joining_ask(node, &sender->peer);
 }
 
 static void tick_fresh_slice(struct hm_node *node)

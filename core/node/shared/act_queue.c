@@ -5,6 +5,7 @@
 #include "core/node/shared/envelope.h"
 #include "core/node/shared/node_struct.h"
 #include "core/node/shared/peers.h"
+#include "core/node/shared/policy.h"
 #include "core/node/shared/trusted_nodes.h"
 
 #include <ctype.h>
@@ -87,13 +88,14 @@ void hm_act_log(struct hm_node *node, enum hm_log_level level, const char *event
                          .kind = HM_ACT_LOG, .level = level, .bytes = hm_bytes_of_text(line)});
 }
 
-/* Does a message of class DATAGRAM count by its sender, or may it have the value of a record? Then
- * a secure cluster sends it over a signed stream. `in` stands behind the message's kind. */
+/* Does the receiver accept this message only on a signed stream, or can the message contain the
+ * value of a record? `in` is positioned after the message's kind. */
 static bool needs_stream(const struct hm_node *node, const struct hm_id *to,
                          enum hm_message_kind kind, struct hm_reader in)
 {
     const struct hm_member *member = hm_members_find(&node->view->members, to);
-    return kind == HM_MSG_level_tell || (kind == HM_MSG_member_stops && node->is_control) ||
+    return hm_policy_of(kind)->transport == HM_OVER_STREAM ||
+           (kind == HM_MSG_member_stops && node->is_control) ||
            (hm_act_is_feed_datagram(kind) && node->carries_state &&
             (hm_act_feed_of(in) == HM_FEED_STATE ||
              (member && member->feeds & HM_MEMBER_CARRIES_STATE)));
@@ -122,8 +124,7 @@ static void send_bytes(struct hm_node *node, const struct hm_peer *to, enum way 
     if (is_here) {
         return;
     }
-    bool stream = way == BY_STREAM || hm_message_class(kind) != HM_CLASS_DATAGRAM ||
-                  needs_stream(node, &to->id, kind, in);
+    bool stream = way == BY_STREAM || needs_stream(node, &to->id, kind, in);
     HM_LOCAL(hm_buf, payload);
     hm_envelope_put(node, stream, &payload);
     if (!stream && payload.size + message.size > HM_WIRE_DATAGRAM_BYTES_MAX - 64) {

@@ -19,11 +19,11 @@
 #define REQUESTS_MAX 16384u
 /* Of hosts at one address or with one key, so that none takes the room of all. Others pass on what
  * hosts ask. */
-#define REQUESTS_OF_ADDRESS 1024u
+#define REQUESTS_OF_HOST_MAX 1024u
 /* Of all hosts and strangers together, so that the control socket and other nodes always have room.
  */
-#define REQUESTS_OF_HOSTS 12288u
-#define ADDRESSES         1024u /* counted separately, by hashes of the addresses */
+#define REQUESTS_OF_HOSTS_MAX 12288u
+#define ADDRESSES             1024u /* counted separately, by hashes of the addresses */
 /* So much of a second their questions may take. */
 #define SECOND_MS 1000u
 #define SHARE_US  500000u
@@ -133,25 +133,28 @@ void hm_node_took(struct hm_node *node, const struct hm_addr *from, uint64_t us)
     }
 }
 
-uint64_t hm_incoming_open(struct hm_node *node, const struct hm_origin *origin)
+uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
+                          const struct hm_origin *origin)
 {
     struct hm_incoming_requests *requests = node->incoming_requests;
-    size_t place = place_of(node, &node->source);
+    size_t place = place_of(node, &sender->source);
     uint16_t *of_address = &requests->of_address[place];
 
-    bool is_counted = !hm_addr_is_none(&node->source) &&
-                      (node->is_revoked || !hm_permissions_has_rights(node, &origin->peer.id));
+    bool is_counted =
+        !hm_addr_is_none(&sender->source) &&
+        (hm_sender_is_revoked(sender) || !hm_permissions_has_rights(node, &origin->peer.id));
     uint16_t *of_key =
-        is_counted && !hm_id_is_none(&node->signer)
-            ? &requests->of_key[hm_hash_id(node->config.secret, &node->signer) % ADDRESSES]
+        is_counted && !hm_id_is_none(&sender->key)
+            ? &requests->of_key[hm_hash_id(node->config.secret, &sender->key) % ADDRESSES]
             : NULL;
-    bool is_greedy = *of_address >= REQUESTS_OF_ADDRESS ||
-                     (of_key && *of_key >= REQUESTS_OF_ADDRESS) ||
-                     requests->count >= REQUESTS_OF_HOSTS ||
+    bool is_greedy = *of_address >= REQUESTS_OF_HOST_MAX ||
+                     (of_key && *of_key >= REQUESTS_OF_HOST_MAX) ||
+                     requests->count >= REQUESTS_OF_HOSTS_MAX ||
                      (node->now < requests->second_ends && requests->took_us[place] > SHARE_US);
-    bool floods = node->acts.first < node->acts.count &&
-                  node->acts.bytes.size > 2 * WAITING_BYTES && !hm_addr_is_none(&node->source) &&
-                  (node->is_revoked || !hm_permissions_is_control(node, &origin->peer.id));
+    bool floods =
+        node->acts.first < node->acts.count && node->acts.bytes.size > 2 * WAITING_BYTES &&
+        !hm_addr_is_none(&sender->source) &&
+        (hm_sender_is_revoked(sender) || !hm_permissions_is_control(node, &origin->peer.id));
     if (requests->count >= REQUESTS_MAX || (is_counted && is_greedy) || floods) {
         return 0;
     }
@@ -339,6 +342,7 @@ void hm_incoming_hold(struct hm_node *node, const struct hm_request *request, ui
     if (!answer(node, request, about, wait_ms == 0)) {
         HM_APPEND(requests->held, requests->held_count) =
             (struct held){*request, *request->message, about, node->now + wait_ms, answer};
+        requests->held[requests->held_count - 1].request.sender = NULL;
     }
 }
 

@@ -7,6 +7,7 @@
 #include "core/engine/effect.h"
 #include "core/node/node.h"
 #include "core/node/shared/module_inside.h"
+#include "core/node/shared/sender.h"
 
 /* Who sent a request, and how to answer it. */
 struct hm_origin {
@@ -33,7 +34,8 @@ uint64_t *hm_incoming_call_of(struct hm_message *message);
 /* A token that no request has, for something else that is waited for. */
 uint64_t hm_incoming_new_token(struct hm_node *node);
 /* Notes who asked, and returns a token to answer with; 0: there are too many requests. */
-uint64_t hm_incoming_open(struct hm_node *node, const struct hm_origin *origin);
+uint64_t hm_incoming_open(struct hm_node *node, const struct hm_sender *sender,
+                          const struct hm_origin *origin);
 /* Counts the body of a request that was just opened, until it is answered. False: too many bytes
  * wait already, and the request has been answered with HM_BUSY. */
 HM_MUST_USE bool hm_incoming_takes_body(struct hm_node *node, const struct hm_request *request);

@@ -6,9 +6,12 @@
 
 #include <hivemind/module.h>
 
+struct hm_sender;
+
 struct hm_request {
     struct hm_id from;                /* the asking node; none: the control socket */
     const struct hm_message *message; /* valid during the call */
     uint64_t token;                   /* for hm_incoming_answer */
     bool owner;                       /* hm_request_is_owners */
+    const struct hm_sender *sender;   /* valid during the call; NULL in a request that is retried */
 };

@@ -1,9 +1,10 @@
-/* What a node may do, besides what middlewares allow: what its roles need, and only in its own
- * name. A secure cluster has ids proved and roles allowed; an open one takes both on trust. */
+/* The permissions that depend on the content of a request: a node may do what its roles need, and
+ * only under its own identity. policy.def decides who may send each kind of message. */
 #include "core/node/shared/node_permissions.h"
 
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/peers.h"
+#include "core/node/shared/policy.h"
 #include "core/node/shared/trusted_nodes.h"
 #include "core/state/permit_rules.h"
 #include "core/state/permits.h"
@@ -11,54 +12,6 @@
 #include "core/wire/role_records.h"
 
 #include <string.h>
-
-/* Who may submit a request to the log, by its kind. A kind without a row is refused: the leader
- * proposes such requests itself, as those that remove failed members. */
-enum who {
-    NOBODY,
-    MEMBER, /* any member */
-    OWNER,  /* the node that the request is about */
-    KEEPER, /* the same, and it can keep lite hosts, for which it has to carry feed `state` */
-    READER, /* members that carry feed `state`, since only these can read records */
-    LEADER, /* the leader itself, for a command */
-};
-
-static const struct rule {
-    enum hm_message_kind kind;
-    enum who who;
-} rules[] = {
-    {HM_MSG_request_join, OWNER},         {HM_MSG_request_leave, OWNER},
-    {HM_MSG_request_host, OWNER},         {HM_MSG_request_write, READER},
-    {HM_MSG_request_emit, MEMBER},        {HM_MSG_request_keep, KEEPER},
-    {HM_MSG_request_take, MEMBER}, /* core/state decides which roles */
-    {HM_MSG_request_token, MEMBER},       {HM_MSG_request_enroll, MEMBER},
-    {HM_MSG_request_lapse, READER}, /* core/state checks that the sender keeps the host */
-    {HM_MSG_request_allow, LEADER},       {HM_MSG_request_revoke, LEADER},
-    {HM_MSG_request_shown_token, MEMBER},
-};
-
-static enum who who_may(enum hm_message_kind kind)
-{
-    const struct rule *found = HM_FIND(rules, HM_COUNT(rules), rule, rule->kind == kind);
-    return found ? found->who : NOBODY;
-}
-
-/* The node that a request is about. */
-static struct hm_id owner_of(const struct hm_message *request)
-{
-    switch (request->kind) {
-    case HM_MSG_request_join:
-        return request->request_join.member.id;
-    case HM_MSG_request_leave:
-        return request->request_leave.id;
-    case HM_MSG_request_host:
-        return request->request_host.state.host;
-    case HM_MSG_request_keep:
-        return request->request_keep.lite.keeper;
-    default:
-        return (struct hm_id){{0}};
-    }
-}
 
 /* ---- who may write records ---- */
 
@@ -196,41 +149,52 @@ static bool is_lite(const struct hm_node *node, const struct hm_id *id)
            hm_id_equal(&lite.id, id);
 }
 
-/* HM_DENIED, or HM_BUSY if the sender is no member here: it may just have been let in, and will ask
- * again. */
-static enum hm_status judge(const struct hm_node *node, const struct hm_id *session,
-                            const struct hm_message *request)
+enum hm_sender_class hm_permissions_class_of_member(const struct hm_node *node,
+                                                    const struct hm_member *member)
 {
+    return hm_permissions_is_control(node, &member->id) ? HM_SENDER_CONTROL
+           : member->feeds & HM_MEMBER_CARRIES_STATE    ? HM_SENDER_READER
+                                                        : HM_SENDER_HOST;
+}
+
+/* Applies the request's row of the policy to the node that owns the session. HM_BUSY: the request
+ * requires a member, and that node is not one here; it may just have been admitted, and retries. */
+static enum hm_status check_request(const struct hm_node *node, const struct hm_id *session,
+                                    const struct hm_message *request)
+{
+    const struct hm_policy *policy = hm_policy_of(request->kind);
     const struct hm_member *member = hm_members_find(&node->view->members, session);
-    enum who who = who_may(request->kind);
-    struct hm_id owner = owner_of(request);
-    if (who == NOBODY || ((who == OWNER || who == KEEPER) && !hm_id_equal(session, &owner))) {
+    bool is_control = hm_permissions_is_control(node, session);
+    if (hm_message_class(request->kind) != HM_CLASS_REQUEST ||
+        !hm_policy_is_subject(request, session)) {
         return HM_DENIED;
     }
-    if (who == LEADER) { /* it may have handed its leadership over meanwhile */
-        return hm_permissions_is_control(node, session) ? HM_OK : HM_DENIED;
+    if (!member && hm_policy_allows(policy, HM_SENDER_READER) &&
+        !hm_policy_allows(policy, HM_SENDER_UNKNOWN)) {
+        return HM_BUSY;
     }
-    /* Others join by a message `join`, for which the leader checks their address. */
-    if (request->kind == HM_MSG_request_join && !hm_permissions_is_control(node, session) &&
+    enum hm_sender_class class = member       ? hm_permissions_class_of_member(node, member)
+                                 : is_control ? HM_SENDER_CONTROL
+                                              : HM_SENDER_UNKNOWN;
+    if (!hm_policy_allows(policy, class) || (policy->subject && is_lite(node, session))) {
+        return HM_DENIED;
+    }
+    /* Other nodes change their address with a message `join`, for which the leader probes it. */
+    if (request->kind == HM_MSG_request_join && !is_control &&
         !(member && hm_addr_equal(&member->addr, &request->request_join.member.addr))) {
         return HM_DENIED;
     }
-    if (who == OWNER) {
-        return is_lite(node, session) ? HM_DENIED : HM_OK;
+    if (request->kind == HM_MSG_request_write && hm_node_is_leader(node) &&
+        !(member && may_write(node, member, &request->request_write))) {
+        return HM_DENIED;
     }
-    if (!member) {
-        return HM_BUSY;
-    }
-    bool may = who == MEMBER || (member->feeds & HM_MEMBER_CARRIES_STATE);
-    if (request->kind == HM_MSG_request_write && hm_node_is_leader(node)) {
-        may = may && may_write(node, member, &request->request_write);
-    }
-    return may ? HM_OK : HM_DENIED;
+    return HM_OK;
 }
 
 static enum hm_status deny(struct hm_node *node, const struct hm_id *from,
                            enum hm_message_kind kind)
 {
+    node->denied++;
     hm_act_log(node, HM_LOG_WARN, "request denied", "kind=%s from=%s", hm_message_name(kind),
                HM_ID_TEXT(from));
     return HM_DENIED;
@@ -238,9 +202,10 @@ static enum hm_status deny(struct hm_node *node, const struct hm_id *from,
 
 /* Only control nodes may forward requests of other nodes. */
 enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *from,
-                                     const struct hm_submit *submit)
+                                     const struct hm_message *message)
 {
-    bool is_own = hm_id_equal(from, &submit->session);
+    const struct hm_submit *submit = &message->submit;
+    bool is_own = hm_policy_is_subject(message, from);
     if (node->view->cluster == 0) { /* the leader believes the session of what this node forwards */
         return is_own || hm_permissions_is_control(node, from) ? HM_NOT_LEADER : HM_BUSY;
     }
@@ -253,7 +218,7 @@ enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *f
     enum hm_status status = hm_message_decode(&in, &arena, &request);
     /* The log ignores bytes behind a request, and a middleware would not recognize it with them. */
     status = status == HM_OK && hm_reader_left(&in) ? HM_DENIED : status;
-    status = status == HM_OK ? judge(node, &submit->session, &request) : status;
+    status = status == HM_OK ? check_request(node, &submit->session, &request) : status;
     if (status == HM_DENIED) {
         (void)deny(node, &submit->session, request.kind);
     }
@@ -262,21 +227,22 @@ enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *f
 
 /* Any member may forward the join of another node, for it may have been asked. */
 enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *from,
-                                   const struct hm_join *join)
+                                   const struct hm_message *message)
 {
+    const struct hm_join *join = &message->join;
     bool allowed = join->hops ? hm_members_find(&node->view->members, from) != NULL
-                              : hm_id_equal(from, &join->member.id);
+                              : hm_policy_is_subject(message, from);
     return allowed && !is_lite(node, &join->member.id) ? HM_OK : deny(node, from, HM_MSG_join);
 }
 
 /* A consumer that gives a DNS server or an nginx its members can tell it that it has their role. So
  * the question goes by way of a control node, which judges both ends by its log. */
-enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_id *from,
-                                       const struct hm_message *message)
+enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_sender *sender,
+                                       const struct hm_id *from, const struct hm_message *message)
 {
     struct hm_role_ask ask;
     /* The control node that passes a question on may be behind, as when its disk is full. */
-    if (!hm_id_is_none(&node->asker) && hm_id_equal(from, &node->asker) &&
+    if (!hm_id_is_none(&sender->requester) && hm_id_equal(from, &sender->requester) &&
         !hm_members_find(&node->view->members, from) && hm_permits_is_revoked(node->view, from)) {
         return deny(node, from, message->kind);
     }
@@ -294,7 +260,7 @@ enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_id 
     const struct hm_member *asked = hm_members_find(&node->view->members, &ask.node);
     bool may = node->is_control ? asker && hm_member_has_role(asker, ask.role.text) && asked &&
                                       hm_member_has_role(asked, ask.role.text)
-                                : hm_trust_is_control(node, &node->signer);
+                                : hm_trust_is_control(node, &sender->key);
     return may ? HM_OK : deny(node, from, message->kind);
 }
 
@@ -309,15 +275,6 @@ bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_i
                       hm_permits_of_key(node->view, key, &arena, &permit) && permit.revoked;
     *had = hm_permits_roles_had(&permit);
     return is_revoked;
-}
-
-void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id)
-{
-    uint8_t had;
-    struct hm_id key = hm_key_id_in(id);
-    node->is_revoked = !hm_members_find(&node->view->members, id) &&
-                       hm_permissions_is_revoked_key(node, &key, &had);
-    node->is_proved = !hm_id_is_none(&node->signer) && !node->is_revoked;
 }
 
 /* ---- Raft, and other messages between nodes ---- */
@@ -388,38 +345,4 @@ bool hm_permissions_tells_members(const struct hm_node *node, const struct hm_id
 bool hm_permissions_raft(struct hm_node *node, const struct hm_id *from, const struct hm_raft *raft)
 {
     return is_true_voter(node, raft, from) || hm_permissions_is_control(node, from);
-}
-
-/* After false events a node with the state takes it from control nodes alone, and over streams:
- * others may have been told the same, and the source of a datagram can be forged. Nor does it take
- * the services of hosts from other consumers. */
-static bool is_doubted(const struct hm_node *node, const struct hm_id *from,
-                       enum hm_message_kind kind)
-{
-    bool tells = kind == HM_MSG_feed_event || kind == HM_MSG_feed_news ||
-                 kind == HM_MSG_feed_behind || kind == HM_MSG_reconcile_deltas;
-    bool is_stream = kind == HM_MSG_feed_range || kind == HM_MSG_records_page;
-    return node->now < node->strict_until &&
-           (tells || (is_stream && !hm_permissions_is_control(node, from)));
-}
-
-bool hm_permissions_sends(const struct hm_node *node, const struct hm_id *from,
-                          const struct hm_message *message, enum hm_sender who)
-{
-    if (is_doubted(node, from, message->kind)) {
-        return false;
-    }
-    /* All messages of feeds begin with the feed's number. */
-    if (who == HM_FROM_MEMBER || hm_id_equal(from, &node->id) ||
-        (who == HM_FROM_HOST && hm_id_equal(from, &message->push.state.host)) ||
-        (who == HM_FROM_FEED && message->feed_event.feed == HM_FEED_MEMBERS &&
-         (message->kind == HM_MSG_feed_pull || message->kind == HM_MSG_feed_quiet ||
-          hm_permissions_tells_members(node, from)))) {
-        return true;
-    }
-    const struct hm_member *member = hm_members_find(&node->view->members, from);
-    return who == HM_FROM_READER || who == HM_FROM_FEED
-               ? hm_permissions_has_rights(node, from)
-               : (member && (member->feeds & HM_MEMBER_CONSUMES) && who != HM_FROM_CONTROL) ||
-                     hm_permissions_is_control(node, from);
 }

@@ -7,7 +7,7 @@
  * the request does not decode. HM_NOT_LEADER: this node has just started and not applied its log
  * yet, so it cannot decide, even if it is the leader. */
 HM_MUST_USE enum hm_status hm_permissions_submit(struct hm_node *node, const struct hm_id *from,
-                                                 const struct hm_submit *submit);
+                                                 const struct hm_message *submit);
 /* Are all records of this write those of scopes for which hm_scope_writer names a role? `auth`
  * judges the others. */
 HM_MUST_USE bool hm_permissions_has_roles(const struct hm_request_write *write);
@@ -21,27 +21,17 @@ void hm_permissions_hide_values(const struct hm_node *node, const struct hm_id *
 HM_MUST_USE bool hm_permissions_command(const struct hm_node *node, const struct hm_id *from,
                                         const char *role, struct hm_buf *why);
 HM_MUST_USE enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *from,
-                                               const struct hm_join *join);
+                                               const struct hm_message *join);
 /* HM_DENIED: the control socket asks what only nodes ask each other, or in a secure cluster no
  * control node vouches for a question for the secret of a role. */
-HM_MUST_USE enum hm_status hm_permissions_role_ask(struct hm_node *node, const struct hm_id *from,
+HM_MUST_USE enum hm_status hm_permissions_role_ask(struct hm_node *node,
+                                                   const struct hm_sender *sender,
+                                                   const struct hm_id *from,
                                                    const struct hm_message *message);
 
-/* Who may send a message to this node, besides that it comes from a member: dispatch.c has it for
- * each. */
-enum hm_sender {
-    HM_FROM_MEMBER, /* any */
-    HM_FROM_HOST,   /* a push: the host whose config it is, or a consumer, which keeps lite hosts */
-    HM_FROM_FEED,   /* events: members that carry feed `state`, of feed `members` others as well */
-    HM_FROM_READER, /* members that carry feed `state` */
-    HM_FROM_CONSUMER, /* members that compare what hosts push: it may be of any host */
-    HM_FROM_CONTROL,
-};
-HM_MUST_USE bool hm_permissions_sends(const struct hm_node *node, const struct hm_id *from,
-                                      const struct hm_message *message, enum hm_sender who);
-/* Sets `is_proved` and `is_revoked` of the node, for the sender of the frame that is being handled.
- */
-void hm_permissions_judge_sender(struct hm_node *node, const struct hm_id *id);
+/* HM_SENDER_HOST, HM_SENDER_READER or HM_SENDER_CONTROL. */
+enum hm_sender_class hm_permissions_class_of_member(const struct hm_node *node,
+                                                    const struct hm_member *member);
 /* Is this key revoked? Records can be false, so other nodes take a control node's key for revoked
  * only when it has left their trusted list. `had` gets the key's roles, as HM_HAD_*. */
 HM_MUST_USE bool hm_permissions_is_revoked_key(const struct hm_node *node, const struct hm_id *key,

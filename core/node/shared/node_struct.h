@@ -17,6 +17,7 @@
 #include "core/node/shared/module_inside.h"
 #include "core/node/shared/part.h"
 #include "core/node/shared/provenance.h"
+#include "core/node/shared/sender.h"
 #include "core/state/state.h"
 
 /* Feeds, by their numbers on the wire. */
@@ -122,18 +123,12 @@ struct hm_node {
 
     /* Messages, requests and acts. */
     struct hm_arena arena; /* memory for the message that is being handled */
-    struct hm_addr source; /* from where that message came, without port; none: this machine */
-    bool first_hand;       /* that message came over a stream from the sender's own address */
-    struct hm_id signer;   /* id of the key that has signed its stream; none: no key has */
-    bool is_proved;        /* that is the key of its sender, and this cluster is secure */
-    bool is_revoked;       /* the sender's key was revoked */
-    const struct hm_letter *letter; /* of a join or a keepalive; NULL: none */
-    struct hm_id asker; /* who asks, if a control node passes the message on; none: its sender */
-    bool fed;           /* something came in since the last pump */
+    bool fed;              /* something came in since the last pump */
     struct hm_act_queue acts;
     struct hm_buf mail; /* messages to this node itself: length (u32), message */
     struct hm_calls calls;
-    uint64_t dropped; /* payloads that did not decode */
+    uint64_t dropped; /* messages that were malformed or could not be used */
+    uint64_t denied;  /* messages that the policy denied (policy.h) */
     /* When the use of a join token was last logged as refused; by the lowest bits of its id. */
     hm_ms token_refused_at[64];
 

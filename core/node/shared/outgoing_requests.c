@@ -241,20 +241,22 @@ void hm_outgoing_leave(struct hm_node *node, uint64_t token, enum hm_status end)
 }
 
 /* An answer counts from the node that was asked, or from a control node: a request to the log is
- * answered by its leader. The numbers of calls can be guessed. NULL: another cluster answers. */
-bool hm_outgoing_is_answer(const struct hm_node *node, const struct hm_peer *from,
+ * answered by its leader. The numbers of calls can be guessed. */
+bool hm_outgoing_is_answer(const struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_call *call)
 {
-    return !from || hm_id_equal(&from->id, &call->peer.id) || hm_id_equal(&from->id, &node->id) ||
-           hm_permissions_is_control(node, &from->id);
+    return sender->class == HM_SENDER_OTHER_CLUSTER ||
+           hm_id_equal(&sender->peer.id, &call->peer.id) ||
+           hm_id_equal(&sender->peer.id, &node->id) ||
+           hm_permissions_is_control(node, &sender->peer.id);
 }
 
-void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_peer *from,
+void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_sender *sender,
                               const struct hm_message *message)
 {
     const struct hm_submitted *answer = &message->submitted;
     struct hm_call *call = hm_calls_find(&node->calls, answer->call);
-    if (!call || !is_submit(node, call) || !hm_outgoing_is_answer(node, from, call)) {
+    if (!call || !is_submit(node, call) || !hm_outgoing_is_answer(node, sender, call)) {
         return;
     }
     const struct hm_call_hooks *hooks = hooks_of(node, call);
@@ -368,12 +370,12 @@ void hm_outgoing_forward_to_whom(struct hm_node *node, uint64_t token, const str
     open_call(node, HM_CALL_FORWARD, token, node->now + wait_of(whom), whom, &onward);
 }
 
-void hm_outgoing_on_reply(struct hm_node *node, const struct hm_peer *from,
+void hm_outgoing_on_reply(struct hm_node *node, const struct hm_sender *sender,
                           const struct hm_message *message)
 {
     struct hm_message reply = *message;
     struct hm_call *call = hm_calls_find(&node->calls, *hm_incoming_call_of(&reply));
-    if (!call || !hm_outgoing_is_answer(node, from, call)) {
+    if (!call || !hm_outgoing_is_answer(node, sender, call)) {
         return;
     }
     const struct hm_call_hooks *hooks = hooks_of(node, call);

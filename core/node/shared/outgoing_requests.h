@@ -21,10 +21,10 @@ void hm_outgoing_command(struct hm_node *node, uint64_t token, enum hm_call_kind
 /* Asks for this node's own leave, answers `token` (0: nobody asked), and stops the node with status
  * `end` when that is committed. */
 void hm_outgoing_leave(struct hm_node *node, uint64_t token, enum hm_status end);
-void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_peer *from,
+void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_sender *sender,
                               const struct hm_message *message);
 /* May the answer to this call come from there? */
-HM_MUST_USE bool hm_outgoing_is_answer(const struct hm_node *node, const struct hm_peer *from,
+HM_MUST_USE bool hm_outgoing_is_answer(const struct hm_node *node, const struct hm_sender *sender,
                                        const struct hm_call *call);
 /* The stream to this address broke: calls that went there are sent to another node. NULL: all
  * calls. */
@@ -53,7 +53,7 @@ bool hm_outgoing_pick_control(struct hm_node *node, const char *role, uint32_t a
                               struct hm_peer *out);
 /* Why no node could be asked: the status, and a sentence in `reason`. */
 enum hm_status hm_outgoing_why_nobody(const struct hm_node *node, struct hm_buf *reason);
-void hm_outgoing_on_reply(struct hm_node *node, const struct hm_peer *from,
+void hm_outgoing_on_reply(struct hm_node *node, const struct hm_sender *sender,
                           const struct hm_message *message);
 
 /* Hooks of HM_CALL_FORWARD. */

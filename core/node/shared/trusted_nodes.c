@@ -151,11 +151,11 @@ struct hm_bytes hm_trust_certify(const struct hm_node *node, uint64_t cluster,
     return (struct hm_bytes){out, HM_SIGNATURE_BYTES};
 }
 
-bool hm_trust_is_certified(const struct hm_node *node, uint64_t cluster,
-                           struct hm_bytes certificate)
+bool hm_trust_is_certified(const struct hm_node *node, const struct hm_sender *sender,
+                           uint64_t cluster, struct hm_bytes certificate)
 {
-    return !hm_id_is_none(&node->signer) &&
-           hm_certificate_verify(&node->config.roots, cluster, &node->signer, certificate);
+    return !hm_id_is_none(&sender->key) &&
+           hm_certificate_verify(&node->config.roots, cluster, &sender->key, certificate);
 }
 
 /* ---- the list ---- */

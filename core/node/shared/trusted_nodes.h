@@ -47,8 +47,8 @@ void hm_trust_send_list(struct hm_node *node, const struct hm_peer *to, uint64_t
 struct hm_bytes hm_trust_certify(const struct hm_node *node, uint64_t cluster,
                                  uint8_t out[HM_SIGNATURE_BYTES]);
 /* Is this a valid control certificate for the key that signed the present stream? */
-bool hm_trust_is_certified(const struct hm_node *node, uint64_t cluster,
-                           struct hm_bytes certificate);
+bool hm_trust_is_certified(const struct hm_node *node, const struct hm_sender *sender,
+                           uint64_t cluster, struct hm_bytes certificate);
 
 static inline bool hm_trust_has_list(const struct hm_node *node)
 {
