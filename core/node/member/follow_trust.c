@@ -105,6 +105,7 @@ bool hm_follow_trust_takes_digest(struct hm_node *node, const struct hm_sender *
                  node->refusal == HM_OK && digest->cluster == node->cluster && is_same;
     if (takes) { /* the list may be outdated, since no control node responds */
         node->provenance.trusted = HM_STATE_FROM_DISK;
+        node->trust->look_at = node->now;
     }
     return takes;
 }
@@ -219,6 +220,9 @@ static void tick_trust(struct hm_node *node)
         hm_known_members_want_fresh(node, 0);
     } else if (node->provenance.trusted != HM_STATE_FROM_CONTROL) {
         hm_known_members_want_fresh(node, LOOK_MS);
+    } else if (!waits) {
+        trust->look_at =
+            HM_NEVER; /* until the next list or key event: an idle host must not wake */
     }
 }
 
