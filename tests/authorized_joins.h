@@ -2,8 +2,10 @@
 #pragma once
 
 #include "core/log/replica.h"
-#include "core/state/permits.h"
+#include "core/state/permit_rules.h"
 #include "core/state/state_internal.h"
+
+static const struct hm_permit_path all_lites_path = {"all-lites"};
 
 static inline void set_permit_record(struct hm_state *state, struct hm_permit_path path,
                                      const struct hm_permit *permit)
@@ -43,9 +45,9 @@ static inline bool lend_authorization(struct hm_state *state, const struct hm_me
     return true;
 }
 
-/* Like hm_replica_apply(), but unknown nodes that join in this entry are authorized while it is
- * applied. They keep no authorization record, so the events and indexes that a test sees are only
- * those of its own requests. */
+/* Like hm_replica_apply(), but the unknown nodes that join in this entry, and lite clients, are
+ * authorized while it is applied. They keep no authorization record, so the events and indexes that
+ * a test sees are only those of its own requests. */
 static inline void apply_with_authorized_joins(struct hm_replica *replica,
                                                const struct hm_log_request *entry,
                                                struct hm_outcome *out)
@@ -65,8 +67,17 @@ static inline void apply_with_authorized_joins(struct hm_replica *replica,
         joiners = request.request_joins.joiners;
         count = request.request_joins.joiners_count;
     }
+    bool lends_to_lites =
+        hm_message_decode_only(entry->request, HM_MSG_request_keep, &arena, &request) == HM_OK &&
+        !hm_permits_allows_all_lites(&state->view);
+    if (lends_to_lites) {
+        set_permit_record(state, all_lites_path, &(struct hm_permit){0});
+    }
     HM_KEEP(joiners, count, joiner, lend_authorization(state, &joiner->member));
     hm_replica_apply(replica, entry, 0, out);
+    if (lends_to_lites) {
+        set_permit_record(state, all_lites_path, NULL);
+    }
     HM_EACH(joiners, count, joiner) {
         set_permit_record(state, hm_permits_path("node", &joiner->member.name), NULL);
         set_permit_record(state, hm_permits_key_path(&joiner->member.id), NULL);

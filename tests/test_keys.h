@@ -4,6 +4,7 @@
 #include "core/base/assert.h"
 #include "core/base/hash.h"
 #include "core/node/node.h"
+#include "core/node/shared/envelope.h"
 
 #include <string.h>
 
@@ -84,5 +85,23 @@ static inline void receive_frame(struct hm_node *node, hm_ms now, const struct h
         hm_node_receive_signed(node, now, from, &key, cluster, payload);
     } else {
         hm_node_receive(node, now, from, false, cluster, payload);
+    }
+}
+
+/* The leader tests whether it can reach a joining node with a secret call number, which the reply
+ * must repeat. Stores that number in `call` if the output `act` contains such a test. */
+static inline void note_reach_call(const struct hm_act *act, uint64_t *call)
+{
+    HM_LOCAL(hm_arena, arena);
+    struct hm_reader in = hm_reader_of(act->bytes);
+    struct hm_peer sender;
+    struct hm_message message;
+    if (act->kind != HM_ACT_SEND || !act->stream || !hm_envelope_get(&in, &sender)) {
+        return;
+    }
+    while (hm_reader_left(&in) && hm_message_decode(&in, &arena, &message) == HM_OK) {
+        if (message.kind == HM_MSG_reach_stream) {
+            *call = message.reach_stream.call;
+        }
     }
 }

@@ -47,6 +47,7 @@ struct world {
     hm_ms now;
     uint64_t cluster;
     struct hm_id ids[IDS];
+    uint64_t reach_call;
     bool stopped;
     bool told; /* a status_reply over ASKING */
 };
@@ -130,6 +131,7 @@ static void drain(struct world *world)
     size_t acts = 0;
     while (hm_node_output(world->node, &act)) {
         HM_ASSERT(++acts < ACTS_MAX && act.bytes.size < ACT_BYTES_MAX);
+        note_reach_call(&act, &world->reach_call);
         if (act.kind == HM_ACT_CLUSTER) {
             world->cluster = act.number;
         } else if (act.kind == HM_ACT_STOPPED) {
@@ -228,9 +230,9 @@ static void begin(struct world *world)
         pass(world, 10);
     }
     for (unsigned stream = 0; stream < 2; stream++) { /* the leader probes whoever asks */
-        send(
-            world, MEMBER,
-            &(struct hm_message){.kind = HM_MSG_reached, .reached = {.call = 1, .stream = stream}});
+        send(world, MEMBER,
+             &(struct hm_message){.kind = HM_MSG_reached,
+                                  .reached = {.call = world->reach_call, .stream = stream}});
     }
     pass(world, 100);
     HM_ASSERT(hm_members_find(&hm_node_view(world->node)->members, &world->ids[MEMBER]) != NULL);

@@ -145,7 +145,6 @@ bool scenario_node_set_back(uint64_t seed, bool loud, struct sim_totals *totals,
         }
         emit("first");
         emit("second");
-        uint64_t term = hm_node_term(cluster.nodes[other].node);
         fall(slot);
         if (starts && sim_chance(world, 500)) {
             fall(other);

@@ -1,5 +1,8 @@
 #include "tests/unit/consumer_world.h"
 
+/* The call number by which a consumer checks for a control node with a quorum (first_copy.c). */
+#define LOOK_CALL UINT64_MAX
+
 size_t told_all;
 
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
@@ -74,7 +77,7 @@ static void look_at(struct world *world, const struct hm_act *act)
     while (hm_reader_left(&in) && hm_message_decode(&in, &arena, &message) == HM_OK) {
         if (message.kind == HM_MSG_join) {
             world->join_call = message.join.call;
-        } else if (message.kind == HM_MSG_records_pull) {
+        } else if (message.kind == HM_MSG_records_pull && message.records_pull.call != LOOK_CALL) {
             world->pull_call = message.records_pull.call;
             world->pulled_of = act->addr.ip[3];
         } else if (message.kind == HM_MSG_feed_pull) {

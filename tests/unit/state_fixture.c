@@ -92,7 +92,7 @@ struct hm_state *founded(void)
                   .kind = HM_MSG_request_found,
                   .request_found = {.cluster = CLUSTER, .history = id_of(99), .founder = founder}});
     assert_int_equal(outcome.status, HM_OK);
-    assert_int_equal(outcome.events, 2);
+    assert_int_equal(outcome.events, FOUNDED_EVENTS);
     return state;
 }
 

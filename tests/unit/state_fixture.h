@@ -4,7 +4,9 @@
 #include "core/log/replica.h"
 #include "core/state/state.h"
 
-#define CLUSTER 77u
+#define CLUSTER         77u
+#define FOUNDED_RECORDS 2u /* the authorization record of the founder, and the entry of its key */
+#define FOUNDED_EVENTS  5u /* the epoch, the founder, and three changes of its authorization */
 /* As vhost_reservations.c and consumers.c promise it. */
 #define RESERVED_MS          (24u * 3600u * 1000u)
 #define TAKEN_MS             60000u

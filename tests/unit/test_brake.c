@@ -34,11 +34,11 @@ static struct hm_outcome apply(struct world *world, const struct hm_message *req
     struct hm_buf body = {0};
     struct hm_outcome outcome;
     hm_message_encode(&body, request);
-    hm_replica_apply(&world->replica,
-                     &(struct hm_log_request){.session = id_of(1),
-                                              .time_ms = world->now_ms,
-                                              .request = hm_buf_view(&body)},
-                     0, &outcome);
+    apply_with_authorized_joins(&world->replica,
+                                &(struct hm_log_request){.session = id_of(1),
+                                                         .time_ms = world->now_ms,
+                                                         .request = hm_buf_view(&body)},
+                                &outcome);
     hm_buf_fini(&body);
     return outcome;
 }
@@ -102,6 +102,7 @@ static void found(struct world *world, uint8_t hosts)
         .kind = HM_MSG_request_found,
         .request_found = {.cluster = 7, .history = id_of(99), .founder = member_of(1, "c1")}};
     assert_int_equal(apply(world, &request).status, HM_OK);
+    set_permit_record(world->state, all_lites_path, &(struct hm_permit){0});
     for (uint8_t i = 0; i < hosts; i++) {
         char name[16];
         snprintf(name, sizeof name, "h%u", 11u + i);

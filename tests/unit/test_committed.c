@@ -107,14 +107,17 @@ TEST(test_a_host_has_a_place)
 
 static void keep_lite(struct hm_state *state, uint8_t number, uint64_t seq, uint8_t ip)
 {
+    HM_LOCAL(hm_buf, config);
+    hm_message_encode(&config, &HM_MSG(host_config));
     struct hm_message keep = {
         .kind = HM_MSG_request_keep,
-        .request_keep = {.lite = {.id = id_of(number),
-                                  .name = hm_name_of("cam"),
-                                  .addr = {.family = 4, .ip = {10, 0, 0, ip}, .port = 9},
-                                  .keeper = id_of(1),
-                                  .lease_ms = 10000},
-                         .state = {.host = id_of(number), .version = {1, seq}}}};
+        .request_keep = {
+            .lite = {.id = id_of(number),
+                     .name = hm_name_of("cam"),
+                     .addr = {.family = 4, .ip = {10, 0, 0, ip}, .port = 9},
+                     .keeper = id_of(1),
+                     .lease_ms = 10000},
+            .state = {.host = id_of(number), .version = {1, seq}, .config = hm_buf_view(&config)}}};
     assert_int_equal(apply(state, 1, 0, &keep).status, HM_OK);
 }
 

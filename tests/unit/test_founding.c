@@ -199,15 +199,20 @@ static void stand_before(struct cluster *cluster, size_t who, size_t to, bool st
                          uint64_t round)
 {
     struct hm_buf payload = {0};
+    uint8_t certificate[HM_SIGNATURE_BYTES];
+    hm_certificate_issue(test_root(), 0, &hm_node_own_key(cluster->nodes[who])->id, certificate);
     hm_envelope_put(cluster->nodes[who], true, &payload);
-    hm_message_encode(&payload, &(struct hm_message){.kind = HM_MSG_founding,
-                                                     .founding = {.answer = true,
-                                                                  .name = hm_name_of("c1"),
-                                                                  .control = true,
-                                                                  .bootstrap = true,
-                                                                  .stands = stands,
-                                                                  .round = round}});
-    hm_node_receive(cluster->nodes[to], cluster->now, NULL, true, 0, hm_buf_view(&payload));
+    hm_message_encode(
+        &payload,
+        &(struct hm_message){.kind = HM_MSG_founding,
+                             .founding = {.answer = true,
+                                          .name = hm_name_of("c1"),
+                                          .control = true,
+                                          .bootstrap = true,
+                                          .stands = stands,
+                                          .round = round,
+                                          .certificate = {certificate, sizeof certificate}}});
+    receive_frame(cluster->nodes[to], cluster->now, NULL, true, 0, hm_buf_view(&payload));
     drain(cluster, to);
     hm_buf_fini(&payload);
 }
@@ -352,7 +357,7 @@ TEST(test_no_member_leads_another_cluster)
                           &(struct hm_message){
                               .kind = HM_MSG_rival,
                               .rival = {.cluster = 7, .name = hm_name_of("c2"), .addr = leader}});
-        hm_node_receive(cluster.nodes[0], cluster.now, NULL, true, 0, hm_buf_view(&payload));
+        receive_frame(cluster.nodes[0], cluster.now, NULL, true, 0, hm_buf_view(&payload));
         drain(&cluster, 0);
         assert_int_equal(hm_other_cluster_text(cluster.nodes[0], text, sizeof text), i);
     }

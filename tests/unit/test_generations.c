@@ -21,21 +21,22 @@ static void begin(struct cluster *cluster)
     assert_int_equal(members(cluster, leader_of(cluster)), 7);
 }
 
-/* From an address, as a machine there can: with its own id over a stream, or over a datagram. */
+/* Sends a message from node `from`, or from an unknown key at that address. */
 static void say(struct cluster *cluster, size_t to, size_t from, bool stream,
                 const struct hm_message *message)
 {
     struct hm_buf payload = {0};
     struct hm_addr addr = addr_of(from);
-    hm_buf_append(&payload, (const uint8_t[16]){200, (uint8_t)from}, 16);
+    struct hm_id id = from < cluster->count ? hm_node_id(cluster->nodes[from]) : peer_id(200);
+    hm_buf_append(&payload, id.bytes, sizeof id.bytes);
     hm_put_u8(&payload, stream ? 4 : 0);
     if (stream) {
         hm_buf_append(&payload, addr.ip, 4);
         hm_put_varint(&payload, addr.port);
     }
     hm_message_encode(&payload, message);
-    hm_node_receive(cluster->nodes[to], cluster->now, &addr, stream, cluster->cluster_ids[to],
-                    hm_buf_view(&payload));
+    receive_frame(cluster->nodes[to], cluster->now, &addr, stream, cluster->cluster_ids[to],
+                  hm_buf_view(&payload));
     drain(cluster, to);
     hm_buf_fini(&payload);
 }
@@ -103,10 +104,11 @@ TEST(test_a_quorum_is_not_talked_down)
         assert_true(hm_node_is_ready(cluster.nodes[i]));
     }
     assert_int_equal(members(&cluster, leader_of(&cluster)), 7);
-    expect_verdict(&cluster, 0, "10.0.0.10:9610 reports that the control plane was recovered");
+    claim(&cluster, 0, 1, FAR_HIGH); /* only the claim of a control node is reported */
+    expect_verdict(&cluster, 0, "10.0.0.2:9610 reports that the control plane was recovered");
     /* People decide. */
     tell(&cluster, 0, &(struct hm_message){.kind = HM_MSG_rejoin});
-    expect_answer(&cluster, HM_OK, "join the control plane that 10.0.0.10:9610 reported");
+    expect_answer(&cluster, HM_OK, "join the control plane that 10.0.0.2:9610 reported");
     assert_false(cluster.stopped[0]);
     tell(&cluster, 0, &(struct hm_message){.kind = HM_MSG_rejoin, .rejoin = {.now = true}});
     expect_answer(&cluster, HM_OK, "is restarting");
@@ -136,7 +138,7 @@ TEST(test_who_was_left_behind_is_fenced)
     cluster.dead[(one + 1) % 3] = cluster.dead[(one + 2) % 3] = true;
     run_for(&cluster, 4000);
     claim(&cluster, one, LIAR, FAR_HIGH);
-    assert_false(is_fenced(&cluster, one)); /* an election may take that long */
+    assert_false(is_fenced(&cluster, one));
     claim(&cluster, one, (one + 1) % 3, UINT64_C(65537) << 32);
     assert_true(is_fenced(&cluster, one)); /* the control plane says so itself */
     finish(&cluster);
@@ -146,7 +148,7 @@ TEST(test_who_was_left_behind_is_fenced)
     cluster.dead[(one + 1) % 3] = cluster.dead[(one + 2) % 3] = true;
     run_for(&cluster, 15000);
     claim(&cluster, one, LIAR, UINT64_C(65537) << 32);
-    assert_true(is_fenced(&cluster, one));
+    assert_false(is_fenced(&cluster, one)); /* an unknown key never fences a node */
     finish(&cluster);
 }
 

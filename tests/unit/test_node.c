@@ -779,7 +779,7 @@ TEST(test_a_refusal_stays_one_line_of_the_log)
     struct hm_buf payload = {0};
     start_seven(&cluster);
     struct hm_addr from = addr_of(9);
-    hm_buf_append(&payload, (const uint8_t[16]){9}, 16);
+    hm_buf_append(&payload, peer_id(9).bytes, 16);
     hm_put_u8(&payload, 4);
     hm_buf_append(&payload, from.ip, 4);
     hm_put_varint(&payload, from.port);
@@ -787,7 +787,7 @@ TEST(test_a_refusal_stays_one_line_of_the_log)
         &payload, &(struct hm_message){.kind = HM_MSG_refusal,
                                        .refusal = {.reason = hm_bytes_of_text("no\nlevel=error")}});
     cluster.warnings = 0;
-    hm_node_receive(cluster.nodes[5], cluster.now, &from, true, 0, hm_buf_view(&payload));
+    receive_frame(cluster.nodes[5], cluster.now, &from, true, 0, hm_buf_view(&payload));
     drain(&cluster, 5);
     assert_int_equal(cluster.warnings, 1);
     hm_buf_fini(&payload);

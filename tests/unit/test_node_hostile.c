@@ -36,6 +36,7 @@ struct victim {
     hm_ms now;
     uint64_t cluster;
     uint64_t join_call;
+    uint64_t reach_call;
     size_t replies; /* over the control socket */
     struct hm_random random;
     const struct hm_module *modules[1];
@@ -77,6 +78,7 @@ static void drain(struct victim *victim)
     struct hm_act act;
     for (size_t count = 0; hm_node_output(victim->node, &act); count++) {
         assert_true(count < ACTS_PER_SAY);
+        note_reach_call(&act, &victim->reach_call);
         if (act.kind == HM_ACT_CLUSTER) {
             victim->cluster = act.number;
         } else if (act.kind == HM_ACT_SEND && act.stream && !victim->cluster) {
@@ -97,6 +99,7 @@ static void say(struct victim *victim, uint8_t from, const struct hm_message *me
     struct hm_buf payload = {0};
     struct hm_addr addr = {.family = 4, .ip = {10, 0, 0, from}, .port = 9610};
     bool stream = hm_message_class(message->kind) != HM_CLASS_DATAGRAM ||
+                  message->kind == HM_MSG_join || message->kind == HM_MSG_trusted_nodes ||
                   hm_random_chance(&victim->random, 500);
     hm_buf_append(&payload, peer_id(from).bytes, 16);
     hm_put_u8(&payload, stream ? 4 : 0);
@@ -134,7 +137,8 @@ static void answer_probes(struct victim *victim, uint8_t number)
 {
     for (unsigned stream = 0; stream < 2; stream++) {
         say(victim, number,
-            &(struct hm_message){.kind = HM_MSG_reached, .reached = {.call = 1, .stream = stream}});
+            &(struct hm_message){.kind = HM_MSG_reached,
+                                 .reached = {.call = victim->reach_call, .stream = stream}});
     }
 }
 

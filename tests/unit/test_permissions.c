@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "core/wire/node_key.h"
+#include "core/wire/signatures.h"
 #include "tests/node_inside.h"
 #include "tests/unit/node_cluster.h"
 #include "tests/unit/test.h"
@@ -99,7 +100,10 @@ TEST(test_a_host_speaks_for_itself)
     say(&cluster, DNS, HOST, &HM_MSG(reconcile_deltas, .deltas = &lie, .deltas_count = 1));
     run_for(&cluster, 1000);
     assert_int_equal(host_of(&cluster, OTHER)->version.boot, before.boot);
+    HM_LOCAL(hm_buf, signed_config);
     lie.host = id_of(&cluster, HOST);
+    lie = hm_host_state_sign(hm_node_own_key(cluster.nodes[HOST]), cluster.nodes[HOST]->cluster,
+                             &lie, &signed_config);
     say(&cluster, DNS, HOST, &HM_MSG(push, .state = lie));
     assert_int_equal(host_of(&cluster, HOST)->version.boot, INT64_MAX);
     hm_buf_fini(&config);
@@ -316,12 +320,12 @@ TEST(test_a_host_leaves_memory_for_answers)
     hm_put_varint(&payload, addr.port);
     hm_message_encode(&payload, &HM_MSG(events_query));
     size_t before = node->acts.bytes.size;
-    hm_node_receive(node, cluster.now, &addr, true, cluster.cluster_ids[0], hm_buf_view(&payload));
+    receive_frame(node, cluster.now, &addr, true, cluster.cluster_ids[0], hm_buf_view(&payload));
     size_t answer = node->acts.bytes.size - before;
     assert_true(answer > 500);
     for (size_t asked = 0; asked < (32u << 20); asked += answer) {
-        hm_node_receive(node, cluster.now, &addr, true, cluster.cluster_ids[0],
-                        hm_buf_view(&payload));
+        receive_frame(node, cluster.now, &addr, true, cluster.cluster_ids[0],
+                      hm_buf_view(&payload));
     }
     assert_in_range(node->acts.bytes.size, 16u << 20, 24u << 20);
     drain(&cluster, 0);

@@ -17,7 +17,8 @@ struct survivor {
     bool disk_fails;                /* takes nothing, and says so */
     const struct hm_name *last_log; /* it waits once this log is open; NULL: never */
     struct hm_buf reply;            /* the last one */
-    uint64_t mark;                  /* what its frames say of its cluster and generation */
+    uint64_t reach_call;
+    uint64_t mark; /* what its frames say of its cluster and generation */
 };
 
 static void do_ops(struct survivor *survivor, const struct hm_act *act)
@@ -38,6 +39,7 @@ static void drain_acts(struct survivor *survivor)
 {
     struct hm_act act;
     while (hm_node_output(survivor->node, &act)) {
+        note_reach_call(&act, &survivor->reach_call);
         if (act.kind == HM_ACT_REPLY) {
             hm_buf_clear(&survivor->reply);
             hm_buf_append(&survivor->reply, act.bytes.data, act.bytes.size);
@@ -261,7 +263,10 @@ static void hear(struct survivor *survivor, const struct hm_member *from,
     hm_buf_append(&payload, from->addr.ip, 4);
     hm_put_varint(&payload, from->addr.port);
     hm_message_encode(&payload, message);
-    hm_node_receive(survivor->node, survivor->now, NULL, true, 0, hm_buf_view(&payload));
+    if (message->kind == HM_MSG_join) {
+        hm_letter_put_root(test_root(), peer_key(2), &payload);
+    }
+    receive_frame(survivor->node, survivor->now, NULL, true, 0, hm_buf_view(&payload));
     drain_acts(survivor);
     hm_buf_fini(&payload);
 }
@@ -270,7 +275,7 @@ static void hear(struct survivor *survivor, const struct hm_member *from,
 static void ask_to_join(struct survivor *survivor)
 {
     struct hm_label role = {.name = hm_name_of("control")};
-    struct hm_member member = {.id = {{2}},
+    struct hm_member member = {.id = peer_id(2),
                                .name = hm_name_of("c2"),
                                .addr = addr_of(1),
                                .roles = &role,
@@ -278,12 +283,13 @@ static void ask_to_join(struct survivor *survivor)
                                .feeds = HM_MEMBER_CARRIES_STATE,
                                .boot = 1,
                                .feature = HM_FEATURE_LEVEL};
-    hear(survivor, &member,
-         &(struct hm_message){.kind = HM_MSG_join, .join = {.call = 1, .member = member}});
+    for (unsigned attempt = 0; attempt < 2; attempt++) { /* the first join authorizes the key */
+        hear(survivor, &member, &HM_MSG(join, .call = 1, .member = member));
+    }
     for (unsigned stream = 0; stream < 2; stream++) {
-        hear(
-            survivor, &member,
-            &(struct hm_message){.kind = HM_MSG_reached, .reached = {.call = 1, .stream = stream}});
+        hear(survivor, &member,
+             &(struct hm_message){.kind = HM_MSG_reached,
+                                  .reached = {.call = survivor->reach_call, .stream = stream}});
     }
 }
 

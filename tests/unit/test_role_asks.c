@@ -132,14 +132,14 @@ TEST(test_a_role_gets_no_answer_that_is_too_large)
     run_for(&cluster, 3000);
     target = id_of(&cluster, DNS);
     ask_role(&cluster, relay, RELAY_TO, "dns");
-    say(&cluster, relay, (struct voice){target, .addr = addr_of(DNS)},
+    say(&cluster, relay, voice_of(&cluster, DNS),
         &HM_MSG(answer, .call = cluster.nodes[relay]->calls.last_id,
                 .data = {bytes, HM_MODULE_ASK_BYTES_MAX + 1}));
     expect_answer(&cluster, HM_TOO_LARGE, "too large");
 
     /* Nor does a command, to which a control node passes the answer on. */
     tell(&cluster, 0, &HM_MSG(role_ask, .role = hm_name_of("relay"), .number = SILENCE));
-    say(&cluster, 0, (struct voice){id_of(&cluster, relay), .addr = addr_of(relay)},
+    say(&cluster, 0, voice_of(&cluster, relay),
         &HM_MSG(answer, .call = cluster.nodes[0]->calls.last_id,
                 .data = {bytes, HM_MODULE_ASK_BYTES_MAX + 1}));
     expect_answer(&cluster, HM_TOO_LARGE, "too large");

@@ -1,4 +1,4 @@
-/* Devices of a secure cluster: each one in the log has a permit, and each lease ends
+/* Lite clients: each lite client in the log is authorized, and each lease expires
  * (docs/how-to/lite-client.md). */
 #include "core/node/shared/outgoing_requests.h"
 #include "tests/unit/secure_world.h"
@@ -41,8 +41,10 @@ static void keep_device(struct cluster *cluster, uint16_t number, const char *na
 static void admit_device(struct cluster *cluster, uint16_t number, const char *name)
 {
     struct hm_id id = device(number);
-    keep_device(cluster, number, name, 2);
-    command(cluster, HM_KEYS_ALLOW, HM_ID_TEXT(&id), HM_ROLE_LITE);
+    struct hm_label lite = {hm_name_of(HM_ROLE_LITE)};
+    tell(cluster, leader_of(cluster),
+         &HM_MSG(key_command, .what = HM_KEYS_ALLOW, .name = hm_name_of(name), .roles = &lite,
+                 .roles_count = 1, .lite = id, .timeout_ms = 5000));
     expect_answer(cluster, HM_OK, "");
     keep_device(cluster, number, name, 2);
     assert_non_null(hm_catalog_host(cluster->nodes[DNS]->catalog, &id));
@@ -90,8 +92,11 @@ TEST(test_a_lease_ends_although_the_log_refuses_its_adoption)
     begin(&cluster);
     admit_device(&cluster, 1, "cam");
     struct voice node = stranger(1);
-    ask_log(&cluster, leader_of(&cluster),
-            &HM_MSG(request_allow, {node.id, node.key}, hm_name_of("twin"), &host, 1));
+    ask_log(
+        &cluster, leader_of(&cluster),
+        &HM_MSG(request_admit, .letter.kind = HM_LETTER_ROOT,
+                .member = {
+                    .id = node.id, .name = hm_name_of("twin"), .roles = &host, .roles_count = 1}));
     assert_true(is_permitted(&cluster, node.key, NULL));
     cluster.dead[OTHER_DNS] = true;
     run_for(&cluster, LEASE_MS + 15000);

@@ -20,12 +20,13 @@ static struct hm_outcome apply(uint8_t session, uint64_t seq, const struct hm_me
     struct hm_buf body = {0};
     struct hm_outcome outcome;
     hm_message_encode(&body, request);
-    hm_replica_apply(&replica,
-                     &(struct hm_log_request){.session = {{session, 0, 0, 0, 1, session}},
-                                              .seq = seq,
-                                              .time_ms = 1000 + seq,
-                                              .request = hm_buf_view(&body)},
-                     0, &outcome);
+    apply_with_authorized_joins(
+        &replica,
+        &(struct hm_log_request){.session = {{session, 0, 0, 0, 1, session}},
+                                 .seq = seq,
+                                 .time_ms = 1000 + seq,
+                                 .request = hm_buf_view(&body)},
+        &outcome);
     hm_buf_fini(&body);
     return outcome;
 }
@@ -55,7 +56,8 @@ TEST(test_a_member_that_returns_repeats_nothing)
     struct hm_message found = {
         .kind = HM_MSG_request_found,
         .request_found = {.cluster = 77, .history = {{99}}, .founder = member_of(1, "c1")}};
-    struct hm_message leave = {.kind = HM_MSG_request_leave, .request_leave = {.id = {{2}}}};
+    struct hm_message leave = {.kind = HM_MSG_request_leave,
+                               .request_leave = {.id = member_of(2, "a").id}};
     assert_int_equal(apply(1, 0, &found).status, HM_OK);
     assert_int_equal(join(2, "a", 0).status, HM_OK);
     assert_int_equal(write(2, 107).status, HM_OK);

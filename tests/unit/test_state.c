@@ -391,7 +391,8 @@ TEST(test_no_request_emits_more_than_is_held)
         assert_all_held(state, &failed);
     }
     assert_int_equal(hm_state_view(state)->members.count, 1);
-    while (hm_state_view(state)->records.count) { /* the virtual hosts that stay reserved */
+    while (hm_state_view(state)->records.count >
+           FOUNDED_RECORDS) { /* the virtual hosts that stay reserved */
         struct hm_outcome released = release_at(state, 2 * RESERVED_MS);
         assert_true(released.events > 0);
         assert_all_held(state, &released);
@@ -448,7 +449,7 @@ TEST(test_scopes_are_bounded)
     struct hm_message write = {.kind = HM_MSG_request_write,
                                .request_write = {.changes = changes, .changes_count = 256}};
     assert_int_equal(apply(state, 1, 1, &write).status, HM_FULL);
-    write.request_write.changes_count = HM_SCOPES_MAX - 48;
+    write.request_write.changes_count = HM_SCOPES_MAX - 49; /* scope permits exists already */
     assert_true(apply(state, 1, 2, &write).status == HM_OK && !apply(state, 1, 3, &write).status);
     write = write_of(&changes[255], NULL);
     assert_int_equal(apply(state, 1, 4, &write).status, HM_FULL);

@@ -58,7 +58,7 @@ TEST(test_a_vhost_stays_its_services_while_that_is_away)
     fail_host(state, 4);
     release_at(state, 3 * RESERVED_MS);
     assert_string_equal(owner_of(state, "shop.test"), "nobody");
-    assert_int_equal(hm_state_view(state)->records.count, 0);
+    assert_int_equal(hm_state_view(state)->records.count, FOUNDED_RECORDS);
     free_state(state);
 }
 
