@@ -110,9 +110,8 @@ nav:
       - Wire format: internals/wire-format.md
       - Protocol messages: internals/protocol.md
   - Security:
-      - Overview: security/index.md
-      - Node keys: security/node-keys.md
-      - Threat model: security/threat-model.md
-      - Message policy: security/policy.md
+      - Threat model: security/index.md
+      - Authorization and revocation: security/node-keys.md
       - Rotate the cluster key: security/rotate-cluster-key.md
       - Compromised control node: security/compromised-control-node.md
+      - Message policy: security/policy.md

@@ -47,7 +47,7 @@ static const struct hm_renamed table[] = {
     {TOPIC("devices", "lite-client")},
     {TOPIC("floating-addresses", "vip")},
     {TOPIC("founding", "bootstrap")},
-    {TOPIC("intruders", "threat-model")},
+    {TOPIC("intruders", "security")},
     {TOPIC("new-release", "upgrade")},
     {TOPIC("own-events", "custom-events")},
     {TOPIC("three-servers", "three-node-cluster")},

@@ -144,7 +144,7 @@ def test_heading_search():
 
 def test_renamed_topic():
     done = hivemind("help", "intruders")
-    assert done.returncode == 2 and "threat-model" in done.stderr, done
+    assert done.returncode == 2 and "security" in done.stderr, done
 
 
 def test_generated_references():

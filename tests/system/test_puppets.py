@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Intruders with role dc, dns, vip, nginx, http or autoscaler, or with the federation key alone (puppet.c) can do no more than docs/security/threat-model.md says."""
+"""Intruders with role dc, dns, vip, nginx, http or autoscaler, or with the federation key alone (puppet.c) can do no more than docs/security/index.md says."""
 
 import contextlib
 import http.client

@@ -148,6 +148,12 @@ foreach t : unit_tests
   quick_tests += program
 endforeach
 
+test_handshake_vectors = executable('test_handshake_vectors', 'test_handshake_vectors.c',
+  c_args: '-DSPECIFICATION="' + meson.project_source_root() / 'docs/internals/wire-format.md"',
+  dependencies: [wire, unit_test])
+test('handshake_vectors', test_handshake_vectors, suite: 'unit')
+quick_tests += test_handshake_vectors
+
 print_protocol = executable('print_protocol', 'print_protocol.c', dependencies: io)
 test('protocol', fewer_rights, suite: 'unit', args: [print_protocol, files('../../docs/internals/protocol.md')])
 quick_tests += print_protocol

@@ -136,7 +136,7 @@ static void print_page(struct hm_buf *out)
         "This page lists who may send and receive each message. It is generated from\n"
         "`core/node/shared/policy.def`; do not edit it. A node denies everything that the table\n"
         "does not allow. Handlers apply further checks to the content of a message, such as its\n"
-        "signatures. See the [threat model](threat-model.md) for the resulting guarantees.\n\n"
+        "signatures. See the [threat model](index.md) for the resulting guarantees.\n\n"
         "## Columns\n\n"
         "*Subject* is the field that must equal the sender's ID. *Fenced* shows whether a fenced\n"
         "node accepts the message. *Quotas* are listed under\n"

@@ -1,5 +1,5 @@
 /* What a plain host can say that was broken into: it has the cluster key, and speaks in its own
- * name. docs/security/threat-model.md says what it can do. */
+ * name. docs/security/index.md says what it can do. */
 #include "core/node/node.h"
 
 #include <stdio.h>

@@ -1,5 +1,5 @@
 /* A node that starts while no control node answers may get false members from a consumer
- * (docs/security/threat-model.md). Nothing that counts may follow from such a view. */
+ * (docs/security/index.md). Nothing that counts may follow from such a view. */
 #include "core/base/hash.h"
 #include "core/base/words.h"
 #include "core/node/control/founding.h"

@@ -1,6 +1,6 @@
 /* Where a node's state came from. A node that starts while no control node responds takes members
  * and records from another node that has all records. Nothing authenticates that state
- * (docs/security/threat-model.md), so the node replaces it as soon as a control node responds. */
+ * (docs/security/index.md), so the node replaces it as soon as a control node responds. */
 #pragma once
 
 enum hm_provenance {
