@@ -110,6 +110,7 @@ unit_tests = [
   ['raft_clock', ['test_raft_clock.c'], [engine]],
   ['raft_voters', ['test_raft_voters.c'], [engine]],
   ['policy', ['test_policy.c', 'policy_matrix.c'], [node_cluster, wire_random]],
+  ['quotas', ['test_quotas.c'], [node_cluster]],
   ['receivers', ['test_receivers.c'], [io]],
   ['reconcile', ['test_reconcile.c'], [engine]],
   ['recovery', ['test_recovery.c', 'journal_disk.c'], [node_cluster]],
@@ -187,6 +188,17 @@ if get_option('b_sanitize') == 'none'
     dependencies: [wire, unit_test])
   test('raft_planted', test_raft_planted, suite: 'plain_simulations', timeout: 120)
   plain_tests += test_raft_planted
+
+  # The enforcement of the policy once more, with its planted bugs. These objects take the place of
+  # those in the node's library.
+  policy_planted = files('../../core/node/dispatch.c', '../../core/node/shared/policy.c',
+    '../../core/node/shared/inbound_policy.c', '../../core/node/shared/node_permissions.c',
+    '../../core/node/shared/receivers.c')
+  test_policy_planted = executable('test_policy_planted', 'test_policy_planted.c', 'policy_matrix.c',
+    planted.process(policy_planted), c_args: '-DHM_PLANTED',
+    dependencies: [node_cluster, wire_random, unit_test])
+  test('policy_planted', test_policy_planted, suite: 'plain_simulations', timeout: 120)
+  plain_tests += test_policy_planted
 endif
 
 # Loads the modules instead of linking them; what they call is found in the program.

@@ -175,7 +175,7 @@ static bool expect_conditions(const struct hm_policy *row, const struct cell *ce
         (!is_strict ? HM_IF_NOT_STRICT : 0) |
         (!is_strict || is_control ? HM_IF_STRICT_CONTROL : 0) |
         (is_control || is_at_control(cell) ? HM_IF_VIA_CONTROL : 0) |
-        (is_reader ? HM_IF_COMMAND : 0) | HM_IF_ROLE_DC | HM_IF_RELAY;
+        (is_reader && !is_datagram(cell) ? HM_IF_COMMAND : 0) | HM_IF_ROLE_DC | HM_IF_RELAY;
     /* The joins of the matrix have no hops, so they do not claim to be relayed. */
     bool may_relay = row->conditions & HM_IF_RELAY && cell->kind == HM_MSG_submit && is_control;
     bool meets_subject =
@@ -222,11 +222,11 @@ static bool expect_frame(const struct hm_policy *row, const struct cell *cell)
 static bool expect_request(const struct hm_policy *row, const struct cell *cell)
 {
     bool is_member = cell->actor <= BY_HOST;
-    /* Beyond the table: a request_join may not name a new address, and only a control node may
-     * write the records of a role that it does not have. */
-    bool is_forbidden =
-        (cell->kind == HM_MSG_request_join && !is_member) ||
-        (cell->kind == HM_MSG_request_write && cell->is_foreign && cell->actor != BY_CONTROL);
+    /* Beyond the table: a request_join may not name a new address. Only a member may write records,
+     * and only a control node the records of a role that it does not have. */
+    bool has_role = !cell->is_foreign || cell->actor == BY_CONTROL;
+    bool is_forbidden = (cell->kind == HM_MSG_request_join && !is_member) ||
+                        (cell->kind == HM_MSG_request_write && !(is_member && has_role));
     return hm_policy_allows(row, expect_class(cell)) && !(row->subject && cell->is_foreign) &&
            !is_forbidden;
 }
