@@ -360,13 +360,13 @@ def test_bad_directives(nginx):
         ("hivemind { state %(dir)s/open; }", "cannot use the directory %(dir)s/open: Not a "
          "directory; use a different data directory (`data_dir`, or `state` in nginx)", 4),
         ("hivemind { state %(dir)s/open/state; }", "cannot create the directory %(dir)s/open/state: "
-         "Not a directory; name another", 4),
+         "Not a directory; use a different", 4),
         ("hivemind { advertise moon; }", '"advertise" expects', 4),
         ("hivemind { advertise 0.0.0.0:9611; }", 'reach this node, not "0.0.0.0:9611"', 4),
         ("hivemind { sites maybe; }", 'invalid value "maybe" in "sites" directive', 4),
         ("hivemind { name -x; }", '"name" expects', 4),
         ("hivemind { name " + "0123456789abcdef" * 4 + "; }", ', not "(hidden)"', 4),  # perhaps the key
-        ("hivemind { key_file " + "0123456789abcdef" * 3 + "; }", '(hidden)", `hivemind keygen', 4),
+        ("hivemind { key_file " + "0123456789abcdef" * 3 + "; }", '(hidden)"; for a new cluster', 4),
         ("hivemind { key_file=" + "0123456789abcdef" * 4 + "; }", 'unknown directive "key_file=(hidden)"', 4),
         (block.replace("state", f"socket /{'x' * 120}; state"), 'control socket path is longer', 4),
         (block + block, '"hivemind" directive is duplicate', 5),
@@ -432,7 +432,7 @@ def test_unreachable_state(nginx):
     (nginx.dir / "closed").mkdir(mode=0o700)
     nginx.write(CONFIG.replace("state %(state)s;", "state %(dir)s/closed/state;"))
     nginx.start()
-    until("it is said", lambda: "the routing table is not updated" in nginx.log())
+    until("it is said", lambda: "cannot start the node" in nginx.log())
     nginx.stop()
     (nginx.dir / "error.log").unlink()
     nginx.write(CONFIG)

@@ -140,7 +140,7 @@ def test_refusals(nginx):
     other = build[:-12] + b"0" * 12
     for old, new, message in (build, other, other.decode()), (b"ngx_hivemind_build\0", b"ngx_hivemind_other\0", "an older release"):
         (nginx.dir / "other.so").write_bytes(code.replace(old, new))
-        refused(BOTH.replace("%(module)s", "%(dir)s/other.so"), f"(build {build.decode()}) does not match ngx_hivemind.so ({message}): install both")
+        refused(BOTH.replace("%(module)s", "%(dir)s/other.so"), f"build {build.decode()}. does not match ngx_hivemind.so .{message}.: install both")
     (nginx.dir / "error.log").unlink()
 
 

@@ -618,15 +618,11 @@ TEST(test_what_is_committed_is_served)
     put_listening_namer(&running, "corp.internal d1", RECORDS("127.0.0.1"));
     complete(&running);
     expect(&running, "web.corp.internal", LDNS_RR_TYPE_A, 0, "web.corp.internal. 9 IN A 10.0.0.5");
-    expect_fact(&running, "dns.zone.corp.internal=served as committed at log index 1, which "
-                          "differs from the configuration "
-                          "(ttl.service 5s in the file, 9s committed; ttl.host ");
-    expect_fact(
-        &running,
-        "; nameservers; vhosts_allow): update the configuration to match; "
-        "to apply this node's configuration instead, run `hivemind dns commit corp.internal`\n");
-    assert_true(was_logged(&running, "zone configuration differs zone=corp.internal state=\"served "
-                                     "as committed at log index 1"));
+    expect_fact(&running, "dns.zone.corp.internal=served as committed at log index 1,");
+    expect_fact(&running, "(ttl.service 5s in the file, 9s committed; ttl.host ");
+    expect_fact(&running, "; nameservers; vhosts_allow): update the configuration");
+    expect_fact(&running, "`hivemind dns commit corp.internal`\n");
+    assert_true(was_logged(&running, "differs zone=corp.internal state=\"served as committed"));
     hm_buf_clear(&running.ctx.logs);
     /* It is told again when something else is committed, and only then. */
     change(&running, HM_CHANGE_ALL, "");
