@@ -326,7 +326,7 @@ def test_a_lost_cluster_comes_back():
             assert "backups:" not in one.run("hivemind doctor", check=False).stdout
             one.run("systemctl stop hivemind; systemctl start hivemind-backup", check=False)
             said = one.run("systemctl status hivemind-backup", check=False).stdout
-            assert "\n  systemctl start hivemind" in said, said
+            assert "systemctl start hivemind\n" in said, said
             one.run("systemctl start hivemind")
             kept = {name: (one.root / path).read_bytes() for name, path in
                     (("copy", "root/copy"), ("cluster.key", "etc/hivemind/cluster.key"))}
@@ -355,7 +355,7 @@ def test_a_lost_cluster_comes_back():
         for options, said in {"--restore control.backup": "backups do not contain the cluster key",
                               "--restore control.backup --key other.key": "Specify the correct key",
                               "--restore cut.backup --key cluster.key": "cut.backup: ",
-                              "--restore none --key cluster.key": "none: cannot be read: No such file",
+                              "--restore none --key cluster.key": "none: cannot read the backup",
                               "--restore control.backup --key cluster.key --name three":
                               "three belongs to a node that is not a control node",
                               "--key cluster.key": "--key requires --restore"}.items():

@@ -269,7 +269,7 @@ static bool is_diagnosed(const struct hm_doctor *doctor, const json_t *problem,
     }
     if (strcmp(kind, "role_down") == 0) {
         return strcmp(hm_json_text_at(problem, "subject"), HM_NGINX_ROLE) == 0 &&
-               hm_doctor_has_found(doctor, "nginx-running");
+               hm_doctor_has_found(doctor, "nginx-process");
     }
     if (strcmp(kind, "older_release") == 0) {
         return hm_doctor_has_found(doctor, "releases");
