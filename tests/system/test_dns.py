@@ -491,7 +491,7 @@ def test_query_tells_why():
         for node in servers.control, *servers.nodes:
             until("one who serves the zone tells", lambda n=node: "source: zone lab.internal itself\n" in
                   n.ask("dns query", "lab.internal", "SOA", "--trace").stdout)
-        until("the doctor names a zone that d1 lacks", lambda: "note: dns-zones: zone lab.internal: answered by d2, "
+        until("the doctor names a zone that d1 lacks", lambda: "note: dns-zones: zone lab.internal: served by d2, "
               "but not by d1" in servers.control.ask("doctor").stdout)
         told = query("_db._tcp.corp.internal", "A", "--trace").stdout
         assert "other record types" in told and "max_answers" not in told, told
