@@ -559,7 +559,7 @@ def fault_site_closed(world):
     assert world.web.finds_only("services", "cannot connect to control-3 on port 8081")["on"] == "control-3"
     third.ask("withdraw", "wiki")
     assert third.ask("announce", "inner", "8082", "--address", "10.9.0.4").returncode == 0  # that of nginx's machine
-    refused = "note: nginx-process: nginx sends no requests to addresses of control-3"
+    refused = "note: nginx-process: nginx is ignoring addresses of control-3"
     until("the address is noted", lambda: refused in world.web.ask("doctor").stdout)
     third.ask("withdraw", "inner")
     until("it is noted no more", lambda: refused not in world.web.ask("doctor").stdout)

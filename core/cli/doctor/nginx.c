@@ -174,8 +174,7 @@ static void check_nginx_node(struct hm_doctor *doctor)
                                         "join; restart nginx after a change");
         }
     } else if (hm_doctor_fact(&node, "nginx.refused")) { /* the host may have other addresses */
-        hm_doctor_note(doctor, "nginx sends no requests to %s",
-                       hm_doctor_fact(&node, "nginx.refused"));
+        hm_doctor_note(doctor, "nginx is %s", hm_doctor_fact(&node, "nginx.refused"));
     }
 }
 
