@@ -14,7 +14,7 @@ if nginx_module
   nginx_sticky = shared_module('ngx_sticky', 'sticky.c', name_prefix: '', c_args: nginx_module_args,
     dependencies: nginx)
   test('nginx', find_program('nginx.py'), args: [nginx_line_module], suite: 'plain',
-    timeout: 120, depends: nginx_sticky)
+    timeout: 120, depends: nginx_sticky, env: ['HIVEMIND_BUILD=' + meson.project_build_root()])
   test('nginx_sites', find_program('nginx_sites.py'), args: [nginx_line_module], suite: 'plain')
   test('nginx_sticky', find_program('nginx_sticky.py'), args: [nginx_line_module], suite: 'plain')
   test('nginx_stream', find_program('nginx_stream.py'), args: [nginx_line_module, ngx_stream_hivemind], suite: 'plain', timeout: 120)
