@@ -97,6 +97,32 @@ VAGUE = ("add answer ask begin check create done drop fill find fini finish get 
 # Numbers that stay in their header though one file alone uses them: they are one table with others.
 ROWS_OF_TABLES = ("HM_ROW_", "HM_ROLE_ASK_", "HM_FEATURE_")
 
+# Phrases that the manual and string literals must not contain: pattern -> what to write instead.
+DIALECT = {
+    r"puts? (?:it |them )?out(?! of)": "revoke",
+    r"lets? (?:it |them )?in(?!-)": "admit, authorize",
+    r"broken? into|break-in": "compromised",
+    r"intruders?|strangers?": "attacker, unauthenticated client",
+    r"he|him|his|himself|whoever": "the user, the client, anyone who",
+    r"founds|founded|founding(?!\.c)": "bootstrap",
+    r"mends?|mended": "fix",
+    r"for good": "permanently",
+    r"(?:is|are|was|were) away": "is offline, is unreachable",
+    r"anew": "again",
+    r"gives? way": "yields",
+    r"says so": "reports, logs",
+    r"askers?": "client, requester",
+    r"for people": "human-readable",
+    r"stands? in for": "takes over for",
+    r"in vain": "unsuccessfully",
+}
+# The protocol and security texts, which are not rewritten yet. Delete each entry when its text is rewritten.
+DIALECT_EXEMPT = [
+    "docs/security", "docs/internals/protocol.md", "core/wire/messages.def",
+    "core/cli/join_token.c", "core/cli/keys_of_nodes.c", "core/node/control/key_commands.c",
+    "core/state/permit_rules.c", "core/state/revoke_rules.c",
+]
+
 FUNCTION_LINES_MAX = 100  # aim at 70
 FILE_LINES_MAX = 900      # aim at 400
 UNFINISHED = re.compile(r"\b(TO" r"DO|FIX" r"ME|XX" r"X)\b")
@@ -303,6 +329,38 @@ def matches(pattern, what):
     return rule
 
 
+def literals(source):
+    """Yields (offset, text) for each string literal of C source. Adjacent literals are joined."""
+    start, end, text = 0, 0, ""
+    for match in COMMENT_OR_TEXT.finditer(source):
+        if match[0].startswith('"'):
+            if not text or source[end:match.start()].strip(" \\\n"):
+                yield start, text
+                start, text = match.start(), ""
+            text += re.sub(r"\\[ntv]", " ", match[0][1:-1])
+            end = match.end()
+    yield start, text
+
+
+def dialect(tree):
+    """Checks the manual and the product's messages. A literal of one word is a name, not a message."""
+    phrases = re.compile(r"\b(?:%s)\b" % "|".join(f"({p})" for p in DIALECT).replace(" ", r"\s+"), re.I)
+    replacements = list(DIALECT.values())
+    for path, text in tree.text.items():
+        if any(is_under(path, exempt) for exempt in ["tests", *DIALECT_EXEMPT]):
+            continue
+        if path == "README.md" or (is_under(path, "docs") and path.endswith(".md")):
+            found = [(match.start(), match) for match in phrases.finditer(text)]
+        elif path.endswith((".c", ".h", ".def")):
+            found = [(at, match) for at, literal in literals(text) if " " in literal
+                     for match in phrases.finditer(literal)]
+        else:
+            continue
+        for at, match in found:
+            phrase = " ".join(match[0].split())
+            yield f'{path}:{line_of(text, at)}: instead of "{phrase}", write: {replacements[match.lastindex - 1]}'
+
+
 def long_functions(tree):
     """The format puts a function's braces, and no others, in the first column."""
     for path in tree.c:
@@ -409,6 +467,7 @@ RULES = [
     ("unregistered", "each test is run", unregistered),
     ("unfinished", "no notes of unfinished work", matches(UNFINISHED, "unfinished")),
     ("paths", "no paths of one machine", matches(PRIVATE_PATH, "private path")),
+    ("dialect", "standard terms in the manual and in messages", dialect),
     ("functions", f"functions of at most {FUNCTION_LINES_MAX} lines", long_functions),
     ("names", "functions are not called find, run, check ..", vague_names),
     ("structs", "a struct's name has one definition", structs),

@@ -43,6 +43,9 @@ int low(struct calls *calls)
     return open(HM_MODE) + calls->send("rand()") + calls.socket(0);
 }
 END
+    mkdir -p "$tree/docs/security"
+    printf 'An exempt page may say anew.\n' >"$tree/docs/security/index.md"
+    printf '/* A comment may say "start anew". */\n' >"$tree/core/base/comment.h"
     printf '#!/bin/sh\nwhile ! true; do sleep 0.05; done\n' >"$tree/tests/wait.sh"
 }
 
@@ -99,6 +102,10 @@ planted sleeps tests/system.py 'time.sleep(1)\n'
 planted unregistered tests/system/test_alone.py 'pass\n'
 planted unfinished docs/page.md "TO""DO: later\n"
 planted paths build.sh "ls /""home/me\n"
+planted dialect docs/page.md 'The node is lost for\ngood.\n'
+planted dialect README.md 'Start the node anew.\n'
+planted dialect core/wire/text.c 'char *text = "the node is away";\n'
+planted dialect core/show/texts.def 'TEXT("the node is "\n     "away")\n'
 planted functions core/base/long.c "int f(void)\n{\n$(printf '    g();\\n%.0s' {1..101})}\n"
 planted names core/wire/vague.c 'static int run(void)\n{\n    return 1;\n}\n'
 planted structs core/wire/twice.c 'struct hm_a {\n    int b;\n};\n\nstruct hm_a {\n    int c;\n};\n'
