@@ -104,8 +104,8 @@ static void tell_lost_vips(struct hm_module_ctx *ctx)
                            vip.service.text, HM_TEXT(record->key));
         } else {
             hm_module_fact(ctx, key,
-                           hosts.with_role ? "no host holds the VIP: no host with the vip role has "
-                                             "a healthy instance of %s; hivemind services %s"
+                           hosts.with_role ? "no host holds the VIP: service %s is not healthy on "
+                                             "any host that has the vip role; hivemind services %s"
                                            : "no host holds the VIP: no host of service %s has the "
                                              "vip role; hivemind role add vip  # on a host of %s",
                            vip.service.text, vip.service.text);

@@ -159,8 +159,8 @@ static enum hm_status take_identity(struct hm_node *node, struct hm_bytes conten
         hm_recovery_recall_former(node);
     }
     if (!good) {
-        hm_buf_printf(error, "the file identity in the data directory is corrupt: restore it from "
-                             "a backup, or move the directory away to start as a new node");
+        hm_buf_printf(error, "the file `identity` in the data directory is corrupt: restore it "
+                             "from a backup, or move the directory away to start as a new node");
         return HM_DAMAGED;
     }
     if (!node->config.renamed && !hm_name_equal_nocase(&identity.name, &node->config.name)) {
@@ -209,7 +209,8 @@ static enum hm_status refuse_without_key(struct hm_node *node, const struct hm_d
     hm_buf_append_text(error,
                        "the file " HM_NODE_KEY_FILE " is missing or contains a different key");
     if (is_alone) {
-        hm_buf_append_text(error, ", and no other control node could readmit this node");
+        hm_buf_append_text(
+            error, ", and the cluster has no other control node that could authorize a new key");
     } else if (is_read && is_needed(node, node->control.raft)) {
         hm_buf_append_text(error, ", and the control plane has no quorum without this node");
     } else if (with_log) {

@@ -96,8 +96,8 @@ void hm_decide_keep(struct hm_state *state, const struct hm_request_keep *reques
             "a lite client must have an ID, an address, and a name that is a valid DNS label");
     } else if (is_beyond_limits(state, request)) {
         hm_state_refuse(out, HM_BAD_ARGUMENT,
-                        "invalid lite client: its lease or version is too high, its configuration "
-                        "is invalid, or its ID belongs to a node");
+                        "cannot register the lite client: its lease is too long, its configuration "
+                        "or version number is invalid, or a node already uses its ID");
     } else if (is_taken(state, asker, &known, have_known, out) ||
                hm_state_refuses_lite(state, asker, out)) {
         /* The reason is in `out` already. */

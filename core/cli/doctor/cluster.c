@@ -162,9 +162,8 @@ static bool tell_waiting(struct hm_doctor *doctor)
     hm_doctor_fix(
         doctor,
         strstr(doctor->verdict, "--undo") && !strstr(doctor->verdict, "without proof")
-            ? "hivemind join --move -  # asks for a token, and joins "
-              "with new keys; if somebody has "
-              "broken in, install the machine anew first"
+            ? "hivemind join --move -  # prompts for a token, and joins with new keys; if the "
+              "machine was compromised, reinstall it first"
         : distrusts
             ? "hivemind join -  # prompts for a token; get one with `hivemind token create` on a "
               "control node"
@@ -257,8 +256,9 @@ void hm_check_node_keys(struct hm_doctor *doctor)
         return;
     }
     if (is_fact(doctor, "secure", "no")) {
-        hm_doctor_note(doctor, "the cluster is open: whoever has the cluster key joins, with any "
-                               "name and role; `hivemind control secure` tells what ends that");
+        hm_doctor_note(
+            doctor, "the cluster is open: any node with the cluster key can join with any name and "
+                    "role. To require authorization for each node, run `hivemind control secure`");
     } else if (find_waiting(doctor, NULL, &names)) {
         hm_doctor_note(doctor,
                        "these wait for `hivemind allow`: %s; without arguments it prints the "

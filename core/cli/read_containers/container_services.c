@@ -264,9 +264,10 @@ static uint16_t find_port(const struct hm_container *container,
     }
     if (item->published_count == 0 && item->why.size == 0 && container->process >= 0) {
         item->why = hm_bytes_of_text(
-            has_other || is_open ? "the label does not specify a port of the container; " WRITE_PORT
-                                 : "the container has no published port; add ports: [\"80\"] to "
-                                   "the compose file, or add --address NETWORK to the label");
+            has_other || is_open
+                ? "the label does not specify one of the container's ports; " WRITE_PORT
+                : "the container has no published port; add ports: [\"80\"] to "
+                  "the compose file, or add --address NETWORK to the label");
     }
     return protocol && strcmp(protocol, "/tcp") != 0 ? 0 : port;
 }

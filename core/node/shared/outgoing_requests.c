@@ -279,9 +279,10 @@ void hm_outgoing_on_submitted(struct hm_node *node, const struct hm_peer *from,
     }
     struct hm_submitted told = *answer;
     if (told.status == HM_SESSION_EXPIRED) { /* commands and modules know nothing of sessions */
-        told.reason = hm_bytes_of_text("the change may or may not have been applied: this node was "
-                                       "removed from the cluster in the meantime, or has sent many "
-                                       "later requests. Check the result, and try again if needed");
+        told.reason = hm_bytes_of_text(
+            "the change may or may not have been applied: this node was removed from the cluster, "
+            "or sent too many newer requests, before the result arrived. Check whether the change "
+            "took effect, and try again if it did not");
     }
     hm_calls_take(&node->calls, call);
     send_held(node);

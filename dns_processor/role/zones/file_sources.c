@@ -415,14 +415,15 @@ static void tell_errors(struct hm_dns *dns, const struct hm_conf_errors *found)
 static void tell_outside(struct hm_dns *dns, const struct source *source)
 {
     if (source->outside) {
-        hm_module_log(dns->ctx, HM_LOG_WARN, "records skipped",
-                      "zone=%s file=%s records=%zu reason=\"their names are outside the zone\"",
-                      source->zone, source->path, source->outside);
+        hm_module_log(
+            dns->ctx, HM_LOG_WARN, "records skipped",
+            "zone=%s file=%s records=%zu reason=\"the record names are outside the zone\"",
+            source->zone, source->path, source->outside);
     }
     if (source->addresses) {
         hm_module_log(dns->ctx, HM_LOG_WARN, "dangling records",
-                      "zone=%s file=%s records=%zu reason=\"their target is an IP address instead "
-                      "of a name\"",
+                      "zone=%s file=%s records=%zu reason=\"the records point to an IP address "
+                      "where a domain name is required\"",
                       source->zone, source->path, source->addresses);
     }
 }
