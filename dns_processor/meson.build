@@ -90,7 +90,7 @@ dns_filters = declare_dependency(link_with: dns_filters_lib, dependencies: dns)
 # `hivemind dns roll` queries the system's resolver (res_query).
 resolv = meson.get_compiler('c').find_library('resolv')
 
-# The role itself; parts.c lists its parts, and tests may have their own list.
+# The dns role. parts.c lists its components; tests may link a different list.
 dns_role_sources = files(
   'role/filter_settings.c',
   'role/listen_addresses.c',
@@ -142,7 +142,7 @@ dns_role_lib = static_library('hm_dns_role', dns_role_sources,
   dependencies: module_headers + dns_deps + [jansson], include_directories: public_headers)
 dns_role = declare_dependency(link_with: dns_role_lib, dependencies: [dns_filters, jansson, resolv])
 
-# What the node provides is found in the program that loads it, as by the modules of modules/.
+# Node API symbols are resolved from the loading executable, as for the modules in modules/.
 dns_so = shared_module('dns',
   'commands/zones_command.c',
   'commands/commit_command.c',

@@ -15,18 +15,18 @@ struct signed_image {
 
 struct hm_dns_zone {
     struct hm_dns_name name;
-    /* SOA records for queries without and with the DO bit. The second one is the same, or NULL if
-     * such queries are answered from the signed image. */
+    /* SOA record for queries without [0] and with [1] the DO bit. soa[1] equals soa[0], or is
+     * NULL if DO queries are answered from the signed image. */
     struct hm_dns_soa *soa[2];
     struct signed_image *signed_image;
     const struct hm_dnssec_signer *online;
     struct hm_dns_map *map;
     size_t place; /* index in the map's `zones` */
     bool delegated;
-    uint8_t number;     /* number for struct hm_dns_counters */
-    size_t names;       /* that belong to it */
-    size_t dname_count; /* those of them with a DNAME record */
-    uint64_t changed_s; /* time of the last change of its records, monotonic */
+    uint8_t number;     /* index in struct hm_dns_counters */
+    size_t names;       /* number of names in the zone */
+    size_t dname_count; /* number of names with a DNAME record */
+    uint64_t changed_s; /* monotonic time of the last record change */
 };
 
 struct hm_dns_map {
@@ -43,9 +43,9 @@ struct hm_dns_map {
     struct rcu_head rcu;
 };
 
-/* Counts the users of liburcu's registration in this thread. It uses the static TLS model, and so a
- * few of the bytes that the program reserves for modules: with the dynamic model, the leak
- * sanitizer of gcc 12 confuses such memory with other data, and ends the process. */
+/* Reference count of this thread's liburcu registration. Uses the static TLS model, which takes
+ * a few of the bytes that the program reserves for modules: with the dynamic model, the leak
+ * sanitizer of gcc 12 misreads the memory and aborts the process. */
 static _Thread_local unsigned thread_users __attribute__((tls_model("initial-exec")));
 
 void hm_dns_thread_enter(void)
@@ -84,7 +84,7 @@ void hm_dns_map_prefetch(const struct hm_dns_map *map, const struct hm_bytes *pa
     hm_dns_name_table_prefetch(&map->names, names, count);
 }
 
-/* Do the NS records of the zone name this server? */
+/* Returns true if the node is the target of one of its zone's apex NS records. */
 static bool names_server(const struct hm_dns_node *node)
 {
     const struct hm_dns_node *apex = lookup(node->zone->map, hm_dns_name_bytes(&node->zone->name));
@@ -99,8 +99,9 @@ static bool names_server(const struct hm_dns_node *node)
     return found;
 }
 
-/* Returns the highest node above `node` in its zone that has a DNAME record, which hides the names
- * below it, as in images (hm_dns_image_look_up); `node` itself if there is none. */
+/* Returns the highest ancestor of `node` in its zone that has a DNAME record and therefore
+ * occludes `node`, as in hm_dns_image_look_up. Returns `node` if there is no such ancestor, or
+ * if `node` is a name server of the zone. */
 static const struct hm_dns_node *find_hiding(const struct hm_dns_node *node)
 {
     const struct hm_dns_node *highest = node;
@@ -239,7 +240,7 @@ void hm_dns_set_fini(struct hm_dns_set *set)
     hm_buf_fini(&set->extra_ends);
 }
 
-/* The size of the records, if all are equal; otherwise 0. */
+/* Returns the record size if all records have the same size, otherwise 0. */
 static size_t common_record_size(const struct hm_dns_set *set)
 {
     size_t size = set->wire.size / set->count;
@@ -352,7 +353,7 @@ static void note_change(struct hm_dns_zone *zone, size_t names)
     __atomic_store_n(&zone->changed_s, now_s(), __ATOMIC_RELAXED);
 }
 
-/* Counts a node that is added instead of `old`; either may be NULL. */
+/* Updates the zone's counters when `node` replaces `old`. Either may be NULL. */
 static void count_node(struct hm_dns_zone *zone, const struct hm_dns_node *node,
                        const struct hm_dns_node *old)
 {
@@ -412,8 +413,7 @@ static void mark_wildcard(const struct hm_dns_map *map, struct hm_bytes name)
 }
 
 /* Creates missing nodes between `name` and the apex, and increments `children` of the parent.
- * Parents are created before their children, so that a reader that finds a name also finds those
- * above it. */
+ * Parents are created first, so that a reader that finds a name also finds its ancestors. */
 static void link_above(struct hm_dns_map *map, struct hm_dns_zone *zone, struct hm_bytes name)
 {
     if (name.size == zone->name.size) {
@@ -614,7 +614,7 @@ void hm_dns_zone_set_signed(struct hm_dns_zone *zone, struct hm_dns_image *image
 {
     struct signed_image *fresh = hm_alloc(1, sizeof *fresh);
     fresh->image = image;
-    if (!zone->soa[0]) { /* the zone has no other records; else this one has a new serial, too */
+    if (!zone->soa[0]) { /* the zone is served from the image only */
         note_change(zone, image ? hm_dns_image_name_count(image) : 0);
     }
     struct signed_image *old = __atomic_exchange_n(&zone->signed_image, fresh, __ATOMIC_ACQ_REL);

@@ -35,7 +35,7 @@ static void set_soa(struct hm_dns_build *build, const struct hm_dns_forward *for
         .ttl = forward->config.settings.ttl_zone,
         .negative_ttl = forward->config.settings.ttl_negative,
     };
-    /* If the name of the zone is too long to add "hostmaster", it is the mailbox itself. */
+    /* If the zone name is too long to prepend "hostmaster", use the zone name as RNAME. */
     if (soa->contact.size) {
         fields->rname = soa->contact;
     } else if (hm_dns_name_prepend(hm_bytes_of_text("hostmaster"), &forward->name,
@@ -115,7 +115,7 @@ enum hm_status hm_dns_build_nameservers(struct hm_dns_build *build, size_t index
     struct hm_dns_ns *old = forward->nameservers;
     size_t old_count = forward->nameserver_count;
     if (count > 0 && are_same(old, old_count, fresh, count)) {
-        /* Nothing has changed; each change of a dns node leads here, for all zones. */
+        /* Unchanged. This is common: any change to a DNS node calls this for every zone. */
         free_nameservers(fresh, count);
         return HM_OK;
     }
@@ -158,7 +158,7 @@ size_t hm_dns_prefix_zones(const struct hm_addr *addr, unsigned bits)
     return (size_t)1 << spare_bits(addr, bits);
 }
 
-/* Changes a prefix to that of its reverse zone number `place`. */
+/* Narrows a prefix to the prefix of its reverse zone with index `place`. */
 static void narrow(size_t place, struct hm_addr *addr, unsigned *bits)
 {
     unsigned spare = spare_bits(addr, *bits);
@@ -185,7 +185,7 @@ bool hm_dns_reverse_next(const struct hm_zone_settings *settings, struct hm_dns_
     return false;
 }
 
-/* Makes the base names of hosts and services. False: the zone's name is too long. */
+/* Builds host.ZONE and _tcp.ZONE. Returns false if the zone name is too long. */
 static bool name_for_hosts(struct hm_dns_forward *forward)
 {
     return !forward->reserved || (hm_dns_name_prepend(hm_bytes_of_text("host"), &forward->name,
@@ -194,7 +194,8 @@ static bool name_for_hosts(struct hm_dns_forward *forward)
                                                       &forward->reserved->tcp) == HM_OK);
 }
 
-/* Makes the base names of Consul's names. False: the zone's name is too long. */
+/* Builds service.ZONE and node.ZONE for Consul compatibility. Returns false if the zone name is
+ * too long. */
 static bool name_for_consul(struct hm_dns_forward *forward)
 {
     return hm_dns_name_prepend(hm_bytes_of_text("service"), &forward->name,
@@ -250,8 +251,8 @@ static int compare_foundings(const void *left, const void *right)
     return order ? order : a->elsewhere - b->elsewhere;
 }
 
-/* Adds the delegations below our zones. Skips zones that we have ourselves, zones below another
- * delegated one, and those that would take the names of hosts and services away. */
+/* Adds a delegation below a local zone. Skips it if the zone is served locally, is below another
+ * delegation, or would cover names that are reserved for hosts and services. */
 static void delegate(struct hm_dns_build *build, const struct founding *founding)
 {
     const struct hm_dns_zone *parent = hm_dns_map_zone_of(build->map, founding->name);
@@ -264,7 +265,7 @@ static void delegate(struct hm_dns_build *build, const struct founding *founding
     }
 }
 
-/* Adds the zones to the map, parents before children, in whatever order they are configured. */
+/* Adds the zones to the map, parents before children, regardless of configuration order. */
 static void found_zones(struct hm_dns_build *build)
 {
     size_t count = build->forward_count + build->reverse_count;

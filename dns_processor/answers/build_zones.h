@@ -1,5 +1,5 @@
-/* The builder: makes DNS answers from the settings of zones and the state of the cluster. Composes
- * each name separately, so that a change costs as much as it changes. */
+/* The zone builder: generates DNS records from zone settings and cluster state. Each name is
+ * built separately, so the cost of an update is proportional to the number of names it affects. */
 #pragma once
 
 #include "dns_processor/answers/map_writer.h"
@@ -11,13 +11,14 @@ struct hm_dns_nameserver {
     size_t address_count;
 };
 
-/* Number of reverse zones for a prefix. Zones end at labels, so a prefix that ends within a label
- * needs a zone for each of its values. */
+/* Returns the number of reverse zones that cover a prefix. Zones start at label boundaries, so a
+ * prefix that ends inside a label needs one zone for each possible value of that label. */
 size_t hm_dns_prefix_zones(const struct hm_addr *addr, unsigned bits);
-/* Walks the reverse zones of a zone: begins with a zeroed place. False: there are no more. */
+/* Cursor for hm_dns_reverse_next, which iterates over the reverse zones of a zone and returns
+ * false at the end. Start with a zeroed cursor. */
 struct hm_dns_reverse_place {
     uint32_t prefix;
-    size_t zone; /* of that prefix */
+    size_t zone; /* index among the zones of that prefix */
 };
 bool hm_dns_reverse_next(const struct hm_zone_settings *settings, struct hm_dns_reverse_place *at,
                          struct hm_dns_name *out);
@@ -27,7 +28,7 @@ enum hm_dns_sources {
     HM_DNS_SOURCES_CLUSTER_RECORDS,
     HM_DNS_SOURCES_RECORDS_CLUSTER,
     HM_DNS_SOURCES_CLUSTER,
-    HM_DNS_SOURCES_RECORDS,   /* no services, hosts and virtual hosts */
+    HM_DNS_SOURCES_RECORDS,   /* static records only */
     HM_DNS_SOURCES_SECONDARY, /* transferred from another server (refresh_secondary_zones.h) */
 };
 
@@ -43,37 +44,36 @@ struct hm_dns_zone_config {
     const char *name;
     enum hm_dns_sources sources;
     struct hm_zone_settings settings;
-    uint32_t ttl_most;    /* limit for its TTLs, and for added records; 0: none */
+    uint32_t ttl_most;    /* cap on all TTLs, including static records; 0: none */
     uint32_t serial_base; /* added to the serial of hm_dns_build_serial */
 
     /* The settings are not known yet: the zone and its reverse zones answer SERVFAIL. */
     bool pending;
-    /* The zone is on other servers: queries get a referral to its name servers, if it is below one
-     * of our zones. It has no reverse zones here. */
+    /* The zone is served by other servers. If it is below a local zone, queries get a referral
+     * to its name servers. Its reverse zones are not created here. */
     bool elsewhere;
     struct hm_dns_soa_settings soa;
-    struct hm_dns_shown_tags shown; /* which services, hosts and virtual hosts have names in it */
-    bool
-        host_names; /* HOST.ZONE is the host, as HOST.host.ZONE is, if nothing else has that name */
-    /* The zone also has Consul's names: NAME.service, TAG.NAME.service, HOST.node. */
+    struct hm_dns_shown_tags shown; /* selects the published services and hosts */
+    bool host_names;                /* publish HOST.ZONE too, if the name is unused */
+    /* Also publish Consul-compatible names: NAME.service, TAG.NAME.service, HOST.node. */
     bool consul;
     /* Signs the answers of the zone and its reverse zones; NULL: it is not signed. */
     const struct hm_dnssec_signer *signer;
     /* For a pending zone: answers come from this image only; NULL: SERVFAIL. */
     const struct hm_dns_image *image;
-    /* Data of the DNSKEY record that the DS record refers to; empty: the zone is not signed. */
+    /* RDATA of the DNSKEY record that the DS record refers to; empty if the zone is unsigned. */
     struct hm_bytes key;
-    /* The zone comes from other servers, so it is delegated as people say in the parent zone. */
+    /* Secondary zone. Static NS records in the parent zone determine its delegation. */
     bool copied;
-    const char *owner; /* of a reverse zone on other servers: the zone that has it; NULL: itself */
+    const char *owner; /* forward zone of a remote reverse zone; NULL otherwise */
 };
 
-/* A zone with the same name as another one. */
+/* A zone name that is defined more than once. */
 struct hm_dns_twice {
-    /* Index of the configured zone: the later one of the two, but rather the one whose reverse zone
-     * it is. */
+    /* Index of the configured zone that causes the conflict: the owner of the reverse zone if
+     * one is involved, otherwise the later zone. */
     size_t owner;
-    bool reverse; /* it is one of that owner's reverse zones */
+    bool reverse; /* the duplicate is a reverse zone of `owner` */
     struct hm_dns_name name;
 };
 
@@ -84,59 +84,65 @@ size_t hm_dns_build_twice(const struct hm_dns_zone_config *zones, size_t count,
 
 struct hm_dns_build;
 
-/* Adds all zones and reverse zones to `map`, without names. They answer SERVFAIL until the first
- * hm_dns_build_serial. `writer` writes everything else. Both, and the context of the view, must
- * outlive the builder; the rest is copied. All names and prefixes must be valid, and there once
- * (hm_dns_build_twice). The thread must be registered with urcu_qsbr, and is left offline. */
+/* Creates a builder and adds all zones and reverse zones to `map`, without names. The zones
+ * answer SERVFAIL until the first hm_dns_build_serial. All later changes go through `writer`.
+ * `map`, `writer` and the view's context must outlive the builder; everything else is copied.
+ * Names and prefixes must be valid and unique (see hm_dns_build_twice). The calling thread must
+ * be registered with urcu_qsbr, and is left offline. */
 struct hm_dns_build *hm_dns_build_new(struct hm_dns_map *map, struct hm_dns_writer *writer,
                                       const struct hm_dns_view *view,
                                       const struct hm_dns_zone_config *zones, size_t count);
 void hm_dns_build_free(struct hm_dns_build *build); /* NULL is allowed */
 
-/* The functions below pass orders to the writer, which processes them soon (map_writer.h). */
+/* The functions below queue jobs that the writer runs asynchronously (map_writer.h). */
 
-/* Sets the name servers of zone `index` and its reverse zones: NS records, glue, and the first one
- * as MNAME. HM_BAD_CONFIG, with a sentence in `error` and nothing changed: a name is invalid. */
+/* Sets the name servers of zone `index` and its reverse zones: NS records, glue, and the first
+ * server as MNAME. If a name is invalid, returns HM_BAD_CONFIG, appends a message to `error` and
+ * changes nothing. */
 HM_MUST_USE enum hm_status hm_dns_build_nameservers(struct hm_dns_build *build, size_t index,
                                                     const struct hm_dns_nameserver *nameservers,
                                                     size_t count, struct hm_buf *error);
 
-/* Answers from this image for the pending zone `index`; NULL: SERVFAIL. */
+/* Serves the pending zone `index` from `image`. With NULL, the zone answers SERVFAIL. */
 void hm_dns_build_image(struct hm_dns_build *build, size_t index, const struct hm_dns_image *image);
 
-/* True for host.ZONE and _tcp.ZONE, and with Consul's names also service.ZONE and node.ZONE, and
- * all names below. Those belong to hosts and services, and cannot be delegated. */
+/* Returns true for names at or below host.ZONE and _tcp.ZONE, and with Consul compatibility also
+ * service.ZONE and node.ZONE. These names are reserved for hosts and services and cannot be
+ * delegated. */
 bool hm_dns_build_reserves(const struct hm_dns_build *build, const struct hm_dns_name *name);
 
-/* The zone of the cluster that answers for a name, here or on other DNS servers; NULL: none, or
- * records of this type may be glue for it. */
+/* Returns the name of the cluster zone that contains `name`, whether this node or other DNS
+ * nodes serve it. Returns NULL if there is none, or if a record of `type` could be glue for that
+ * zone. */
 const struct hm_dns_name *hm_dns_build_zone_of(const struct hm_dns_build *build,
                                                const struct hm_dns_name *name, uint16_t type);
-/* The name of reverse zone `i`; NULL: there are fewer. */
+/* Returns the name of reverse zone `i`, or NULL if `i` is out of range. */
 const struct hm_dns_name *hm_dns_build_reverse(const struct hm_dns_build *build, size_t i);
-/* What the zone shows that a name is in, or whose reverse zone that is. */
+/* Returns the tag filter of the zone that contains `name`. A reverse zone uses the filter of its
+ * forward zone. */
 const struct hm_dns_shown_tags *hm_dns_build_shown(const struct hm_dns_build *build,
                                                    const struct hm_dns_name *name);
 
 /* Sets the serial of all zones that are not pending. */
 void hm_dns_build_serial(struct hm_dns_build *build, uint32_t serial);
 
-/* The service, host or virtual host was added, removed or changed: composes its names again from
- * the view. Names that are no valid labels, or outside our zones, are ignored. */
+/* hm_dns_build_service and hm_dns_build_host rebuild the names of a service or host from the
+ * view after it was added, removed or changed. Invalid labels and names outside all zones are
+ * ignored. */
 enum hm_dns_service_state {
     HM_DNS_SERVICE_GONE,
-    HM_DNS_SERVICE_HEALTHY,     /* there is a healthy instance, or none that may be served */
-    HM_DNS_SERVICE_NONE_HEALTHY /* instances may be served, but none is healthy */
+    HM_DNS_SERVICE_HEALTHY,     /* an instance is healthy, or none is eligible */
+    HM_DNS_SERVICE_NONE_HEALTHY /* instances are eligible, but none is healthy */
 };
 enum hm_dns_service_state hm_dns_build_service(struct hm_dns_build *build,
                                                const struct hm_name *name);
 void hm_dns_build_host(struct hm_dns_build *build, const struct hm_name *name);
 
 struct hm_dns_queued;
-/* Composes what an item of the queue (compose_queue.h) names. Returns the holder of a name; for a
- * service sets whether none of its instances is healthy. */
+/* Rebuilds the names for a queue item (compose_queue.h). For a domain name, returns the source
+ * of its records. For a service, sets `none_healthy` if no instance is healthy. */
 enum hm_dns_holder hm_dns_build_item(struct hm_dns_build *build, const struct hm_dns_queued *item,
                                      bool *none_healthy);
-/* Composes the name of a virtual host. Returns the origin of its records, which may be something
- * else than the virtual host. */
+/* Rebuilds the name of a virtual host. Returns the source of its records, which need not be the
+ * virtual host. */
 enum hm_dns_holder hm_dns_build_vhost(struct hm_dns_build *build, const char *name);

@@ -46,7 +46,7 @@ bool hm_dns_compose_queue_take(struct hm_dns_compose_queue *queue, struct hm_dns
 
 void hm_dns_compose_queue_clear(struct hm_dns_compose_queue *queue)
 {
-    if (queue->count > HM_DNS_SLICE) { /* a whole zone: its memory is not needed soon */
+    if (queue->count > HM_DNS_SLICE) { /* free the memory after a full rebuild */
         hm_dns_compose_queue_fini(queue);
         return;
     }

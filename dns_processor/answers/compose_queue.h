@@ -1,21 +1,21 @@
-/* A queue of hosts, services and names that have to be composed. All changes pass it, from one name
- * to a whole zone, and a limited number of names is composed in a turn of the node's thread
- * (HM_DNS_SLICE). Without a limit the node would not read its messages meanwhile, and other nodes
- * would take it for dead. */
+/* A queue of hosts, services and names whose records must be rebuilt. All changes go through it,
+ * from a single name to a whole zone. At most HM_DNS_SLICE names are rebuilt per event loop
+ * iteration; otherwise the node would stop reading messages and its peers would declare it
+ * failed. */
 #pragma once
 
 #include "core/base/arena.h"
 #include "core/base/bytes.h"
 #include "core/base/hash_index.h"
 
-/* Counts the names that were composed in this turn of the node's thread. All hooks of one turn get
- * the same time. All zero is valid. */
-#define HM_DNS_SLICE 1000u /* names in a turn: some milliseconds */
+/* Work budget: counts the names rebuilt in the current event loop iteration. All hooks of an
+ * iteration see the same timestamp. A zeroed struct is valid. */
+#define HM_DNS_SLICE 1000u /* names per iteration; takes a few milliseconds */
 struct hm_dns_slice {
     hm_ms turn;
     size_t done;
 };
-/* True if more names may be composed in this turn. */
+/* Returns true if the budget of this iteration is not yet used up. */
 static inline bool hm_dns_slice_is_open(struct hm_dns_slice *slice, hm_ms now)
 {
     slice->done = slice->turn == now ? slice->done : 0;
@@ -32,23 +32,24 @@ enum hm_dns_subject {
 
 struct hm_dns_queued {
     enum hm_dns_subject subject;
-    bool tells;           /* log a line if it is not answered */
-    struct hm_bytes text; /* followed by a 0 byte */
+    bool tells;           /* log a message if the name is not served */
+    struct hm_bytes text; /* NUL-terminated */
 };
 
-/* All zero is valid and empty. */
+/* A zeroed struct is a valid empty queue. */
 struct hm_dns_compose_queue {
-    struct hm_dns_queued *items; /* out of `arena` */
-    size_t first;                /* index of the first item that waits */
+    struct hm_dns_queued *items; /* their text is allocated from `arena` */
+    size_t first;                /* index of the first pending item */
     size_t count;                /* also counts the items before `first` */
-    struct hm_index by_text;     /* finds the items that wait */
+    struct hm_index by_text;     /* index of the pending items */
     struct hm_arena arena;
 };
 
-/* Adds a copy of an item, unless the queue has it. */
+/* Adds a copy of an item, unless an equal item is pending. */
 void hm_dns_compose_queue_add(struct hm_dns_compose_queue *queue, const struct hm_dns_queued *item);
 bool hm_dns_compose_queue_is_empty(const struct hm_dns_compose_queue *queue);
-/* Removes the first item, which is valid until the next add or clear. False: the queue is empty. */
+/* Pops the first item, which is valid until the next add or clear. Returns false if the queue is
+ * empty. */
 bool hm_dns_compose_queue_take(struct hm_dns_compose_queue *queue, struct hm_dns_queued *out);
 /* Removes all items. */
 void hm_dns_compose_queue_clear(struct hm_dns_compose_queue *queue);

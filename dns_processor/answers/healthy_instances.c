@@ -1,5 +1,5 @@
-/* Chooses the instances of a service that are answered: the healthy ones, or without any all.
- * Before that collects them, as the view (view.h) gives them. */
+/* Collects the instances of a service from the view (view.h) and selects the instances to
+ * return: the healthy instances, or all instances if none is healthy. */
 #include "core/base/memory.h"
 #include "dns_processor/answers/view.h"
 
@@ -41,9 +41,9 @@ void hm_dns_targets_fini(struct hm_dns_targets *targets)
     *targets = (struct hm_dns_targets){0};
 }
 
-/* Sorts by host, port and address. A failed host that the removal brake keeps comes after a new one
- * of the same name; finally by weight, so that the order never depends on the order of
- * collection. */
+/* Sorts by host, port and address. A failed host retained by the removal brake sorts after a new
+ * host with the same name. Weight breaks ties, so that the result is independent of collection
+ * order. */
 static int compare_instances(const void *left, const void *right)
 {
     const struct hm_dns_instance *a = left;

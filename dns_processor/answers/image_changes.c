@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-#define SET_BYTES_MAX 60000 /* fits into an answer over TCP together with its signature */
+#define SET_BYTES_MAX 60000 /* leaves space for the RRSIG in a TCP response */
 
 struct choice {
     struct hm_bytes rdata;
@@ -15,8 +15,8 @@ struct choice {
     uint64_t rank;
 };
 
-/* Orders records for the choice: preferred ones first, then by a hash with the name. So each name
- * has its own order, which does not depend on the other records. */
+/* Sorts preferred records first, then by a hash seeded with the owner name. Each name thus has a
+ * different order, and a record's rank is independent of the other records. */
 static int compare_choices(const void *left, const void *right)
 {
     const struct choice *a = left;

@@ -12,9 +12,9 @@
 #include <string.h>
 #include <time.h>
 
-#define WAITING_MAX 8192u  /* orders; with more there is no room */
+#define WAITING_MAX 8192u  /* queued jobs at which backpressure starts */
 #define PATIENCE_MS 10u    /* far longer than most changes take */
-#define BATCH_KEPT  64u    /* memory for this number of orders is kept */
+#define BATCH_KEPT  64u    /* larger batches are freed after use */
 #define NAME_SEED   0x7772 /* any constant, because hash collisions are no risk here */
 
 struct order {
@@ -25,36 +25,37 @@ struct order {
     struct hm_dns_set sets[];
 };
 
-/* Orders that are processed together. A zeroed struct is an empty one. */
+/* Jobs that are processed together. A zeroed struct is an empty batch. */
 struct batch {
     struct order **orders;
     size_t count;
-    struct hm_index by_name;       /* index of `orders` after the last one with `run` */
+    struct hm_index by_name;       /* indexes the jobs after the last `run` job */
     struct hm_dns_map *serial_map; /* map whose serial is set at the end; NULL: none */
     uint32_t serial;
 };
 
 struct hm_dns_writer {
-    struct hm_dnssec_served served; /* only for the thread */
+    struct hm_dnssec_served served; /* used only by the writer thread */
     bool threaded;
     pthread_t thread;
     void (*tell_done)(void *context);
     void *context;
-    uint64_t waited_for;  /* order for which the thread that gives orders has waited last */
+    uint64_t waited_for;  /* last job that the submitting thread waited for */
     pthread_mutex_t lock; /* protects the fields below */
     pthread_cond_t ordered;
     pthread_cond_t written;
     struct batch waiting;
-    uint64_t last;   /* number of the last order */
+    uint64_t last;   /* sequence number of the last job */
     uint64_t done;   /* done <= last */
-    uint64_t wanted; /* number of the order after which `tell_done` must be called; 0: none */
+    uint64_t wanted; /* call `tell_done` after this job; 0: no call */
     bool ending;
 };
 
-/* ---- in the writing thread, which is online ---- */
+/* ---- writer thread (RCU online) ---- */
 
-/* Writes the records of a name to the map. All records pass here, also those that will be signed,
- * and those that a zone has at a name of a zone below it: only its signed image has these. */
+/* Writes the records of a name to the map and to the zone's pending signed image. Records that a
+ * parent zone has inside a child zone (delegation and glue) go only into the parent's signed
+ * image. */
 static void write_name(struct hm_dns_writer *writer, const struct hm_dns_put *put,
                        const struct hm_dns_set *sets, size_t count)
 {
@@ -150,7 +151,7 @@ static void *run_writer(void *argument)
     return NULL;
 }
 
-/* ---- in the ordering thread ---- */
+/* ---- submitting thread ---- */
 
 struct hm_dns_writer *hm_dns_writer_new(void)
 {
@@ -192,7 +193,7 @@ void hm_dns_writer_free(struct hm_dns_writer *writer)
     hm_free(writer);
 }
 
-/* Locks the waiting orders to add one. */
+/* Locks and returns the batch of pending jobs. */
 static struct batch *lock_waiting(struct hm_dns_writer *writer)
 {
     pthread_mutex_lock(&writer->lock);
@@ -206,7 +207,7 @@ static void unlock_waiting(struct hm_dns_writer *writer)
     }
     pthread_mutex_unlock(&writer->lock);
     if (!writer->threaded) {
-        struct batch taken = writer->waiting; /* what an order orders comes into another one */
+        struct batch taken = writer->waiting; /* jobs may queue further jobs */
         writer->waiting = (struct batch){0};
         urcu_qsbr_thread_online();
         write_batch(writer, &taken);
@@ -268,18 +269,18 @@ void hm_dns_writer_run(struct hm_dns_writer *writer, void (*run)(void *argument)
     order->argument = argument;
     struct batch *batch = lock_waiting(writer);
     add_order(batch, order);
-    /* Orders before this one must be written before it, and not be replaced by later ones. */
+    /* Earlier jobs must run before this job, so later jobs must not replace them. */
     if (batch->by_name.used) {
         hm_index_clear(&batch->by_name);
     }
     unlock_waiting(writer);
 }
 
-/* An order about signed zones. */
+/* A job that adds a signed zone or retires a map. */
 struct signing_order {
     struct hm_dnssec_served *served;
     struct hm_dns_map *map;
-    struct hm_dns_zone *zone; /* NULL: the map is freed */
+    struct hm_dns_zone *zone; /* NULL: retire the map */
     struct hm_dnssec_signer signer;
 };
 
@@ -307,7 +308,7 @@ void hm_dns_writer_sign(struct hm_dns_writer *writer, struct hm_dns_map *map,
 void hm_dns_writer_free_map(struct hm_dns_writer *writer, struct hm_dns_map *map)
 {
     struct batch *batch = lock_waiting(writer);
-    if (batch->serial_map == map) { /* it would be written last, when the map is gone */
+    if (batch->serial_map == map) { /* would be set after the map is retired */
         batch->serial_map = NULL;
     }
     pthread_mutex_unlock(&writer->lock);
@@ -316,7 +317,7 @@ void hm_dns_writer_free_map(struct hm_dns_writer *writer, struct hm_dns_map *map
     hm_dns_writer_run(writer, do_signing_order, order);
 }
 
-/* `tell_done` is called when `order` is done; the lock is held. */
+/* Requests a `tell_done` call when job `order` completes. The caller holds the lock. */
 static void want_order(struct hm_dns_writer *writer, uint64_t order)
 {
     if (writer->wanted == 0 || writer->wanted > order) {

@@ -26,7 +26,7 @@ static bool is_pair(const struct hm_dns_pair *pair, struct hm_bytes left,
            (!right || hm_name_equal_nocase(&pair->right, right));
 }
 
-/* Finds the slot of a pair; `right` NULL: of any with this left name. */
+/* Returns the slot of a pair. If `right` is NULL, any pair with this left name matches. */
 static uint32_t find_slot(const struct hm_dns_pairs *pairs, struct hm_bytes left,
                           const struct hm_name *right)
 {
@@ -34,7 +34,7 @@ static uint32_t find_slot(const struct hm_dns_pairs *pairs, struct hm_bytes left
                          is_pair(&pairs->items[slot], left, right));
 }
 
-/* The first pair with this right name. */
+/* Returns the slot of the first pair with this right name. */
 static uint32_t find_first(const struct hm_dns_pairs *pairs, const struct hm_name *right)
 {
     return HM_INDEX_FIND(&pairs->by_right, hm_hash_name_nocase(right), slot,

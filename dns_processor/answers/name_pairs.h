@@ -1,37 +1,39 @@
-/* An index of pairs of names, by either of them: a host and one of its addresses, for PTR records;
- * a service and one of its tags, to find the names of removed tags in zones with Consul's names; a
- * virtual host and its service, so that a change of that need not search all virtual hosts. Case is
- * ignored. */
+/* A case-insensitive set of name pairs, searchable by either name. Uses:
+ * - host and address, for PTR records;
+ * - service and tag, to delete the Consul-compatible names of removed tags;
+ * - virtual host and service, so that a service change need not scan all virtual hosts. */
 #pragma once
 
 #include "core/base/bytes.h"
 #include "core/base/hash_index.h"
 #include "core/base/ids.h"
 
-/* Those with one right name form a linked list, because a service may have thousands of them. */
+/* Pairs with the same right name form a linked list, because a service may have thousands of
+ * pairs. */
 struct hm_dns_pair {
-    struct hm_bytes left; /* owned, at most HM_DOMAIN_MAX bytes; without data: the slot is free */
+    struct hm_bytes left; /* owned, at most HM_DOMAIN_MAX bytes; NULL in a free slot */
     struct hm_name right;
-    uint32_t next;   /* slot + 1 of the next one; 0: this is the last. Of a free slot: a free one */
-    uint32_t before; /* slot + 1 of the previous one; 0: this is the first */
+    uint32_t next;   /* next slot + 1 in the list or the free list; 0: end */
+    uint32_t before; /* previous slot + 1; 0: head of the list */
 };
 
-/* All zero is valid and empty. */
+/* A zeroed struct is a valid empty set. */
 struct hm_dns_pairs {
     struct hm_dns_pair *items;
-    size_t count;  /* slots, free ones too */
+    size_t count;  /* number of slots, including free slots */
     uint32_t free; /* the first free slot + 1, 0: none */
     struct hm_index by_left;
-    struct hm_index by_right; /* has the first one of each list */
+    struct hm_index by_right; /* indexes the head of each list */
 };
 
-/* Adds a pair. False: it is there already. */
+/* Adds a pair. Returns false if it already exists. */
 bool hm_dns_pairs_add(struct hm_dns_pairs *pairs, struct hm_bytes left,
                       const struct hm_name *right);
-/* Removes any pair with this left name, and returns the right one. False: there is none. */
+/* Removes one pair with this left name and stores its right name in `right`. Returns false if
+ * there is no such pair. */
 bool hm_dns_pairs_take(struct hm_dns_pairs *pairs, struct hm_bytes left, struct hm_name *right);
-/* Iterates over the left names of a right one: the cursor is 0 at first; false at the end. `left`
- * is valid until the next change, which also invalidates the cursor. */
+/* Iterates over the left names paired with `right`. Start with `*cursor` 0. Returns false at the
+ * end. Any modification invalidates `left` and the cursor. */
 bool hm_dns_pairs_next(const struct hm_dns_pairs *pairs, const struct hm_name *right,
                        uint32_t *cursor, struct hm_bytes *left);
 void hm_dns_pairs_fini(struct hm_dns_pairs *pairs);

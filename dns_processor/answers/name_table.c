@@ -11,8 +11,8 @@
 #define CACHE_LINE 64
 #define NODE_LINES 3 /* cache lines of a node with one or two records */
 
-/* Special values of a slot's hash. A search ends at an empty slot, and continues after one whose
- * node was removed. */
+/* Special values of a slot's hash. Probing stops at an empty slot and continues past a
+ * tombstone. */
 #define SLOT_EMPTY   0
 #define SLOT_REMOVED 1
 #define SLOT_TAKEN   (UINT64_C(1) << 63) /* set in all real hashes */
@@ -65,8 +65,8 @@ static void slots_free(struct rcu_head *head)
     hm_free(caa_container_of(head, struct hm_dns_slots, rcu));
 }
 
-/* Finds the node and the slot (`*place`) of a name. NULL: there is none, and the slot is empty.
- * Inlined, which saves 20 instructions for each query. */
+/* Returns the node of a name and stores its slot in `*place`. If the name is missing, returns
+ * NULL and stores an empty slot. Inlining saves 20 instructions per query. */
 static inline __attribute__((always_inline)) struct hm_dns_node *
 find_node(const struct hm_dns_slots *slots, uint64_t hash, struct hm_bytes name, size_t *place)
 {
@@ -110,7 +110,7 @@ static void fill_slot(struct hm_dns_slots *slots, size_t place, uint64_t hash,
     __atomic_store_n(&slots->at[place].hash, hash, __ATOMIC_RELEASE);
 }
 
-/* Copies the nodes to a new array, of which they fill a quarter. */
+/* Rehashes into a new array with a load factor of at most 1/4. */
 static void rebuild(struct hm_dns_name_table *table)
 {
     struct hm_dns_slots *old = table->slots;

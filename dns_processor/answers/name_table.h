@@ -11,14 +11,13 @@ struct hm_dns_node;
 struct hm_dns_name_table {
     struct hm_dns_slots *slots; /* replaced when the table grows */
     size_t count;               /* number of nodes; other threads may read it */
-    /* Slots that are not empty, including those of removed nodes, which are freed when the table
-     * grows. */
+    /* Number of non-empty slots, including tombstones, which the next rehash discards. */
     size_t used;
 };
 
-/* Hash of a name in lower-case wire form; never 0. */
+/* Returns the nonzero hash of a name in lower-case wire format. */
 uint64_t hm_dns_name_hash(struct hm_bytes name);
-/* The same of the name of a zone. */
+/* Returns hm_dns_name_hash of a zone name. */
 static inline uint64_t hm_dns_apex_hash(const struct hm_dns_name *apex)
 {
     return hm_dns_name_hash(hm_dns_name_bytes(apex));
@@ -33,9 +32,8 @@ void hm_dns_name_table_fini(struct hm_dns_name_table *table);
 struct hm_dns_node *hm_dns_name_table_find(const struct hm_dns_name_table *table,
                                            struct hm_bytes name);
 
-/* Prefetches the memory for several searches at once. In a large table a search has two or three
- * cache misses; those of all names in the batch then overlap. The names need not be valid, nor in
- * lower case. */
+/* Prefetches the memory for a batch of lookups. In a large table, each lookup has two or three
+ * cache misses; prefetching overlaps them. The names need not be valid or in lower case. */
 #define HM_DNS_PREFETCH_MAX 32
 void hm_dns_name_table_prefetch(const struct hm_dns_name_table *table, const struct hm_bytes *names,
                                 size_t count);

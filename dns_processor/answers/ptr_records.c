@@ -1,4 +1,4 @@
-/* Makes PTR records: which names an address has in a reverse zone. */
+/* Generates the PTR records of host addresses for reverse zones. */
 #include "core/base/memory.h"
 #include "dns_processor/answers/records_of_name.h"
 
@@ -15,7 +15,8 @@ struct hm_name hm_dns_name_of_address(const struct hm_addr *addr)
     return hm_name_of(hm_addr_format_ip(addr, text));
 }
 
-/* Is the host a member at this address? Any host may list those of others, too. */
+/* Returns true if `addr` is the host's cluster member address. Other addresses are unverified,
+ * because a host can list any address. */
 static bool is_members(const struct hm_dns_build *build, const struct hm_name *host,
                        const struct hm_addr *addr)
 {
@@ -30,7 +31,7 @@ struct hm_dns_set hm_dns_ptr_set(struct hm_dns_build *build, const struct hm_dns
 {
     HM_AUTO_FREE struct hm_dns_name *targets = NULL;
     size_t count = 0;
-    size_t members = 0; /* at the front: only these count, if there are any */
+    size_t members = 0; /* verified hosts, sorted first; they exclude all others */
     struct hm_name address = hm_dns_name_of_address(addr);
     struct hm_bytes label;
     for (uint32_t cursor = 0; hm_dns_pairs_next(&build->holders, &address, &cursor, &label);) {

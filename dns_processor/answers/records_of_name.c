@@ -9,7 +9,7 @@
 
 #define SETS_MAX (7 /* NS, DS, A, AAAA, TXT, SRV, PTR */ + HM_DNS_OWN_TYPES_MAX)
 
-/* Finds the configured zone of a name; NULL: there is none. */
+/* Returns the configured zone that contains a name, or NULL. */
 static struct hm_dns_forward *forward_of(const struct hm_dns_build *build,
                                          const struct hm_dns_name *name)
 {
@@ -50,7 +50,7 @@ const struct hm_dns_shown_tags *hm_dns_build_shown(const struct hm_dns_build *bu
                              : &all;
 }
 
-/* Returns a label of a name, after `skipped` others; empty: it is no valid name. */
+/* Returns the label at index `skipped`, or an empty name if the label is invalid. */
 static struct hm_name label_at(const struct hm_dns_name *name, int skipped)
 {
     const uint8_t *at = name->wire;
@@ -67,7 +67,7 @@ static struct hm_dns_set ns_set(const struct hm_dns_forward *forward)
     struct hm_dns_set set = {.type = HM_DNS_NS, .ttl = forward->config.settings.ttl_zone};
     HM_LOCAL(hm_buf, extra);
     HM_EACH(forward->nameservers, forward->nameserver_count, ns) {
-        /* The addresses of a server outside the zone are another zone's. */
+        /* No glue for a server outside the zone: its addresses belong to another zone. */
         bool is_within = hm_dns_name_labels_before(&ns->name, &forward->name) >= 0;
         hm_buf_clear(&extra);
         for (size_t j = 0; j < ns->address_count && is_within; j++) {
@@ -93,7 +93,7 @@ static bool gather_glue(struct hm_dns_build *build, const struct hm_dns_forward 
     return found;
 }
 
-/* Gathers the instances of a service that the zone shows; false: there are none. */
+/* Collects the instances of a service that the zone publishes. Returns false if there are none. */
 static bool see_service(struct hm_dns_build *build, const struct hm_dns_forward *forward,
                         const struct hm_name *name)
 {
@@ -121,7 +121,8 @@ static bool read_address(const struct hm_name *host, struct hm_addr *out)
     return is_read;
 }
 
-/* The host of an instance as it stands in `labels`: with the zone, if that shows only some. */
+/* Returns the key of an instance's host in `labels`. If the zone has a tag filter, the key is
+ * prefixed with the zone's index. */
 static struct hm_name shown_host(const struct hm_dns_build *build,
                                  const struct hm_dns_forward *forward, const struct hm_name *host)
 {
@@ -130,8 +131,9 @@ static struct hm_name shown_host(const struct hm_dns_build *build,
     return forward->config.shown.limited ? hm_name_of(text) : *host;
 }
 
-/* Gathers the address that an instance has of its own, if such instances are shown. A service can
- * have thousands of these, so they are not looked through for each. */
+/* Collects the address of a synthetic host (HM_DNS_ADDRESS_HOST) if the zone publishes an
+ * instance at that address. Uses the `labels` index, because a service can have thousands of
+ * such instances. */
 static bool see_own_address(struct hm_dns_build *build, const struct hm_dns_forward *forward,
                             const struct hm_name *name)
 {
@@ -149,12 +151,13 @@ static bool see_own_address(struct hm_dns_build *build, const struct hm_dns_forw
     return seen;
 }
 
-/* Gathers a host, if the zone shows it. Where only some are shown a host has no TXT record: that
- * would tell all of its tags, also internal ones. */
+/* Collects a host if the zone publishes it. A zone with a tag filter omits the TXT record, which
+ * would reveal all of the host's tags, including internal tags. */
 static bool see_host(struct hm_dns_build *build, const struct hm_dns_forward *forward,
                      const struct hm_name *name)
 {
-    /* First the address: a host could join under its name, and get the service's clients. */
+    /* Check synthetic hosts first: a host could join under such a name to hijack the service's
+     * traffic. */
     bool seen = see_own_address(build, forward, name) ||
                 (hm_dns_shows_host(build, forward, name) &&
                  build->view.host(build->view.context, name, &build->targets));
@@ -164,8 +167,8 @@ static bool see_host(struct hm_dns_build *build, const struct hm_dns_forward *fo
     return seen;
 }
 
-/* Gathers a virtual host, if the zone shows an instance of its service: also where nginx answers
- * for it. */
+/* Collects a virtual host if the zone publishes an instance of its service. The same condition
+ * applies if the virtual host resolves to nginx. */
 static bool see_vhost(struct hm_dns_build *build, const struct hm_dns_forward *forward,
                       const char *name, const struct hm_name *service)
 {
@@ -187,9 +190,9 @@ static bool see_vhost(struct hm_dns_build *build, const struct hm_dns_forward *f
     return seen;
 }
 
-/* Collects the records of a name that a virtual host claims. If there is a service with this name,
- * the name stays with it, for its own virtual host or its instances: no claim can remove a service
- * from DNS. */
+/* Collects the records of a name that a virtual host may claim. A service with this name takes
+ * precedence, through its own virtual host or its instances, so that no other service can remove
+ * it from DNS by claiming the name. */
 static enum hm_dns_holder gather_claimed(struct hm_dns_build *build,
                                          const struct hm_dns_forward *forward,
                                          const struct hm_name *service,
@@ -207,8 +210,8 @@ static enum hm_dns_holder gather_claimed(struct hm_dns_build *build,
     return see_vhost(build, forward, text, NULL) ? HM_DNS_HOLDER_VHOST : HM_DNS_HOLDER_NONE;
 }
 
-/* Collects the records of a name besides NS: those of the first that exists of host, glue, service
- * and virtual host. Sets `alarmed` if a service has no healthy instance. */
+/* Collects the records of a name, except NS, from the first source that has the name: host,
+ * glue, service, virtual host. Sets `alarmed` if a service has no healthy instance. */
 static enum hm_dns_holder gather_name(struct hm_dns_build *build,
                                       const struct hm_dns_forward *forward,
                                       const struct hm_dns_name *name, bool *alarmed)
@@ -251,7 +254,7 @@ static void put_or_remove(struct hm_dns_build *build, struct hm_dns_zone *zone,
     }
 }
 
-/* --- Added records ---------------------------------------------------------------------------- */
+/* --- Static records --- */
 
 static bool see_own(struct hm_dns_build *build, const struct hm_dns_name *zone,
                     const struct hm_dns_name *name, struct hm_arena *arena, struct hm_dns_own *own)
@@ -290,7 +293,8 @@ static void drop_sets(struct hm_dns_set *sets, size_t count)
     }
 }
 
-/* Adds a set of added records, unless the cluster has the type and precedence. */
+/* Adds a static RRset. It replaces a generated RRset of the same type only if `own_first` is
+ * set. Returns the new number of sets. */
 static size_t add_own(const struct hm_dns_own_set *own, uint32_t ttl_most, bool own_first,
                       struct hm_dns_set *sets, size_t count)
 {
@@ -303,7 +307,8 @@ static size_t add_own(const struct hm_dns_own_set *own, uint32_t ttl_most, bool 
     return same ? count : count + 1;
 }
 
-/* Adds name servers beside those that the cluster has for a zone. False: it has none. */
+/* Adds static NS records to the zone's generated NS RRset. Returns false if there is no
+ * generated NS RRset. */
 static bool add_servers(const struct hm_dns_own_set *own, const struct hm_dns_forward *forward,
                         struct hm_dns_set *sets, size_t count)
 {
@@ -317,7 +322,7 @@ static bool add_servers(const struct hm_dns_own_set *own, const struct hm_dns_fo
     return servers != NULL;
 }
 
-/* Removes the cluster's addresses of a name. Returns the number of remaining sets. */
+/* Removes the generated A and AAAA sets. Returns the number of remaining sets. */
 static size_t drop_addresses(struct hm_dns_set *sets, size_t count)
 {
     size_t kept = 0;
@@ -333,9 +338,9 @@ static size_t drop_addresses(struct hm_dns_set *sets, size_t count)
     return kept;
 }
 
-/* --- Cuts ------------------------------------------------------------------------------------- */
+/* --- Zone cuts --- */
 
-/* The settings of the zone that a zone of the map belongs to. */
+/* Returns the configured zone for a zone of the map; for a reverse zone, its forward zone. */
 static const struct hm_dns_forward *owner_of(const struct hm_dns_build *build,
                                              const struct hm_dns_zone *zone)
 {
@@ -343,7 +348,8 @@ static const struct hm_dns_forward *owner_of(const struct hm_dns_build *build,
     return founded->forward ? founded->forward : &build->forward[founded->reverse->owner];
 }
 
-/* Finds what people have added to the parent zone at the apex of `zone`, or below it. */
+/* Finds the static records that the parent of `zone` has at `name`, which is at or below the
+ * apex of `zone`. */
 static bool see_above(struct hm_dns_build *build, const struct hm_dns_zone *zone,
                       const struct hm_dns_name *name, struct hm_arena *arena,
                       struct hm_dns_own *own)
@@ -354,8 +360,8 @@ static bool see_above(struct hm_dns_build *build, const struct hm_dns_zone *zone
            see_own(build, hm_dns_zone_name(above), name, arena, own);
 }
 
-/* Makes the DS record of a zone, from its key or as the parent zone has it. Returns the number of
- * sets, 0 or 1. */
+/* Builds the DS RRset of a zone from its key, or else from static records in the parent zone.
+ * Returns the number of sets, 0 or 1. */
 static size_t gather_ds(struct hm_dns_build *build, const struct hm_dns_zone *zone,
                         struct hm_dns_set *set)
 {
@@ -382,9 +388,9 @@ static size_t gather_ds(struct hm_dns_build *build, const struct hm_dns_zone *zo
     return found != NULL;
 }
 
-/* Gathers what the parent zone has at a name of the zone below it: NS and DS records at the apex,
- * and addresses of name servers (glue; RFC 1034, section 4.2.1). The cluster's name servers take
- * precedence over added ones, except for a zone that comes from other servers. */
+/* Collects the parent zone's records at a name inside a child zone: NS and DS at the apex, and
+ * glue (RFC 1034, section 4.2.1). The cluster's name servers take precedence over static NS
+ * records, except for a secondary zone. */
 static size_t gather_cut(struct hm_dns_build *build, const struct hm_dns_zone *zone,
                          const struct hm_dns_name *name, struct hm_dns_set sets[SETS_MAX])
 {
@@ -418,8 +424,8 @@ static size_t gather_cut(struct hm_dns_build *build, const struct hm_dns_zone *z
     return count;
 }
 
-/* Composes the parent's side of a cut, for the images of the parent zone; and for the map, if the
- * zone below is on other servers. */
+/* Builds the parent side of a zone cut for the parent's images, and also for the map if the
+ * child zone is served by other servers. */
 static void compose_cut(struct hm_dns_build *build, struct hm_dns_zone *zone,
                         const struct hm_dns_name *name)
 {
@@ -438,12 +444,15 @@ static void compose_cut(struct hm_dns_build *build, struct hm_dns_zone *zone,
 
 /* --- Names ------------------------------------------------------------------------------------ */
 
-/* Merges the cluster's records of a name with the added ones. The first source has precedence: each
- * type comes from one source only; so do all addresses, IPv4 and IPv6, because they must not lead
- * to different machines; and a CNAME excludes all others (RFC 2181, section 10.1). Delegations are
- * separate zones (delegations.h). If the cluster comes first, the zone's name servers are its own
- * and the added ones. True: there are added records, and none of the cluster that they do not
- * replace. */
+/* Merges the generated records of a name with its static records, and writes the result. The
+ * zone's first source takes precedence:
+ * - Each type comes from one source only.
+ * - A and AAAA come from the same source, so that they point to the same machines.
+ * - A CNAME excludes all other types (RFC 2181, section 10.1).
+ * - If the cluster is the first source, the apex NS records of both sources are combined.
+ * Delegations are separate zones (delegations.h). Returns true if the name has static records
+ * and
+ * they are the only records or override the generated addresses. */
 static bool put_with_own(struct hm_dns_build *build, const struct hm_dns_forward *forward,
                          struct hm_dns_zone *zone, const struct hm_dns_name *name,
                          struct hm_dns_set sets[SETS_MAX], size_t count, bool exists)
@@ -488,8 +497,8 @@ static bool put_with_own(struct hm_dns_build *build, const struct hm_dns_forward
     return seen && (is_alone || (own_first && (shared || is_cname)));
 }
 
-/* Collects the records of a service, which has `depth` labels here: NAME, TAG.NAME, or _NAME._tcp,
- * which has only SRV records. */
+/* Collects the instances for a service name of `depth` labels: NAME, TAG.NAME or _NAME._tcp.
+ * Sets `srv_alone` for the last form, which has only SRV records. */
 static bool gather_reserved_service(struct hm_dns_build *build,
                                     const struct hm_dns_forward *forward,
                                     const struct hm_dns_name *name, int depth, bool *srv_alone)
@@ -508,8 +517,8 @@ static bool gather_reserved_service(struct hm_dns_build *build,
            (depth == 1 || *srv_alone || hm_dns_targets_keep_shown(&build->targets, &tagged));
 }
 
-/* Composes a name at or below _tcp.ZONE, or below Consul's service.ZONE and node.ZONE. These belong
- * to services and hosts, and cannot be claimed. False: it is another name. */
+/* Builds a name at or below _tcp.ZONE, or below the Consul-compatible service.ZONE and
+ * node.ZONE. Virtual hosts cannot claim these names. Returns false for any other name. */
 static bool compose_reserved(struct hm_dns_build *build, const struct hm_dns_forward *forward,
                              const struct hm_dns_name *name, enum hm_dns_holder *holder)
 {
@@ -555,8 +564,8 @@ static bool compose_reserved(struct hm_dns_build *build, const struct hm_dns_for
     return true;
 }
 
-/* HOST.ZONE is the host, too, if nothing else has the name: no service, site, name server or
- * record, and no special meaning. */
+/* Collects a host for the short name HOST.ZONE, unless the name is reserved or is used by a
+ * service, virtual host, name server or static record. */
 static bool gather_host_alone(struct hm_dns_build *build, const struct hm_dns_forward *forward,
                               const struct hm_dns_name *name)
 {
@@ -634,11 +643,12 @@ enum hm_dns_holder hm_dns_compose_reverse(struct hm_dns_build *build,
     return added ? HM_DNS_HOLDER_RECORDS : count ? HM_DNS_HOLDER_HOST : HM_DNS_HOLDER_NONE;
 }
 
-/* --- Consul's names --------------------------------------------------------------------------- */
+/* --- Consul-compatible names --- */
 
-/* Lists what makes further names of a service, at present and before this change: tags that are
- * valid labels, in zones with Consul's names, and hosts of instances (HM_DNS_ADDRESS_HOST). Gathers
- * these. The caller frees the list. */
+/* Returns the labels, both old and new, from which additional names of a service are derived:
+ * tags that are valid labels (for Consul-compatible zones) and synthetic hosts
+ * (HM_DNS_ADDRESS_HOST). Updates `build->labels` and leaves the instances in `build->targets`.
+ * The caller frees the array. */
 static struct hm_name *labels_of(struct hm_dns_build *build, const struct hm_name *service,
                                  size_t *count)
 {
@@ -648,7 +658,7 @@ static struct hm_name *labels_of(struct hm_dns_build *build, const struct hm_nam
     struct hm_name label;
     *count = 0;
     while (hm_dns_pairs_take(&build->labels, hm_name_bytes(service), &label)) {
-        if (hm_name_is_label(&label)) { /* else it is one of shown_host */
+        if (hm_name_is_label(&label)) { /* skip keys made by shown_host */
             HM_APPEND(labels, *count) = label;
         }
     }
@@ -674,7 +684,7 @@ static struct hm_name *labels_of(struct hm_dns_build *build, const struct hm_nam
     return labels;
 }
 
-/* Composes the name `label`.`base`, if it is valid, and returns it in `name`. */
+/* Builds the records of `label`.`base`, if that name is valid, and stores the name in `name`. */
 static void compose_below(struct hm_dns_build *build, struct hm_bytes label,
                           const struct hm_dns_name *base, struct hm_dns_name *name, bool *alarmed)
 {
@@ -683,7 +693,7 @@ static void compose_below(struct hm_dns_build *build, struct hm_bytes label,
     }
 }
 
-/* Composes the names of a service in all zones with Consul's names; `srv` is "_NAME". */
+/* Builds the names of a service in all Consul-compatible zones. `srv` is "_NAME". */
 static void compose_consul_services(struct hm_dns_build *build, const struct hm_name *service,
                                     struct hm_bytes srv, const struct hm_name *tags,
                                     size_t tag_count, bool *alarmed)
@@ -741,7 +751,8 @@ enum hm_dns_service_state hm_dns_build_service(struct hm_dns_build *build,
     return alarmed ? HM_DNS_SERVICE_NONE_HEALTHY : HM_DNS_SERVICE_HEALTHY;
 }
 
-/* Updates the addresses of a host in the index, and the PTR records of added and removed ones. */
+/* Updates a host's addresses in `build->holders`, and rebuilds the PTR records of its old and
+ * new addresses. */
 static void build_holdings(struct hm_dns_build *build, const struct hm_name *host)
 {
     HM_AUTO_FREE struct hm_name *touched = NULL;

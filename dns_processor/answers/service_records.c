@@ -1,12 +1,12 @@
-/* Makes A, AAAA, SRV and TXT records of the instances that were chosen (healthy_instances.c), with
- * their TTLs. Only tags of hosts become TXT records. */
+/* Generates A, AAAA, SRV and TXT records from the selected instances (healthy_instances.c). TXT
+ * records contain host tags only. */
 #include "dns_processor/answers/service_records.h"
 
 #include <string.h>
 
 #define PRIORITY         10
 #define PRIORITY_SUSPECT 20
-#define WEIGHT_UNIT      100u /* what an instance has for each unit that people give it */
+#define WEIGHT_UNIT      100u /* internal weight for a configured weight of 1 */
 
 static uint32_t ttl_of(const struct hm_zone_settings *settings, enum hm_dns_holder holder)
 {
@@ -15,7 +15,7 @@ static uint32_t ttl_of(const struct hm_zone_settings *settings, enum hm_dns_hold
                                                 : settings->ttl_service;
 }
 
-/* Sorts by address; of equal ones, the suspected one comes last. */
+/* Sorts by address. Among equal addresses, suspect entries sort last. */
 static int compare_addresses(const void *left, const void *right)
 {
     const struct hm_dns_address *a = left;
@@ -34,7 +34,7 @@ static uint16_t type_of(const struct hm_addr *addr)
     return addr->family == 4 ? HM_DNS_A : HM_DNS_AAAA;
 }
 
-/* Adds the addresses of one family that are suspected, or those that are not, to the set. */
+/* Adds the addresses that match the set's type and the given `suspect` state. */
 static void add_addresses(const struct hm_dns_targets *targets, struct hm_dns_set *set,
                           bool suspect)
 {
@@ -87,9 +87,9 @@ static void extra_of(const struct hm_dns_targets *targets, size_t first, uint32_
     }
 }
 
-/* HAProxy makes of the weight W in a record its own weight W / 256 + 1. For one that people gave as
- * 2 it gets 511, so it has exactly 2. Instances of equal weight keep what earlier releases sent, as
- * do weights that would be too large for this. */
+/* Returns true if SRV weights should be scaled for HAProxy, which converts an SRV weight W to W
+ * / 256 + 1. A configured weight of 2 is sent as 511, which HAProxy reads as exactly 2. Weights
+ * are not scaled if they are all equal or would overflow. */
 static bool weighs_for_haproxy(const struct hm_dns_targets *targets)
 {
     uint32_t most = 0;
@@ -115,7 +115,7 @@ static void add_srv(const struct hm_dns_targets *targets, size_t i, const struct
     struct hm_dns_name target;
     struct hm_bytes label = {(const uint8_t *)instance->host.text, instance->host.size};
     if (hm_dns_name_prepend(label, hosts, &target) != HM_OK) {
-        return; /* the name of the host is too long for this zone, so it has no records there */
+        return; /* the target name would be too long in this zone */
     }
     uint8_t rdata[6 + HM_DNS_NAME_MAX];
     hm_dns_put16(rdata, instance->suspect ? PRIORITY_SUSPECT : PRIORITY);

@@ -28,7 +28,7 @@ bool hm_dns_shows(const struct hm_dns_shown_tags *shown, const struct hm_name *t
     return !shown->limited;
 }
 
-/* ---- from a file ---- */
+/* ---- parsing the configuration ---- */
 
 static int compare_tags(const void *a, const void *b)
 {
@@ -89,7 +89,7 @@ void hm_dns_show_option(const struct hm_conf_node *zone, struct hm_buf *value,
     }
 }
 
-/* ---- from a record ---- */
+/* ---- parsing the committed option ---- */
 
 bool hm_dns_shown_tags_read(struct hm_bytes value, struct hm_dns_shown_tags *out)
 {

@@ -7,10 +7,10 @@ struct hm_dnssec_zone {
     const struct hm_dns_map *map;
     struct hm_dns_zone *zone;
     struct hm_dnssec_signer *signer;
-    /* The zone without signatures, when it was last signed; NULL: never. */
+    /* The unsigned image as of the last signing; NULL before the first signing. */
     struct hm_dns_image *plain;
     struct hm_dns_image *signed_image;
-    struct hm_dns_image_changes changes; /* since then */
+    struct hm_dns_image_changes changes; /* changes since `plain` */
 };
 
 static struct hm_dnssec_zone *find_zone(const struct hm_dnssec_served *served,

@@ -1,5 +1,6 @@
-/* The signed zones of the answer maps. Each has a signed image beside its names in the map. It
- * follows all changes of the map, including pushed configs that are not committed yet. */
+/* Maintains a signed image for each signed zone of the answer maps. The image tracks every
+ * change to the map, including changes that hosts pushed directly and that are not committed
+ * yet. */
 #pragma once
 
 #include "dns_processor/answers/answer_map.h"
@@ -21,9 +22,8 @@ void hm_dnssec_served_add(struct hm_dnssec_served *served, const struct hm_dns_m
 void hm_dnssec_served_drop(struct hm_dnssec_served *served, const struct hm_dns_map *map);
 void hm_dnssec_served_fini(struct hm_dnssec_served *served);
 
-/* Sets all records that a zone has at a name, which may be that of a zone below it. A set with a
- * `max` is reduced to this number of records, because a signature covers the whole set
- * (image_changes.h). */
+/* Replaces the zone's records at a name, which may lie inside a child zone. A set with a `max`
+ * is reduced to that many records, because a signature covers the whole RRset (image_changes.h). */
 void hm_dnssec_served_put(struct hm_dnssec_served *served, const struct hm_dns_zone *zone,
                           const struct hm_dns_name *name, const struct hm_dns_set *sets,
                           size_t count);

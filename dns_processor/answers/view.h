@@ -1,5 +1,5 @@
-/* The view: the queries of the DNS builder to the state of the cluster, and the lists in which the
- * results are collected. */
+/* The view: the interface through which the zone builder reads cluster state, and the lists that
+ * collect the results. */
 #pragma once
 
 #include "core/base/ids.h"
@@ -13,23 +13,23 @@ struct hm_dns_instance {
     struct hm_name host; /* a label */
     struct hm_addr addr; /* with the port */
     uint32_t weight;     /* 0 means 1 */
-    /* May be in answers: not drained, and its health check has passed once, if it has one. */
+    /* Eligible for answers: not drained, and its health check, if any, has passed at least once. */
     bool served;
     bool healthy;               /* unchecked or passing */
     bool suspect;               /* suspected; comes last in answers */
-    const struct hm_name *tags; /* memory of the view, valid until it changes */
+    const struct hm_name *tags; /* owned by the view; valid until it changes */
     uint32_t tag_count;
-    const struct hm_name *service; /* of the hm_module_instance; memory of the view, too */
+    const struct hm_name *service; /* from hm_module_instance; owned by the view */
 };
 
-/* An instance with an address of its own has a host of its own in DNS, "at-10-0-0-7": its SRV
- * record leads there. */
+/* Prefix of synthetic host names such as "at-10-0-0-7". An instance that specifies a separate
+ * address gets such a name as its SRV target. */
 #define HM_DNS_ADDRESS_HOST "at-"
 
 struct hm_dns_address {
     struct hm_addr addr; /* the port is ignored */
     bool suspect;
-    bool is_members; /* the host is a member at this address: it has not only said so */
+    bool is_members; /* verified: this is the host's cluster member address */
 };
 
 /* The data that was collected for one name. A zeroed struct is valid, and empty. */
@@ -45,7 +45,7 @@ void hm_dns_targets_add_address(struct hm_dns_targets *targets, const struct hm_
                                 bool suspect);
 void hm_dns_targets_add_instance(struct hm_dns_targets *targets,
                                  const struct hm_dns_instance *instance);
-/* Adds a tag; a longer one is truncated to 255 bytes. */
+/* Adds a tag, truncated to 255 bytes. */
 void hm_dns_targets_add_tag(struct hm_dns_targets *targets, struct hm_bytes tag);
 /* Removes all data, but keeps the memory. */
 void hm_dns_targets_clear(struct hm_dns_targets *targets);
@@ -63,22 +63,22 @@ struct hm_dns_view {
      * With `service`, only if the virtual host belongs to it. */
     bool (*vhost)(void *context, const char *name, struct hm_name *service,
                   struct hm_dns_targets *out);
-    /* Finds the added records of a name, which is relative to the zone ("@" for the zone itself),
-     * in `arena`. The function is NULL if there are none. */
+    /* Loads the static records of a name into `arena`. The name is relative to the zone ("@" for
+     * the apex). NULL if the view has no static records. */
     bool (*own)(void *context, const char *zone, const char *name, struct hm_arena *arena,
                 struct hm_dns_own *out);
-    /* Is the host shown: has it, or one of its instances, one of the tags? */
+    /* Returns true if the host or one of its instances has one of the tags. */
     bool (*shows_host)(void *context, const struct hm_name *name,
                        const struct hm_dns_shown_tags *shown);
 };
 
-/* Leaves those instances that are shown. False: there are none. */
+/* Removes the instances that the tag filter rejects. Returns false if none remain. */
 bool hm_dns_targets_keep_shown(struct hm_dns_targets *targets,
                                const struct hm_dns_shown_tags *shown);
 
-/* Keeps only the instances that belong into the answer, ordered by host and port, and collects
- * their addresses: the healthy ones, or without any all that may be served, unless it
- * `needs_healthy` ones. False: none was healthy, although some may be served. */
+/* Keeps only the instances to return, sorted by host and port, and collects their addresses.
+ * Selects the healthy instances. If none is healthy, selects all eligible instances, or nothing
+ * if `needs_healthy` is set. Returns false if instances are eligible but none is healthy. */
 bool hm_dns_targets_select(struct hm_dns_targets *targets, bool needs_healthy);
 
 /* The origin of a name's addresses or SRV records. */
@@ -88,5 +88,5 @@ enum hm_dns_holder {
     HM_DNS_HOLDER_NAMESERVER,
     HM_DNS_HOLDER_SERVICE,
     HM_DNS_HOLDER_VHOST,
-    HM_DNS_HOLDER_RECORDS, /* added records, alone or before those of the cluster */
+    HM_DNS_HOLDER_RECORDS, /* static records, alone or overriding generated records */
 };

@@ -5,8 +5,8 @@
 #include "dns_processor/axfr/received_zone.h"
 
 #define SILENCE_MS 10000u
-/* The same for further primaries when one has confirmed the zone: many zones may have one that is
- * down. */
+/* Shorter idle timeout for the remaining primaries once one has confirmed the serial. A primary
+ * that is down could otherwise delay many zones. */
 #define FURTHER_SILENCE_MS 2000u
 
 /* One query to one primary server. */
@@ -23,7 +23,8 @@ static void take_record(void *context, const struct hm_dns_file_record *record,
                         record->rdata, exchange->axfr.removes);
 }
 
-/* Sends a query to the primary. False, with the reason in `why`: there was no valid answer. */
+/* Queries the current primary. If there is no valid response, appends the reason to `why` and
+ * returns false. */
 static bool query_primary(struct hm_dns_refresh *refresh, enum hm_dns_axfr_kind kind,
                           struct exchange *exchange)
 {
@@ -83,9 +84,9 @@ static bool transfer(struct hm_dns_refresh *refresh, enum hm_dns_axfr_kind kind)
     return image != NULL;
 }
 
-/* Compares the primary's serial with that of the present version (RFC 1982). One that is earlier
- * confirms nothing, so the zone expires if no other primary has this version or a newer one; then
- * any is taken. */
+/* Returns true if the primary's serial is newer than the local serial (RFC 1982). An older
+ * serial does not count as a successful refresh, so the zone expires unless another primary is
+ * up to date. After expiry, any serial is accepted. */
 static bool is_newer(struct hm_dns_refresh *refresh, uint32_t serial)
 {
     uint32_t own = hm_dns_image_serial(refresh->image);
@@ -117,7 +118,7 @@ static bool ask_primary(struct hm_dns_refresh *refresh)
                 is_newer(refresh, hm_dns_soa_serial(exchange.received.soa));
         hm_dns_received_fini(&exchange.received);
     }
-    /* If the transfer of changes fails, transfer the whole zone. */
+    /* Fall back to AXFR if IXFR fails. */
     return newer && ((refresh->image && transfer(refresh, HM_DNS_AXFR_CHANGES)) ||
                      transfer(refresh, HM_DNS_AXFR_WHOLE));
 }
@@ -134,7 +135,7 @@ void hm_dns_refresh_run(struct hm_dns_refresh *refresh)
         }
         same = same == count && refresh->result == HM_DNS_REFRESH_SAME ? refresh->asked : same;
     }
-    /* The result is also set by a transfer that has failed. */
+    /* A failed transfer may have overwritten `result`. */
     refresh->result = same < count ? HM_DNS_REFRESH_SAME : HM_DNS_REFRESH_FAILED;
     refresh->asked = same < count ? same : refresh->asked;
 }

@@ -1,5 +1,5 @@
-/* Refreshes a secondary zone: asks its primary servers one after the other for a newer version, and
- * transfers it. Runs in a thread of its own, because a slow server may take minutes. */
+/* Refreshes a secondary zone: queries its primaries in turn for a newer serial, and transfers
+ * the zone. Runs in a dedicated thread, because a slow server may take minutes. */
 #pragma once
 
 #include "dns_processor/settings/primaries.h"
@@ -14,24 +14,23 @@ enum hm_dns_refresh_result {
 };
 
 struct hm_dns_refresh {
-    /* Set by the owner, who calls hm_dns_refresh_free at the end. */
+    /* Inputs, set by the caller, which frees the struct with hm_dns_refresh_free. */
     struct hm_dns_name zone;
     struct hm_dns_primaries primaries;
-    struct hm_addr
-        from[HM_DNS_PRIMARIES_MAX]; /* where to ask each from; family 0: from any address */
-    size_t first;                   /* index of the primary to ask first */
-    struct hm_dns_tsig_key key;     /* the key of `primaries`, if they have one */
-    /* Before: the present version, or NULL, to take any; after: the newer version. One reference
-     * each. */
+    struct hm_addr from[HM_DNS_PRIMARIES_MAX]; /* source address per primary; family 0: any */
+    size_t first;                              /* index of the primary to query first */
+    struct hm_dns_tsig_key key;                /* TSIG key, if `primaries` has one */
+    /* In: the current version, or NULL to accept any serial. Out: the newer version, if one was
+     * transferred. Holds one reference. */
     struct hm_dns_image *image;
-    int stop_fd; /* becomes readable when the refresh is to stop */
+    int stop_fd; /* becomes readable to cancel the refresh */
 
     enum hm_dns_refresh_result result;
-    size_t asked;      /* index of the primary that has answered */
-    bool is_earlier;   /* it failed because all that answered have an earlier version */
-    struct hm_buf why; /* errors of the primaries that were asked before */
+    size_t asked;      /* index of the primary that responded */
+    bool is_earlier;   /* a primary reported an older serial */
+    struct hm_buf why; /* errors from the primaries that were tried */
 };
 
-/* Runs the refresh, and blocks until it has ended. */
+/* Runs the refresh. Blocks until it completes. */
 void hm_dns_refresh_run(struct hm_dns_refresh *refresh);
 void hm_dns_refresh_free(struct hm_dns_refresh *refresh);

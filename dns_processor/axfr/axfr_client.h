@@ -22,14 +22,14 @@ struct hm_dns_axfr {
     struct hm_dns_name zone;
     const char *server; /* for error messages */
     enum hm_dns_axfr_kind kind;
-    struct hm_bytes soa; /* for HM_DNS_AXFR_CHANGES: data of the SOA record that the client has */
+    struct hm_bytes soa; /* for HM_DNS_AXFR_CHANGES: RDATA of the client's SOA */
     /* Called for every record, in the order of the transfer. The new SOA record comes first, and
      * only once. Read `removes` in this function: true if the record was removed from the zone. */
     void *context;
     void (*take)(void *context, const struct hm_dns_file_record *record,
                  struct hm_conf_errors *errors);
-    /* The target of SVCB and HTTPS records stays as it is sent, while other names are converted to
-     * lower case: a signature covers its capitals (RFC 3597, section 7). */
+    /* Preserve the case of SVCB and HTTPS targets, because DNSSEC signatures cover it (RFC 3597,
+     * section 7). Other names are converted to lower case. */
     bool keeps_signed_case;
     uint16_t id;
     bool is_signed;
@@ -37,7 +37,7 @@ struct hm_dns_axfr {
     /* Progress; hm_dns_axfr_query resets it. */
     bool begun;   /* the first SOA record was received */
     bool done;    /* the last record was received */
-    bool changes; /* the answer has changes, not the whole zone */
+    bool changes; /* the response is incremental */
     bool removes;
     bool second;          /* the second record was not received yet */
     uint32_t last_serial; /* serial after the last change */
@@ -47,7 +47,7 @@ struct hm_dns_axfr {
 /* Writes the query to `out` (HM_DNS_AXFR_QUERY_MAX bytes), and returns its size. `now`: Unix
  * seconds. */
 size_t hm_dns_axfr_query(struct hm_dns_axfr *axfr, uint64_t now, uint8_t *out);
-/* Reads the next message of the answer, and modifies its bytes. False, with an error in `errors`:
- * the transfer has failed. */
+/* Processes the next response message, modifying it in place. If the transfer failed, adds an
+ * error to `errors` and returns false. */
 bool hm_dns_axfr_read(struct hm_dns_axfr *axfr, uint8_t *message, size_t size, uint64_t now,
                       struct hm_conf_errors *errors);

@@ -29,7 +29,7 @@ struct connection {
 
 static const char silent[] = "the server did not respond in time";
 
-/* Waits until the socket is ready for `events`. Returns NULL, or the reason of an error. */
+/* Waits until the socket is ready for `events`. Returns NULL or an error message. */
 static const char *wait_for(const struct connection *connection, short events)
 {
     struct pollfd fds[] = {{connection->fd, events, 0}, {connection->stop_fd, POLLIN, 0}};
@@ -44,7 +44,7 @@ static const char *wait_for(const struct connection *connection, short events)
                                              : NULL;
 }
 
-/* Receives exactly this number of bytes. Returns NULL, or the reason of an error. */
+/* Receives exactly `size` bytes. Returns NULL or an error message. */
 static const char *receive(const struct connection *connection, uint8_t *out, size_t size)
 {
     while (size > 0) {
@@ -65,8 +65,8 @@ static const char *receive(const struct connection *connection, uint8_t *out, si
     return NULL;
 }
 
-/* Sends the query, and receives the whole answer. Returns NULL, or the reason of an error; NULL
- * also if the error is in `errors`. */
+/* Sends the query and receives the whole response. Returns an error message, or NULL on success
+ * or if the error was added to `errors`. */
 static const char *transfer(struct hm_dns_axfr *axfr, const struct connection *connection,
                             struct hm_conf_errors *errors)
 {
@@ -93,7 +93,7 @@ static const char *transfer(struct hm_dns_axfr *axfr, const struct connection *c
     return wrong;
 }
 
-/* Why there is no connection, and the way out. */
+/* Returns a message with the likely causes of a connect() error. */
 static const char *explain(int error)
 {
     return error == ECONNREFUSED ? "connection refused: no DNS server is listening on that TCP "
@@ -104,8 +104,8 @@ static const char *explain(int error)
                : strerror(error);
 }
 
-/* Binds the socket to an address; NULL: to any but a temporary one (RFC 8981), which the other
- * server cannot know. */
+/* Binds the socket to `from`. If `from` is NULL, avoids temporary addresses (RFC 8981), which
+ * the server's ACL cannot list. */
 static const char *bind_to(const struct connection *connection, const struct hm_addr *from)
 {
     struct sockaddr_storage name;

@@ -8,9 +8,9 @@
 /* Limit for the memory of one zone. Further records are ignored, and the transfer fails. */
 #define ZONE_BYTES_MAX (256u << 20)
 
-/* Size of the numbers and the shortest name (RFC 4034, section 3.1). */
+/* Minimum RRSIG RDATA size: the fixed fields and the root name (RFC 4034, section 3.1). */
 #define SIGNATURE_SIZE_MIN 19u
-/* Limits for one name in a file or in what a peer sends, and for one type there. */
+/* Decoding limits: RRsets per name, and records per RRset. */
 #define SETS_MAX    1024u
 #define RECORDS_MAX 65536u
 
@@ -137,8 +137,8 @@ static void gather_record(struct gathered *to, const struct hm_dns_received_reco
     to->rdata[to->rdata_count++] = record->rdata;
 }
 
-/* Applies the changes; of several changes to one record the last one counts. False: a record was
- * removed that does not exist. */
+/* Applies the changes. The last change to a record wins. Returns false if a change deletes a
+ * record that does not exist. */
 static bool gather(const struct hm_dns_received *received, struct gathered *to)
 {
     const struct hm_dns_received_record *records = received->records;
@@ -212,7 +212,7 @@ struct hm_dns_image *hm_dns_received_image(struct hm_dns_received *received,
 
 /* ---- files ---- */
 
-/* `sets` NULL: the name has no records. */
+/* Encodes a name and its RRsets. `sets` is NULL if the name has no records. */
 static void put_name(struct hm_buf *out, struct hm_bytes name, const struct hm_dns_image_name *sets)
 {
     hm_wire_put_bytes(out, name);
@@ -255,14 +255,14 @@ static void get_set(struct hm_reader *in, struct hm_arena *arena, struct hm_dns_
     in->bad = in->bad || out->count == 0 || out->type == HM_DNS_SOA;
     struct hm_bytes *rdata = hm_arena_alloc(arena, out->count, sizeof *rdata);
     for (uint32_t i = 0; i < out->count; i++) {
-        struct hm_reader as_written = *in; /* with capitals that a signature covers */
+        struct hm_reader as_written = *in; /* keeps the case, which signatures cover */
         (void)hm_dns_own_get(in, arena, out->type);
         rdata[i] = hm_wire_get_sized(&as_written, UINT16_MAX);
     }
     out->rdata = rdata;
 }
 
-/* Parses a name. False: there are no more, or the bytes are invalid. */
+/* Parses a name. Returns false if there are no more, or the bytes are invalid. */
 static bool get_name(struct hm_reader *in, const struct hm_dns_name *apex, struct hm_arena *arena,
                      struct hm_dns_image_name *out)
 {

@@ -6,7 +6,7 @@
 
 struct hm_dns_received_record;
 
-/* A zeroed struct is valid, and empty, but for `zone`. */
+/* Initialize by zeroing the struct and setting `zone`. */
 struct hm_dns_received {
     struct hm_dns_name zone;
     struct hm_arena arena;
@@ -22,9 +22,9 @@ struct hm_dns_received {
 void hm_dns_received_add(struct hm_dns_received *received, const struct hm_dns_name *name,
                          uint16_t type, uint32_t ttl, struct hm_bytes rdata, bool removes);
 
-/* Makes the image: `before` with the collected changes, or with NULL an image of the collected
- * records alone. The caller owns one reference. NULL, with the reason in `why`: the changes do not
- * fit `before`, or the records are no valid zone. */
+/* Builds an image by applying the collected changes to `before`, or from the collected records
+ * alone if `before` is NULL. The caller owns one reference. Returns NULL and sets `why` if the
+ * changes do not apply to `before` or the zone is invalid. */
 struct hm_dns_image *hm_dns_received_image(struct hm_dns_received *received,
                                            const struct hm_dns_image *before, const char **why);
 void hm_dns_received_fini(struct hm_dns_received *received);
@@ -33,5 +33,6 @@ void hm_dns_received_fini(struct hm_dns_received *received);
 
 /* Encodes an image for a file. */
 void hm_dns_image_write(const struct hm_dns_image *image, struct hm_buf *out);
-/* Parses a whole file. NULL: it is invalid. */
+/* Decodes a file written by hm_dns_image_write. The caller owns one reference. Returns NULL if
+ * the data is invalid. */
 struct hm_dns_image *hm_dns_image_read(const struct hm_dns_name *zone, struct hm_bytes bytes);

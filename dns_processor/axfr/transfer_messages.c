@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-/* So much longer than the zone the differences may be: the SOA records that one change needs. */
+/* Bytes by which an IXFR may exceed an AXFR: enough for the extra SOA records of one change. */
 #define FEW_BYTES 512u
 
 /* The stages of a transfer, in order (RFC 1995, section 4). First the current SOA record. Then for
@@ -33,9 +33,9 @@ struct hm_dns_transfer {
     struct hm_dns_image *const *images;
     size_t count; /* at least 1 */
     bool whole;   /* send the whole zone; there is one image */
-    size_t step;  /* the present step leads from images[step - 1] to images[step] */
+    size_t step;  /* current diff: from images[step - 1] to images[step] */
     enum stage stage;
-    bool entered;         /* the present stage has begun */
+    bool entered;         /* the current stage has started */
     struct record record; /* the next record; invalid in STAGE_DONE */
 
     /* In STAGE_GOES and STAGE_COMES: the records of `name` that `other` does not have. */
@@ -46,7 +46,7 @@ struct hm_dns_transfer {
     uint32_t record_at;
     uint32_t other_at; /* position in the same set of `other` */
 
-    struct hm_dns_tsig tsig; /* its key has no name if messages are not signed */
+    struct hm_dns_tsig tsig; /* the key name is empty if messages are unsigned */
     struct hm_dns_query query;
     uint8_t head[HM_DNS_HEADER_SIZE + HM_DNS_NAME_MAX + 4]; /* header and question of the query */
 };
@@ -71,8 +71,8 @@ static const struct hm_dns_image_set *find_same(const struct hm_dns_image_name *
     return same && same->ttl == set->ttl ? same : NULL;
 }
 
-/* True if the other version has the record, too. Both sets are sorted, so `other_at` only
- * increases. */
+/* Returns true if the other version has the record, too. Both sets are sorted, so `other_at`
+ * only increases. */
 static bool other_has(struct hm_dns_transfer *transfer, const struct hm_dns_image_set *other,
                       struct hm_bytes rdata)
 {
@@ -130,7 +130,7 @@ static bool take_difference(struct hm_dns_transfer *transfer)
     return true;
 }
 
-/* Finds the next record of the present stage. False: there are no more. */
+/* Finds the next record of the current stage. Returns false if there are no more. */
 static bool take_from_stage(struct hm_dns_transfer *transfer)
 {
     bool entered = transfer->entered;
@@ -185,7 +185,7 @@ static size_t take_and_count(struct hm_dns_transfer *transfer)
     return transfer->record.owner.size + HM_DNS_RR_FIXED + transfer->record.rdata.size;
 }
 
-/* Counts both at the same time, so that it takes as long as the shorter one. */
+/* Advances both encodings in step, so that the cost is bounded by the shorter encoding. */
 bool hm_dns_transfer_is_longer(struct hm_dns_image *const *images, size_t count)
 {
     HM_AUTO_FREE struct hm_dns_transfer *both = hm_alloc(2, sizeof *both);
@@ -210,9 +210,9 @@ bool hm_dns_transfer_is_longer(struct hm_dns_image *const *images, size_t count)
 
 /* ---- messages ---- */
 
-/* The last name in the message, with the offset of each of its suffixes, by the size of the suffix;
- * 0: none. Names are in canonical order, so no earlier name shares a longer suffix with the next
- * one. */
+/* The previous name in the message, with the message offset of each suffix, indexed by suffix
+ * size (0 if unknown). Names are in canonical order, so no earlier name shares a longer suffix
+ * with the next name. */
 struct last_name {
     struct hm_bytes name;
     uint16_t places[HM_DNS_NAME_MAX + 1];
@@ -331,7 +331,7 @@ size_t hm_dns_transfer_next(struct hm_dns_transfer *transfer, uint8_t *out, size
     return signature ? hm_dns_tsig_sign(&transfer->tsig, out, size, now) : size;
 }
 
-/* ---- the whole ---- */
+/* ---- lifecycle ---- */
 
 struct hm_dns_transfer *hm_dns_transfer_new(struct hm_bytes packet,
                                             const struct hm_dns_query *query,

@@ -1,4 +1,4 @@
-/* The commands of `hivemind dns`, each a struct in a file of its own. */
+/* The subcommands of `hivemind dns` and their shared helpers. */
 #pragma once
 
 #include "core/include/hivemind/command.h"
@@ -8,7 +8,7 @@
 
 #include <jansson.h>
 
-/* Exit codes that do not follow from an answer. */
+/* Exit codes for results that the CLI determines locally. */
 enum { EXIT_OK = 0, EXIT_FAILED = 1, EXIT_USAGE = 2 };
 
 extern const struct hm_cli_command hm_dns_command_commit;
@@ -29,38 +29,38 @@ extern const struct hm_cli_command hm_dns_command_serial;
 extern const struct hm_cli_command hm_dns_command_transfer;
 extern const struct hm_cli_command hm_dns_command_notify;
 
-/* Prints the zone that was changed, how it is now, and the index of the event. */
+/* Prints the changed zone, a description of the change (`how`) and its log index. */
 void hm_dns_command_changed(struct hm_cli *cli, const char *zone, const char *how, uint64_t index);
-/* Reads an argument as the name of a zone: in lower case, without the final dot; also into `name`,
- * unless that is NULL. False: it is no domain name; the error was printed, and the exit code is
- * EXIT_USAGE. */
+/* Parses the argument at index `place` as a zone name. Writes it to `out` in lower case without
+ * the trailing dot, and to `name` unless NULL. If the name is invalid, prints an error and
+ * returns false; the caller should exit with EXIT_USAGE. */
 bool hm_dns_command_zone(struct hm_cli *cli, size_t place, char out[HM_DOMAIN_MAX + 1],
                          struct hm_dns_name *name);
-/* Asks a dns node for something to be done with the zone that the first argument names, which is in
- * `zone` then. Returns the exit code. */
+/* Sends request `number` to a DNS node for the zone in the first argument, and stores the zone
+ * name in `zone`. Returns the exit code. */
 int hm_dns_command_ask(struct hm_cli *cli, uint32_t number, struct hm_dns_forget_ask ask,
                        char zone[HM_DOMAIN_MAX + 1], struct hm_cli_answer *answer);
-/* Asks a dns node for the records that people added to a zone, and calls `each` for every name, in
- * order. Returns the exit code. */
+/* Fetches the static records of a zone from a DNS node, and calls `each` for every name in
+ * sorted order. Returns the exit code. */
 int hm_dns_command_names(struct hm_cli *cli, const char *zone,
                          void (*each)(void *context, const struct hm_dns_list_name *name),
                          void *context);
 /* Warns that `count` records do not resolve behind a forwarder, because they leave the zone
  * (hm_dns_own_leaves_zone). Prints nothing if `count` is 0. */
 void hm_dns_command_warn_of_forwarders(struct hm_cli *cli, const char *zone, size_t count);
-/* Prints which added records are not answered at present, and why. Returns the exit code. */
+/* Prints the static records that are currently not served, with reasons. Returns the exit code. */
 int hm_dns_command_hidden(struct hm_cli *cli, const char *zone);
-/* Reads the key of a signed zone from the files PATH.key and PATH.private, in the form of
- * hm_dnssec_key_read; the caller must wipe it. Returns its size; 0: the error was printed, and
- * `code` is the exit code. */
+/* Reads a DNSSEC key from PATH.key and PATH.private into `out`, in the format of
+ * hm_dnssec_key_read. The caller must wipe `out`. Returns the size. On failure, prints an error,
+ * sets `code` to the exit code and returns 0. */
 size_t hm_dns_command_signing_key(struct hm_cli *cli, const char *path,
                                   uint8_t out[HM_DNSSEC_SECRET_BYTES_MAX], int *code);
 /* Gets a TSIG key with its secret, which the caller must wipe. Returns the exit code. */
 int hm_dns_command_key(struct hm_cli *cli, const char *word, struct hm_dns_tsig_key *out);
 
-/* Asks a dns node what it answers for a name, and why, as GET /dns/why does; the caller frees
- * `told`. Returns the exit code. */
+/* Fetches a DNS node's answer for a name with an explanation, like GET /dns/why. The caller
+ * frees `told`. Returns the exit code. */
 int hm_dns_command_explain(struct hm_cli *cli, const char *name, const char *type, json_t **told);
 
-/* Adds a value to the JSON output, and takes it over. */
+/* Adds a value to the JSON output, taking ownership of it. */
 void hm_dns_command_json(struct hm_cli *cli, const char *key, json_t *json);

@@ -1,5 +1,5 @@
-/* `hivemind dns ds` and `dns rollover`: show and replace the keys of signed zones. They run in the
- * command line, and send requests to a dns node (replace_signing_keys.c). */
+/* `hivemind dns ds` and `dns rollover`: show and replace DNSSEC keys by sending requests to a
+ * DNS node (replace_signing_keys.c). */
 #include "dns_processor/commands/commands.h"
 
 #include "dns_processor/dnssec/rollover_stages.h"
@@ -22,7 +22,7 @@ static int ask_keys(struct hm_cli *cli, const struct hm_dnssec_take *wanted,
 {
     HM_LOCAL(hm_buf, ask);
     struct hm_cli_answer answer;
-    hm_buf_reserve(&ask, 2 * HM_DNS_NAME_TEXT_BYTES); /* no copy of a secret is left */
+    hm_buf_reserve(&ask, 2 * HM_DNS_NAME_TEXT_BYTES); /* avoid a realloc that copies the secret */
     if (wanted->ask.wish == HM_DNSSEC_TAKE) {
         hm_dnssec_take_write(wanted, &ask);
     } else {
@@ -124,7 +124,7 @@ const struct hm_cli_command hm_dns_command_ds = {
 
 /* ---- roll ---- */
 
-/* True if the parent zone has the DS record, according to this machine's resolver. */
+/* Returns true if the parent zone has the DS record, according to this machine's resolver. */
 static bool parent_has(const char *zone, const uint8_t ds[HM_DNSSEC_DS_BYTES])
 {
     uint8_t reply[NS_MAXMSG];
@@ -146,7 +146,7 @@ static bool parent_has(const char *zone, const uint8_t ds[HM_DNSSEC_DS_BYTES])
     return false;
 }
 
-/* "2026-12-22 03:00", in UTC. */
+/* Formats a time as "2026-12-22 03:00 UTC". */
 static const char *print_time(uint32_t time, char text[32])
 {
     time_t seconds = (time_t)time;
@@ -219,7 +219,7 @@ static int forget_keys(struct hm_cli *cli, const char *zone, struct hm_dnssec_st
     return code;
 }
 
-/* Signs the zone with the key in a file of another server. */
+/* Imports the zone's signing key from another server's key file. */
 static int take_key(struct hm_cli *cli, const char *zone, struct hm_dnssec_state *state)
 {
     uint8_t secret[HM_DNSSEC_SECRET_BYTES_MAX];

@@ -5,7 +5,7 @@
 #include "dns_processor/records/record_print.h"
 #include "dns_processor/wire/record_types.h"
 
-#define TRIES_MAX 10 /* limit for starting again because the zone has changed */
+#define TRIES_MAX 10 /* limit on restarts caused by concurrent zone changes */
 
 /* The received records, page after page. */
 struct zone {
@@ -31,7 +31,7 @@ static bool get_record(struct hm_reader *in, struct record *out)
     return !in->bad && out->name.size > 0;
 }
 
-/* Adds a page. False: it is invalid. */
+/* Adds a page. Returns false if it is invalid. */
 static bool take_page(struct zone *zone, struct hm_bytes page)
 {
     struct hm_reader in = hm_reader_of(page);

@@ -1,5 +1,6 @@
-/* `hivemind dns import`: copies the records of another server's zone to a zone of the cluster. The
- * command reads the zone, and sends the changes of each name to a dns node (import_requests.c). */
+/* `hivemind dns import`: copies the records of another server's zone to a zone of the cluster.
+ * The command reads the zone, and sends the changes of each name to a DNS node
+ * (import_requests.c). */
 #include "core/base/memory.h"
 #include "core/base/words.h"
 #include "dns_processor/axfr/axfr_over_tcp.h"
@@ -14,7 +15,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WRITE_BYTES_MAX (512u << 10) /* size of the records of one write */
+#define WRITE_BYTES_MAX (512u << 10) /* maximum record bytes per request */
 
 enum { DRY_RUN = 'n', REPLACE = 256, TSIG, SERVERS };
 
@@ -27,16 +28,16 @@ struct import {
     struct hm_cli *cli;
     char zone[HM_DOMAIN_MAX + 1];
     struct hm_arena arena;
-    struct hm_dns_content content; /* of the file */
-    struct names there;            /* names that have added records already, sorted */
-    struct names after;            /* all names with their records after it, in order */
+    struct hm_dns_content content; /* records from the source */
+    struct names there;            /* names that already have static records, sorted */
+    struct names after;            /* all names after the import, sorted */
     struct names removals;
     struct names changes;
     size_t unchanged;
     size_t configured;    /* number of names with records from a configuration */
     size_t name_count;    /* number of names with records after the import */
-    size_t cut_count;     /* number of these with NS records */
-    struct hm_buf hidden; /* lines about records that would be hidden */
+    size_t cut_count;     /* number of those names with NS records */
+    struct hm_buf hidden; /* one line per record that would not be served */
     uint64_t index;       /* index of the last commit */
 };
 
@@ -61,8 +62,8 @@ static void take_name(void *context, const struct hm_dns_list_name *name)
     }
 }
 
-/* Merges the present records of a name with those of the file. False: they are not allowed
- * together. */
+/* Merges the existing records of a name with the imported records. Returns false if they
+ * conflict. */
 static bool merge(const struct hm_dns_list_name *there, const struct hm_dns_list_name *more,
                   struct hm_buf *out)
 {
@@ -93,8 +94,8 @@ static void count(struct import *import, struct hm_bytes name, struct hm_bytes r
     import->cut_count += hm_dns_own_has(records, HM_DNS_NS);
 }
 
-/* Adds the change for a name of the file; `there` has its present records, or is NULL. False: the
- * change is not allowed. */
+/* Adds the change for an imported name. `there` has its existing records, or is NULL. Returns
+ * false on a conflict. */
 static bool change_name(struct import *import, const struct hm_dns_list_name *there,
                         const struct hm_dns_list_name *name)
 {
@@ -130,7 +131,7 @@ static void leave_name(struct import *import, const struct hm_dns_list_name *the
     }
 }
 
-/* Compares the present names with those of the file; both lists are sorted. */
+/* Compares the existing names with the imported names. Both lists are sorted. */
 static int find_changes(struct import *import)
 {
     const struct names *there = &import->there;
@@ -168,9 +169,10 @@ static int find_changes(struct import *import)
     return EXIT_OK;
 }
 
-/* ---- asking ---- */
+/* ---- requests ---- */
 
-/* Sends as many changes as fit into one write, from `*from` on, and advances it. */
+/* Sends as many changes as fit in one request, starting at `*from`, and advances `*from`. With
+ * `checks`, the node only validates them. */
 static int ask_some(struct import *import, const struct names *changes, size_t *from, bool checks)
 {
     struct hm_dns_import_ask ask = {.zone = hm_bytes_of_text(import->zone),
@@ -205,9 +207,9 @@ static int ask_all(struct import *import, const struct names *changes, bool chec
     return code;
 }
 
-/* Checks all changes before making the first one. Removals come last, so that an import that fails
- * halfway has taken no name away; in a full zone each comes just before the name that needs its
- * room. */
+/* Validates all changes before applying any. Removals come last, so that an interrupted import
+ * has not deleted any name. If the zone is at its name limit, each removal comes just before the
+ * addition that needs the space. */
 static int change_zone(struct import *import)
 {
     const struct names *removals = &import->removals;
@@ -232,8 +234,7 @@ static int change_zone(struct import *import)
     return code;
 }
 
-/* Raises the serial, so that secondaries which know the zone from the other server accept the new
- * one. */
+/* Raises the serial above the source's serial, so that existing secondaries accept the new zone. */
 static bool raise_serial(struct import *import)
 {
     struct hm_dns_serial_ask ask = {.zone = hm_bytes_of_text(import->zone),
@@ -247,7 +248,7 @@ static bool raise_serial(struct import *import)
                       &answer) == EXIT_OK;
 }
 
-/* ---- what other records take away ---- */
+/* ---- occluded records ---- */
 
 static bool find_after(void *context, const char *name, struct hm_arena *arena,
                        struct hm_dns_own *out)
@@ -259,7 +260,8 @@ static bool find_after(void *context, const char *name, struct hm_arena *arena,
     return found && hm_dns_own_read(found->records, arena, out);
 }
 
-/* Asked of addresses below a delegation alone, and of these zones have few. */
+/* Returns true if `name` is the target of an NS record. A linear scan suffices: this is called
+ * only for addresses below a delegation, which are rare. */
 static bool is_server(void *context, const struct hm_dns_name *name)
 {
     const struct import *import = context;
@@ -279,7 +281,8 @@ static bool is_server(void *context, const struct hm_dns_name *name)
     return found;
 }
 
-/* Adds a line, unless the dns node has told the same: it knows only what is committed. */
+/* Adds a line unless the DNS node, which checks only against committed records, already reported
+ * it. */
 static void add_hidden(struct import *import, struct hm_buf *line)
 {
     struct hm_buf *hidden = &import->hidden;
@@ -289,8 +292,8 @@ static void add_hidden(struct import *import, struct hm_buf *line)
     }
 }
 
-/* Asks of each name with NS records whether these give way to the cluster, and leaves such out of
- * `after`. */
+/* Checks with the DNS node whether generated records override each delegation, and removes
+ * overridden NS records from `after`. */
 static int leave_out_hidden_cuts(struct import *import)
 {
     int code = EXIT_OK;
@@ -319,7 +322,7 @@ static int leave_out_hidden_cuts(struct import *import)
     return code;
 }
 
-/* Finds records that are never answered, since others give their name to other servers. */
+/* Reports records that are never served because a delegation occludes them. */
 static int find_occluded(struct import *import, const struct hm_dns_list_name *names, size_t count)
 {
     const struct hm_dns_zone_records records = {import, find_after, is_server};
@@ -416,7 +419,7 @@ static void say_hidden(struct import *import, bool json)
     struct hm_bytes before = {0};
     for (; hm_text_line(&rest, &line); before = line) {
         if (hm_bytes_equal(line, before)) {
-            continue; /* it is about the whole zone */
+            continue; /* a zone-wide message repeats for each name */
         }
         hm_cli_say(import->cli, "Not served: %.*s", HM_TEXT(line));
         if (json) {
@@ -531,7 +534,8 @@ static void end_import(struct import *import)
     hm_arena_fini(&import->arena);
 }
 
-/* Names the added records that give way to those of the zone's configuration at the same name. */
+/* Reports static records that are overridden by records for the same name in the zone's
+ * configuration. */
 static void add_replaced(struct import *import, const struct hm_dns_list_name *added,
                          struct hm_bytes configured)
 {
@@ -556,8 +560,8 @@ static void add_replaced(struct import *import, const struct hm_dns_list_name *a
     }
 }
 
-/* Takes a name, also one with records from a configuration, which comes after the same without.
- * Addresses of a federation come before all else at their name. */
+/* Collects a name, including names with records from the configuration, which arrive directly
+ * after the same name's other static records. Skips GIP addresses, which are never overridden. */
 static void take_any_name(void *context, const struct hm_dns_list_name *name)
 {
     struct import *import = context;

@@ -1,5 +1,5 @@
-/* `hivemind dns key`: manages TSIG keys through a dns node (tsig_key_requests.c). Secrets are read
- * from files, because other users can see the arguments of a program. */
+/* `hivemind dns key`: manages TSIG keys through a DNS node (tsig_key_requests.c). Secrets are
+ * read from files, because other users can see the arguments of a program. */
 #include "core/base/memory.h"
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/wire/messages.h"
@@ -17,8 +17,8 @@
 
 enum { KEY_ALGORITHM = 'a', KEY_SECRET = 's', KEY_FOR = 'f', KEY_FORCE = 'r' };
 
-/* Reads an argument as the name of a key: a domain name in lower case, without the final dot.
- * False: it is none, which was printed. */
+/* Parses an argument as a key name: a domain name, written to `out` in lower case without the
+ * trailing dot. Prints an error and returns false if the name is invalid. */
 static bool read_name(struct hm_cli *cli, const char *word, char out[HM_DNS_NAME_TEXT_BYTES])
 {
     struct hm_dns_name name;
@@ -37,7 +37,8 @@ static int ask_node(struct hm_cli *cli, struct hm_dns_key_ask *ask, struct hm_cl
     uint32_t timeout_ms = hm_cli_timeout_ms(cli);
     bool changes = ask->action == HM_DNS_KEY_ADD || ask->action == HM_DNS_KEY_REMOVE;
     ask->timeout_ms = timeout_ms;
-    hm_buf_reserve(&body, FILE_BYTES_MAX + HM_DNS_NAME_TEXT_BYTES); /* no copy is left */
+    hm_buf_reserve(&body,
+                   FILE_BYTES_MAX + HM_DNS_NAME_TEXT_BYTES); /* avoid stray copies of the secret */
     hm_dns_key_ask_write(ask, &body);
     int code =
         hm_cli_ask(cli, HM_DNS_ASK_KEY, body.data, body.size, changes ? timeout_ms : 0, answer);
@@ -65,7 +66,7 @@ static size_t read_secret(struct hm_cli *cli, const char *path, uint8_t out[HM_D
     size_t got = 0;
     FILE *file = strcmp(path, "-") == 0 ? stdin : fopen(path, "re");
     if (file) {
-        setvbuf(file, NULL, _IONBF, 0); /* no copy is left */
+        setvbuf(file, NULL, _IONBF, 0); /* avoid stray copies of the secret */
         got = fread(text, 1, sizeof text, file);
     }
     if (!file || ferror(file)) {
@@ -229,7 +230,7 @@ const struct hm_cli_command hm_dns_command_key_list = {
     .run = run_list,
 };
 
-/* How other servers write a key in their configuration: lines with name, algorithm and secret. */
+/* Key syntax in the configuration files of other DNS servers. */
 static const struct {
     const char *server;
     const char *first; /* or NULL */

@@ -1,5 +1,4 @@
-/* `hivemind dns query`: shows what a dns node answers for a name, and why. Runs in the command
- * line. */
+/* `hivemind dns query`: shows and explains a DNS node's answer for a name. */
 #include "core/base/json_text.h"
 #include "dns_processor/commands/commands.h"
 
@@ -32,12 +31,13 @@ static void tell_records(struct hm_cli *cli, const json_t *answer)
     }
 }
 
-/* Tells by which tags the zone shows services and hosts; appends that to `out` for people. */
+/* Adds the zone's tag filter to the JSON output, and appends a human-readable description to
+ * `out`. */
 static void tell_shown(struct hm_cli *cli, const json_t *answer, struct hm_buf *out)
 {
     const json_t *tags = json_object_get(answer, "shown_tags");
     if (!json_is_array(tags)) {
-        return; /* all */
+        return; /* no filter */
     }
     hm_dns_command_json(cli, "shown_tags", json_incref(json_object_get(answer, "shown_tags")));
     for (size_t i = 0; i < json_array_size(tags); i++) {

@@ -1,5 +1,5 @@
-/* `hivemind dns add`, `remove` and `list`: manage the added records of a zone through a dns node
- * (record_requests.c). The text of records is parsed and formatted here, in the command line. */
+/* `hivemind dns add`, `set`, `remove` and `list`: manage the static records of a zone through a
+ * DNS node (record_requests.c). The CLI parses and formats the record text. */
 #include "core/base/json_text.h"
 #include "core/wire/field_codec.h"
 #include "dns_processor/commands/commands.h"
@@ -13,7 +13,7 @@
 
 /* ---- add and remove ---- */
 
-/* Fills in type and data from the words from `place` on, of which there may be none. */
+/* Parses the optional TYPE and DATA arguments, starting at index `place`. */
 static enum hm_status read_record(struct hm_cli *cli, const char *zone, size_t place,
                                   struct hm_dns_edit_ask *ask, struct hm_buf *rdata,
                                   struct hm_buf *error)
@@ -34,8 +34,8 @@ static enum hm_status read_record(struct hm_cli *cli, const char *zone, size_t p
     return status;
 }
 
-/* Warns of a record that leads to a name of ours where nothing is: "10 192.0.2.25" of an MX record
- * is such a name, too. */
+/* Warns if a record's target is a nonexistent name in a cluster zone. This also catches an IP
+ * address used as a target, as in MX "10 192.0.2.25". */
 static void warn_of_nothing(struct hm_cli *cli, uint16_t type, struct hm_bytes rdata)
 {
     struct hm_dns_name name;

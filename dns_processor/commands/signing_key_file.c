@@ -1,5 +1,5 @@
-/* Reads the key of a signed zone from the two files in which BIND's tools keep it: NAME.key has the
- * DNSKEY record, and NAME.private the secret. */
+/* Reads a DNSSEC key in BIND's format: NAME.key contains the DNSKEY record, and NAME.private the
+ * private key. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "dns_processor/commands/commands.h"
@@ -12,9 +12,10 @@
 #include <string.h>
 
 #define FILE_BYTES_MAX 4096u
-#define FLAG_SEP       1u /* of the key that the parent zone's DS record refers to */
+#define FLAG_SEP       1u /* Secure Entry Point: the key that the DS record refers to */
 
-/* Reads a file as a text. False: the error was printed. */
+/* Reads the key file with extension `end` into a string. Prints an error and returns false on
+ * failure. */
 static bool read_file(struct hm_cli *cli, const char *path, const char *end,
                       char text[FILE_BYTES_MAX], int *code)
 {
@@ -28,7 +29,7 @@ static bool read_file(struct hm_cli *cli, const char *path, const char *end,
     snprintf(name, sizeof name, "%.*s%s", (int)size, path, end);
     FILE *file = fopen(name, "re");
     if (file) {
-        setvbuf(file, NULL, _IONBF, 0); /* no copy is left */
+        setvbuf(file, NULL, _IONBF, 0); /* avoid stray copies of the secret */
         text[fread(text, 1, FILE_BYTES_MAX - 1, file)] = '\0';
     }
     bool good = file && !ferror(file);

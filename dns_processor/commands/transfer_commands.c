@@ -1,9 +1,9 @@
-/* `hivemind dns transfer` and `notify`: transfers of zones that do not wait for their time
+/* `hivemind dns transfer` and `notify`: trigger a zone transfer or a NOTIFY immediately
  * (refresh_secondary_zones.h, send_notify.c). */
 #include "dns_processor/commands/commands.h"
 #include "dns_processor/wire/messages.h"
 
-/* Longer than a primary may be silent. */
+/* Exceeds the idle timeout for a primary. */
 #define WAIT_MS 15000u
 
 static int ask_about(struct hm_cli *cli, uint32_t number, const char *says)

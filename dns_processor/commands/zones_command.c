@@ -1,5 +1,5 @@
-/* The group `hivemind dns`, with `zones` and `forget`. Runs in the command line, and sends requests
- * to a dns node (zone_requests.c). */
+/* The `hivemind dns` command group and its subcommands `zones` and `forget`, which send requests
+ * to a DNS node (zone_requests.c). */
 #include "core/base/json_text.h"
 #include "core/base/words.h"
 #include "dns_processor/commands/commands.h"
@@ -43,7 +43,7 @@ static int compare_states(const void *a, const void *b)
     return order;
 }
 
-/* Gets the states of the transfers of all zones, in their order. Returns the exit code. */
+/* Fetches the transfer status of all zones, sorted by zone and node. Returns the exit code. */
 static int ask_transfers(struct hm_cli *cli, json_t **transfers)
 {
     struct hm_cli_answer answer;
@@ -92,8 +92,8 @@ static void table_transfers(struct hm_cli *cli, const json_t *transfers)
     }
 }
 
-/* True if an entry is about this zone. An entry about a node, such as that it did not answer,
- * belongs to all zones that the node serves. */
+/* Returns true if a status entry applies to this zone. An entry about a node, such as a timeout,
+ * applies to all zones that the node serves. */
 static bool is_of(const json_t *entry, const struct hm_dns_list_zone *zone)
 {
     const char *of = hm_json_text_at(entry, "of");
@@ -103,7 +103,7 @@ static bool is_of(const json_t *entry, const struct hm_dns_list_zone *zone)
                          strcasecmp(one->node.text, node) == 0) != NULL;
 }
 
-/* The entries about a zone; NULL: there are none. */
+/* Returns a new array of the status entries for a zone, or NULL if there are none. */
 static json_t *transfers_of(const struct hm_dns_list_zone *zone, const json_t *transfers)
 {
     json_auto_t *all = json_array();
@@ -121,7 +121,8 @@ static json_t *transfers_of(const struct hm_dns_list_zone *zone, const json_t *t
 
 /* ---- the command ---- */
 
-/* Asks for what is in the zones after this one. NULL: the dns node does not tell. */
+/* Fetches the serial, name count and age of the zones on the page that `ask` selects. Returns
+ * NULL if the request fails. */
 static json_t *ask_content(struct hm_cli *cli, const struct hm_buf *ask)
 {
     struct hm_cli_answer answer;

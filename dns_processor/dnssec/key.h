@@ -5,7 +5,7 @@
 
 #include "dns_processor/wire/name.h"
 
-enum hm_dnssec_algorithm { /* numbers of DNSKEY records */
+enum hm_dnssec_algorithm { /* values of the DNSKEY algorithm field */
                            HM_DNSSEC_ECDSAP256SHA256 = 13,
                            HM_DNSSEC_ED25519 = 15,
 };
@@ -21,24 +21,26 @@ struct hm_dnssec_key {
     uint16_t tag;         /* key tag, which signatures contain (RFC 4034, appendix B) */
     uint16_t dnskey_size; /* size of `dnskey` */
     uint8_t dnskey[HM_DNSSEC_PUBLIC_AT + HM_DNSSEC_PUBLIC_BYTES_MAX];
-    /* In the form that the library of the algorithm expects. */
+    /* Private key, in the format of the algorithm's library. */
     uint8_t secret[HM_DNSSEC_SEED_BYTES + 32u];
 };
 
-/* Finds an algorithm by its name in the settings; 0: the name is unknown. */
+/* Returns the algorithm with this name in the settings, or 0 if the name is unknown. */
 enum hm_dnssec_algorithm hm_dnssec_algorithm_find(struct hm_bytes name);
-/* Size of a public key, which is different for each algorithm. */
+/* Returns the size of the algorithm's public key in bytes. */
 uint32_t hm_dnssec_public_size(enum hm_dnssec_algorithm algorithm);
 
-/* Creates a secret, and returns its size. 0: the library for the algorithm is missing (p256.h). */
+/* Generates a private key and returns its size. Returns 0 if the algorithm's library is not
+ * installed (p256.h). */
 size_t hm_dnssec_secret_make(enum hm_dnssec_algorithm algorithm,
                              uint8_t out[HM_DNSSEC_SECRET_BYTES_MAX]);
-/* Derives the key from a secret. False, with `out` unchanged: the secret is invalid, or the library
- * is missing. */
+/* Derives the key from a secret. Returns false and leaves `out` unchanged if the secret is
+ * invalid, or the library is missing. */
 HM_MUST_USE bool hm_dnssec_key_read(struct hm_bytes secret, struct hm_dnssec_key *out);
-/* The same for a secret from outside: also checks that its two halves belong together. */
+/* Like hm_dnssec_key_read, for an imported key: also checks that the private and public parts of
+ * a P-256 key match. */
 HM_MUST_USE bool hm_dnssec_key_take(struct hm_bytes secret, struct hm_dnssec_key *out);
-/* Makes a key without its secret, from the public key. */
+/* Initializes a key from its public part only. The key cannot sign. */
 void hm_dnssec_key_show(enum hm_dnssec_algorithm algorithm, const uint8_t *public_key,
                         struct hm_dnssec_key *out);
 

@@ -10,7 +10,7 @@
 
 #define HALF 32u /* size of one of the two numbers of a point or a signature */
 
-/* What is used of the library. */
+/* The GnuTLS symbols to load. */
 #define FUNCTIONS(F)                  \
     F(gnutls_privkey_init)            \
     F(gnutls_privkey_deinit)          \

@@ -1,6 +1,5 @@
-/* ECDSA with the curve P-256 and SHA-256 (RFC 6605), with the system's GnuTLS. The library is
- * loaded when such a key is first used, so that other servers neither need it nor pay for its
- * memory. */
+/* ECDSA with curve P-256 and SHA-256 (RFC 6605), using the system's GnuTLS. The library is
+ * loaded on first use, so servers without such keys neither depend on it nor spend memory on it. */
 #pragma once
 
 #include "core/base/bytes.h"
@@ -9,14 +8,14 @@
 #define HM_P256_SECRET_BYTES 32u
 #define HM_P256_PUBLIC_BYTES 64u /* coordinates x and y of the point */
 
-/* True if the library is installed. */
+/* Returns true if the library is installed. */
 bool hm_p256_is_there(void);
 
-/* Creates a key. False, with both arguments unchanged: the library is missing. */
+/* Creates a key. Returns false and leaves both arguments unchanged if the library is missing. */
 HM_MUST_USE bool hm_p256_make(uint8_t secret[HM_P256_SECRET_BYTES],
                               uint8_t public_key[HM_P256_PUBLIC_BYTES]);
 
-/* True if this is the public key of the secret. False also without the library. */
+/* Returns true if the private and public keys match. Returns false if the library is missing. */
 HM_MUST_USE bool hm_p256_is_pair(const uint8_t secret[HM_P256_SECRET_BYTES],
                                  const uint8_t public_key[HM_P256_PUBLIC_BYTES]);
 

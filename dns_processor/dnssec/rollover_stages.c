@@ -48,7 +48,7 @@ void hm_dnssec_state_write(const struct hm_dnssec_state *state, struct hm_buf *o
     }
 }
 
-/* Time at which the stage ends by itself; 0: it needs the operator. */
+/* Returns the time at which the stage ends automatically, or 0 if it requires operator action. */
 static uint32_t end_of_stage(const struct hm_dnssec_state *state)
 {
     return state->stage == HM_DNSSEC_PUBLISHED  ? state->since + HM_DNSSEC_PUBLISH_S
@@ -56,7 +56,7 @@ static uint32_t end_of_stage(const struct hm_dnssec_state *state)
                                                 : 0;
 }
 
-/* True if a time is further in the future than the clocks of two nodes can differ. */
+/* Returns true if a timestamp of the state is further in the future than clock skew can explain. */
 static bool is_ahead(const struct hm_dnssec_state *state, uint32_t now)
 {
     return hm_max(state->time, state->since) > now + HM_DNSSEC_DAY_S / 2;

@@ -1,10 +1,9 @@
-/* Signs sets of records (RRSIG; RFC 4034, section 3).
+/* Signs RRsets (RRSIG; RFC 4034, section 3).
  *
- * A signature depends only on the records, the key and the zone's signing time, so all dns nodes
- * make the same ones. It is valid from a day before it was made, for clocks that are late, and for
- * three weeks. It is replaced a week after it was made, at a different time for each set, so that
- * not all signatures of a zone change at once. So answers stay valid for two weeks if the cluster
- * cannot commit anything. */
+ * A signature depends only on the records, the key and the zone's signing time, so all DNS nodes
+ * produce identical signatures. A signature is valid from one day before its creation, to allow
+ * for clock skew, until three weeks after. It is renewed after one week, at a different time for
+ * each RRset to spread the load. Answers therefore stay valid for two weeks without a quorum. */
 #pragma once
 
 #include "dns_processor/dnssec/key.h"
@@ -12,8 +11,8 @@
 
 #define HM_DNSSEC_DAY_S 86400u
 
-/* Start of validity of a set's signature, if the zone's signing time is `time`. All times are Unix
- * seconds. */
+/* Returns the inception time of an RRset's signature for the zone signing time `time`. All times
+ * are Unix seconds. */
 uint32_t hm_dnssec_inception(struct hm_bytes owner, uint16_t type, uint32_t time);
 
 /* Validity at `now` of the signatures of a zone with this signing time. */
@@ -34,7 +33,7 @@ void hm_dnssec_sign_answer(const struct hm_dnssec_key *key, const struct hm_dns_
                            struct hm_bytes owner, const struct hm_dns_image_set *set, uint32_t time,
                            struct hm_buf *out);
 
-/* The type that an RRSIG record covers, from its data. */
+/* Returns the Type Covered field of RRSIG RDATA. */
 static inline uint16_t hm_dnssec_covered(struct hm_bytes rrsig)
 {
     return (uint16_t)(rrsig.data[0] << 8 | rrsig.data[1]);

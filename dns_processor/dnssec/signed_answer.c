@@ -1,4 +1,4 @@
-/* The rules for names are those of server/answer_query.c, which says why they are written twice. */
+/* The name resolution rules mirror server/answer_query.c, which explains the duplication. */
 #include "dns_processor/dnssec/signed_answer.h"
 
 #include "core/base/assert.h"
@@ -6,45 +6,45 @@
 
 #include <string.h>
 
-#define NXNAME     128 /* a type that only occurs in NSEC records, for names that do not exist */
+#define NXNAME     128 /* NSEC bitmap type that marks a nonexistent name (RFC 9824) */
 #define PROOFS_MAX (HM_DNS_LINKS_MAX + 5)
 #define HASHES_MAX (2 * PROOFS_MAX) /* limit for the names that one answer hashes (NSEC3) */
 /* Number of previous targets that are compared, to add the addresses of a target only once. */
 #define TARGETS_COMPARED 16
 
-/* An answer while it is written. */
+/* State of a response under construction. */
 struct answering {
     struct hm_dns_reply *reply;
     const struct hm_dns_query *query;
     const struct hm_dns_image *zone;
     struct hm_bytes apex;
     uint32_t rotation;
-    /* The name that is looked up: that of the question, or the target of a CNAME. */
+    /* The name being resolved: the query name, or the target of a CNAME. */
     struct hm_bytes name;
     size_t followed_count;
     size_t proof_count;
     size_t hash_count;
-    struct hm_nsec3_hashes *hashes; /* of this thread */
-    /* For compact denial; otherwise NULL. Signs an NSEC record with the types `bitmap` at `name`,
-     * and records from wildcards. */
+    struct hm_nsec3_hashes *hashes; /* per-thread cache */
+    /* Set only for compact denial, which signs wildcard expansions and an NSEC record for `name`
+     * online. `denial` is the type bitmap of that NSEC record. */
     const struct hm_dnssec_online *online;
     struct hm_bytes denial;
-    bool exhausted; /* the limit for signatures during queries is reached */
-    /* The last records, if they lead to names whose addresses are told, too. */
+    bool exhausted; /* online signing failed, usually because of the rate limit */
+    /* The last RRset answered. Addresses of its targets go into the additional section. */
     const struct hm_dns_image_set *leads;
-    const struct hm_dns_image_name *cut; /* of a referral; otherwise NULL */
-    /* The members below are not initialized, which would cost more than most answers. */
+    const struct hm_dns_image_name *cut; /* the delegation, for a referral; otherwise NULL */
+    /* The arrays below are left uninitialized: clearing them would cost more than most answers. */
     /* The names that were looked up so far, to detect loops. */
     struct hm_bytes followed[HM_DNS_LINKS_MAX];
-    /* Names whose NSEC or NSEC3 records prove the answer. They belong into the authority section,
-     * which comes last. */
+    /* Owners of the NSEC or NSEC3 records for the authority section, which is written after the
+     * answer section. */
     const struct hm_dns_image_name *proofs[PROOFS_MAX];
 };
 
 /* ---- records ---- */
 
-/* Appends a record. All owner names end in the zone's name, as the question does, so this part is a
- * compression pointer. */
+/* Appends a record. Every owner name ends in the zone name, so that suffix is a compression
+ * pointer into the question. */
 static void append_record(struct answering *answering, struct hm_bytes owner, uint16_t type,
                           uint32_t ttl, struct hm_bytes rdata, uint16_t *count)
 {
@@ -81,7 +81,8 @@ static void append_signatures(struct answering *answering, const struct hm_dns_i
     }
 }
 
-/* Signs a set during the query, and appends it. */
+/* Signs an RRset online and appends the RRSIG record. Sets `exhausted` instead if the rate limit
+ * is reached. */
 static void append_made(struct answering *answering, struct hm_bytes owner,
                         const struct hm_dns_image_set *set, uint16_t *count)
 {
@@ -102,8 +103,7 @@ static void append_made(struct answering *answering, struct hm_bytes owner,
     append_record(answering, owner, HM_DNS_RRSIG, set->ttl, hm_buf_view(&signature), count);
 }
 
-/* Appends a set with the owner name `owner`, which differs from its own name if it comes from a
- * wildcard. */
+/* Appends an RRset and its signatures. `owner` differs from `name` for a wildcard expansion. */
 static void append_set(struct answering *answering, const struct hm_dns_image_name *name,
                        struct hm_bytes owner, const struct hm_dns_image_set *set, uint16_t *count)
 {
@@ -129,14 +129,14 @@ static void append_soa(struct answering *answering, bool negative, uint16_t *cou
     append_signatures(answering, apex, answering->apex, HM_DNS_SOA, ttl, count);
 }
 
-/* ---- proofs ---- */
+/* ---- denial of existence ---- */
 
 /* Type bitmaps: RRSIG and NSEC; and the same with NXNAME, which says that the name does not
  * exist. */
 static const uint8_t no_types[] = {0, 6, 0, 0, 0, 0, 0, 3};
 static const uint8_t no_name[] = {0, 17, 0, 0, 0, 0, 0, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0x80};
 
-/* The type bitmap of a name, from its NSEC record. */
+/* Returns the type bitmap from a name's NSEC record. */
 static struct hm_bytes types_of(const struct hm_dns_image_name *name)
 {
     const struct hm_dns_image_set *nsec = hm_dns_image_find_set(name, HM_DNS_NSEC);
@@ -193,7 +193,7 @@ static void prove_by_nsec(struct answering *answering, struct hm_bytes name,
     if (!hm_dns_image_find_set(at, HM_DNS_NSEC)) {
         at = hm_dns_image_previous(answering->zone, name);
     }
-    if (at && !hm_dns_image_find_set(at, HM_DNS_NSEC)) { /* what is above it has the record */
+    if (at && !hm_dns_image_find_set(at, HM_DNS_NSEC)) { /* occluded: use the delegation or DNAME */
         struct hm_dns_image_found found;
         hm_dns_image_look_up(answering->zone, at->name, &found);
         at = found.cut ? found.cut : hm_dns_image_find(answering->zone, found.encloser);
@@ -215,10 +215,10 @@ static const struct hm_dns_image_name *find_hashed(struct answering *answering,
                : NULL;
 }
 
-/* Adds the proof for a name that exists: which types it has. With opt-out, names that only lead to
- * delegations without DS records may have no NSEC3 record. The proof is then the closest provable
- * encloser (RFC 5155, section 7.2.4): the longest name above with an NSEC3 record, and the record
- * that covers the name one label longer. Returns the name whose NSEC3 record was found. */
+/* Adds the proof of which types an existing name has. With NSEC3 opt-out, an insecure delegation
+ * or an empty non-terminal above it may have no NSEC3 record. The proof is then the closest
+ * provable encloser (RFC 5155, section 7.2.4) and the record that covers the next closer name.
+ * Returns the name whose NSEC3 record was found. */
 static struct hm_bytes prove_existing(struct answering *answering, struct hm_bytes name,
                                       const struct hm_dns_image_name *at)
 {
@@ -243,8 +243,8 @@ static struct hm_bytes prove_existing(struct answering *answering, struct hm_byt
     return name;
 }
 
-/* Adds the proof that `name` does not exist; `above` is its closest encloser. With NSEC3 records it
- * is that for the name one label longer than `above` (the "next closer" name). */
+/* Adds the proof that `name` does not exist. `above` is its closest encloser. With NSEC3, the
+ * proof covers the next closer name, which is one label longer than `above`. */
 static void prove_missing(struct answering *answering, struct hm_bytes name, struct hm_bytes above)
 {
     struct hm_bytes parameters = hm_nsec3_parameters(answering->zone);
@@ -267,8 +267,8 @@ static struct hm_bytes put_wildcard(struct hm_bytes above, uint8_t wire[HM_DNS_N
     return (struct hm_bytes){wire, above.size + 2};
 }
 
-/* Adds the proof that no wildcard answers, after prove_missing: there is none below `above`, or it
- * does not have the type. `at` is the wildcard's entry or NULL. */
+/* Adds the proof that the wildcard below `above` does not exist or lacks the queried type. Call
+ * after prove_missing. `at` is the wildcard's entry, or NULL. */
 static void prove_wildcard(struct answering *answering, struct hm_bytes above,
                            const struct hm_dns_image_name *at)
 {
@@ -295,13 +295,13 @@ static void append_proofs(struct answering *answering)
 
 /* ---- names ---- */
 
-/* Who has the other zone, and whether that is signed. */
+/* Writes a referral: the NS records, and the DS records or proof of their absence. */
 static void refer(struct answering *answering, const struct hm_dns_image_name *cut)
 {
     struct hm_dns_reply *reply = answering->reply;
     const struct hm_dns_image_set *ds =
         answering->query->dnssec_ok ? hm_dns_image_find_set(cut, HM_DNS_DS) : NULL;
-    reply->authoritative = reply->answer_count > 0; /* as is the CNAME record that leads here */
+    reply->authoritative = reply->answer_count > 0; /* AA refers to a preceding CNAME */
     answering->leads = hm_dns_image_find_set(cut, HM_DNS_NS);
     answering->cut = cut;
     append_set(answering, cut, cut->name, answering->leads, &reply->authority_count);
@@ -312,14 +312,15 @@ static void refer(struct answering *answering, const struct hm_dns_image_name *c
     }
 }
 
-/* The name in the data of a record that leads to it. */
+/* Returns the target name in the RDATA of record `i`. */
 static struct hm_bytes target_of(const struct hm_dns_image_set *leads, uint32_t i, uint16_t offset)
 {
     return (struct hm_bytes){leads->rdata[i].data + offset, leads->rdata[i].size - offset};
 }
 
-/* Appends the addresses that the zone has of the names to which the answer leads. Those of servers
- * are needed where they are within what they serve (RFC 9471); others only save a question. */
+/* Appends the in-zone addresses of the answer's targets to the additional section. In-domain
+ * glue is required (RFC 9471) and causes truncation if it does not fit; other addresses are
+ * optional. */
 static void append_addresses(struct answering *answering)
 {
     const struct hm_dns_image_set *leads = answering->leads;
@@ -348,12 +349,12 @@ static void append_addresses(struct answering *answering)
     }
 }
 
-/* ---- the look-up ---- */
+/* ---- lookup ---- */
 
 enum next { DONE, MISSING, NO_DATA, FOLLOW };
 
-/* Continues with the target of a CNAME record. DONE: it is outside the zone, or the chain is a loop
- * or too long. */
+/* Continues with the target of a CNAME record. Returns DONE if the target is outside the zone,
+ * or the chain loops or is too long. */
 static enum next follow(struct answering *answering, struct hm_bytes target)
 {
     bool ends = answering->reply->truncated || answering->followed_count == HM_DNS_LINKS_MAX ||
@@ -369,8 +370,8 @@ static enum next follow(struct answering *answering, struct hm_bytes target)
     return FOLLOW;
 }
 
-/* Answers with the records of `name`, which is the looked-up name or the wildcard for it. FOLLOW:
- * there is a CNAME record, and `answering->name` is its target now. */
+/* Answers with the records of `name`, which is the name being resolved or its wildcard. Returns
+ * FOLLOW after a CNAME record, with `answering->name` set to the target. */
 static enum next answer_from(struct answering *answering, const struct hm_dns_image_name *name)
 {
     uint16_t type = answering->query->type;
@@ -395,8 +396,8 @@ static enum next answer_from(struct answering *answering, const struct hm_dns_im
     return set ? DONE : follow(answering, cname->rdata[0]);
 }
 
-/* Appends a DNAME record, unless an earlier name has led to it, and the CNAME record that is
- * derived from it, which has no signature (RFC 6672, section 5.3.1). */
+/* Appends a DNAME record, unless the chain has already used it, and the synthesized CNAME
+ * record, which is unsigned (RFC 6672, section 5.3.1). */
 static enum next answer_dname(struct answering *answering, const struct hm_dns_image_name *above,
                               const struct hm_dns_image_set *dname, enum hm_dns_rcode *rcode)
 {
@@ -421,7 +422,7 @@ static enum next answer_dname(struct answering *answering, const struct hm_dns_i
     if (reply->truncated || answering->query->type == HM_DNS_CNAME) {
         return DONE;
     }
-    next.data = reply->data + reply->size - next.size; /* the end of the record */
+    next.data = reply->data + reply->size - next.size; /* the RDATA just written */
     return follow(answering, next);
 }
 
@@ -478,7 +479,7 @@ static enum next answer_name(struct answering *answering, const struct hm_dns_im
     return next;
 }
 
-/* Answers any question. `found` is the result of the search for its name. */
+/* Handles the general case. `found` is the lookup result for the query name. */
 static enum hm_dns_rcode answer_fully(struct hm_dns_reply *reply, const struct hm_dns_query *query,
                                       const struct hm_dns_image *zone, uint32_t rotation,
                                       struct hm_nsec3_hashes *hashes,
@@ -521,13 +522,13 @@ static enum hm_dns_rcode answer_fully(struct hm_dns_reply *reply, const struct h
         reply->truncated = !online->tcp;
         return online->tcp ? HM_DNS_SERVFAIL : HM_DNS_NOERROR;
     }
-    /* With compact denial the name exists, and has an NSEC record. */
+    /* Compact denial answers NOERROR with an NSEC record instead of NXDOMAIN. */
     bool missing = next == MISSING && !answering.online;
     return missing ? HM_DNS_NXDOMAIN : rcode;
 }
 
-/* Finds the signatures of one type at a name, which are stored one behind the other. Returns their
- * count. */
+/* Finds the signatures that cover one type at a name, which are stored contiguously. Returns
+ * their count. */
 static uint32_t find_signatures(const struct hm_dns_image_name *name, uint16_t type,
                                 struct hm_bytes *records)
 {
@@ -546,8 +547,8 @@ static uint32_t find_signatures(const struct hm_dns_image_name *name, uint16_t t
     return end - first;
 }
 
-/* Answers the usual question, for records that the name itself has: copies them from the image.
- * False, and nothing is written: there are none, or they do not fit. */
+/* Fast path for an exact match: copies the records from the image. Returns false and writes
+ * nothing if there is no match, or if the records need additional processing or do not fit. */
 static bool answer_directly(struct hm_dns_reply *reply, const struct hm_dns_query *query,
                             uint32_t rotation, const struct hm_dns_image_found *found)
 {

@@ -1,19 +1,19 @@
-/* Answers queries from the signed image of a zone, with signatures and proofs of absence (RFC 4035,
- * section 3.1). Records, NSEC chain and signatures come from one image, so they always match.
- * Queries without the DO bit get the records only. */
+/* Answers queries from a zone image, with signatures and denial of existence (RFC 4035, section
+ * 3.1). Records, NSEC chain and signatures come from the same image, so they are always
+ * consistent. Queries without the DO bit get only the records. */
 #pragma once
 
 #include "dns_processor/dnssec/nsec3.h"
 #include "dns_processor/dnssec/signed_zone.h"
 #include "dns_processor/wire/packet.h"
 
-/* Limits the signatures that are made during queries, in zones with compact denial. Each thread
- * makes at most HM_DNSSEC_ONLINE_MAX per second, which takes less than a tenth of its time, so that
- * queries for random names cannot overload the server. Beyond that UDP queries get a truncated
- * answer: the client repeats them over TCP, where addresses cannot be forged and another thread
- * answers. TCP queries beyond the limit get SERVFAIL. */
+/* Rate limit for online signing in zones with compact denial, in signatures per thread and
+ * second. It keeps signing below a tenth of the thread's time, so that queries for random names
+ * cannot overload the server. Above the limit, UDP queries get a truncated response, and clients
+ * retry over TCP, which cannot be spoofed and has a separate thread. TCP queries above the limit
+ * get SERVFAIL. */
 #define HM_DNSSEC_ONLINE_MAX 1500u
-struct hm_dnssec_allowance { /* each thread has its own */
+struct hm_dnssec_allowance { /* one per thread */
     uint64_t second;         /* second of the last signature */
     uint32_t count;          /* number of signatures in that second */
 };

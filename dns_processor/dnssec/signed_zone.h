@@ -1,6 +1,6 @@
-/* Signs the image of a zone: adds DNSKEY, CDS and CDNSKEY records at the apex, NSEC records, which
- * prove what does not exist, and signatures. The result depends only on image and keys, so it is
- * the same on every node. A changed name costs two or three signatures. */
+/* Signs a zone image: adds DNSKEY, CDS and CDNSKEY records at the apex, the NSEC chain and RRSIG
+ * records. The result depends only on the image and the signer, so it is identical on every
+ * node. A changed name costs two or three signatures. */
 #pragma once
 
 #include "dns_processor/dnssec/signatures.h"
@@ -13,18 +13,18 @@
 struct hm_dnssec_signer {
     struct hm_dnssec_key keys[HM_DNSSEC_KEYS_MAX];
     uint32_t key_count; /* at least 1; all keys sign the DNSKEY records */
-    bool lacks_second;  /* but this node has only the public part of keys[1] */
+    bool lacks_second;  /* this node has no private key for keys[1] */
     uint32_t active;    /* index of the key that signs all other records */
     /* Index of the key for the parent zone's DS record, which is in CDS and CDNSKEY. */
     uint32_t parent;
     uint32_t time; /* signing time, Unix seconds (signatures.h) */
-    /* Compact denial (RFC 9824): an NSEC record only lists the types of its own name, so that
-     * nobody can list the names of the zone. The proof for an absent name is signed during the
-     * query (signed_answer.h). */
+    /* Use compact denial of existence (RFC 9824): an NSEC record describes only its owner name,
+     * which prevents zone walking. Denials for missing names are signed online
+     * (signed_answer.h). */
     bool compact;
 };
 
-/* Hash of all fields; never 0. */
+/* Returns a nonzero hash of the signer's public keys and parameters. */
 uint64_t hm_dnssec_signer_hash(const struct hm_dnssec_signer *signer);
 
 /* Signs the image `plain`. Reuses valid signatures of `before`, the previous signed image (NULL:
@@ -35,10 +35,9 @@ struct hm_dns_image *hm_dnssec_sign_zone(const struct hm_dnssec_signer *signer,
                                          const struct hm_dns_image *plain_before,
                                          const struct hm_dns_image *before);
 
-/* Appends the next possible name after `name` in canonical order. False: there is none in that
- * zone, because names have a limited length. */
+/* Appends the immediate successor of `name` in canonical order, which is \000.NAME. Returns
+ * false if that name would be too long. */
 HM_MUST_USE bool hm_dnssec_put_successor(struct hm_bytes name, struct hm_buf *out);
 
-/* TTL of record `i`. For a signature it is the TTL of the records that it covers, not that of the
- * set. */
+/* Returns the TTL of record `i`. An RRSIG record has the TTL of the RRset that it covers. */
 uint32_t hm_dnssec_ttl(const struct hm_dns_image_set *set, uint32_t i);

@@ -1,5 +1,5 @@
-/* Filter `cookies`: DNS cookies (RFC 7873), by which clients prove that their address is not
- * forged. In the form of RFC 9018: the secret is derived from the cluster key, so every DNS server
+/* Filter `cookies`: DNS cookies (RFC 7873), which show that a client's address is not spoofed.
+ * Uses the format of RFC 9018 with a secret derived from the cluster key, so every DNS node
  * accepts the cookies of the others. */
 #include "core/base/hash.h"
 #include "dns_processor/filters/filters.h"
@@ -17,7 +17,7 @@ const struct hm_conf_schema hm_dns_cookies_schema = {
 #define SERVER_SIZE 16 /* version, 3 reserved bytes, time, hash */
 #define WHOLE_SIZE  (CLIENT_SIZE + SERVER_SIZE)
 #define HASH_AT     (WHOLE_SIZE - 8)
-#define OTHERS_MIN  16 /* smallest server cookie of other implementations */
+#define OTHERS_MIN  16 /* minimum size of a client cookie plus any server cookie */
 #define OTHERS_MAX  40
 
 /* RFC 9018, section 4.3, in seconds. */
@@ -49,8 +49,8 @@ static uint64_t hash_cookie(const struct cookies *cookies, const uint8_t *cookie
     return htole64(hm_siphash(cookies->key, (struct hm_bytes){text, HASH_AT + ip_size}));
 }
 
-/* Returns the age of a cookie in seconds. Below 0: it was not made by this cluster, or is too
- * old. */
+/* Returns the age of a cookie in seconds, or -1 if it is expired or was not issued by this
+ * cluster. */
 static int32_t check_cookie(const struct cookies *cookies, struct hm_bytes cookie,
                             const struct hm_dns_exchange *exchange)
 {

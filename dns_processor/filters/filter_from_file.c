@@ -22,8 +22,8 @@ struct hm_dns_outside {
     struct hm_conf_origin at;
 };
 
-/* Extends a filter that was built for an older release, whose struct has fewer hooks; the others
- * become NULL. */
+/* Pads the struct of a filter that was built for an older release. The missing hooks become
+ * NULL. */
 static const struct hm_dns_filter *whole(const struct hm_dns_filter *filter)
 {
     size_t size = filter->abi & 0xffff;

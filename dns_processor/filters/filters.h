@@ -1,4 +1,4 @@
-/* The filters that are part of hivemind: a row here, and a file in this folder. */
+/* The built-in filters. Each has a row here and a file in this directory. */
 #pragma once
 
 #include <hivemind/dns.h>
@@ -20,5 +20,6 @@
 HM_DNS_PLUGINS(X)
 #undef X
 
-/* The data centres in the settings of a filter `near`, from 0; NULL: there are no more. */
+/* Returns the name of data center `i` in the state of a `near` filter, or NULL if `i` is out of
+ * range. */
 const char *hm_dns_near_name(const void *state, size_t i);

@@ -1,5 +1,5 @@
-/* Filter `log`: writes a log line for each query, or for a sample. The answering threads write to
- * ring buffers, one for each, which the node's thread empties. */
+/* Filter `log`: logs every query or a random sample. Each worker thread writes to a separate
+ * ring buffer, which the node's thread drains. */
 #include "core/base/memory.h"
 #include "dns_processor/filters/filters.h"
 #include "dns_processor/wire/counters.h"
@@ -32,7 +32,7 @@ struct entry {
     struct hm_dns_name name;
 };
 
-/* A ring buffer. One answering thread writes, the node's thread reads: written - read <= RING. */
+/* A ring buffer. One worker thread writes and the node's thread reads: written - read <= RING. */
 struct ring {
     uint64_t random;
     uint32_t written;
@@ -45,11 +45,11 @@ struct log {
     uint64_t below; /* a query is logged if a random number is below this, out of 2^32 */
     unsigned threads;
     struct ring **rings;
-    uint32_t lost; /* number of lost queries that was logged */
+    uint32_t lost; /* lost queries reported so far */
     uint32_t ticks;
 };
 
-/* Parses a percentage such as "1%", as a fraction of 2^32. 0: it is invalid. */
+/* Parses a percentage such as "1%", as a fraction of 2^32. Returns 0 if it is invalid. */
 static uint64_t read_part(const char *text)
 {
     char *end;
@@ -135,8 +135,7 @@ static void write_lines(void *state, struct hm_module_ctx *ctx)
     uint32_t lost = 0;
     uint32_t left = LINES_A_TICK;
     for (unsigned i = 0; i < log->threads; i++) {
-        struct ring *ring =
-            log->rings[(i + log->ticks) % log->threads]; /* starts with another buffer each time */
+        struct ring *ring = log->rings[(i + log->ticks) % log->threads]; /* rotate for fairness */
         uint32_t written = __atomic_load_n(&ring->written, __ATOMIC_ACQUIRE);
         for (; ring->read != written && left > 0; left--) {
             write_line(ctx, &ring->entries[ring->read % RING]);

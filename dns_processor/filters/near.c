@@ -1,5 +1,6 @@
-/* Filter `near`: clients get the addresses that a data centre near them offers for a name. Role dc
- * has those in names of their own: for shop.example and DC sto in _sto.shop.example. */
+/* Filter `near`: answers with the addresses of the data center nearest to the client. The dc
+ * role publishes them under a separate name: _sto.shop.example for shop.example in data center
+ * sto. */
 #include "core/base/memory.h"
 #include "dns_processor/filters/filters.h"
 #include "dns_processor/filters/prefixes.h"
@@ -13,7 +14,7 @@ const struct hm_conf_schema hm_dns_near_schema = {
     "long as that data center offers any."};
 
 struct site {
-    uint8_t label[1 + HM_DNS_WIRE_NAME_MAX]; /* "_sto", with its size before it */
+    uint8_t label[1 + HM_DNS_WIRE_NAME_MAX]; /* length-prefixed label, such as "_sto" */
     struct hm_dns_prefixes clients;
 };
 

@@ -1,8 +1,8 @@
-/* Filter `rrl`: response rate limiting, against attacks that use the server to flood a forged
- * address. Counts the answers to each network by their kind, in the current second. Beyond the
- * limit some answers are truncated, so that a real client repeats its query over TCP, and the
- * others are dropped. A truncated answer is not larger than the query, so an attacker gains
- * nothing. */
+/* Filter `rrl`: response rate limiting, which mitigates amplification attacks with spoofed
+ * source addresses. Counts responses per client network, response kind and second. Above the
+ * limit, some responses are truncated, so that a legitimate client retries over TCP, and the
+ * rest are dropped. A truncated response is no larger than the query, so it provides no
+ * amplification. */
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 #include "dns_processor/filters/filters.h"
@@ -39,9 +39,9 @@ struct rrl {
     unsigned ipv4_bits;
     unsigned ipv6_bits;
     uint64_t key[2];
-    /* Counters by a hash of network and kind: the upper half has the second, the lower half the
-     * count. Each row has another hash function, and the lowest count is used: a network that
-     * shares one counter with a flood seldom shares both. */
+    /* A count-min sketch keyed by network and response kind. Each cell has the second in its
+     * upper half and the count in its lower half. The rows use different hashes and the lowest
+     * count applies, because a network rarely collides with a flood in both rows. */
     uint64_t *cells;
 };
 
@@ -84,8 +84,8 @@ static uint8_t kind_of(const struct hm_dns_exchange *exchange)
     return exchange->records ? WITH_RECORDS : EMPTY;
 }
 
-/* Counts an answer, and returns the count. Threads that start a new second at the same time may
- * lose one. */
+/* Counts a response and returns the new count. Threads that race to start a new second may lose
+ * a count. */
 static uint32_t count_in(uint64_t *cell, uint32_t second)
 {
     if (__atomic_load_n(cell, __ATOMIC_RELAXED) >> 32 != second) {

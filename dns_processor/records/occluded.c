@@ -3,8 +3,8 @@
 #include "dns_processor/wire/packet.h"
 #include "dns_processor/wire/record_types.h"
 
-/* At its own name a delegation has NS and DS records, and there and below it addresses of its
- * servers. */
+/* Returns true if the record is allowed at a delegation: NS and DS at the zone cut, and glue at
+ * or below it. */
 static bool stands_at_cut(const struct hm_dns_zone_records *records, const struct hm_dns_name *name,
                           uint16_t type, bool is_below)
 {

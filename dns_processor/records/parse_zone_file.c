@@ -1,7 +1,7 @@
-/* The syntax of the file is parsed here, and only the fields of record data by ldns: the zone file
- * parser of ldns 1.8.3 supports neither $INCLUDE nor $GENERATE, and refuses a class before a TTL.
- * Errors say where they are, and quote nothing of a line that is no record: they stand in the log,
- * and $INCLUDE may name a file with a secret, such as the cluster key. */
+/* This file parses the zone file syntax, and ldns parses only the RDATA fields: the zone file
+ * parser of ldns 1.8.3 supports neither $INCLUDE nor $GENERATE, and rejects a class before a
+ * TTL. Errors give a position but never quote an invalid line, because they are logged and
+ * $INCLUDE could refer to a secret such as the cluster key. */
 #include "dns_processor/records/parse_zone_file.h"
 
 #include "core/conf/plain_file.h"
@@ -17,8 +17,8 @@
 /* Limits for one zone. */
 #define HM_DNS_ZONE_FILE_DEPTH_MAX 8u /* for nested includes */
 #define HM_DNS_ZONE_FILES_MAX      1000u
-/* Signatures count, too: a signed zone has about eight records for each name. One of a rare type,
- * such as HTTPS or APL, counts as ten or more, because it takes so much longer to read. */
+/* Includes DNSSEC records; a signed zone has about eight records per name. A record of a complex
+ * type, such as HTTPS or APL, counts as ten or more because it is much slower to parse. */
 #define HM_DNS_ZONE_FILE_RECORDS_MAX 1000000u
 
 #define TOO_LARGE "the zone files exceed the limit of 64 MiB"
@@ -26,13 +26,13 @@
 #define NO_TEXT                                                                               \
     "not a text file: found a NUL byte. `named-compilezone -f raw -F text -o TEXT ZONE FILE`" \
     " converts BIND's raw format to text"
-#define WINDOWS_AGE    "[AGE:" /* a host confirmed the record then; a number and ']' follow */
+#define WINDOWS_AGE    "[AGE:" /* aging timestamp of Windows DNS: "[AGE:number]" */
 #define FIRST_DOCUMENT 1000u   /* errors here are printed after those in configuration files */
 
 struct file {
     const struct file *parent; /* the file that includes this one; NULL: none */
     struct stat about;
-    struct hm_conf_origin at; /* position of the present entry; line 0: it is still empty */
+    struct hm_conf_origin at; /* position of the current entry; line 0 while it is empty */
     unsigned depth;
     const uint8_t *next; /* the rest of the file */
     const uint8_t *end;
@@ -48,26 +48,26 @@ struct reading {
     struct hm_buf entry; /* one record or directive: its words, separated by one space */
     size_t errors_before;
     bool is_over; /* a limit is reached: nothing more is read */
-    size_t bytes; /* total size of the files so far, also of those that were refused */
+    size_t bytes; /* total size of the files so far, including rejected files */
     uint32_t files;
-    uint32_t records;         /* rare ones count several times */
+    uint32_t records;         /* weighted count; see HM_DNS_ZONE_FILE_RECORDS_MAX */
     struct hm_dns_name owner; /* owner name of the last record; size 0: none */
-    int64_t ttl_default;      /* value of $TTL; -1: none. The same below */
-    int64_t ttl_last;         /* last explicit TTL of a record */
+    int64_t ttl_default;      /* value of $TTL; -1: none */
+    int64_t ttl_last;         /* last explicit TTL of a record; -1: none */
 };
 
 static void read_file(struct reading *reading, const char *path, const struct hm_dns_name *origin,
                       const struct file *parent, const struct hm_conf_origin *from);
 
-/* Reports that a limit is reached. A node answers nothing while it reads a zone file, and who may
- * edit one is not to stop the node. */
+/* Reports that a limit was reached and stops parsing. Parsing blocks the node's thread, so the
+ * limits prevent a zone file from stalling the node. */
 static void stop_reading(struct reading *reading, const struct hm_conf_origin *at, const char *why)
 {
     hm_conf_error(reading->errors, at, "%s", why);
     reading->is_over = true;
 }
 
-/* False after a limit, and after as many errors as a list has room for. */
+/* Returns false once a limit is reached or HM_CONF_ERRORS_MAX errors were reported. */
 static bool goes_on(const struct reading *reading)
 {
     size_t errors = reading->errors->count + reading->errors->dropped - reading->errors_before;
@@ -117,7 +117,7 @@ static bool take_character(struct file *file, struct open *open, struct hm_buf *
     if (byte == '\n') {
         return end_line(file, open, entry);
     }
-    if (byte == '\0') { /* what follows would only hide this error */
+    if (byte == '\0') { /* stop: further errors would bury this error */
         *open = (struct open){.wrong = NO_TEXT};
         file->next = file->end;
         return true;
@@ -153,7 +153,7 @@ static void cut_last_space(struct hm_buf *entry)
     entry->size -= is_space && entry->data[entry->size - 2] != '\\';
 }
 
-/* Reads the next entry, which is empty after an error. False: there are no more. */
+/* Reads the next entry, which is empty after an error. Returns false if there are no more. */
 static bool next_entry(struct reading *reading, struct file *file)
 {
     struct open open = {0};
@@ -248,7 +248,8 @@ static void include(struct reading *reading, struct file *file, char *rest)
 
 static void read_record(struct reading *reading, struct file *file, const char *owner, char *rest);
 
-/* Reads the records that $GENERATE stands for. They count for the size of the zone's files. */
+/* Expands a $GENERATE directive. The generated text counts toward the size limit of the zone
+ * files. */
 static void generate(struct reading *reading, struct file *file, char *rest)
 {
     struct hm_dns_generate_range range;
@@ -259,7 +260,7 @@ static void generate(struct reading *reading, struct file *file, char *rest)
                             : "$GENERATE: invalid range: expected a value such as 1-9 or 0-8/2";
     size_t found = reading->errors->count + reading->errors->dropped;
     if (!wrong && reading->records + (range.last - range.first) / range.step >=
-                      HM_DNS_ZONE_FILE_RECORDS_MAX) { /* before any of them takes time */
+                      HM_DNS_ZONE_FILE_RECORDS_MAX) { /* fail before doing the work */
         stop_reading(reading, &file->at, TOO_MANY);
     }
     for (uint32_t number = range.first; !wrong && number <= range.last &&
@@ -306,8 +307,8 @@ static void read_directive(struct reading *reading, struct file *file, const cha
 
 /* ---- records ---- */
 
-/* Parses the optional TTL and class, in any order, and returns the type. NULL: one of them is
- * invalid. */
+/* Parses the optional TTL and class, in any order, and returns the type word. Returns NULL if
+ * the TTL or class is invalid. */
 static const char *read_head(struct reading *reading, struct file *file, char **rest, int64_t *ttl)
 {
     static const char *const others[] = {"CH", "CS", "HS"};
@@ -335,8 +336,8 @@ static const char *read_head(struct reading *reading, struct file *file, char **
     return word;
 }
 
-/* True for signatures and proofs of the previous server (RRSIG, NSEC, NSEC3, NSEC3PARAM). A zone
- * here has its own, so their data is not parsed, of which there is much. */
+/* Returns true for RRSIG, NSEC, NSEC3 and NSEC3PARAM. Their bulky RDATA is not parsed, because
+ * Hivemind signs the zone itself. */
 static bool is_proof(uint16_t type)
 {
     return type == HM_DNS_RRSIG || type == HM_DNS_NSEC || type == HM_DNS_NSEC3 ||
@@ -370,9 +371,9 @@ static bool read_data(struct reading *reading, struct file *file, const char *ty
     return good;
 }
 
-/* The TTL of a record: its own; else that of $TTL (RFC 2308, section 4), and without one the last
- * that was written (RFC 1035, section 5.1). An SOA record before all of these gives the default, as
- * in BIND. */
+/* Returns the TTL of a record: the explicit TTL, else $TTL (RFC 2308, section 4), else the last
+ * explicit TTL (RFC 1035, section 5.1). If none of these precedes the SOA record, its MINIMUM
+ * field becomes the default, as in BIND. Returns -1 if there is no TTL. */
 static int64_t find_ttl(struct reading *reading, const struct hm_dns_file_record *record,
                         int64_t own)
 {
@@ -442,8 +443,8 @@ static void read_entries(struct reading *reading, struct file *file)
     }
 }
 
-/* True if all who may read or write the file `from` may also read the file `to`, by owner, group
- * and mode. Else the zone would publish to them what they may not read. */
+/* Returns true if every user who can read or write `from` can also read `to`, judging by owner,
+ * group and mode. Otherwise $INCLUDE could disclose the contents of `to`. */
 static bool may_include(const struct stat *from, const struct stat *to)
 {
     bool owner_reads = from->st_uid == to->st_uid || from->st_uid == 0;
@@ -453,7 +454,7 @@ static bool may_include(const struct stat *from, const struct stat *to)
            (owner_reads && group_reads && !(from->st_mode & (S_IROTH | S_IWOTH)));
 }
 
-/* `parent`: the including file; NULL: none. */
+/* Reads and parses one file. `parent` is the including file, or NULL. */
 static void read_file(struct reading *reading, const char *path, const struct hm_dns_name *origin,
                       const struct file *parent, const struct hm_conf_origin *from)
 {
@@ -491,7 +492,7 @@ static void read_file(struct reading *reading, const char *path, const struct hm
         hm_conf_error(reading->errors, from ? from : &itself, "%s%s%s", from ? path : "",
                       from ? ": " : "", wrong);
     } else if (content.size) {
-        /* Editors on Windows mark a text as UTF-8. */
+        /* Skip the UTF-8 byte order mark that Windows editors add. */
         bool marked = content.size >= 3 && memcmp(content.data, "\xef\xbb\xbf", 3) == 0;
         file.next = content.data + 3 * marked;
         file.end = content.data + content.size;

@@ -30,10 +30,10 @@ struct hm_dns_file_reader {
                  struct hm_conf_errors *errors);
 };
 
-/* Parses the file of a zone. Adds errors to `errors`, and continues after the first
- * HM_CONF_ERRORS_MAX - 1 of them, but not beyond a limit. `from`: position in the
- * configuration that names the file; NULL: a person has named it. File names in the positions of
- * records are in `arena`, or are `path`. */
+/* Parses a zone file. Adds errors to `errors`, and stops after HM_CONF_ERRORS_MAX errors or when
+ * a limit is reached. `from` is the position in the configuration that refers to the file, or
+ * NULL if the file was given on the command line. File names in record positions are `path` or
+ * are allocated from `arena`. */
 void hm_dns_file_read(const struct hm_dns_file_reader *reader, const char *path,
                       const struct hm_dns_name *zone, const struct hm_conf_origin *from,
                       struct hm_arena *arena, struct hm_conf_errors *errors);

@@ -5,9 +5,9 @@
 #include <ctype.h>
 #include <string.h>
 
-/* ---- parts ---- */
+/* ---- fields ---- */
 
-/* Size of a part; 0: it is invalid. */
+/* Returns the size of a field, or 0 if it is invalid. */
 static size_t part_size(char part, struct hm_bytes data)
 {
     switch (part) {
@@ -27,8 +27,8 @@ static struct hm_bytes skip(struct hm_bytes data, size_t size)
     return (struct hm_bytes){data.data + size, data.size - size};
 }
 
-/* Skips the parts: a digit stands for that number of bytes, `n` for a name, `t` for a text with its
- * length, `+` for one or more bytes. False: the data does not have these parts. */
+/* Consumes the fields described by `parts`: a digit is that number of bytes, `n` a domain name,
+ * `t` a character string, and `+` one or more bytes. Returns false if the data does not match. */
 static bool take_parts(struct hm_bytes *data, const char *parts)
 {
     for (; *parts; parts++) {
@@ -99,14 +99,14 @@ static bool take_bounds(struct hm_bytes text, size_t *at)
     return false;
 }
 
-/* Counts the groups of an extended regular expression; -1: it is invalid. Does not use a library,
- * because some need very much memory to compile a short expression. */
+/* Returns the number of groups in an extended regular expression, or -1 if it is invalid. Does
+ * not use a library, because compiling even a short expression can take a lot of memory. */
 static int count_groups(struct hm_bytes text)
 {
     int groups = 0;
     int open = 0;
     bool is_atom = false; /* the previous part may be repeated */
-    bool is_empty = true; /* the present branch is empty */
+    bool is_empty = true; /* the current branch is empty */
     for (size_t i = 0; i < text.size;) {
         uint8_t byte = text.data[i++];
         bool repeats = byte == '*' || byte == '+' || byte == '?' || byte == '{';
@@ -124,8 +124,8 @@ static int count_groups(struct hm_bytes text)
     return open == 0 && !is_empty ? groups : -1;
 }
 
-/* True if a text is a valid substitution expression of a NAPTR record (RFC 3402, section 3.2), such
- * as "!^.*$!sip:a@lab!i". */
+/* Returns true if a text is a valid substitution expression of a NAPTR record (RFC 3402, section
+ * 3.2), such as "!^.*$!sip:a@lab!i". */
 static bool is_substitution(struct hm_bytes text)
 {
     size_t ends[2] = {0, 0}; /* ends of the expression and of the replacement */
@@ -150,7 +150,7 @@ static bool is_substitution(struct hm_bytes text)
            count_groups((struct hm_bytes){text.data + 1, ends[0] - 1}) >= groups_used;
 }
 
-/* ---- types with a form of their own ---- */
+/* ---- types with special rules ---- */
 
 static bool is_naptr(struct hm_bytes data)
 {
@@ -179,7 +179,7 @@ static bool is_location(struct hm_bytes data)
            hm_dns_get32(data.data + 8) - (middle - 180 * degree) <= 360 * degree;
 }
 
-/* Checks the length of a digest: `sizes` has it by algorithm; 0: any. */
+/* Checks the length of a digest. `sizes` is indexed by digest algorithm; 0 allows any length. */
 static bool is_digest(struct hm_bytes data, size_t head, const uint8_t *sizes, size_t count)
 {
     if (data.size <= head) {
@@ -228,8 +228,7 @@ static bool take_gateway(struct hm_bytes *data, unsigned kind)
     return kind < 4 && take_parts(data, parts[kind]);
 }
 
-/* Checks a KEY record. Records whose flags say that there is no key are refused, because they were
- * never of use. */
+/* Checks a KEY record. Rejects the obsolete "no key" flags value. */
 static bool is_old_key(struct hm_bytes data)
 {
     return is_key(data) && data.data[0] >> 6 != 3;
@@ -304,7 +303,7 @@ static bool is_apl(struct hm_bytes data)
 
 static bool is_caa(struct hm_bytes data)
 {
-    struct hm_bytes value = data; /* may be empty: then nobody may issue */
+    struct hm_bytes value = data; /* may be empty, which forbids issuance */
     bool is_sound = take_parts(&value, "1t") && data.data[1] > 0;
     for (size_t i = 0; is_sound && i < data.data[1]; i++) {
         is_sound = isalnum(data.data[2 + i]);
@@ -442,8 +441,9 @@ static bool is_service(struct hm_bytes data)
 
 /* ---- all types ---- */
 
-/* The form of each type: `parts` for take(), or a function. Neither: the type is obsolete, and
- * other servers refuse it. Types that record_types.c describes completely are not listed. */
+/* The RDATA format of each type: `parts` for take_parts, or a function. A type with neither is
+ * obsolete and rejected by other servers. Types that record_types.c describes completely are not
+ * listed. */
 static const struct {
     uint16_t type;
     const char *parts;

@@ -10,6 +10,6 @@
     "whole "                                                                                  \
     "zone"
 
-/* True if the data is valid. It must be complete, without compressed names. Always true for types
- * that other servers do not know, because these may have any data (RFC 3597). */
+/* Returns true if the data is valid. It must be complete, without compressed names. Always true
+ * for types that other servers do not know, because these may have any data (RFC 3597). */
 bool hm_dns_form_fits(uint16_t type, struct hm_bytes rdata);

@@ -8,7 +8,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define BIND_SIGNING 65534 /* what BIND notes at a zone's own name while it signs it */
+#define BIND_SIGNING 65534 /* private type in which BIND stores its signing state */
 
 struct hm_dns_content_record {
     struct hm_conf_origin at;
@@ -18,23 +18,22 @@ struct hm_dns_content_record {
     struct hm_bytes rdata;
 };
 
-/* True for RRSIG, NSEC, DNSKEY, NSEC3, NSEC3PARAM, CDS, CDNSKEY and ZONEMD records, which belong to
- * the keys or the serial of the previous server. */
+/* Returns true for RRSIG, NSEC, DNSKEY, NSEC3, NSEC3PARAM, CDS, CDNSKEY and ZONEMD records,
+ * which belong to the keys or the serial of the previous server. */
 static bool has_signature(uint16_t type)
 {
     return (type >= 46 && type <= 51 && type != 49) || type == 59 || type == 60 || type == 63;
 }
 
-/* Cloudflare's exports have the zone's name without its last dot in the SOA record, and there
- * alone: this is ZONE.ZONE then. */
+/* Returns true if `name` is ZONE.ZONE. Cloudflare's exports omit the trailing dot from the owner
+ * name of the SOA record. */
 static bool lacks_dot(const struct hm_dns_name *name, const struct hm_dns_name *zone)
 {
     return name->size == 2 * zone->size - 1 &&
            strncasecmp((const char *)name->wire, (const char *)zone->wire, zone->size - 1u) == 0;
 }
 
-/* Counts records that the DNS servers of the cluster make themselves. False: the record is to be
- * taken. */
+/* Returns true if the record must be skipped because the cluster generates it, and counts it. */
 static bool leave_out(struct hm_dns_content *content, const struct hm_dns_file_record *record,
                       bool is_apex)
 {
@@ -50,7 +49,8 @@ static bool leave_out(struct hm_dns_content *content, const struct hm_dns_file_r
     return is_ns || is_signature;
 }
 
-/* True if a record such as MX leads to 192.0.2.25.ZONE, since somebody has written an address. */
+/* Returns true if the target of a record such as MX is an IPv4 address written in place of a
+ * name, which expands to 192.0.2.25.ZONE. */
 static bool leads_to_address(const struct hm_dns_file_record *record,
                              const struct hm_dns_name *zone)
 {
@@ -102,7 +102,7 @@ void hm_dns_content_take(void *context, const struct hm_dns_file_record *record,
                       hm_dns_type_text(record->type, type));
         return;
     }
-    content->bytes += record->rdata.size + 1; /* as added_records.h writes it, with its size */
+    content->bytes += record->rdata.size + 1; /* data plus length prefix */
     if (content->bytes_max && content->bytes > content->bytes_max) {
         return;
     }
@@ -137,7 +137,8 @@ static int compare_records(const void *left, const void *right)
     return order ? order : hm_conf_origin_compare(&a->at, &b->at);
 }
 
-/* Adds the records from `from` on that have the same type. Returns the one after them. */
+/* Adds an RRset from the run of same-type records that starts at `from`. Returns the first
+ * record after the run. */
 static const struct hm_dns_content_record *add_set(struct hm_dns_own *own,
                                                    const struct hm_dns_content_record *from,
                                                    const struct hm_dns_content_record *end,
@@ -213,7 +214,8 @@ static bool is_below_dname(const struct hm_dns_content *content, struct hm_bytes
     return above && hm_dns_own_has(above->records, HM_DNS_DNAME);
 }
 
-/* There is to be nothing (RFC 6672, section 2.4), and other DNS servers do not answer what is. */
+/* Removes names below a DNAME. RFC 6672, section 2.4, forbids them, and other servers do not
+ * serve them. */
 static void leave_out_below_dnames(struct hm_dns_content *content)
 {
     struct hm_dns_list_name *kept =

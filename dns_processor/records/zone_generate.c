@@ -4,10 +4,10 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define WIDTH_MAX 255u /* the size of a name */
+#define WIDTH_MAX 255u /* maximum size of a domain name */
 
 struct form {
-    long long offset; /* counts for the `$` behind it, too, as in BIND */
+    long long offset; /* also applies to a later `$`, as in BIND */
     unsigned width;
     char base;
 };
@@ -93,7 +93,8 @@ static void put_number(uint32_t number, const struct form *form, struct hm_buf *
     }
 }
 
-/* Finds the quotes around the data. False: there are none, or they are around a part of it. */
+/* Finds quotes that enclose the whole RDATA. Returns false if it is unquoted or only partly
+ * quoted. */
 static bool find_quotes(const char *record, const char **first, const char **last)
 {
     *first = strstr(record, " \"");

@@ -6,12 +6,12 @@
 #include <stdatomic.h>
 #include <string.h>
 
-/* A node of a trie, which has the names in canonical order. One search finds a name, the names
- * above it, and its neighbours. Images share nodes: a change copies only the nodes on the path to
- * the changed name. */
+/* A node of a persistent trie that stores names in canonical order. One search finds a name, its
+ * ancestors and its neighbors. Images share nodes: a change copies only the path to the changed
+ * name. */
 struct hm_dns_image_node {
     atomic_uint refs;
-    uint16_t offset; /* of the symbol in the keys by which the children differ; LEAF: none */
+    uint16_t offset; /* key offset at which the children differ; LEAF for an entry */
     uint16_t twigs;  /* a bit for each symbol that has a child; 0: the node is an entry */
 };
 #define LEAF UINT16_MAX
@@ -43,14 +43,14 @@ struct hm_dns_image {
 
 /* --- Keys ------------------------------------------------------------------------------------- */
 
-/* The key of a name in the trie: symbols of four bits, whose order is the canonical order of names.
- * It has the labels below the apex, the last label first, each with END behind it. A key counts as
- * continued by END symbols, so that no key is a prefix of another one. */
-#define END       16u /* its four bits are 0; the fifth one marks the end of a label */
+/* The trie key of a name: 4-bit symbols that sort in canonical name order. It contains the
+ * labels below the apex, last label first, each followed by END. A key is implicitly padded with
+ * END symbols, so that no key is a prefix of another. */
+#define END       16u /* symbol value 0; bit 4 marks the end of a label */
 #define CODE_SIZE 3u
 struct key {
     size_t size;
-    /* Two more than needed: for one END behind the key, and because codes are copied whole. */
+    /* Two spare bytes: for a trailing END, and because codes are copied at full width. */
     uint8_t symbols[CODE_SIZE * HM_DNS_NAME_MAX + 2];
 };
 
@@ -120,7 +120,7 @@ static void add_reference(atomic_uint *refs)
     atomic_fetch_add_explicit(refs, 1, memory_order_relaxed);
 }
 
-/* Drops a reference. True: it was the last one. */
+/* Drops a reference. Returns true if it was the last reference. */
 static bool drop_reference(atomic_uint *refs)
 {
     return atomic_fetch_sub_explicit(refs, 1, memory_order_acq_rel) == 1;
@@ -136,15 +136,15 @@ static inline const struct entry *entry_of(const struct hm_dns_image_node *node)
     return (const struct entry *)node;
 }
 
-/* Counts the bits of a number of at most 15 bits. Four shifted copies have each of its bits at a
- * different multiple of four; a multiplication adds these up. */
+/* Population count for at most 15 bits. Four shifted copies place each bit in a separate nibble,
+ * and a multiplication sums the nibbles. */
 static inline unsigned count_bits(unsigned bits)
 {
     uint64_t apart = bits * UINT64_C(0x200040008001) & UINT64_C(0x1111111111111111);
     return (unsigned)(apart * UINT64_C(0x1111111111111111) >> 60);
 }
 
-/* Returns the number of children before that of a symbol, which may not exist. */
+/* Returns the child index for a symbol, or the index at which that child would be inserted. */
 static inline unsigned place_of(const struct hm_dns_image_node *node, unsigned symbol)
 {
     return count_bits(node->twigs & ((1u << symbol) - 1));
@@ -198,7 +198,7 @@ static struct branch *copy_branch(struct hm_dns_image_node *node, unsigned twigs
     return copy;
 }
 
-/* Returns the node if nobody else holds it, otherwise a copy. */
+/* Copy-on-write: returns the node if it is not shared, otherwise a copy. */
 static struct branch *own_branch(struct hm_dns_image_node *node)
 {
     return atomic_load_explicit(&node->refs, memory_order_acquire) == 1
@@ -225,7 +225,7 @@ static void copy_set(const struct hm_dns_image_set *set, struct hm_bytes *rdata,
         uint8_t *head = *room;
         bool signature = set->type == HM_DNS_RRSIG && set->rdata[i].size >= 8;
         hm_dns_put16(head, HM_DNS_QUESTION_POINTER);
-        /* A signature has the TTL of what it covers, as it says itself. */
+        /* An RRSIG record uses its Original TTL field as its TTL. */
         uint32_t ttl = signature ? hm_dns_get32(set->rdata[i].data + 4) : set->ttl;
         *room = hm_dns_put_head(head + 2, set->type, ttl, set->rdata[i].size);
         rdata[i] = copy_bytes(room, set->rdata[i]);
@@ -271,7 +271,7 @@ bool hm_dns_image_set_equal(const struct hm_dns_image_set *a, const struct hm_dn
     return same;
 }
 
-/* True if the name has the same records in both images. NULL: it has none. */
+/* Returns true if both versions of a name have the same records. NULL means no records. */
 static bool is_same(const struct hm_dns_image_name *a, const struct hm_dns_image_name *b)
 {
     if (a == b || !a || !b) {
@@ -350,7 +350,7 @@ static const struct hm_dns_image_name *find_beside(const struct hm_dns_image_nod
     return beside ? &find_edge(beside, !side)->content : NULL;
 }
 
-/* An entry that is added to a trie, and its place. */
+/* An entry to insert into a trie, and its position. */
 struct putting {
     struct hm_dns_image_node *entry;
     const struct key *key;
@@ -385,7 +385,7 @@ static struct hm_dns_image_node *put_entry(struct hm_dns_image_node *node,
     return &branch->node;
 }
 
-/* Removes a name, which must exist. NULL: it was the only one. */
+/* Removes a name, which must exist. Returns the new subtree, or NULL if it is empty. */
 static struct hm_dns_image_node *remove_entry(struct hm_dns_image_node *node, const struct key *key)
 {
     if (!node->twigs) {
@@ -439,7 +439,7 @@ static void change_name(struct hm_dns_image *image, struct hm_dns_image_node **r
     *root = *root ? put_entry(*root, &putting) : putting.entry;
 }
 
-/* Does the name have only NSEC3 records and their signatures? */
+/* Returns true if the name has only NSEC3 records and their signatures. */
 static bool is_hashed(const struct hm_dns_image_name *name)
 {
     return name->set_count > 0 && name->sets[name->set_count - 1].type == HM_DNS_NSEC3 &&
@@ -565,7 +565,7 @@ const struct hm_dns_image_name *hm_dns_image_hashed(const struct hm_dns_image *i
     return at ? at : find_beside(image->hashed, apex_size, (struct hm_bytes){0}, 0);
 }
 
-/* --- The search for an answer ----------------------------------------------------------------- */
+/* --- Query lookup --- */
 
 /* Returns the longest name that is at or above both names. */
 static struct hm_bytes find_common(struct hm_bytes name, struct hm_bytes other)
@@ -576,15 +576,16 @@ static struct hm_bytes find_common(struct hm_bytes name, struct hm_bytes other)
     return name;
 }
 
-/* Do the NS records of the zone name this server? */
+/* Returns true if `name` is the target of an apex NS record. */
 static bool names_server(const struct hm_dns_image_name *top, struct hm_bytes name)
 {
     const struct hm_dns_image_set *ns = hm_dns_image_find_set(top, HM_DNS_NS);
     return ns && HM_FIND(ns->rdata, ns->count, one, hm_bytes_equal(*one, name));
 }
 
-/* A DNAME hides all names below it (RFC 6672, section 2.4), and is no delegation. The zone's own
- * name servers stay: else nobody would reach a zone that is an alias of another one as a whole. */
+/* Applies DNAME occlusion (RFC 6672, section 2.4) to a lookup result; a DNAME is not reported as
+ * a cut. The zone's name servers stay visible, or a zone with a DNAME at its apex would be
+ * unreachable. */
 static void hide_below(const struct hm_dns_image *image, struct hm_bytes name,
                        struct hm_dns_image_found *found)
 {
@@ -615,7 +616,7 @@ void hm_dns_image_look_up(const struct hm_dns_image *image, struct hm_bytes name
     while (node->twigs) {
         size_t offset = node->offset;
         unsigned symbol = symbol_at(&key, offset);
-        /* A parent domain is the first name of the node that ends in it. */
+        /* At a label boundary, an ancestor is the first name in the subtree. */
         if (image->cut_count > 0 && offset > 0 && offset < key.size &&
             key.symbols[offset - 1] == END && !found->cut) {
             const struct entry *above = find_edge(node, 0);
@@ -642,7 +643,7 @@ void hm_dns_image_look_up(const struct hm_dns_image *image, struct hm_bytes name
 
 /* --- Differences ------------------------------------------------------------------------------ */
 
-/* Adds siblings to the nodes that are still to be visited; they come next. */
+/* Pushes sibling nodes onto the stack of nodes to visit. */
 static void push_place(struct hm_dns_image_walk *walk, int which,
                        struct hm_dns_image_node *const *nodes, size_t count)
 {
@@ -657,7 +658,7 @@ static const struct hm_dns_image_node *next_node(const struct hm_dns_image_walk 
     return depth ? *walk->places[which][depth - 1].at : NULL;
 }
 
-/* Returns the same node, and steps over it. */
+/* Pops and returns the next node to visit. */
 static const struct hm_dns_image_node *take_node(struct hm_dns_image_walk *walk, int which)
 {
     struct hm_dns_image_span *place = &walk->places[which][walk->depth[which] - 1];
@@ -716,7 +717,7 @@ bool hm_dns_image_walk_next(struct hm_dns_image_walk *walk, const struct hm_dns_
             (void)take_node(walk, 1);
             continue;
         }
-        /* The node nearer to the root is opened, so that the walk finds shared nodes below it. */
+        /* Expand the node closer to the root, so that shared subtrees below it are detected. */
         int which = !next[0] || (next[1] && next[1]->offset < next[0]->offset);
         if (next[which]->twigs) {
             const struct hm_dns_image_node *node = take_node(walk, which);

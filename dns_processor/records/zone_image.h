@@ -1,7 +1,8 @@
-/* An image: all records of a zone at one serial, immutable. Transfers, DNSSEC and exports use it.
- * Names are in canonical order (RFC 4034, section 6.1). A change makes a new image that shares all
- * unchanged parts with the old one. So a slow transfer, which holds an old image, needs little
- * memory, and comparing two images costs as much as they differ.
+/* A zone image: an immutable, reference-counted snapshot of all records of a zone at one serial.
+ * Used for transfers, DNSSEC and exports. Names are in canonical order (RFC 4034, section 6.1).
+ * A change creates a new image that shares all unchanged nodes with the old image. A slow
+ * transfer that holds an old image therefore needs little memory, and the cost of comparing two
+ * images is proportional to their difference.
  *
  * Any thread may hold, read and release an image. */
 #pragma once
@@ -17,7 +18,7 @@ struct hm_dns_image_set {
     const struct hm_bytes *rdata;
 };
 
-/* True if two sets have the same type, TTL and data. */
+/* Returns true if two sets have the same type, TTL and data. */
 bool hm_dns_image_set_equal(const struct hm_dns_image_set *a, const struct hm_dns_image_set *b);
 
 /* All records of one name. */
@@ -27,7 +28,7 @@ struct hm_dns_image_name {
     const struct hm_dns_image_set *sets; /* ordered by type; without the SOA record */
 };
 
-/* Finds the set of a type at a name; NULL: there is none, or `name` is NULL. */
+/* Returns the RRset of `type`, or NULL if there is none or `name` is NULL. */
 static inline const struct hm_dns_image_set *
 hm_dns_image_find_set(const struct hm_dns_image_name *name, uint16_t type)
 {
@@ -39,8 +40,8 @@ hm_dns_image_find_set(const struct hm_dns_image_name *name, uint16_t type)
     return NULL;
 }
 
-/* Returns the records of a set of an image in wire form, from index `first` to before `end`. Their
- * owner name is a pointer to the question, so that an answer is a copy. */
+/* Returns records [`first`, `end`) of a set in an image, in wire format. Their owner name is a
+ * compression pointer to the question, so they can be copied directly into a response. */
 static inline struct hm_bytes hm_dns_image_records(const struct hm_dns_image_set *set,
                                                    uint32_t first, uint32_t end)
 {
@@ -55,13 +56,13 @@ struct hm_dns_image;
  * The caller owns one reference. */
 struct hm_dns_image *hm_dns_image_new(const struct hm_dns_name *apex, struct hm_bytes soa,
                                       uint32_t soa_ttl);
-/* Makes a new image from `before`. Each of `changes` replaces all records of its name; they may be
- * in any order, and are copied where they differ. Of several changes of a name the last one counts.
- * The caller owns one reference to the result, and keeps its own to `before`. */
+/* Creates an image from `before`. Each of `changes` replaces all records of its name. Changes
+ * may be in any order and are copied; the last change to a name wins. The caller owns one
+ * reference to the result and keeps its reference to `before`. */
 struct hm_dns_image *hm_dns_image_change(const struct hm_dns_image *before, struct hm_bytes soa,
                                          uint32_t soa_ttl, const struct hm_dns_image_name *changes,
                                          size_t count);
-/* The same; NULL as `before`: the zone was empty. */
+/* Like hm_dns_image_change, but `before` may be NULL for an empty zone. */
 struct hm_dns_image *hm_dns_image_make(const struct hm_dns_name *apex,
                                        const struct hm_dns_image *before, struct hm_bytes soa,
                                        uint32_t soa_ttl, const struct hm_dns_image_name *changes,
@@ -73,42 +74,47 @@ void hm_dns_image_release(struct hm_dns_image *image);
 
 const struct hm_dns_name *hm_dns_image_apex(const struct hm_dns_image *image);
 uint32_t hm_dns_image_serial(const struct hm_dns_image *image);
-/* The data of the SOA record. */
+/* Returns the RDATA of the SOA record, and sets `ttl` to its TTL. */
 struct hm_bytes hm_dns_image_soa(const struct hm_dns_image *image, uint32_t *ttl);
-/* Number of names with records; the apex counts if it has any besides the SOA record. */
+/* Returns the number of names with records. The apex is included only if it has records other
+ * than SOA. */
 size_t hm_dns_image_name_count(const struct hm_dns_image *image);
 
-/* Finds a name; NULL: it has no records, or NSEC3 records only (hm_dns_image_hashed). Results of
- * this and the functions below are valid as long as the image. */
+/* Returns the records of a name, or NULL if it has none or only NSEC3 records (see
+ * hm_dns_image_hashed). The results of all lookup functions are valid for the lifetime of the
+ * image. */
 const struct hm_dns_image_name *hm_dns_image_find(const struct hm_dns_image *image,
                                                   struct hm_bytes name);
-/* The same for the apex, without a search. */
+/* Returns the records of the apex in constant time, or NULL if it has none. */
 const struct hm_dns_image_name *hm_dns_image_top(const struct hm_dns_image *image);
-/* The first name after `name` in canonical order, whether or not `name` exists; empty: the first of
- * all. NULL: there is none. */
+/* Returns the first name after `name` in canonical order, or NULL. `name` need not exist; an
+ * empty `name` selects the first name. NSEC3 owner names come after all other names. */
 const struct hm_dns_image_name *hm_dns_image_next(const struct hm_dns_image *image,
                                                   struct hm_bytes name);
-/* The last name before `name`; empty: the last of all. */
+/* Returns the last name before `name`, or NULL. An empty `name` selects the last name. Ignores
+ * NSEC3 owner names. */
 const struct hm_dns_image_name *hm_dns_image_previous(const struct hm_dns_image *image,
                                                       struct hm_bytes name);
 
-/* What the answer to a question for a name within the zone depends on, from one search. */
+/* The result of hm_dns_image_look_up: everything needed to answer a query for a name in the
+ * zone. */
 struct hm_dns_image_found {
     const struct hm_dns_image_name *at; /* the name itself; NULL: it has no records */
     /* The highest delegation at or above the name; NULL: none. */
     const struct hm_dns_image_name *cut;
-    /* The closest encloser: the longest name at or above it that has records, or names below it. */
+    /* The closest encloser: the longest existing name at or above the query name, including
+     * empty non-terminals. */
     struct hm_bytes encloser;
 };
 void hm_dns_image_look_up(const struct hm_dns_image *image, struct hm_bytes name,
                           struct hm_dns_image_found *found);
 
-/* Among the names of NSEC3 records, which are a circle: the one at `name`, or else the last before
- * it. `before`: not the one at it. */
+/* Returns the NSEC3 owner name that equals `name`, or else its predecessor in the circular NSEC3
+ * chain. With `before`, always returns the predecessor. */
 const struct hm_dns_image_name *hm_dns_image_hashed(const struct hm_dns_image *image,
                                                     struct hm_bytes name, bool before);
 
-/* The length of the longest path in an image, which has one node for each symbol of a name. */
+/* Maximum depth of the trie, which has at most one node per key symbol. */
 #define HM_DNS_IMAGE_DEPTH_MAX 768u
 
 /* Iterates over the names at which two images differ, in canonical order, ignoring the SOA record.
@@ -121,10 +127,11 @@ struct hm_dns_image_walk {
     } places[2][HM_DNS_IMAGE_DEPTH_MAX];
     size_t depth[2];
     const struct hm_dns_image *images[2];
-    bool hashed; /* the names of NSEC3 records are under way */
+    bool hashed; /* the walk has reached the NSEC3 owner names */
 };
 void hm_dns_image_walk_begin(struct hm_dns_image_walk *walk, const struct hm_dns_image *before,
                              const struct hm_dns_image *after);
-/* False: there are no more. One of the two names is NULL if only the other image has it. */
+/* Returns the next differing name, or false at the end. `*before` or `*after` is NULL if only
+ * the other image has the name. */
 bool hm_dns_image_walk_next(struct hm_dns_image_walk *walk, const struct hm_dns_image_name **before,
                             const struct hm_dns_image_name **after);

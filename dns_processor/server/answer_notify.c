@@ -1,5 +1,5 @@
-/* Answers notifications of primary servers that a zone has changed (NOTIFY, RFC 1996), in the
- * thread that receives them. */
+/* Answers NOTIFY messages (RFC 1996) from primary servers, in the worker thread that receives
+ * them. */
 #include "dns_processor/server/answer_query.h"
 
 #include <string.h>
@@ -12,7 +12,7 @@ size_t hm_dns_answer_notification(const struct hm_dns_answerer *answerer,
 {
     struct hm_dns_name zone;
     size_t end = hm_dns_packet_name(packet, HM_DNS_HEADER_SIZE, &zone);
-    if (end == 0 || end != (size_t)HM_DNS_HEADER_SIZE + zone.size /* a pointer into the header */ ||
+    if (end == 0 || end != (size_t)HM_DNS_HEADER_SIZE + zone.size /* compressed name */ ||
         packet.size - end < 4 || hm_dns_get16(packet.data + 4) != 1) {
         return 0;
     }

@@ -1,8 +1,8 @@
-/* Answers from the map, which has all zones. What follows when a name does not have the type
- * (delegation, DNAME, wildcard, CNAME, no data) is the same for the image of a zone, in
- * dnssec/signed_answer.c. Only the sequence of the steps is alike: here they cross zones and add
- * the addresses of targets, there each of them has proofs. tests/unit/test_dns_stores.c compares
- * both. */
+/* Answers queries from the answer map, which holds all zones. dnssec/signed_answer.c implements
+ * the same resolution steps (delegation, DNAME, wildcard, CNAME, NODATA) for zone images. They
+ * share no code because only the order of the steps is common: here, chains cross zones and add
+ * target addresses; there, each step adds DNSSEC proofs. tests/unit/test_dns_stores.c compares
+ * the two. */
 #include "dns_processor/server/answer_query.h"
 
 #include "dns_processor/wire/compress.h"
@@ -16,8 +16,8 @@
  * second or third value is used (Weyl's equidistribution). */
 #define TURN 0x9e3779b9u
 
-/* The record at position `nth` of an answer: preferred records first; both groups are rotated by
- * the fraction `rotation` / 2^32 of their length. */
+/* Returns the index of the record at position `nth` of an answer. Preferred records come first.
+ * Each group is rotated by the fraction `rotation` / 2^32 of its length. */
 static uint32_t rotated(const struct hm_dns_rrset *set, uint32_t nth, uint32_t rotation)
 {
     bool preferred = nth < set->preferred;
@@ -47,9 +47,9 @@ static bool append_owned(struct hm_dns_reply *reply, size_t owner_offset,
     return true;
 }
 
-/* Appends the additional records of a set, whose records begin at `answer_at`. False: some did not
- * fit and were left out. This does not set the TC bit, except in a referral, because additional
- * records are optional (RFC 2181, section 9). */
+/* Appends the additional records of a set whose answer records begin at `answer_at`. Returns
+ * false if some did not fit. Only a referral then sets the TC bit, because additional records
+ * are otherwise optional (RFC 2181, section 9). */
 static bool append_extras(struct hm_dns_reply *reply, size_t answer_at,
                           const struct hm_dns_rrset *set, uint32_t taken, uint32_t rotation)
 {
@@ -100,7 +100,7 @@ static struct hm_bytes target_of(const struct hm_dns_rrset *set, uint32_t i)
     return (struct hm_bytes){record.data + set->target_offset, record.size - set->target_offset};
 }
 
-/* Appends the addresses of the targets, looked up in the map. Added records have no stored
+/* Appends the addresses of the targets, looked up in the map. Static records have no precomputed
  * additional records, because their targets may be services, whose addresses change. */
 static bool append_found(struct hm_dns_reply *reply, const struct hm_dns_map *map, size_t answer_at,
                          const struct hm_dns_rrset *set, uint32_t taken, uint32_t rotation)
@@ -137,7 +137,8 @@ static uint32_t append_records(struct hm_dns_reply *reply, const struct hm_dns_r
     return taken;
 }
 
-/* Sets the owner name of `count` records from offset `at` on, which have that of the question. */
+/* Points the owner names of `count` records, starting at offset `at`, to the name at `owner_at`
+ * instead of the question. */
 static void own_records(const struct hm_dns_reply *reply, size_t at, uint32_t count,
                         size_t owner_at)
 {
@@ -148,9 +149,9 @@ static void own_records(const struct hm_dns_reply *reply, size_t at, uint32_t co
     }
 }
 
-/* Appends a set, or the part of it that fits. Over TCP the part is different in each answer. Over
- * UDP, where TC is set, it is always the same: load balancers that use truncated answers would
- * otherwise see servers appear and disappear. False: additional records were left out. */
+/* Appends an RRset, or as much as fits. Over TCP, the subset rotates. A truncated UDP response
+ * always has the same subset; otherwise load balancers that use truncated answers would see
+ * servers appear and disappear. Returns false if additional records were omitted. */
 static bool append_set(struct hm_dns_reply *reply, const struct hm_dns_query *query,
                        const struct hm_dns_map *map, const struct hm_dns_rrset *set,
                        uint32_t rotation, bool tcp)
@@ -161,7 +162,7 @@ static bool append_set(struct hm_dns_reply *reply, const struct hm_dns_query *qu
     if (taken < wanted && !tcp) {
         hm_dns_reply_truncate(reply, query);
         if (query->name_at != HM_DNS_HEADER_SIZE) {
-            return false; /* the records that led to this name are truncated, too */
+            return false; /* the preceding CNAME chain was discarded too */
         }
         rotation = 0;
         taken = append_records(reply, set, wanted, rotation);
@@ -197,8 +198,8 @@ static void append_soa(struct hm_dns_reply *reply, const struct hm_dns_query *qu
     }
 }
 
-/* Answers for the DS record of a zone, which its parent zone has (RFC 4035, section 3.1.4.1).
- * False, with nothing done: the question is another one, or the parent zone is not ours. */
+/* Answers a DS query from the parent zone (RFC 4035, section 3.1.4.1). Returns false and writes
+ * nothing if the query has another type or the parent zone is not served here. */
 static bool answer_ds(struct hm_dns_answerer *answerer, struct hm_dns_reply *reply,
                       const struct hm_dns_query *query, const struct hm_dns_map *map, bool tcp)
 {
@@ -232,7 +233,7 @@ static enum hm_dns_rcode refer(struct hm_dns_answerer *answerer, struct hm_dns_r
     }
     size_t start = reply->size;
     size_t owner_offset = (size_t)query->name_at + query->name.size - apex->name_size;
-    uint16_t before = reply->answer_count; /* number of records that led to this name */
+    uint16_t before = reply->answer_count; /* length of the CNAME chain so far */
     reply->truncated |= !append_set(reply, query, map, set, answerer->rotation, tcp);
     if (reply->answer_count < before) {
         return HM_DNS_NOERROR; /* the answer is truncated */
@@ -246,8 +247,8 @@ static enum hm_dns_rcode refer(struct hm_dns_answerer *answerer, struct hm_dns_r
 
 /* ---- CNAME, DNAME and wildcards ---- */
 
-/* Continues the look-up with another name, in lower case. `place`: the offset in the answer of the
- * name that its records are to have. */
+/* Continues the lookup at the lower-case name `wire`. `place` is the offset of that name in the
+ * response, for use in compression pointers. */
 static void move_to(struct hm_dns_query *at, const uint8_t *wire, size_t place)
 {
     size_t size = 0;
@@ -260,9 +261,9 @@ static void move_to(struct hm_dns_query *at, const uint8_t *wire, size_t place)
     at->name_at = (uint16_t)place;
 }
 
-/* Appends a DNAME record, if it `is_new` in this answer, and the CNAME record that is derived from
- * it (RFC 6672, section 3.1). HM_DNS_NOERROR: the target of the CNAME is at the end of the answer,
- * unless it is truncated. */
+/* Appends a DNAME record, if `is_new`, and the CNAME record synthesized from it (RFC 6672,
+ * section 3.1). After HM_DNS_NOERROR, the response ends with the CNAME target, unless it was
+ * truncated. */
 static enum hm_dns_rcode append_dname(struct hm_dns_reply *reply, const struct hm_dns_query *at,
                                       const struct hm_dns_node *owner,
                                       const struct hm_dns_rrset *set, bool is_new)
@@ -302,11 +303,11 @@ struct chain {
     const struct hm_dns_name *question;
     uint16_t places[HM_DNS_LINKS_MAX - 1];
     unsigned count;
-    const struct hm_dns_rrset *dnames[HM_DNS_LINKS_MAX]; /* by which each was found; NULL: CNAME */
+    const struct hm_dns_rrset *dnames[HM_DNS_LINKS_MAX]; /* DNAME of each step; NULL for a CNAME */
 };
 
-/* Continues the look-up with the target at offset `place`. False: the chain is a loop, or longer
- * than HM_DNS_LINKS_MAX. */
+/* Continues the lookup with the target at offset `place`. Returns false if the chain is a loop,
+ * or longer than HM_DNS_LINKS_MAX. */
 static bool follow(struct chain *chain, struct hm_dns_query *at, const struct hm_dns_reply *reply,
                    size_t place)
 {
@@ -335,7 +336,7 @@ static enum hm_dns_rcode look_further(struct hm_dns_answerer *answerer, struct h
     for (;;) {
         const struct hm_dns_node *node = hm_dns_map_at(map, hm_dns_name_bytes(&at.name));
         const struct hm_dns_node *above = node ? node : hm_dns_map_encloser(map, &at);
-        unsigned number; /* the answer counts for the zone of the question */
+        unsigned number; /* unused: counters use the question's zone */
         const struct hm_dns_soa *soa =
             above ? hm_dns_zone_plain_soa(above->zone, at.dnssec_ok, &number) : NULL;
         if (!soa) {
@@ -387,9 +388,8 @@ static enum hm_dns_rcode look_further(struct hm_dns_answerer *answerer, struct h
 
 /* ---- answers ---- */
 
-/* Answers from the image of a signed zone. Queries for a delegation and for DS records are answered
- * by the parent zone. False, with nothing done: that zone is not signed, or the client does not
- * want signatures. */
+/* Answers from a zone image. Delegations and DS queries use the parent zone's image. Returns
+ * false and writes nothing if there is no image, or for a delegation without the DO bit. */
 static bool answer_signed(struct hm_dns_answerer *answerer, struct hm_dns_reply *reply,
                           const struct hm_dns_query *query, const struct hm_dns_map *map,
                           const struct hm_dns_zone *zone, bool tcp, enum hm_dns_rcode *rcode)
@@ -445,8 +445,8 @@ static enum hm_dns_rcode answer_beside(struct hm_dns_answerer *answerer, struct 
 /* Inlined into both callers, which saves 30 instructions for each query. */
 #define INTO_BOTH static inline __attribute__((always_inline))
 
-/* Looks a query up, and writes the answer. `number` becomes the number of the zone for the
- * counters, if the name is in one of our zones. */
+/* Looks up a query and writes the answer. Sets `number` to the zone's counter index if the name
+ * is in a local zone. */
 INTO_BOTH enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer, struct hm_dns_reply *reply,
                                     const struct hm_dns_query *query, bool tcp, unsigned *number)
 {
@@ -468,7 +468,8 @@ INTO_BOTH enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer, struct hm_
         return HM_DNS_NOERROR;
     }
     const struct hm_dns_rrset *set = hm_dns_node_find_set(node, query->type);
-    /* The signed zone has the keys that people added, too, and its parent the signed DS record. */
+    /* Apex keys come from the signed image, which includes static keys; DS comes from the
+     * parent. */
     bool is_beside = set && apex && query->type >= HM_DNS_DS && query->type <= HM_DNS_CDNSKEY &&
                      (query->type == HM_DNS_DS || hm_dns_zone_signed(zone));
     if (set && !is_beside) {
@@ -486,9 +487,9 @@ INTO_BOTH enum hm_dns_rcode look_up(struct hm_dns_answerer *answerer, struct hm_
     return node ? HM_DNS_NOERROR : HM_DNS_NXDOMAIN;
 }
 
-#define WHOLE_BYTES 4096u /* a longer answer does not become short enough for UDP */
+#define WHOLE_BYTES 4096u /* larger answers never compress enough for UDP */
 
-/* Tries to compress an answer that was truncated, so the client need not ask again over TCP. */
+/* Retries a truncated answer with full name compression, to spare the client a retry over TCP. */
 static __attribute__((noinline, cold)) enum hm_dns_rcode
 answer_shorter(struct hm_dns_answerer *answerer, struct hm_dns_reply *reply,
                const struct hm_dns_query *asked, const struct hm_dns_query *query,
@@ -634,8 +635,8 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
         exchange.rcode = (uint16_t)rcode;
         exchange.records = size ? hm_dns_get16(out + 6) : 0;
         exchange.size = (uint32_t)size;
-        /* Answers to other DNS servers over UDP pass the filters, too, because the address of the
-         * client may be forged. Beyond a limit it has to use TCP. */
+        /* UDP responses to transfer requests are filtered too, because the source address may be
+         * spoofed. A rate-limited client must use TCP. */
         if (size && !client->tcp && hm_dns_filters_answer(filters, &exchange) != HM_DNS_GO_ON) {
             hm_dns_count(&counters->withheld);
             hm_dns_filters_sent(filters, &exchange, HM_DNS_DROP, 0, (struct hm_bytes){0});
@@ -680,7 +681,7 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
         hm_dns_filters_sent(filters, &exchange, HM_DNS_DROP, 0, (struct hm_bytes){0});
         return answered(0);
     }
-    /* Not longer than the query, whose source address may be forged. */
+    /* Keep the response no larger than the query, whose source address may be spoofed. */
     if (next == HM_DNS_TRUNCATE) {
         hm_dns_reply_truncate(&reply, &query);
         options.size = packet.size < reply.size + HM_DNS_OPT_SIZE + options.size ? 0 : options.size;

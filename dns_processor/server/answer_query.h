@@ -13,11 +13,11 @@
 
 struct hm_dns_tsig_keys;
 
-/* An answer of several messages over TCP, such as a zone transfer. The TCP thread asks for the next
- * message when the client has received the previous one, so a slow client does not block others. */
+/* A multi-message response over TCP, such as a zone transfer. The TCP thread requests the next
+ * message after the previous message was sent, so a slow client does not block others. */
 struct hm_dns_stream {
-    /* Writes the next message to `out` (HM_DNS_TCP_MAX bytes), and returns its size. 0: an error;
-     * the connection is closed. */
+    /* Writes the next message to `out` (HM_DNS_TCP_MAX bytes) and returns its size. Returns 0 on
+     * error, which closes the connection. */
     size_t (*next)(struct hm_dns_stream *stream, uint8_t *out);
     bool done; /* the last message was written */
     /* Frees the stream, after the last message (`whole`), or when the connection ends early. */
@@ -30,12 +30,13 @@ struct hm_dns_client {
     uint64_t time_ms; /* Unix time */
     bool tcp;
     bool is_verified; /* the signature (TSIG) of the message was removed, if it had one */
-    /* That signature; NULL: there was none. Only queries for transfers get here with a wrong one,
-     * which has an `error`. Whoever signs the answer himself empties it by hm_dns_tsig_end. */
+    /* The message's TSIG state, or NULL if unsigned. Only transfer requests get here with an
+     * invalid signature, marked by `error`. A handler that signs the response itself clears this
+     * with hm_dns_tsig_end. */
     struct hm_dns_tsig *tsig;
 };
 
-/* The key that has signed the message of the client; NULL: none. */
+/* Returns the name of the key that validly signed the client's message, or NULL. */
 static inline const struct hm_dns_name *hm_dns_client_key(const struct hm_dns_client *client)
 {
     return client->tsig && !client->tsig->error ? &client->tsig->key.name : NULL;
@@ -45,26 +46,26 @@ struct hm_dns_answerer;
 
 /* Answers queries for zone transfers (AXFR, IXFR). Its functions are called in any thread. */
 struct hm_dns_transferrer {
-    /* Writes the answer, or its first message, to `out`, and returns its size. Further messages
-     * come from `answerer->stream`, which it sets. 0: the answer has no records, only `rcode`. */
+    /* Writes the response, or its first message, to `out` and returns its size. Sets
+     * `answerer->stream` if more messages follow. Returns 0 if the response has only `rcode`. */
     size_t (*answer)(struct hm_dns_transferrer *transferrer, struct hm_dns_answerer *answerer,
                      const struct hm_dns_client *client, struct hm_bytes packet,
                      const struct hm_dns_query *query, uint8_t *out, enum hm_dns_rcode *rcode);
-    /* True if the client is a secondary: it may transfer the zone, and asks for the zone or its SOA
-     * record. NULL: never. */
+    /* Returns true if the client may transfer the zone and is querying for a transfer or the SOA
+     * record. May be NULL. */
     bool (*is_secondary)(struct hm_dns_transferrer *transferrer, const struct hm_dns_client *client,
                          const struct hm_dns_query *query);
 };
 
 /* Receives notifications (NOTIFY) that zones of other servers have changed, in any thread. */
 struct hm_dns_notified {
-    /* `key` has signed the notification; NULL: it is not signed. False: this sender may not notify
-     * about the zone. */
+    /* `key` is the TSIG key that signed the message, or NULL. Returns false if the sender may
+     * not send NOTIFY for this zone. */
     bool (*take)(struct hm_dns_notified *notified, const struct hm_dns_name *zone,
                  const struct hm_addr *from, const struct hm_dns_name *key);
 };
 
-/* The data with which one thread answers. */
+/* Per-thread state for answering queries. */
 struct hm_dns_answerer {
     const struct hm_dns_map *map;
     uint16_t udp_payload; /* largest UDP answer: HM_DNS_UDP_MIN .. HM_DNS_UDP_MAX */
@@ -72,14 +73,14 @@ struct hm_dns_answerer {
      * 2^32. */
     uint32_t rotation;
     struct hm_dns_counters counters;
-    const struct hm_dns_filters *filters;   /* NULL: none; replaced as `map` is */
-    const struct hm_dns_tsig_keys *keys;    /* NULL: none; replaced as `map` is */
+    const struct hm_dns_filters *filters;   /* may be NULL; replaced with RCU */
+    const struct hm_dns_tsig_keys *keys;    /* may be NULL; replaced with RCU */
     uint16_t thread;                        /* number of the thread, for filters */
     struct hm_dns_transferrer *transferrer; /* NULL: queries for transfers are refused */
     /* Further messages of the last answer, which the caller sends; NULL: none. */
     struct hm_dns_stream *stream;
     struct hm_dns_updater *updater;   /* NULL: updates are refused */
-    struct hm_dns_notified *notified; /* NULL: nobody */
+    struct hm_dns_notified *notified; /* NULL: NOTIFY is not handled */
     struct hm_dnssec_allowance allowance;
     struct hm_nsec3_hashes hashes;
 };
@@ -97,8 +98,8 @@ struct hm_dns_answered {
     size_t size; /* of the answer; 0 without one */
 };
 
-/* Answers a query. `out` has HM_DNS_TCP_MAX bytes for `tcp`, otherwise `udp_payload`. The calling
- * thread must be registered with urcu_qsbr and online. */
+/* Answers a query without filters. `out` must hold HM_DNS_TCP_MAX bytes for `tcp`, otherwise
+ * `udp_payload` bytes. The calling thread must be registered with urcu_qsbr and online. */
 struct hm_dns_answered hm_dns_answer(struct hm_dns_answerer *answerer, struct hm_bytes packet,
                                      bool tcp, uint8_t *out);
 
@@ -106,7 +107,8 @@ struct hm_dns_answered hm_dns_answer(struct hm_dns_answerer *answerer, struct hm
  * notifications. Returns the size; 0: send no answer. */
 size_t hm_dns_answer_peer(struct hm_dns_answerer *answerer, const struct hm_dns_client *client,
                           struct hm_bytes packet, uint8_t *out);
-/* Answers a notification without its signature (answer_notify.c). */
+/* Answers a NOTIFY message whose TSIG record was removed (answer_notify.c). Returns the response
+ * size, or 0 if the message is malformed. */
 size_t hm_dns_answer_notification(const struct hm_dns_answerer *answerer,
                                   const struct hm_dns_client *client, struct hm_bytes packet,
                                   uint8_t *out);
@@ -118,27 +120,28 @@ struct hm_dns_answered hm_dns_answer_filtered(struct hm_dns_answerer *answerer,
                                               const struct hm_dns_client *client,
                                               struct hm_bytes packet, uint8_t *out);
 
-/* Verifies the signature (TSIG) of a message, if it has one, answers it, and signs the answer. Both
- * functions above call this. `client` is NULL without filters. */
+/* Verifies a message's TSIG signature, if any, answers the message and signs the response.
+ * Called by hm_dns_answer and hm_dns_answer_filtered. `client` is NULL without filters. */
 struct hm_dns_answered hm_dns_answer_signed(struct hm_dns_answerer *answerer,
                                             const struct hm_dns_filters *filters,
                                             const struct hm_dns_client *client,
                                             struct hm_bytes packet, bool tcp, uint8_t *out);
 
-/* The largest size of an answer to this query. */
+/* Returns the maximum response size for this query. */
 static inline size_t hm_dns_answer_limit(const struct hm_dns_answerer *answerer,
                                          const struct hm_dns_query *query, bool tcp)
 {
     if (tcp) {
         return HM_DNS_TCP_MAX;
     }
-    if (query->udp_payload <= HM_DNS_UDP_MIN) { /* less counts as 512 (RFC 6891, 6.2.3) */
+    if (query->udp_payload <= HM_DNS_UDP_MIN) { /* RFC 6891, section 6.2.3 */
         return HM_DNS_UDP_MIN;
     }
     return hm_min(query->udp_payload, answerer->udp_payload);
 }
 
-/* Unix time from a clock that is cheap to read, and some milliseconds late. */
+/* Returns the Unix time in milliseconds from a coarse clock, which may lag by a few
+ * milliseconds. */
 static inline uint64_t hm_dns_time_ms(void)
 {
     struct timespec now;
@@ -146,13 +149,13 @@ static inline uint64_t hm_dns_time_ms(void)
     return (uint64_t)now.tv_sec * 1000 + (uint64_t)now.tv_nsec / 1000000;
 }
 
-/* The current map. Valid until the thread goes offline. */
+/* Returns the current map, which is valid until the thread's next quiescent state. */
 static inline const struct hm_dns_map *hm_dns_map_of(const struct hm_dns_answerer *answerer)
 {
     return __atomic_load_n(&answerer->map, __ATOMIC_ACQUIRE);
 }
 
-/* The current filters; NULL: none. Valid until the thread goes offline. */
+/* Returns the current filters, or NULL. They are valid until the thread's next quiescent state. */
 static inline const struct hm_dns_filters *hm_dns_filters_of(const struct hm_dns_answerer *answerer)
 {
     return __atomic_load_n(&answerer->filters, __ATOMIC_ACQUIRE);

@@ -1,5 +1,6 @@
-/* Answers signed messages (TSIG; RFC 8945, section 5): verifies and removes the signature, answers
- * the message like others, and signs the answer with the same key, also a refusal. */
+/* Answers TSIG-signed messages (RFC 8945, section 5): verifies and removes the signature,
+ * answers the message as usual, and signs the response with the same key, even if it is an
+ * error. */
 #include "dns_processor/server/answer_query.h"
 #include "dns_processor/wire/tsig_keys.h"
 
@@ -33,7 +34,7 @@ struct hm_dns_answered hm_dns_answer_signed(struct hm_dns_answerer *answerer,
     bool read = hm_dns_query_read(plain, &query);
     size_t limit = hm_dns_answer_limit(answerer, &query, tcp);
     struct hm_dns_answered answered;
-    /* Who takes zones with a wrong key is refused by the transferrer, which logs it. */
+    /* Transfer requests with a bad signature go to the transferrer, which logs and refuses them. */
     if (result == HM_DNS_TSIG_NONE || result == HM_DNS_TSIG_GOOD ||
         (result == HM_DNS_TSIG_BAD && hm_dns_query_is_transfer(&query))) {
         struct hm_dns_client signer = client ? *client : (struct hm_dns_client){.tcp = tcp};
@@ -53,7 +54,7 @@ struct hm_dns_answered hm_dns_answer_signed(struct hm_dns_answerer *answerer,
     }
     size_t size = answered.size;
     size_t more = hm_dns_tsig_bytes(&tsig);
-    if (size + more > limit) { /* section 5.3: the client asks again over TCP */
+    if (size + more > limit) { /* section 5.3: the client retries over TCP */
         size = answer_briefly(answerer, plain, &query, out[3] & 15, true, out);
     }
     size = size + more > limit ? 0 : hm_dns_tsig_sign(&tsig, out, size, now);

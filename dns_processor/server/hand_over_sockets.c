@@ -8,8 +8,8 @@
 #define PREFIX     "dns-"
 #define NAME_BYTES (sizeof PREFIX + HM_ADDR_TEXT_BYTES)
 
-/* Name under which the sockets are stored. It must not change between releases, or the next one
- * does not find them. */
+/* Formats the name under which the sockets are stored. It must not change between releases, or
+ * an upgraded node will not find them. */
 static void name_of(const struct hm_addr *addr, char name[NAME_BYTES])
 {
     char text[HM_ADDR_TEXT_BYTES];

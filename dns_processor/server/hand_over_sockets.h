@@ -1,6 +1,6 @@
-/* Hands the sockets of an address over to the next server of this process or of the next one, so
- * that queries which arrive during a restart are answered. `io` may be NULL, or support no such
- * sockets. */
+/* Passes listening sockets to the next server instance, in this process or its successor, so
+ * that no queries are lost during a restart. `io` may be NULL or may not support socket
+ * handover. */
 #pragma once
 
 #include <hivemind/module.h>
@@ -12,9 +12,9 @@ size_t hm_dns_kept_take(const struct hm_module_io *io, const struct hm_addr *add
 void hm_dns_kept_add(const struct hm_module_io *io, const struct hm_addr *addr, const int *fds,
                      size_t count);
 void hm_dns_kept_drop(const struct hm_module_io *io, const struct hm_addr *addr);
-/* True if sockets are kept for the next server. */
+/* Returns true if any sockets are stored for the next server. */
 bool hm_dns_kept_any(const struct hm_module_io *io);
-/* Closes the kept sockets of all other addresses. Call this before opening a socket, because one on
- * 0.0.0.0 prevents one on 10.0.0.1. */
+/* Closes the stored sockets of all addresses not in `addresses`. Call this before opening
+ * sockets, because a socket bound to 0.0.0.0 prevents binding to 10.0.0.1. */
 void hm_dns_kept_drop_others(const struct hm_module_io *io, const struct hm_addr *addresses,
                              size_t count);

@@ -30,8 +30,8 @@ static const struct hm_conf_key keys[] = {
 const struct hm_conf_schema hm_dns_filters_schema = {
     keys, HM_COUNT(keys), "A filter, which processes queries and their responses."};
 
-/* Finds the filter and the settings of a list item. NULL, with errors in `errors`: there is
- * none. */
+/* Finds the filter and the settings of a list item. Returns NULL and adds to `errors` on
+ * failure. */
 static const struct hm_dns_filter *find_filter(const struct hm_conf_node *item,
                                                struct hm_dns_outside **outside,
                                                const struct hm_conf_node **settings,
@@ -59,7 +59,7 @@ static void make_secret(const struct hm_module_io *io, const char *filter,
         hm_buf_printf(&name, "dns filter %s", filter);
         io->secret(io->context, hm_buf_view(&name), out);
     } else if (io) {
-        /* So few bytes are always returned at once. */
+        /* getrandom() never returns a short read for this size. */
         ssize_t got = getrandom(out, HM_DNS_SECRET_BYTES, 0);
         HM_ASSERT(got == HM_DNS_SECRET_BYTES);
     }

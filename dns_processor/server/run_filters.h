@@ -10,12 +10,12 @@ extern const struct hm_conf_schema hm_dns_filters_schema;
 struct hm_dns_placed_filter {
     const struct hm_dns_filter *filter;
     void *state;
-    /* For a filter from a file; NULL: the filter is part of hivemind. */
+    /* Settings of a third-party filter; NULL for a built-in filter. */
     struct hm_dns_outside *outside;
 };
 
 struct hm_dns_filters {
-    bool ticks; /* one has a `tick` hook */
+    bool ticks; /* at least one filter has a `tick` hook */
     size_t count;
     struct hm_dns_placed_filter items[];
 };
@@ -42,7 +42,7 @@ static inline enum hm_dns_next hm_dns_filters_query(const struct hm_dns_filters 
     return next;
 }
 
-/* Calls all `answer` hooks. The highest decision counts: dropping before truncating. */
+/* Calls all `answer` hooks. The most restrictive result wins: drop overrides truncate. */
 static inline enum hm_dns_next hm_dns_filters_answer(const struct hm_dns_filters *filters,
                                                      struct hm_dns_exchange *exchange)
 {
@@ -72,8 +72,8 @@ static inline void hm_dns_filters_sent(const struct hm_dns_filters *filters,
     }
 }
 
-/* True if all filters `acl` let this client ask for a name, in wire form and lower case. `filters`
- * may be NULL. */
+/* Returns true if all `acl` filters allow this client to query `name` (lower-case wire format).
+ * `filters` may be NULL. */
 bool hm_dns_filters_allow(const struct hm_dns_filters *filters, const struct hm_addr *client,
                           struct hm_bytes name);
 

@@ -30,9 +30,9 @@ struct listener {
 struct hm_dns_server {
     struct listener *listeners;
     size_t listener_count;
-    bool known; /* the threads run, and use these listeners */
+    bool known; /* the threads are running with the current listeners */
     const struct hm_module_io *io;
-    bool holds;    /* queries wait: the threads must not run yet */
+    bool holds;    /* paused: the threads must not start yet */
     bool released; /* hm_dns_server_release was called */
     struct hm_dns_udp *udp;
     unsigned udp_count;
@@ -40,7 +40,7 @@ struct hm_dns_server {
     struct hm_dns_tcp tcp;
     bool tcp_started;
     bool stopping;
-    bool closing; /* the threads end for good */
+    bool closing; /* final shutdown, not a restart of the threads */
     int stop_fd;
 };
 
@@ -58,8 +58,8 @@ static void close_listener(struct listener *listener)
     close_fd(&listener->tcp);
 }
 
-/* Opens the sockets of an address for all threads; takes over those of a previous server, and opens
- * the missing ones. False, with errno and a sentence in `error`; some sockets may be open. */
+/* Opens the sockets of an address for all threads, reusing the sockets of a previous server. On
+ * failure, returns false with errno and a message in `error`; some sockets may remain open. */
 static bool open_once(struct hm_dns_server *server, struct listener *listener, struct hm_addr *addr,
                       struct hm_buf *error)
 {
@@ -282,7 +282,7 @@ enum hm_status hm_dns_server_start(const struct hm_dns_server_config *config, st
     return HM_OK;
 }
 
-/* A thread has closed this UDP socket. */
+/* Removes a UDP socket that a worker thread has closed from the listeners. */
 static void forget_socket(struct hm_dns_server *server, int fd)
 {
     for (size_t i = 0; i < server->listener_count; i++) {
@@ -293,9 +293,9 @@ static void forget_socket(struct hm_dns_server *server, int fd)
     }
 }
 
-/* Ends the threads, which answer what has arrived and then close their UDP sockets. What comes
- * after that waits for the next server if the sockets are kept for it. Otherwise it is refused, and
- * so the client asks another server, while it would wait for an answer to what is dropped. */
+/* Stops the threads, which answer queued queries and then close their UDP sockets. Later queries
+ * wait for the next server if the sockets are handed over. Otherwise the kernel rejects them, so
+ * that clients try another server immediately instead of timing out. */
 static void end_for_good(struct hm_dns_server *server)
 {
     unsigned started = server->udp_started;

@@ -1,5 +1,4 @@
-/* The DNS server: threads that answer over UDP, each with its own SO_REUSEPORT sockets, and one
- * thread for TCP. */
+/* The DNS server: UDP worker threads with separate SO_REUSEPORT sockets, and one thread for TCP. */
 #pragma once
 
 #include "dns_processor/server/answer_query.h"
@@ -11,15 +10,15 @@ struct hm_dns_tsig_key;
 
 struct hm_dns_server_config {
     const struct hm_dns_map *map;
-    /* With 0.0.0.0 and ::, answers come from the address that was asked. */
+    /* With 0.0.0.0 and ::, a response is sent from the query's destination address. */
     const struct hm_addr *listen;
     size_t listen_count;  /* port 0: any port that is free for UDP and TCP */
     unsigned threads;     /* number of UDP threads, 1 .. HM_DNS_THREADS_MAX */
     uint16_t udp_payload; /* HM_DNS_UDP_MIN .. HM_DNS_UDP_MAX */
-    /* Limit; a further connection replaces the one that was idle longest. */
+    /* Connection limit. At the limit, a new connection evicts the longest-idle connection. */
     unsigned tcp_connections;
     unsigned tcp_idle_ms; /* a connection without a complete query for this time is closed */
-    /* Hands sockets over from the previous server and to the next one; NULL: it does not. */
+    /* Used for socket handover across restarts; NULL disables it. */
     const struct hm_module_io *io;
     /* Must outlive the server; NULL: transfers are refused. */
     struct hm_dns_transferrer *transferrer;
@@ -30,11 +29,10 @@ struct hm_dns_server_config {
 
 struct hm_dns_server;
 
-/* Opens all sockets, then starts the threads. If it takes sockets over from a previous server,
- * queries wait until hm_dns_server_release, too. The config is copied; the map must outlive the
- * server. After an error nothing stays open, and `error` has a sentence. HM_BUSY: a port is in use,
- * and the sentence names the process and the line of the configuration; HM_DENIED: the port needs a
- * privilege; HM_IO: others. */
+/* Opens all sockets and starts the threads. If sockets are inherited from a previous server,
+ * queries wait until hm_dns_server_release. The config is copied; the map must outlive the
+ * server. On failure, nothing stays open and `error` has a message. Returns HM_BUSY if a port is
+ * in use, HM_DENIED if a port requires a privilege, and HM_IO for other errors. */
 HM_MUST_USE enum hm_status hm_dns_server_start(const struct hm_dns_server_config *config,
                                                struct hm_buf *error, struct hm_dns_server **out);
 
@@ -42,40 +40,40 @@ HM_MUST_USE enum hm_status hm_dns_server_start(const struct hm_dns_server_config
  * offline. */
 void hm_dns_server_stop(struct hm_dns_server *server);
 
-/* Opens a further address. Its queries wait until hm_dns_server_run; the other addresses are not
- * affected. Errors as above; nothing has changed then. `error` may be NULL, which saves the search
- * for the process that uses the port. */
+/* Opens an additional address, whose queries wait until hm_dns_server_run. Other addresses are
+ * not affected. Fails like hm_dns_server_start, leaving the server unchanged. A NULL `error`
+ * skips the search for the process that uses the port. */
 HM_MUST_USE enum hm_status hm_dns_server_open(struct hm_dns_server *server,
                                               const struct hm_addr *addr, struct hm_buf *error);
 
-/* Closes address `i`; the last one gets its number. The remaining addresses wait until
- * hm_dns_server_run. The caller must be offline, as for hm_dns_server_stop. */
+/* Closes address `i` and moves the last address to that index. Queries to the remaining
+ * addresses wait until hm_dns_server_run. The caller must be RCU offline. */
 void hm_dns_server_close(struct hm_dns_server *server, size_t i);
 
 /* Restarts the threads after addresses were opened or closed. This closes all TCP connections;
- * datagrams wait in their sockets. HM_IO, with a sentence: no thread could be started; try
- * again. */
+ * datagrams stay queued. Returns HM_IO with a message in `error` if a thread cannot be started;
+ * the caller may retry. */
 HM_MUST_USE enum hm_status hm_dns_server_run(struct hm_dns_server *server, struct hm_buf *error);
 
-/* True while queries wait for hm_dns_server_release. */
+/* Returns true while queries wait for hm_dns_server_release. */
 bool hm_dns_server_holds(const struct hm_dns_server *server);
-/* Answers the waiting queries, and from now on all queries at once. HM_IO as for
- * hm_dns_server_run. */
+/* Starts answering queries, including queued queries. Fails like hm_dns_server_run. */
 HM_MUST_USE enum hm_status hm_dns_server_release(struct hm_dns_server *server,
                                                  struct hm_buf *error);
 
 /* Replaces the map. When this returns, no thread uses the previous one any more. */
 void hm_dns_server_use(struct hm_dns_server *server, const struct hm_dns_map *map);
 
-/* Replaces the filters in the same way; NULL: none. */
+/* Replaces the filters (NULL for none), and waits until no thread uses the previous filters. */
 void hm_dns_server_filter(struct hm_dns_server *server, const struct hm_dns_filters *filters);
 
-/* The present filters; NULL: none. Only for the thread that replaces them. */
+/* Returns the current filters, or NULL. Call only from the thread that replaces them. */
 const struct hm_dns_filters *hm_dns_server_filters(const struct hm_dns_server *server);
 
-/* Replaces the TSIG keys in the same way; NULL: none. */
+/* Replaces the TSIG keys (NULL for none), and waits until no thread uses the previous keys. */
 void hm_dns_server_keys(struct hm_dns_server *server, const struct hm_dns_tsig_keys *keys);
-/* Finds a TSIG key. Only for the thread that replaces them. False: there is no key of this name. */
+/* Finds a TSIG key. Only for the thread that replaces them. Returns false if there is no key of
+ * this name. */
 bool hm_dns_server_find_key(const struct hm_dns_server *server, const struct hm_dns_name *name,
                             struct hm_dns_tsig_key *out);
 
@@ -86,8 +84,8 @@ void hm_dns_server_answer(struct hm_dns_server *server, const struct hm_dns_late
 
 size_t hm_dns_server_address_count(const struct hm_dns_server *server);
 
-/* Address `i`, with its real port; initially in the order of `listen`. */
+/* Returns address `i` with its bound port. The initial order is the order of `listen`. */
 struct hm_addr hm_dns_server_address(const struct hm_dns_server *server, size_t i);
 
-/* The sum of the counters of all threads. */
+/* Returns the sum of the counters of all threads. */
 struct hm_dns_counters hm_dns_server_counters(const struct hm_dns_server *server);

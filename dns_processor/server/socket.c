@@ -52,7 +52,8 @@ static bool set_flag(int fd, int level, int name)
     return setsockopt(fd, level, name, &on, sizeof on) == 0;
 }
 
-/* Opens a bound socket. -1, with errno: an error. Port 0 in `addr` is replaced by the real port. */
+/* Opens a bound socket, replacing port 0 in `addr` with the assigned port. Returns -1 with errno
+ * on failure. */
 static int open_bound(struct hm_addr *addr, int type, int reuse)
 {
     int fd = socket(addr->family == 4 ? AF_INET : AF_INET6, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
@@ -62,7 +63,8 @@ static int open_bound(struct hm_addr *addr, int type, int reuse)
     struct sockaddr_storage name;
     socklen_t size = hm_socket_address(addr, 0, &name);
     bool ready = !reuse || set_flag(fd, SOL_SOCKET, reuse);
-    /* The address may be added later: by DHCP, by VRRP, or after IPv6 has checked it. */
+    /* The address may be assigned later: by DHCP, by VRRP, or after IPv6 duplicate address
+     * detection. */
     (void)(addr->family == 4 ? set_flag(fd, IPPROTO_IP, IP_FREEBIND)
                              : set_flag(fd, IPPROTO_IPV6, IPV6_FREEBIND));
     if (addr->family == 6) { /* :: is for IPv6 only, so that 0.0.0.0 can be used, too */

@@ -33,7 +33,7 @@ struct connection {
     uint64_t number;  /* unique number of the connection */
     unsigned waiting; /* number of updates whose answers are pending */
     hm_ms active_at;  /* time of its last complete query, or of its start */
-    uint64_t turn;    /* order of `active_at` among all connections: the lowest was idle longest */
+    uint64_t turn;    /* LRU sequence number; the lowest has been idle longest */
     uint8_t *rest;    /* the part of a message that was not sent yet; NULL: none */
     size_t rest_size;
     size_t rest_sent;
@@ -91,14 +91,13 @@ static void close_connection(struct service *service, struct connection *connect
     service->open_count--;
 }
 
-/* True while an answer is being sent; nothing is read meanwhile. */
+/* Returns true while an answer is being sent; nothing is read meanwhile. */
 static bool is_answering(const struct connection *connection)
 {
     return connection->rest || connection->stream;
 }
 
-/* Sends a message, and keeps the part that cannot be sent at once. False: the connection must be
- * closed. */
+/* Sends a message and buffers any unsent part. Returns false if the connection must be closed. */
 static bool send_answer(struct service *service, struct connection *connection, size_t size)
 {
     ssize_t sent = send(connection->source.fd, service->out, size, MSG_NOSIGNAL);
@@ -116,7 +115,8 @@ static bool send_answer(struct service *service, struct connection *connection, 
     return true;
 }
 
-/* Handles an update, which is answered later (0), or refused at once. */
+/* Passes a DNS UPDATE to the updater. Returns the size of an immediate error response, or 0 if
+ * the response is deferred. */
 static size_t take_update(struct service *service, struct connection *connection,
                           struct hm_bytes packet)
 {
@@ -155,7 +155,8 @@ static struct hm_dns_answered answer_message(struct service *service, struct con
     return answered;
 }
 
-/* Sends the next message of an answer with several ones. False: the connection must be closed. */
+/* Sends the next message of a multi-message response. Returns false if the connection must be
+ * closed. */
 static bool send_next(struct service *service, struct connection *connection, hm_ms now)
 {
     size_t size = connection->stream->next(connection->stream, service->out + LENGTH_SIZE);
@@ -164,7 +165,8 @@ static bool send_next(struct service *service, struct connection *connection, hm
     return size > 0 && send_answer(service, connection, LENGTH_SIZE + size);
 }
 
-/* Enlarges the buffer for a long message at `at`. False: the message is no update. */
+/* Enlarges the buffer for an oversized message at `at`. Returns false unless the message may be
+ * a DNS UPDATE. */
 static bool make_room(const struct service *service, struct connection *connection, size_t at,
                       size_t size)
 {
@@ -181,7 +183,7 @@ static bool make_room(const struct service *service, struct connection *connecti
     return true;
 }
 
-/* Answers all complete queries in the buffer. False: the connection must be closed. */
+/* Answers all complete queries in the buffer. Returns false if the connection must be closed. */
 static bool answer_buffered(struct service *service, struct connection *connection, hm_ms now)
 {
     size_t at = 0;

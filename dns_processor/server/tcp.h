@@ -1,4 +1,4 @@
-/* The thread that answers over TCP (RFC 7766), with several queries at a time on one connection. */
+/* The thread that serves DNS over TCP, with query pipelining (RFC 7766). */
 #pragma once
 
 #include "dns_processor/server/answer_query.h"
@@ -22,8 +22,7 @@ struct hm_dns_tcp {
     unsigned idle_ms;
     uint64_t accepted; /* number of connections since the start */
 
-    /* Becomes readable when there are answers from other threads; -1: the server takes no
-     * updates. */
+    /* Becomes readable when other threads have queued responses; -1 if updates are disabled. */
     int late_fd;
     pthread_mutex_t late_lock; /* protects the fields below */
     struct hm_dns_tcp_late *late;
@@ -36,5 +35,5 @@ void hm_dns_tcp_send(struct hm_dns_tcp *tcp, const struct hm_dns_later *to,
 /* Frees the answers that were not sent, when the thread has ended. */
 void hm_dns_tcp_drop_late(struct hm_dns_tcp *tcp);
 
-/* The function of the thread; its argument is a struct hm_dns_tcp. */
+/* Thread entry point. `argument` is a struct hm_dns_tcp. */
 void *hm_dns_tcp_run(void *argument);

@@ -11,7 +11,7 @@
 
 #define BATCH HM_DNS_PREFETCH_MAX
 #define LAST_BATCHES \
-    64 /* most batches that are answered after the end: queries may arrive faster */
+    64 /* limit on batches drained at shutdown, because queries may keep arriving */
 
 _Static_assert(CMSG_SPACE(sizeof(struct in6_pktinfo)) <= HM_DNS_CONTROL_BYTES,
                "room for the address");
@@ -41,9 +41,8 @@ static void batch_init(struct batch *batch)
     }
 }
 
-/* Makes the answer come from the address that the query was sent to, with the received control
- * data. The routing table chooses the interface, except for link-local IPv6 addresses, which need
- * it. */
+/* Adjusts the received control data so that the response is sent from the query's destination
+ * address. The routing table selects the interface, except for link-local IPv6 addresses. */
 static void answer_from_there(struct msghdr *header)
 {
     struct cmsghdr *control = CMSG_FIRSTHDR(header);
@@ -91,7 +90,8 @@ static size_t answer_peer(struct hm_dns_udp *udp, struct batch *batch, int i, st
     return hm_dns_answer_peer(&udp->answerer, &client, query, batch->answer[i]);
 }
 
-/* Handles an update, which is answered later (0), or refused at once. */
+/* Passes a DNS UPDATE to the updater. Returns the size of an immediate error response, or 0 if
+ * the response is deferred. */
 static size_t take_update(struct hm_dns_udp *udp, int fd, struct msghdr *header,
                           struct hm_bytes packet, uint8_t *out)
 {
@@ -121,7 +121,7 @@ void hm_dns_udp_send(const struct hm_dns_later *to, struct hm_bytes message)
                   MSG_DONTWAIT); /* errors are ignored, as if the datagram were lost */
 }
 
-/* Receives and answers one batch from a socket. False: nothing was received. */
+/* Receives and answers one batch from a socket. Returns false if nothing was received. */
 static bool serve(struct hm_dns_udp *udp, struct batch *batch, int fd)
 {
     for (size_t i = 0; i < BATCH; i++) {

@@ -20,5 +20,5 @@ struct hm_dns_udp {
 /* Sends an answer from another thread. The socket must still be open. */
 void hm_dns_udp_send(const struct hm_dns_later *to, struct hm_bytes message);
 
-/* The function of the thread; its argument is a struct hm_dns_udp. */
+/* Thread entry point. `argument` is a struct hm_dns_udp. */
 void *hm_dns_udp_run(void *argument);

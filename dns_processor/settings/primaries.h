@@ -15,12 +15,11 @@ struct hm_dns_primaries {
     struct hm_dns_name key; /* TSIG key; size 0: messages are not signed */
 };
 
-/* Finds the source `secondary` in the configuration of a zone; NULL: it has other sources. */
+/* Returns the `secondary` source in a zone's configuration, or NULL if there is none. */
 const struct hm_conf_node *hm_dns_primaries_find(const struct hm_conf_node *zone);
 
-/* For hm_dns_options.read. */
+/* Validates and encodes the `secondary` source. Callback for hm_dns_options.read. */
 void hm_dns_primaries_option(const struct hm_conf_node *zone, struct hm_buf *value,
                              struct hm_conf_errors *errors);
-/* Parses the value of the option. False, with `out` unchanged: this release does not know its
- * form. */
+/* Parses the option value. Returns false and leaves `out` unchanged if the format is unknown. */
 HM_MUST_USE bool hm_dns_primaries_read(struct hm_bytes value, struct hm_dns_primaries *out);

@@ -106,7 +106,7 @@ static size_t read_notify(const struct hm_conf_node *transfer, const struct hm_c
     return count;
 }
 
-/* Parses the name of key number `i`. False: there are fewer. */
+/* Parses the name of key `i`. Returns false if `i` is out of range. */
 static bool read_key(const struct hm_conf_node *transfer, size_t i, struct hm_dns_name *out,
                      struct hm_conf_errors *errors)
 {

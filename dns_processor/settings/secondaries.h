@@ -1,5 +1,5 @@
-/* The setting `transfer` of a zone: who may transfer it by AXFR and IXFR, and who is notified of
- * changes. Without the setting nobody may. */
+/* The zone setting `transfer`: which secondaries may use AXFR and IXFR, and which receive
+ * NOTIFY. Without this setting, all transfers are refused. */
 #pragma once
 
 #include "dns_processor/filters/prefixes.h"
@@ -7,7 +7,7 @@
 
 extern const struct hm_conf_schema hm_dns_transfer_schema;
 
-/* A client must have one of the addresses, and use one of the keys, if both are given. */
+/* If both addresses and keys are configured, a client must match both. */
 struct hm_dns_secondaries {
     struct hm_dns_prefixes to; /* empty: any address */
     struct hm_dns_name *keys;  /* TSIG keys */
@@ -16,17 +16,17 @@ struct hm_dns_secondaries {
     size_t notify_count;
 };
 
-/* For hm_dns_options.read. */
+/* Validates and encodes `transfer` with its first key. Callback for hm_dns_options.read. */
 void hm_dns_secondaries_option(const struct hm_conf_node *zone, struct hm_buf *value,
                                struct hm_conf_errors *errors);
-/* The second and further keys, which are committed as an option of their own. */
+/* Encodes the remaining keys, which are committed as a separate option. */
 void hm_dns_secondaries_more_option(const struct hm_conf_node *zone, struct hm_buf *value,
                                     struct hm_conf_errors *errors);
-/* Parses the values of both options; `more` may be empty. False, with `out` unchanged: this release
- * does not know the form. */
+/* Parses the values of both options; `more` may be empty. Returns false and leaves `out`
+ * unchanged if the format is unknown. */
 HM_MUST_USE bool hm_dns_secondaries_read(struct hm_bytes value, struct hm_bytes more,
                                          struct hm_dns_secondaries *out);
-/* True if what this key has signed may be answered; NULL: nobody has signed it. */
+/* Returns true if a request signed with `key` (NULL if unsigned) meets the TSIG requirement. */
 bool hm_dns_secondaries_know(const struct hm_dns_secondaries *secondaries,
                              const struct hm_dns_name *key);
 void hm_dns_secondaries_fini(struct hm_dns_secondaries *secondaries);

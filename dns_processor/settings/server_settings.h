@@ -18,13 +18,13 @@ struct hm_dns_settings {
     size_t zone_count;
 };
 
-/* Limit for the zones of a node that have names of the cluster: each change of a service, host or
- * virtual host composes its names in all of these. */
+/* Limit on a node's zones that publish cluster names. Every change to a service, host or virtual
+ * host rebuilds its names in each of these zones. */
 #define HM_DNS_CLUSTER_ZONES_MAX 64u
 
-/* Reads the section; NULL: there is none, and errors refer to `root`, which may be NULL too. Adds
- * all errors to `errors`; after an error `out` is valid for hm_dns_settings_fini only. `out` refers
- * to the section, which must outlive it. */
+/* Reads the `dns` section. If `section` is NULL, reports an error at `root`, which may also be
+ * NULL. Adds all errors to `errors`; after an error, `out` is valid only for
+ * hm_dns_settings_fini. `out` points into the section, which must outlive it. */
 void hm_dns_settings_read(const struct hm_conf_node *section, const struct hm_conf_node *root,
                           struct hm_dns_settings *out, struct hm_conf_errors *errors);
 void hm_dns_settings_fini(struct hm_dns_settings *settings);

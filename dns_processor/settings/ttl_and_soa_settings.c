@@ -43,7 +43,7 @@ void hm_dns_ttl_settings(const struct hm_conf_node *zone, struct hm_zone_setting
     out->ttl_negative = seconds(ttl, "negative", errors);
 }
 
-/* The same as in the table below. */
+/* Must match the defaults in the table below. */
 const struct hm_dns_soa_settings hm_dns_soa_defaults = {
     .refresh = 60, .retry = 10, .expire = 7 * 86400};
 
@@ -62,8 +62,8 @@ const struct hm_conf_schema hm_dns_soa_schema = {
     "The SOA record of the zone and its reverse zones. Times are in whole seconds. The record's "
     "TTL and the negative TTL are set under `ttl`."};
 
-/* Reads a mail address: the part before the @ is the first label, whatever dots it has (RFC 1035,
- * section 8). */
+/* Converts an email address to an SOA RNAME. The local part becomes the first label, even if it
+ * contains dots (RFC 1035, section 8). */
 static bool read_contact(const char *text, struct hm_dns_name *out)
 {
     const char *at = strrchr(text, '@');

@@ -1,5 +1,5 @@
-/* The settings `ttl` and `soa` of a zone: how long others keep its records, and the fields of its
- * SOA record that mean something to people and to secondaries. */
+/* The zone settings `ttl` (TTLs of generated records) and `soa` (contact address and timers of
+ * the SOA record). */
 #pragma once
 
 #include "core/conf/tree.h"
@@ -13,11 +13,11 @@ void hm_dns_ttl_settings(const struct hm_conf_node *zone, struct hm_zone_setting
                          struct hm_conf_errors *errors);
 
 extern const struct hm_conf_schema hm_dns_soa_schema;
-/* Of zones without the setting `soa`. */
+/* Values for zones without the setting `soa`. */
 extern const struct hm_dns_soa_settings hm_dns_soa_defaults;
 
-/* For hm_dns_options.read. */
+/* Validates and encodes `soa`. Callback for hm_dns_options.read. */
 void hm_dns_soa_option(const struct hm_conf_node *zone, struct hm_buf *value,
                        struct hm_conf_errors *errors);
-/* Parses the value of the option. False, with `out` unchanged: this release cannot read it. */
+/* Parses the option value. Returns false and leaves `out` unchanged if it is invalid. */
 HM_MUST_USE bool hm_dns_soa_read(struct hm_bytes value, struct hm_dns_soa_settings *out);

@@ -23,15 +23,16 @@ struct hm_dns_grants {
 };
 
 extern const struct hm_conf_schema hm_dns_update_schema;
-/* For hm_dns_options.read. */
+/* Validates and encodes `update`. Callback for hm_dns_options.read. */
 void hm_dns_grants_option(const struct hm_conf_node *zone, struct hm_buf *value,
                           struct hm_conf_errors *errors);
 
-/* Parses the value of the option, which is not trusted, into `arena`. False: it is invalid. */
+/* Parses the value of the option, which is not trusted, into `arena`. Returns false if it is
+ * invalid. */
 bool hm_dns_grants_read(struct hm_bytes value, struct hm_arena *arena, struct hm_dns_grants *out);
 
-/* True if the key may update anything in the zone. */
+/* Returns true if the key has at least one grant in the zone. */
 bool hm_dns_grants_know(const struct hm_dns_grants *grants, const struct hm_dns_name *key);
-/* True if the key may change records of this type at this name; type 0: records of any type. */
+/* Returns true if the key may change records of `type` at `name`. Type 0 checks only the name. */
 bool hm_dns_grants_allow(const struct hm_dns_grants *grants, const struct hm_dns_name *key,
                          const struct hm_dns_name *name, uint16_t type);

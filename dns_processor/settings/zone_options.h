@@ -1,7 +1,7 @@
-/* The table of zone settings that are no part of zone_settings (messages.def). Each is committed as
- * a record of its own, with the key "ZONE NAME" in scope zone_options (read it with
- * hm_dns_cluster_option). Releases that do not know an option ignore its record. Without a record
- * the option has its default. A node that cannot parse a value keeps the previous one. */
+/* The table of zone options: settings that are not part of zone_settings (messages.def). Each
+ * option is committed as a separate record with the key "ZONE NAME" in the scope zone_options,
+ * and is read with hm_dns_cluster_option. A missing record means the default value. A node
+ * ignores unknown options, and keeps the previous value if it cannot parse a new one. */
 #pragma once
 
 #include "core/conf/tree.h"
@@ -11,9 +11,9 @@
 
 struct hm_dns_option {
     const char *name; /* name in the record's key, and usually in the configuration */
-    /* Converts the setting in a zone's configuration to the committed value: equal settings give
-     * equal bytes, and the default gives none. Adds errors to `errors`. NULL: the option does not
-     * come from the configuration, and a reload does not change it. */
+    /* Encodes a zone's setting as the committed value. Equal settings give equal bytes, and the
+     * default gives no bytes. Adds errors to `errors`. NULL if the option does not come from the
+     * configuration, so that a reload does not change it. */
     void (*read)(const struct hm_conf_node *zone, struct hm_buf *value,
                  struct hm_conf_errors *errors);
 };
@@ -29,7 +29,7 @@ extern const struct hm_dns_option hm_dns_options[]; /* ends with a row without a
 
 /* "sources": words such as "records cluster". */
 #define HM_DNS_OPTION_SOURCES "sources"
-/* False, with `out` unchanged: this release does not know the value. */
+/* Parses the value of "sources". Returns false and leaves `out` unchanged if it is unknown. */
 bool hm_dns_sources_read(struct hm_bytes words, enum hm_dns_sources *out);
 
 /* "secondary": the primary servers of the zone (primaries.h); the option `sources` is "secondary"
@@ -39,7 +39,7 @@ bool hm_dns_sources_read(struct hm_bytes words, enum hm_dns_sources *out);
 /* "show": shown_tags.h. */
 /* "soa": ttl_and_soa_settings.h. */
 #define HM_DNS_OPTION_SOA "soa"
-/* "host_names": "yes" if HOST.ZONE is the host where nothing else has the name, else "no". */
+/* "host_names": "yes" if hosts are also published as HOST.ZONE, otherwise "no". */
 #define HM_DNS_OPTION_HOST_NAMES "host_names"
 /* "file": the current generation of the zone file's content (zone_blocks.h). */
 #define HM_DNS_OPTION_FILE "file"
@@ -47,8 +47,8 @@ bool hm_dns_sources_read(struct hm_bytes words, enum hm_dns_sources *out);
 #define HM_DNS_OPTION_SERIAL "serial"
 /* "transfer": who may transfer the zone (secondaries.h). */
 #define HM_DNS_OPTION_TRANSFER "transfer"
-/* "transfer_keys": its further keys. */
+/* "transfer_keys": the TSIG keys of "transfer" after the first. */
 #define HM_DNS_OPTION_TRANSFER_KEYS "transfer_keys"
 
-/* Finds an option by name; NULL: this release does not know it. */
+/* Returns the option with this name, or NULL if it is unknown. */
 const struct hm_dns_option *hm_dns_option_find(struct hm_bytes name);

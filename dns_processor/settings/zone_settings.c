@@ -21,7 +21,7 @@
  * write. */
 #define HM_DNS_FILE_NAMES_MAX 50u
 
-/* Limit for the reverse zones of one zone, because each added name searches all of them. */
+/* Limit on the reverse zones of one zone, because adding a name searches all of them. */
 #define REVERSE_MAX 256u
 
 /* ---- from the configuration ---- */
@@ -64,7 +64,7 @@ static const struct hm_conf_schema dnssec_schema = {dnssec_keys, HM_COUNT(dnssec
                                                     "DNSSEC signing of the zone."};
 
 static const struct hm_conf_key zone_keys[] = {
-    {"name", HM_CONF_TEXT, /* no host name: as _msdcs.corp.example */
+    {"name", HM_CONF_TEXT, /* not limited to host names: _msdcs.corp.example is valid */
      .required = true, .help = "name of the zone, such as `corp.internal`"},
     {"nameservers", HM_CONF_IP, HM_CONF_LISTS, .names = HM_CONF_DOMAIN,
      .absent = "up to 13 live DNS nodes that configure the zone, at their listen addresses",
@@ -129,12 +129,12 @@ static bool parse_name(const struct hm_conf_node *node, const char *text, const 
     return status == HM_OK;
 }
 
-/* A zone may be any name that a host cannot have, such as _msdcs.corp.example or
- * 0/25.2.0.192.in-addr.arpa (RFC 2317). What a typing error makes is refused: an address, a
- * pattern, a name with spaces or a wrong sign. */
+/* Returns true for a valid zone name. Labels may contain '_' and '/', as in _msdcs.corp.example
+ * and 0/25.2.0.192.in-addr.arpa (RFC 2317). Rejects likely mistakes: IP addresses, wildcards,
+ * spaces and other punctuation. */
 static bool names_zone(const struct hm_dns_name *name)
 {
-    bool digits = true; /* of the last label */
+    bool digits = true; /* the last label is all digits */
     for (const uint8_t *label = name->wire; *label; label += 1 + *label) {
         digits = true;
         for (size_t i = 1; i <= *label; i++) {
@@ -184,7 +184,7 @@ static void read_nameservers(const struct hm_conf_node *zone, const struct hm_dn
                           HM_ZONE_NAMESERVERS_MAX);
             return;
         }
-        /* A name of several labels is whole, and may be another zone's. */
+        /* A name with a dot is fully qualified and may be outside the zone. */
         if (parse_name(at, at->name, "nameserver", strchr(at->name, '.') ? NULL : origin, &name,
                        errors)) {
             struct hm_zone_nameserver *server = &out->nameservers[out->nameservers_count++];
@@ -293,7 +293,7 @@ static const char *take_word(char **line)
     return word;
 }
 
-/* Parses a line "NAME TTL TYPE DATA". False: `error` has the reason. */
+/* Parses a line "NAME TTL TYPE DATA". On failure, returns false with the reason in `error`. */
 static bool read_line(char *line, const char *zone, const struct hm_dns_name *origin,
                       struct hm_dns_file_record *out, struct hm_buf *rdata, struct hm_buf *error)
 {
@@ -323,7 +323,7 @@ static void read_records(const struct hm_conf_node *zone, const struct hm_dns_na
     HM_AUTO(hm_dns_content_fini)
     struct hm_dns_content content = {.zone = *origin, .takes_all = true};
     HM_LOCAL(hm_conf_errors, left_out);
-    /* A record that an earlier release has taken must not keep a node from starting. */
+    /* At startup, skip invalid records: an earlier release may have accepted them. */
     struct hm_conf_errors *found = hm_conf_is_starting(errors) ? &left_out : errors;
     for (const struct hm_conf_node *at = list->first; at; at = at->next) {
         struct hm_dns_file_record record = {.at = at->origin};
@@ -352,7 +352,7 @@ static void read_records(const struct hm_conf_node *zone, const struct hm_dns_na
     }
 }
 
-/* True if names such as host.ZONE and _tcp.ZONE do not exceed the length limit. */
+/* Returns true if names such as host.ZONE and _tcp.ZONE do not exceed the length limit. */
 static bool has_room(const struct hm_dns_name *zone)
 {
     struct hm_dns_name below;
@@ -465,7 +465,8 @@ static void put_number(struct hm_buf *out, const char *what, const char *unit, u
     }
 }
 
-/* Compares a list by its encoded bytes: `other` differs from the committed settings in it alone. */
+/* Appends `what` if a list differs. `other` is a copy of `committed` with only that list
+ * replaced, so the encoded bytes can be compared. */
 static void put_list(struct hm_buf *out, const char *what, const struct hm_zone_settings *other,
                      const struct hm_zone_settings *committed)
 {

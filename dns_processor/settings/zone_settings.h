@@ -10,15 +10,15 @@
 /* An entry of `zones` in the configuration. */
 extern const struct hm_conf_schema hm_dns_zone_schema;
 
-/* A further record that the configuration of a zone leads to: an added record or an option
- * (zone_options.h). Its key is "ZONE KEY"; hm_dns_zones_write adds the zone. */
+/* An additional committed record derived from a zone's configuration: static records or an
+ * option (zone_options.h). Its full key is "ZONE KEY"; hm_dns_zones_write prepends the zone. */
 struct hm_dns_file_part {
     const char *scope;
     struct hm_bytes key;
     struct hm_bytes value;
 };
 
-/* The settings of a zone. The owner has an arena with the data that it points to. */
+/* The settings of a zone. Pointers refer to an arena that the owner of the struct holds. */
 struct hm_dns_record {
     const char *name; /* lower case, without the last dot */
     struct hm_zone_settings settings;
@@ -33,7 +33,7 @@ void hm_dns_record_of(const struct hm_conf_node *section, const struct hm_conf_n
                       struct hm_arena *arena, struct hm_dns_record *out,
                       struct hm_conf_errors *errors);
 
-/* Parses a committed record, which is not trusted. HM_BAD_BYTES, with `out` unchanged: it is
+/* Parses an untrusted committed record. Returns HM_BAD_BYTES and leaves `out` unchanged if it is
  * invalid. */
 HM_MUST_USE enum hm_status hm_dns_record_read(const char *name, struct hm_bytes value,
                                               struct hm_arena *arena, struct hm_dns_record *out);
@@ -41,7 +41,7 @@ HM_MUST_USE enum hm_status hm_dns_record_read(const char *name, struct hm_bytes 
 /* Converts the settings for the builder (build_zones.h); refers to `record`. */
 struct hm_dns_zone_config hm_dns_record_config(const struct hm_dns_record *record);
 
-/* Describes the differences for people: "ttl.service 5s in the file, 10s committed;
- * nameservers". */
+/* Appends a human-readable list of differences, such as "ttl.service 5s in the file, 10s
+ * committed; nameservers". */
 void hm_dns_record_differences(const struct hm_dns_record *file,
                                const struct hm_dns_record *committed, struct hm_buf *out);

@@ -1,13 +1,13 @@
 #include "dns_processor/wire/compress.h"
 
-#define PLACES_MAX 256u /* names beyond that are compressed, but none refers to them */
+#define PLACES_MAX 256u /* limit on remembered compression targets */
 
-/* Where names begin in the message, each with all names that it ends in. */
+/* Compression targets: the offsets of the names in the message and of all their suffixes. */
 struct places {
     size_t count;
     struct {
         uint16_t at;
-        uint8_t size; /* of the name when it is not compressed */
+        uint8_t size; /* uncompressed size of the name */
     } items[PLACES_MAX];
 };
 
@@ -19,7 +19,7 @@ static void note_place(struct places *places, size_t at, size_t size)
     }
 }
 
-/* True if the message has this name, which is in lower case, at offset `at`. */
+/* Returns true if the message has this name, which is in lower case, at offset `at`. */
 static bool is_at(const uint8_t *message, size_t at, const uint8_t *name)
 {
     for (;;) {
@@ -84,7 +84,7 @@ static bool put_record(struct hm_dns_reply *reply, struct places *places, struct
     for (data += before; has_name && data < names_end;) {
         data = hm_dns_packet_name(message, data, &name);
         if (data == 0 || data > names_end || !put_name(reply, places, &name)) {
-            return false; /* or another server's zone has malformed data */
+            return false; /* no space, or malformed RDATA from a primary */
         }
     }
     if (data > end || !hm_dns_reply_put(reply, message.data + data, end - data)) {
@@ -111,7 +111,7 @@ bool hm_dns_reply_compress(struct hm_dns_reply *reply, const struct hm_dns_reply
         }
         end = reply->size;
     }
-    /* Addresses beside an answer may be missing (RFC 2181, section 9), but not in a referral. */
+    /* Additional records are optional (RFC 2181, section 9), except in a referral. */
     unsigned needed = (unsigned)from->answer_count + from->authority_count;
     bool fits =
         count == needed + from->additional_count || (count >= needed && from->authority_count == 0);

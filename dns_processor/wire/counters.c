@@ -2,7 +2,7 @@
 
 #include "dns_processor/wire/record_types.h"
 
-/* Types with a counter of their own. */
+/* Types that have a separate counter. */
 #define COUNTED_TYPES(X) \
     X(A)                 \
     X(AAAA)              \
@@ -52,7 +52,7 @@ const char *hm_dns_counted_code(size_t place)
         [HM_DNS_NXDOMAIN] = "NXDOMAIN",
         [HM_DNS_NOTIMP] = "NOTIMP",
         [HM_DNS_REFUSED] = "REFUSED",
-        [HM_DNS_COUNTED_CODES - 1] = "BADVERS", /* the only higher code */
+        [HM_DNS_COUNTED_CODES - 1] = "BADVERS", /* this slot counts all higher codes */
     };
     return place < HM_DNS_COUNTED_CODES ? names[place] : NULL;
 }

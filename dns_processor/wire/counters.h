@@ -1,5 +1,5 @@
-/* Counters of queries and answers. Each thread has its own, so counting needs no lock and no shared
- * cache line; the metrics are the sum over all threads. */
+/* Query and response counters. Each thread has a private copy, so counting needs no lock and
+ * shares no cache line. Metrics report the sum over all threads. */
 #pragma once
 
 #include "dns_processor/wire/packet.h"
@@ -9,13 +9,12 @@
 #define HM_DNS_COUNTED_TYPES 16u
 #define HM_DNS_COUNTED_CODES 8u
 
-/* Numbers of zones: NONE for names outside our zones, OTHER for zones beyond
- * HM_DNS_COUNTED_ZONES. */
+/* Zone indexes: NONE for names outside all zones, OTHER for zones beyond HM_DNS_COUNTED_ZONES. */
 enum { HM_DNS_ZONE_NONE, HM_DNS_ZONE_OTHER, HM_DNS_ZONE_FIRST };
 
 struct hm_dns_counters {
-    uint64_t dropped;  /* queries that got no answer, including the withheld ones */
-    uint64_t withheld; /* queries whose answer a filter has dropped */
+    uint64_t dropped;  /* messages ignored because they are not queries */
+    uint64_t withheld; /* queries whose response a filter dropped */
     uint64_t truncated;
     uint64_t over_tcp;
     uint64_t answers[HM_DNS_COUNTED_ZONES][HM_DNS_COUNTED_TYPES][HM_DNS_COUNTED_CODES];
@@ -27,7 +26,7 @@ static inline void hm_dns_count(uint64_t *counter)
     __atomic_store_n(counter, *counter + 1, __ATOMIC_RELAXED);
 }
 
-/* Place of each type below 256 in the array; all other types have place 0. */
+/* Counter index of each type below 256. Types without a separate counter use index 0. */
 extern const uint8_t hm_dns_type_places[256];
 
 static inline unsigned hm_dns_code_place(enum hm_dns_rcode rcode)
@@ -35,7 +34,8 @@ static inline unsigned hm_dns_code_place(enum hm_dns_rcode rcode)
     return rcode < HM_DNS_COUNTED_CODES - 1 ? (unsigned)rcode : HM_DNS_COUNTED_CODES - 1;
 }
 
-/* `zone` is a number of struct hm_dns_zone_numbers, below HM_DNS_COUNTED_ZONES. */
+/* Counts a response. `zone` is an index from struct hm_dns_zone_numbers, below
+ * HM_DNS_COUNTED_ZONES. */
 static inline void hm_dns_count_answer(struct hm_dns_counters *counters, unsigned zone,
                                        uint16_t type, enum hm_dns_rcode rcode)
 {
@@ -43,13 +43,14 @@ static inline void hm_dns_count_answer(struct hm_dns_counters *counters, unsigne
     hm_dns_count(&counters->answers[zone][place][hm_dns_code_place(rcode)]);
 }
 
-/* Names of the places, such as "AAAA", "other" and "NXDOMAIN"; NULL: the place is not used. */
+/* Return the label of a counter index, such as "AAAA", "other" or "NXDOMAIN", or NULL if the
+ * index is unused. */
 const char *hm_dns_counted_type(size_t place);
 const char *hm_dns_counted_code(size_t place);
 
 /* Adds `from` to `sum`; its thread may be writing it. */
 void hm_dns_counters_add(struct hm_dns_counters *sum, const struct hm_dns_counters *from);
-/* Number of all queries, including dropped ones. */
+/* Returns the number of queries, including dropped queries. */
 uint64_t hm_dns_counters_queries(const struct hm_dns_counters *counters);
-/* Number of answers with this response code. */
+/* Returns the number of responses with this response code. */
 uint64_t hm_dns_counters_of(const struct hm_dns_counters *counters, enum hm_dns_rcode rcode);

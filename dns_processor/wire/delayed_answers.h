@@ -8,7 +8,7 @@
 
 #define HM_DNS_CONTROL_BYTES 64u /* one in_pktinfo or in6_pktinfo */
 
-/* The receiver of a delayed answer. */
+/* The destination of a delayed answer. */
 struct hm_dns_later {
     struct hm_addr client;
     bool tcp;
@@ -28,8 +28,8 @@ struct hm_dns_tsig_keys;
 
 /* Receives updates (RFC 2136), in any thread. */
 struct hm_dns_updater {
-    /* Writes an answer to `out` (HM_DNS_UDP_MAX bytes), and returns its size. 0: the message was
-     * copied, and is answered later. */
+    /* Writes a response to `out` (HM_DNS_UDP_MAX bytes) and returns its size. Returns 0 if the
+     * message was copied for a delayed response. */
     size_t (*take)(struct hm_dns_updater *updater, const struct hm_dns_tsig_keys *keys,
                    const struct hm_dns_later *later, struct hm_bytes packet, uint8_t *out);
 };

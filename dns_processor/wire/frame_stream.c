@@ -17,12 +17,12 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-#define FRAME_MAX (80u << 10) /* a ring buffer is larger */
+#define FRAME_MAX (80u << 10) /* smaller than a ring buffer */
 #define RING      (1u << 20)  /* size of a ring buffer, a power of two */
 #define BATCH     (256u << 10)
 #define LENGTH    4u
-/* Delay after the buffers were empty; writers do not wake the thread, because that would cost them
- * a system call. */
+/* Polling interval while the buffers are empty. Writers do not wake the thread, because that
+ * would cost them a system call. */
 #define PAUSE_MS    20
 #define RETRY_MS    1000
 #define PATIENCE_MS 10000 /* time without progress after which the stream connects again */
@@ -56,7 +56,7 @@ struct hm_frame_stream {
     int error;
     uint64_t lost; /* frames lost with broken connections */
     /* ---- only for the stream's thread ---- */
-    hm_ms ends_at; /* deadline for the remaining frames; 0: the stream is not to end */
+    hm_ms ends_at; /* shutdown deadline for flushing; 0 while running */
     unsigned next; /* buffer to read first */
     uint32_t batch_frames;
     size_t batch_size;
@@ -124,9 +124,9 @@ static void fill_batch(struct hm_frame_stream *stream)
     stream->next++;
 }
 
-/* ---- the receiver; functions return an errno, 0: done ---- */
+/* ---- connection to the receiver; functions return 0 or an errno ---- */
 
-/* Waits until `fd` is ready. ETIMEDOUT: it was not ready within `ms`, or the stream has ended. */
+/* Waits until `fd` is ready. Returns ETIMEDOUT after `ms` or at the shutdown deadline. */
 static int wait_for(struct hm_frame_stream *stream, int fd, short events, hm_ms ms)
 {
     hm_ms until = hm_now_ms() + ms;
@@ -194,8 +194,7 @@ static int send_control(struct hm_frame_stream *stream, int fd, enum control kin
     return send_all(stream, fd, frame, size);
 }
 
-/* Receives a control frame. EPROTO: it has an unexpected type, or the receiver expects another
- * content type. */
+/* Receives a control frame. Returns EPROTO if its type or content type is unexpected. */
 static int receive_control(struct hm_frame_stream *stream, int fd, enum control kind)
 {
     uint8_t head[12];

@@ -16,8 +16,8 @@ struct hm_frame_receiver {
 
 /* Creates ring buffers for `writers` threads. Nothing is sent before hm_frame_stream_start. */
 struct hm_frame_stream *hm_frame_stream_new(const struct hm_frame_receiver *to, unsigned writers);
-/* Starts the sending thread, if it does not run yet. False: no thread could be started; try again
- * later. */
+/* Starts the sending thread unless it is running. Returns false if the thread cannot be started;
+ * the caller may retry. */
 bool hm_frame_stream_start(struct hm_frame_stream *stream);
 /* Sends the remaining frames for at most 0.2 s, and frees the stream. */
 void hm_frame_stream_free(struct hm_frame_stream *stream);
@@ -30,5 +30,5 @@ void hm_frame_stream_put(struct hm_frame_stream *stream, unsigned writer, struct
 /* Returns 0 if connected, EINPROGRESS before the first attempt has ended, otherwise the errno of
  * the last attempt. */
 int hm_frame_stream_error(const struct hm_frame_stream *stream);
-/* Number of dropped frames since the start. */
+/* Returns the total number of dropped frames. */
 uint64_t hm_frame_stream_lost(const struct hm_frame_stream *stream);

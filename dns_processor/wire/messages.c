@@ -2,7 +2,7 @@
 
 #include "core/wire/field_codec.h"
 
-/* ---- items of lists that are no structs ---- */
+/* ---- scalar list items ---- */
 
 static void put_addr(struct hm_buf *out, const struct hm_addr *in)
 {
@@ -48,7 +48,8 @@ static void put_numbered(struct hm_buf *out, unsigned number, struct hm_buf *bod
     }
 }
 
-/* Reads them. If the number differs, the reader is marked as bad. */
+/* Reads a message's number and size, and returns a reader for its body. The reader is marked as
+ * bad if the number differs. */
 static struct hm_reader body_of(struct hm_bytes bytes, unsigned number)
 {
     struct hm_reader in = hm_reader_of(bytes);

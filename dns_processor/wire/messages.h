@@ -1,58 +1,59 @@
-/* The messages between the command `hivemind dns` and a dns node, and the stored form of a zone's
- * settings: messages.def has them. */
+/* The requests between `hivemind dns` and a DNS node, and the stored form of zone settings. The
+ * structs are defined in messages.def. */
 #pragma once
 
 #include "core/wire/message.h"
 
-/* Numbers of messages. */
+/* Request numbers. */
 #define HM_DNS_ASK_ZONES  122u /* dns_zones_ask, answered with a dns_list */
-#define HM_DNS_ASK_FORGET 124u /* the answer has a sentence, and the index of the change */
+#define HM_DNS_ASK_FORGET 124u /* response: a message and the log index */
 
 /* Explains the answer for a name: {"name": .., "type": ..}; `type` is optional. The answer is
  * JSON. */
 #define HM_DNS_ASK_WHY 1u
 
-#define HM_DNS_ASK_EDIT    2u /* answered as HM_DNS_ASK_FORGET */
+#define HM_DNS_ASK_EDIT    2u /* response as for HM_DNS_ASK_FORGET */
 #define HM_DNS_ASK_RECORDS 3u /* dns_names_ask, answered with dns_names */
-/* Answered as HM_DNS_ASK_EDIT. The answer also lists the records that would be hidden, and why. */
+/* Response as for HM_DNS_ASK_EDIT, plus a list of records that would not be served, with
+ * reasons. */
 #define HM_DNS_ASK_IMPORT       4u
 #define HM_DNS_IMPORT_NAMES_MAX 256u /* limit for the changes of one write */
-/* Has a zone and the last name that was received; answered with records (export_requests.c). */
+/* Request: a zone and the last name received. Response: a page of records (export_requests.c). */
 #define HM_DNS_ASK_EXPORT 5u
 
-#define HM_DNS_ASK_SERIAL 6u /* answered as HM_DNS_ASK_EDIT */
-/* Commits the settings of the asked node for a zone. A dns_forget_ask, answered as
+#define HM_DNS_ASK_SERIAL 6u /* response as for HM_DNS_ASK_EDIT */
+/* Commits the receiving node's configuration of a zone. Request: dns_forget_ask. Response as for
  * HM_DNS_ASK_EDIT. */
 #define HM_DNS_ASK_COMMIT 8u
 
-/* Have each dns node take a zone of another server, or notify the secondaries of one: a
- * dns_forget_ask. The answer has a sentence. */
+/* TRANSFER makes every DNS node transfer a secondary zone. NOTIFY notifies the secondaries of a
+ * zone. Request: dns_forget_ask. Response: a message. */
 #define HM_DNS_ASK_TRANSFER 10u
 #define HM_DNS_ASK_NOTIFY   11u
 
-/* A dns_zones_ask. Answered with a JSON object, which has an object for each of these zones that
- * the asked node serves: its `serial`, the number of its `names`, and its `age` in seconds. */
+/* Request: dns_zones_ask. Response: a JSON object with an entry for each zone on that page that
+ * the node serves, with its `serial`, the number of `names`, and its `age` in seconds. */
 #define HM_DNS_ASK_CONTENT 12u
 
 #define HM_DNS_ASK_KEY 16u /* answered with dns_key_items */
 /* 17 is HM_ROLE_ASK_DNS_SECRET. */
 
 #define HM_DNS_OWN_TYPES_MAX     32u    /* limit for one name */
-#define HM_DNS_OWN_BYTES_MAX     32768u /* the same */
+#define HM_DNS_OWN_BYTES_MAX     32768u /* limit for one name */
 #define HM_DNS_LIST_SERVERS_MAX  256u
 #define HM_DNS_LIST_NAMES_MAX    1024u
 #define HM_DNS_TSIG_KEYS_MAX     1000u /* limit for the cluster */
 #define HM_ZONE_NAMESERVERS_MAX  64u
-#define HM_ZONE_ADDRESSES_MAX    16u /* limit for a name server, and for a server of a zone */
+#define HM_ZONE_ADDRESSES_MAX    16u /* per name server or DNS node */
 #define HM_ZONE_PREFIXES_MAX     64u
 #define HM_ZONE_VHOSTS_ALLOW_MAX 64u
 
 enum hm_dns_edit_kind {
-    HM_DNS_EDIT_ADD, /* this record */
+    HM_DNS_EDIT_ADD, /* add this record */
     /* Remove this record; with empty data all records of the type, with type 0 all records at the
      * name. */
     HM_DNS_EDIT_REMOVE,
-    HM_DNS_EDIT_SET, /* the type has these records then, and no others */
+    HM_DNS_EDIT_SET, /* replace all records of the type */
     HM_DNS_EDIT_KINDS,
 };
 
@@ -76,9 +77,10 @@ enum hm_dns_key_action { HM_DNS_KEY_ADD, HM_DNS_KEY_REMOVE, HM_DNS_KEY_LIST, HM_
 
 #include "core/wire/undef.h"
 
-/* For each message NAME of the table hm_NAME_write, which appends it, and hm_NAME_read. That parses
- * untrusted bytes; false, with `out` unchanged: they are invalid. Texts point into `bytes`, lists
- * are in `arena`, which a message without lists does not need. */
+/* Declares two functions for each message NAME. hm_NAME_write appends the message. hm_NAME_read
+ * parses untrusted bytes, and returns false with `out` unchanged if they are invalid. Texts
+ * point into `bytes`. Lists are allocated from `arena`, which messages without lists do not
+ * need. */
 #define HM_STRUCT(...)
 #define HM_MESSAGE(number, struct_name, ...)                                              \
     void hm_##struct_name##_write(const struct hm_##struct_name *in, struct hm_buf *out); \

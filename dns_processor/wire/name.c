@@ -19,7 +19,7 @@ int hm_dns_read_character(const char **at)
         return (uint8_t)text[0];
     }
     if (text[1] < '0' || text[1] > '9') {
-        *at = text + (text[1] ? 2 : 1); /* never behind the end of the text */
+        *at = text + (text[1] ? 2 : 1); /* never past the end of the text */
         return text[1] != '\0' ? (uint8_t)text[1] : -1;
     }
     int value = 0;
@@ -65,7 +65,7 @@ enum hm_status hm_dns_name_parse(const char *text, struct hm_dns_name *out)
     return HM_OK;
 }
 
-/* True if the name ends in a dot that is not escaped. */
+/* Returns true if the name ends in a dot that is not escaped. */
 static bool is_complete(const char *text)
 {
     size_t length = strlen(text);

@@ -14,10 +14,11 @@
 #define POINTER_MASK   0xc0
 #define OPTION_MINIMUM 4 /* code, length */
 
-/* A useful pointer leads to at least one label, so a name needs no more pointers than labels. */
+/* A useful pointer is followed by at least one label, so no name needs more pointers than
+ * labels. */
 #define NAME_POINTERS_MAX 127u
 
-/* Converts eight bytes to lower case at once. */
+/* Converts eight bytes to lower case in parallel. */
 static uint64_t lower_word(uint64_t word)
 {
     const uint64_t each = 0x0101010101010101u;

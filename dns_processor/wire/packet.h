@@ -1,4 +1,4 @@
-/* Parses queries and writes answers, for the threads that answer. Never allocates memory. */
+/* Parses queries and writes responses for the worker threads. Never allocates memory. */
 #pragma once
 
 #include "core/base/bytes.h"
@@ -8,14 +8,14 @@
 
 #include <string.h>
 
-#define HM_DNS_LINKS_MAX 16 /* CNAME and DNAME records, one after the other */
+#define HM_DNS_LINKS_MAX 16 /* maximum length of a CNAME or DNAME chain */
 
 #define HM_DNS_HEADER_SIZE 12
 #define HM_DNS_RR_FIXED    10  /* type, class, TTL and data length, after a record's name */
-#define HM_DNS_RR_HEAD     12u /* the same with a compression pointer as name */
+#define HM_DNS_RR_HEAD     12u /* HM_DNS_RR_FIXED plus a compression pointer as the name */
 #define HM_DNS_OPT_SIZE    11  /* OPT record without options */
 
-/* A compression pointer is this and the offset of a name in the message, which has a limit. */
+/* A compression pointer is HM_DNS_POINTER plus a message offset of at most HM_DNS_POINTER_MAX. */
 #define HM_DNS_POINTER          0xc000u
 #define HM_DNS_POINTER_MAX      0x3fffu
 #define HM_DNS_QUESTION_POINTER (HM_DNS_POINTER | HM_DNS_HEADER_SIZE)
@@ -49,7 +49,7 @@ enum hm_dns_type {
     HM_DNS_ANY = 255,
 };
 
-/* True for types that only occur in queries and messages (RFC 6895, section 3.1). So is OPT. */
+/* Returns true for query types and meta types (RFC 6895, section 3.1). Does not include OPT. */
 static inline bool hm_dns_type_is_meta(uint16_t type)
 {
     return type >= 128 && type <= HM_DNS_ANY;
@@ -69,11 +69,11 @@ enum hm_dns_rcode {
     HM_DNS_NXDOMAIN = 3,
     HM_DNS_NOTIMP = 4,
     HM_DNS_REFUSED = 5,
-    /* A DNAME record leads to a name that is too long; in answers to updates: a name exists. */
+    /* A DNAME substitution is too long. For DNS UPDATE: a name exists that should not. */
     HM_DNS_YXDOMAIN = 6,
-    HM_DNS_YXRRSET = 7, /* this one, NXRRSET and NOTZONE are for answers to updates */
+    HM_DNS_YXRRSET = 7, /* YXRRSET, NXRRSET and NOTZONE are for DNS UPDATE */
     HM_DNS_NXRRSET = 8,
-    /* The signature (TSIG) is invalid; in answers to updates also: the server does not have the
+    /* TSIG verification failed. For DNS UPDATE, also: the server is not authoritative for the
      * zone. */
     HM_DNS_NOTAUTH = 9,
     HM_DNS_NOTZONE = 10,
@@ -99,37 +99,37 @@ struct hm_dns_query {
     struct hm_dns_name name;             /* valid if question_size > 0 */
 };
 
-/* Parses a query (RFC 1035, section 4; RFC 6891). False: send no answer, because the message is an
- * answer, or has no complete header. Compression pointers in the question are an error: there are
- * no names before it. */
+/* Parses a query (RFC 1035, section 4; RFC 6891). Returns false if the message must be ignored
+ * because it is a response or its header is incomplete. A compression pointer in the question is
+ * an error, because no name precedes it. */
 HM_MUST_USE bool hm_dns_query_read(struct hm_bytes packet, struct hm_dns_query *out);
 
-/* True for queries for a transfer. hm_dns_query_read gives HM_DNS_REFUSED for these, and parses the
- * question only. */
+/* Returns true for an AXFR or IXFR request. hm_dns_query_read parses only its question and sets
+ * HM_DNS_REFUSED. */
 static inline bool hm_dns_query_is_transfer(const struct hm_dns_query *query)
 {
     return query->rcode == HM_DNS_REFUSED &&
            (query->type == HM_DNS_AXFR || query->type == HM_DNS_IXFR);
 }
-/* Parses the rest of a query for a transfer (RFC 1995, section 3), which has no signature any
- * more. */
+/* Parses the rest of a transfer request (RFC 1995, section 3), after its TSIG record was
+ * removed. */
 HM_MUST_USE enum hm_dns_rcode hm_dns_query_transfer(struct hm_bytes packet,
                                                     struct hm_dns_query *query);
 
-/* True for an update (RFC 2136), whose opcode hm_dns_query_read refuses. */
+/* Returns true for an update (RFC 2136), whose opcode hm_dns_query_read refuses. */
 static inline bool hm_dns_is_update(struct hm_bytes packet)
 {
     return packet.size >= HM_DNS_HEADER_SIZE && packet.data[2] >> 3 == HM_DNS_OPCODE_UPDATE;
 }
 
-/* True for a notification of a primary server (RFC 1996), whose opcode hm_dns_query_read
+/* Returns true for a notification of a primary server (RFC 1996), whose opcode hm_dns_query_read
  * refuses. */
 static inline bool hm_dns_is_notification(struct hm_bytes packet)
 {
     return packet.size >= HM_DNS_HEADER_SIZE && packet.data[2] >> 3 == HM_DNS_OPCODE_NOTIFY;
 }
 
-/* The EDNS options of a query that was parsed without an error in them; for filters. */
+/* Returns the EDNS options of a query that hm_dns_query_read has validated. Used by filters. */
 struct hm_bytes hm_dns_query_options(struct hm_bytes packet, const struct hm_dns_query *query);
 
 /* Skips the name at offset `at`, without following compression pointers. Returns the offset after
@@ -148,12 +148,11 @@ static inline size_t hm_dns_packet_name(struct hm_bytes packet, size_t at, struc
     size_t bytes_read = 0;
     return hm_dns_packet_counted_name(packet, at, out, &bytes_read);
 }
-/* A name in wire form as a field of role dns's own messages and records (messages.def), which
- * hm_wire_put_bytes wrote; size 0: there is none. */
+/* Reads a wire-format name that hm_wire_put_bytes wrote into an internal message or record
+ * (messages.def). An empty field gives a name of size 0. */
 struct hm_dns_name hm_dns_get_name(struct hm_reader *in);
 
-/* An answer while it is written. Records are added in the order of the sections; always size <=
- * limit. */
+/* A response under construction. Records are added in section order. Invariant: size <= limit. */
 struct hm_dns_reply {
     uint8_t *data;
     size_t size;
@@ -170,7 +169,7 @@ struct hm_dns_reply {
 void hm_dns_reply_begin(struct hm_dns_reply *reply, uint8_t *data, size_t limit,
                         struct hm_bytes packet, const struct hm_dns_query *query);
 
-/* Appends bytes. False: they do not fit. */
+/* Appends bytes. Returns false if they do not fit. */
 static inline bool hm_dns_reply_put(struct hm_dns_reply *reply, const void *data, size_t size)
 {
     if (reply->limit - reply->size < size) {
@@ -193,10 +192,10 @@ size_t hm_dns_reply_end(struct hm_dns_reply *reply, struct hm_bytes packet,
  * them. */
 size_t hm_dns_reply_options(uint8_t *data, size_t size, struct hm_bytes options);
 
-/* Size of the numbers at the end of an SOA record's data: the serial and four times. */
+/* Size of the numbers at the end of SOA RDATA: serial, refresh, retry, expire and minimum. */
 #define HM_DNS_SOA_NUMBERS_SIZE 20u
 
-/* True if serial `a` is lower than `b` (RFC 1982, section 3.2). */
+/* Returns true if serial `a` is lower than `b` (RFC 1982, section 3.2). */
 static inline bool hm_dns_serial_before(uint32_t a, uint32_t b)
 {
     return a != b && b - a < 1u << 31;
@@ -223,7 +222,7 @@ static inline void hm_dns_put32(uint8_t *at, uint32_t value)
     hm_dns_put16(at + 2, (uint16_t)value);
 }
 
-/* Writes the fields between the owner name of a record and its data. Returns where these begin. */
+/* Writes the type, class, TTL and RDLENGTH of a record. Returns the position of the RDATA. */
 static inline uint8_t *hm_dns_put_head(uint8_t *at, uint16_t type, uint32_t ttl, size_t rdata_size)
 {
     hm_dns_put16(at, type);
@@ -233,13 +232,13 @@ static inline uint8_t *hm_dns_put_head(uint8_t *at, uint16_t type, uint32_t ttl,
     return at + HM_DNS_RR_FIXED;
 }
 
-/* The serial in the data of an SOA record. */
+/* Returns the serial from SOA RDATA. */
 static inline uint32_t hm_dns_soa_serial(struct hm_bytes soa)
 {
     return hm_dns_get32(soa.data + soa.size - HM_DNS_SOA_NUMBERS_SIZE);
 }
-/* The TTL of negative answers: the last number of the SOA record's data, or the record's own TTL if
- * that is lower (RFC 2308, section 5). */
+/* Returns the TTL of negative answers: the lower of the SOA record's MINIMUM field and its TTL
+ * (RFC 2308, section 5). */
 static inline uint32_t hm_dns_soa_negative_ttl(struct hm_bytes soa, uint32_t ttl)
 {
     return hm_min(ttl, hm_dns_get32(soa.data + soa.size - 4));

@@ -7,8 +7,8 @@
 #include <stdlib.h>
 #include <strings.h>
 
-/* Numbers are from the IANA registry "DNS Parameters". BIND, NSD and Knot know these names, so that
- * a zone file with them can be read there. */
+/* Numbers are from the IANA registry "DNS Parameters". BIND, NSD and Knot support these names,
+ * so they can load exported zone files. */
 static const struct hm_dns_record_type types[] = {
     {HM_DNS_A, false, 0, "A", "4", "10.0.0.25"},
     {HM_DNS_NS, true, 0, "NS", "n", "ns.lab"},

@@ -34,7 +34,7 @@ static const uint8_t class_and_ttl[] = {0, HM_DNS_CLASS_ANY, 0, 0, 0, 0};
 const char *hm_dns_tsig_algorithm_text(enum hm_dns_tsig_algorithm algorithm)
 {
     return (const char *)algorithms[algorithm].name.wire +
-           1; /* one label, and the root behind it */
+           1; /* the root label terminates the string */
 }
 
 bool hm_dns_tsig_algorithm_parse(const char *text, enum hm_dns_tsig_algorithm *out)
@@ -68,8 +68,8 @@ struct signature {
 
 /* ---- HMAC ---- */
 
-/* SHA-384 is SHA-512 with other initial values and a part of its result (FIPS 180-4,
- * section 5.3.4). */
+/* SHA-384 is SHA-512 with different initial values and a truncated result (FIPS 180-4, section
+ * 5.3.4). */
 static void sha384_begin(crypto_hash_sha512_state *state, const uint8_t block[SHA512_BLOCK])
 {
     static const uint64_t initial[8] = {
@@ -127,7 +127,7 @@ static void digest_end(struct hm_dns_tsig *tsig, uint8_t mac[HM_DNS_TSIG_MAC_MAX
 
 /* ---- data that a MAC covers (section 4.3) ---- */
 
-/* Adds the MAC of the previous message with its size. */
+/* Starts a digest and adds the previous message's MAC with its length. */
 static void digest_begin(struct hm_dns_tsig *tsig)
 {
     const struct hm_dns_tsig_key *key = &tsig->key;
@@ -161,7 +161,7 @@ static uint64_t get_time(const uint8_t *at)
     return (uint64_t)hm_dns_get16(at) << 32 | hm_dns_get32(at + 2);
 }
 
-/* Adds the fields of the signature itself; for a further message of an answer only the time. */
+/* Adds the TSIG variables to the digest. Subsequent messages of a response add only the timers. */
 static void digest_signature(struct hm_dns_tsig *tsig, const struct signature *signature)
 {
     uint8_t fields[TIME_BYTES + 6];
@@ -182,7 +182,7 @@ static void digest_signature(struct hm_dns_tsig *tsig, const struct signature *s
 
 /* ---- verifying ---- */
 
-/* Parses the TSIG record at offset `at`, whose fixed fields are complete. False: it is
+/* Parses the TSIG record at offset `at`, whose fixed fields are complete. Returns false if it is
  * malformed. */
 static bool read_signature(struct hm_bytes message, size_t at, struct signature *out)
 {
@@ -209,8 +209,8 @@ static bool read_signature(struct hm_bytes message, size_t at, struct signature 
     return message.size - at - RDATA_FIXED - out->mac.size == out->other.size;
 }
 
-/* Finds the TSIG record, which must be the last record, and the only one of its type.
- * HM_DNS_TSIG_GOOD: found, but not verified yet. */
+/* Finds the TSIG record, which must be the last record and the only TSIG record. Returns
+ * HM_DNS_TSIG_GOOD if it is found, without verifying it. */
 static enum hm_dns_tsig_result find_signature(struct hm_bytes message, struct signature *out)
 {
     if (message.size < HM_DNS_HEADER_SIZE) {
@@ -313,8 +313,8 @@ enum hm_dns_tsig_result hm_dns_tsig_take_request(uint8_t *message, size_t *size,
     return verify(out, message, &signature, now);
 }
 
-/* Takes an unsigned message of an answer. The first one must be signed; the caller checks the last
- * one. */
+/* Processes an unsigned message of a response. The first message must be signed; the caller
+ * checks the last message. */
 static enum hm_dns_tsig_result take_unsigned(struct hm_dns_tsig *tsig, struct hm_bytes message)
 {
     if (!tsig->continues || tsig->unsigned_count == UNSIGNED_MAX) {
@@ -396,7 +396,7 @@ static size_t append_signature(uint8_t *message, size_t size, const struct signa
     return size;
 }
 
-/* True if the answer has only an error, and an empty MAC. */
+/* Returns true if the answer has only an error, and an empty MAC. */
 static bool is_unsigned(const struct hm_dns_tsig *tsig)
 {
     return tsig->error == HM_DNS_TSIG_BADKEY || tsig->error == HM_DNS_TSIG_BADSIG;

@@ -1,12 +1,12 @@
-/* Signs and verifies messages with a shared key (TSIG, RFC 8945), which proves the sender of a
- * transfer, an update or a notification. No I/O and no clock. */
+/* Signs and verifies messages with a shared key (TSIG, RFC 8945), to authenticate zone
+ * transfers, updates and NOTIFY messages. No I/O and no clock. */
 #pragma once
 
 #include "dns_processor/wire/packet.h"
 
 #include <sodium.h>
 
-/* Seconds that two clocks may differ, whatever a signature allows. */
+/* Maximum clock skew in seconds, even if a signature's fudge field allows more. */
 #define HM_DNS_TSIG_FUDGE_MAX  600u
 #define HM_DNS_TSIG_SECRET_MAX 128u
 #define HM_DNS_TSIG_MAC_MAX    64u
@@ -19,7 +19,8 @@ enum hm_dns_tsig_algorithm {
     HM_DNS_TSIG_SHA512,
 };
 
-/* Names of the algorithms, such as "hmac-sha256". False: the name is unknown. */
+/* Convert between algorithms and names such as "hmac-sha256". Parsing returns false for an
+ * unknown name. */
 const char *hm_dns_tsig_algorithm_text(enum hm_dns_tsig_algorithm algorithm);
 bool hm_dns_tsig_algorithm_parse(const char *text, enum hm_dns_tsig_algorithm *out);
 
@@ -44,7 +45,7 @@ struct hm_dns_tsig {
     uint8_t mac[HM_DNS_TSIG_MAC_MAX];  /* MAC of the previous message */
     size_t mac_size;                   /* 0: there is no previous message */
     bool continues;                    /* the next message continues an answer (section 5.3.1) */
-    uint16_t error;                    /* what the answer is to say; 0: none */
+    uint16_t error;                    /* TSIG error to send, or as received; 0: none */
     /* Signing time of the peer, Unix seconds; after BADTIME, the time of its clock. */
     uint64_t peer_time;
     unsigned unsigned_count; /* number of messages of an answer since the last signed one */
@@ -61,7 +62,7 @@ enum hm_dns_tsig_result {
     HM_DNS_TSIG_MALFORMED, /* the signature record is malformed: answer FORMERR */
 };
 
-/* Finds a key by its name. False: there is none. */
+/* Finds a key by its name. Returns false if there is none. */
 typedef bool hm_dns_tsig_find(void *context, const struct hm_dns_name *name,
                               struct hm_dns_tsig_key *out);
 
@@ -77,9 +78,9 @@ enum hm_dns_tsig_result hm_dns_tsig_take_request(uint8_t *message, size_t *size,
 enum hm_dns_tsig_result hm_dns_tsig_take_answer(struct hm_dns_tsig *tsig, uint8_t *message,
                                                 size_t *size, uint64_t now);
 
-/* Starts an exchange with a request of this side. */
+/* Starts an exchange as the client. */
 void hm_dns_tsig_start(struct hm_dns_tsig *tsig, const struct hm_dns_tsig_key *key);
-/* Size of the next signature. */
+/* Returns the size of the next TSIG record. */
 size_t hm_dns_tsig_bytes(const struct hm_dns_tsig *tsig);
 /* Appends the signature to a message, which must have space for it, and returns the new size. The
  * answer to a request with BADKEY or BADSIG gets an empty signature. */

@@ -16,6 +16,6 @@ void hm_dns_tsig_keys_sort(struct hm_dns_tsig_keys *keys);
 /* Wipes and frees the table, which may be NULL. */
 void hm_dns_tsig_keys_free(struct hm_dns_tsig_keys *keys);
 
-/* A function for hm_dns_tsig_find; `context` is a pointer to a pointer to a table. */
+/* Implements hm_dns_tsig_find. `context` points to a pointer to the table. */
 bool hm_dns_tsig_keys_find(void *context, const struct hm_dns_name *name,
                            struct hm_dns_tsig_key *out);

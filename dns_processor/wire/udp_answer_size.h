@@ -1,5 +1,5 @@
-/* The most bytes that a message has: over UDP what the client says, but not more than the setting
- * `udp_payload`. */
+/* Message size limits. Over UDP, the limit is the size that the client advertises, capped by the
+ * setting `udp_payload`. */
 #pragma once
 
 #define HM_DNS_UDP_MIN     512  /* every client accepts this size (RFC 1035, section 4.2.1) */
