@@ -222,14 +222,21 @@ static void choose_namer(struct hm_random *random, struct event *event)
     }
 }
 
+static void encode_vip(struct hm_buf *value, const char *service, const char *holder)
+{
+    hm_message_encode(
+        value, &HM_MSG(vip_record, .service = hm_name_of(service), .holder = hm_name_of(holder)));
+}
+
 /* The holder of a VIP changes without an effect on serials. */
 static void choose_site_vip(struct hm_random *random, struct event *event)
 {
-    static const char *const vips[] = {HM_SITES_SERVICE " h1", HM_SITES_SERVICE " -", "web h1"};
+    static const char *const vips[][2] = {
+        {HM_SITES_SERVICE, "h1"}, {HM_SITES_SERVICE, "-"}, {"web", "h1"}};
     if (hm_random_chance(random, 500)) {
-        hm_buf_append_text(
-            add_change(event, HM_VIP_SCOPE, "10.0.0.100", !hm_random_chance(random, 300)),
-            vips[hm_random_below(random, 3)]);
+        const char *const *vip = vips[hm_random_below(random, HM_COUNT(vips))];
+        encode_vip(add_change(event, HM_VIP_SCOPE, "10.0.0.100", !hm_random_chance(random, 300)),
+                   vip[0], vip[1]);
     } else {
         hm_buf_append_text(
             add_change(event, HM_SITE_VIP_SCOPE, " 10.0.0.100", !hm_random_chance(random, 500)),
@@ -770,6 +777,14 @@ static void expect_committed(struct running *running, size_t count)
     hm_dns_image_release(image);
 }
 
+static void put_vip(struct running *running, const char *address, const char *service,
+                    const char *holder)
+{
+    HM_LOCAL(hm_buf, value);
+    encode_vip(&value, service, holder);
+    put_record(running, HM_VIP_SCOPE, address, hm_buf_view(&value));
+}
+
 /* A VIP of IPv6 alone does not lock out the visitors that have IPv4 alone. */
 TEST(test_an_ipv6_vip_for_sites)
 {
@@ -777,16 +792,16 @@ TEST(test_an_ipv6_vip_for_sites)
     start_with_nginx(&running);
     put_consumer(&running, 4, "h1", "vip", false);
     put_record(&running, HM_SITE_VIP_SCOPE, " fd00::100", (struct hm_bytes){0});
-    put_record(&running, HM_VIP_SCOPE, "fd00::100", hm_bytes_of_text(HM_SITES_SERVICE " h1"));
+    put_vip(&running, "fd00::100", HM_SITES_SERVICE, "h1");
     expect_addresses(&running, "", 2);
     expect(&running, SITE, LDNS_RR_TYPE_AAAA, 0, SITE ". 5 IN AAAA fd00::100");
     expect_committed(&running, 2);
     put_record(&running, HM_SITE_VIP_SCOPE, " 10.0.0.100", (struct hm_bytes){0});
-    put_record(&running, HM_VIP_SCOPE, "10.0.0.100", hm_bytes_of_text(HM_SITES_SERVICE " h1"));
+    put_vip(&running, "10.0.0.100", HM_SITES_SERVICE, "h1");
     expect_addresses(&running, "10.0.0.100", 1);
     /* The VIP of IPv4 stays with a machine that is gone, and that of IPv6 is on a living one. */
     put_consumer(&running, 5, "h2", "vip", false);
-    put_record(&running, HM_VIP_SCOPE, "fd00::100", hm_bytes_of_text(HM_SITES_SERVICE " h2"));
+    put_vip(&running, "fd00::100", HM_SITES_SERVICE, "h2");
     catalog.drained_nginx = 2;
     catalog.suspects_nginx = true;
     change(&running, HM_CHANGE_SERVICE, HM_SITES_SERVICE);
@@ -800,16 +815,17 @@ TEST(test_a_vip_for_sites)
 {
     static const struct {
         const char *zone;
-        const char *vip;
+        const char *service;
+        const char *holder;
         bool leads;
     } rows[] = {
-        {"", HM_SITES_SERVICE " h1", true},
-        {"", HM_SITES_SERVICE " -", false},  /* nobody has it */
-        {"", HM_SITES_SERVICE " h2", false}, /* its machine has failed */
-        {"", HM_SITES_SERVICE " h3", false}, /* has role vip no more */
-        {"", "web h1", false},               /* it was removed, and is another service's now */
-        {ZONE, HM_SITES_SERVICE " h1", true},
-        {"lab.internal", HM_SITES_SERVICE " h1", false},
+        {"", HM_SITES_SERVICE, "h1", true},
+        {"", HM_SITES_SERVICE, "-", false},  /* nobody has it */
+        {"", HM_SITES_SERVICE, "h2", false}, /* its machine has failed */
+        {"", HM_SITES_SERVICE, "h3", false}, /* has role vip no more */
+        {"", "web", "h1", false},            /* it was removed, and is another service's now */
+        {ZONE, HM_SITES_SERVICE, "h1", true},
+        {"lab.internal", HM_SITES_SERVICE, "h1", false},
     };
     struct running running = {0};
     start_with_nginx(&running);
@@ -818,22 +834,18 @@ TEST(test_a_vip_for_sites)
     put_consumer(&running, 6, "h3", "dns", false);
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
         put_record(&running, HM_SITE_VIP_SCOPE, " 10.0.0.100", hm_bytes_of_text(rows[i].zone));
-        put_record(&running, HM_VIP_SCOPE, "10.0.0.100", hm_bytes_of_text(rows[i].vip));
-        expect_addresses(&running, "10.0.0.100", rows[i].leads ? 1 : 2);
-        struct hm_message vip = HM_MSG(vip_record);
-        HM_LOCAL(hm_buf, value);
-        assert_true(hm_vip_record_read(hm_bytes_of_text(rows[i].vip), &vip.vip_record));
-        hm_message_encode(&value, &vip);
-        put_record(&running, HM_VIP_SCOPE, "10.0.0.100", hm_buf_view(&value));
+        put_vip(&running, "10.0.0.100", rows[i].service, rows[i].holder);
         expect_addresses(&running, "10.0.0.100", rows[i].leads ? 1 : 2);
     }
     struct hm_vip_record forged; /* `hivemind doctor` would take its holder for a command */
-    assert_false(hm_vip_record_read(hm_bytes_of_text("web h1;evil"), &forged));
+    HM_LOCAL(hm_buf, value);
+    encode_vip(&value, "web", "h1;evil");
+    assert_false(hm_vip_record_read(hm_buf_view(&value), &forged));
     put_record(&running, HM_SITE_VIP_SCOPE, " 10.0.0.100", (struct hm_bytes){0});
     expect_committed(&running, 1);
     put_consumer(&running, 4, "h1", "dns", false); /* role vip is taken from the machine */
     expect_committed(&running, 2);
-    put_record(&running, HM_VIP_SCOPE, "10.0.0.100", hm_bytes_of_text(HM_SITES_SERVICE " h1"));
+    put_vip(&running, "10.0.0.100", HM_SITES_SERVICE, "h1");
     expect_addresses(&running, "", 2);
     put_consumer(&running, 4, "h1", "vip", false);
     expect_addresses(&running, "10.0.0.100", 1);
