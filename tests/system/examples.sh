@@ -14,7 +14,7 @@ if [ $# = 2 ]; then
     count=0
     cp -r "$2" "$place/examples"
     for file in "$place"/examples/*.yaml "$place"/examples/*/*.yaml; do
-        sed -i "s|^key: [^ ]*|key: $place/cluster.key|" "$file"
+        sed -i "s|^key_file: [^ ]*|key_file: $place/cluster.key|" "$file"
         "$hivemind" check-config "$file"
         count=$((count + 1))
     done

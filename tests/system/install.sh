@@ -18,7 +18,7 @@ if [[ $root =~ ^$place/usr(/local)?$ && ! -d $place/etc/hivemind ]]; then
     exit 1
 fi
 "$root/bin/hivemind" keygen -o "$place/key"
-sed "s|^key: .*|key: $place/key|" "$root/share/doc/hivemind/conf.examples/all-in-one.yaml" >"$place/example.yaml"
+sed "s|^key_file: .*|key_file: $place/key|" "$root/share/doc/hivemind/conf.examples/all-in-one.yaml" >"$place/example.yaml"
 HIVEMIND_MODULES=$root/lib/hivemind/modules "$root/bin/hivemind" check-config "$place/example.yaml"
 
 # A role from outside the tree, built against what is installed: as its own text says.
@@ -44,7 +44,7 @@ if "$root/bin/hivemind" check-config --modules "$place/node.yaml" 2>"$place/said
     echo "role webhook wants no command"
     exit 1
 fi
-grep -q 'node.yaml:3:1: role webhook needs command: write webhook: {command: ..}, the program to run' "$place/said"
+grep -q 'node.yaml:3:1: role webhook requires the key command' "$place/said"
 
 if command -v systemd-analyze >/dev/null; then
     for name in hivemind hivemind@; do

@@ -379,7 +379,7 @@ def test_answers():
         assert "dc typo: this data center is listed in `dc.near`" in found and "dc stone: the filter" in found and "dc sto: " not in found, found
         # The GIP web.example comes before the service of that name.
         told = dc1.node().ask("announce", "web", "80").stderr + dc1.node().ask("dns list", "example").stdout
-        assert "not answered" not in told.lower(), told
+        assert "not served" not in told.lower(), told
         def near_sto(name="shop.example"):
             return subprocess.run([*ber.node().inside, "dig", "+short", "-b", "127.0.0.2", "@127.0.0.1", "-p", "5353", name],
                                   capture_output=True, text=True, check=False).stdout.split()

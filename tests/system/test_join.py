@@ -405,7 +405,7 @@ def test_nginx_comes_later():
         assert r"corp\.test" in second.run("nginx -T").stdout
         assert "m2-nginx" in [m["name"] for m in read(first, "members --all")["members"]]
         said = second.run("hivemind role remove host", check=False).stderr  # `join` has written that file
-        assert "role host stands in /etc/hivemind/hivemind.yaml:" in said, said
+        assert "role host is set in /etc/hivemind/hivemind.yaml:" in said, said
 
         # nginx keeps its zones when no DNS server tells them.
         first.run("systemctl stop hivemind")
@@ -527,7 +527,7 @@ def test_a_lost_control_node_is_replaced():
         for host in (lost, third):
             host.run(f"hivemind join {token}")
         until("all three vote", lambda: len(voters(first)) == 3)
-        for words, said in {"add vip dc": "nothing was changed: /etc/hivemind/hivemind.yaml:9:1: role dc needs key: write dc: ",
+        for words, said in {"add vip dc": "nothing was changed: /etc/hivemind/hivemind.yaml:9:1: role dc requires the key key_file",
                             "add vap": "nothing was changed: /etc/hivemind/conf.d/roles.yaml:2:9: unknown role 'vap': did you mean 'vip'?",
                             "remove vip": "does not have role vip",
                             "remove dns": "role dns is set in /etc/hivemind/hivemind.yaml:9, "}.items():

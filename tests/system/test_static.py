@@ -65,7 +65,7 @@ dns:
         until("the export has the imported record", lambda: f"MX 10 www.{zone}." in run(primary, "export", zone))
         until("the zone has a key", lambda: primary.ask("dns ds", zone).returncode == 0)
         assert " IN DS " in run(primary, "ds", zone)
-        run(primary, "roll", zone, "--yes")
+        run(primary, "rollover", zone, "--yes")
         run(primary, "serial", zone, serial_after_start(("127.0.0.1", dns1), zone) + 1000)
 
         run(primary, "key add", "ns2")

@@ -121,7 +121,7 @@ TEST(test_refused)
         const char *error;
     } rows[] = {
         {"transfer: {notify: [10.0.0.53]}", "transfer: set `to`"},
-        {"transfer: {to: [10.0.0.1/24]}", "is not a prefix"},
+        {"transfer: {to: [10.0.0.1/24]}", "is not a network prefix"},
         {"transfer: {to: [ns2]}", "is not an IP address"},
     };
     for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {

@@ -265,7 +265,9 @@ TEST(test_a_member_that_starts_is_asked_again)
     uv_thread_join(&thread);
     assert_int_equal(joiner.status, HM_DENIED);
     /* Whoever has seen a token can refuse: he is named, and proposes no command. */
-    assert_non_null(strstr(hm_buf_text(&joiner.error), " says: too old: `hivemind token create`"));
+    assert_non_null(strstr(hm_buf_text(&joiner.error), " replied: too old. "));
+    assert_non_null(strstr(hm_buf_text(&joiner.error), "`hivemind token create`"));
+    assert_null(strstr(hm_buf_text(&joiner.error), "curl"));
     hm_buf_fini(&joiner.error);
     world_fini(&world);
 }
