@@ -376,7 +376,7 @@ def test_answers():
         found = until("ber knows all offers", lambda: next(filter(
             lambda text: "zone example" in text and "10.9.0.1, which" in text, [ber.node().ask("doctor").stdout]), None))
         assert "this data center and dc-1" in found and "and sto" not in found, found
-        assert "dc typo: this data center is listed in `dc.near`" in found and "dc stone: the filter" in found and "dc sto: " not in found, found
+        assert "dc typo: this data center is listed in `dc.near`" in found and "dc stone: listed in the `near` filter" in found and "dc sto: " not in found, found
         # The GIP web.example comes before the service of that name.
         told = dc1.node().ask("announce", "web", "80").stderr + dc1.node().ask("dns list", "example").stdout
         assert "not served" not in told.lower(), told

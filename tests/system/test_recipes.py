@@ -225,7 +225,7 @@ def test_three_node_cluster():
         until("DNS leads there", lambda: leads() == ["100"])
         holder, = [host for host in (two, three) if host.run(f"hivemind vip list | grep -w {host.name}", check=False).stdout]
         holder.run("hivemind vip add 10.9.0.100 --sites")  # as who does all of it on each machine
-        assert "no zone nowhere" in holder.run("hivemind vip add 10.9.0.100 --sites --zone nowhere", check=False).stderr
+        assert "zone nowhere does not exist" in holder.run("hivemind vip add 10.9.0.100 --sites --zone nowhere", check=False).stderr
         assert holder.name in one.run("hivemind vip list").stdout and leads() == ["100"]
         recipe.next("dnsmasq")  # test_forward.py has one that forwards
         three.run("mkdir -p /mnt/backups")
