@@ -1,5 +1,4 @@
-/* Role `dns`: the functions that the node calls. They call the parts of the role (parts.c), which
- * do the work. */
+/* Entry points of the `dns` role. Each hook dispatches to the role's parts (parts.c). */
 
 #include "core/base/memory.h"
 #include "core/conf/error_list.h"
@@ -24,23 +23,23 @@ static void on_check(const struct hm_conf_node *section, const struct hm_conf_no
     }
 }
 
-/* ---- changes of settings, when there are many zones ---- */
+/* ---- batching of settings changes ---- */
 
-#define FEW_ZONES  64u /* so many need no gathering */
-#define ZONES_A_MS 10u /* that are looked at again after a change */
-#define PAUSES     10u /* for so many times the pause after a change, further ones delay it */
+#define FEW_ZONES  64u /* no batching up to this many zones */
+#define ZONES_A_MS 10u /* zones per millisecond of batching delay */
+#define PAUSES     10u /* longest batch, in multiples of the delay */
 
-/* Changes of zones' settings, of which many at once count as one. */
+/* A batch of changes to zone settings, which is dispatched as a single change. */
 struct hm_dns_gathered {
     hm_ms until;
-    hm_ms latest;                      /* `until` is never later */
-    bool signs;                        /* one of them is about signatures */
-    char zone[HM_DNS_NAME_TEXT_BYTES]; /* the only one whose options change; "": any */
+    hm_ms latest;                      /* upper bound for `until` */
+    bool signs;                        /* the batch affects DNSSEC */
+    char zone[HM_DNS_NAME_TEXT_BYTES]; /* the only affected zone; "" for any */
 };
 
-/* A change of settings takes time in proportion to the number of zones, so with many of them
- * further ones wait, and count as one: when thousands of zones are founded, or read at the start,
- * this node would do nothing else. True: the note waits. */
+/* Adds a settings change to the batch if there are many zones. Each change takes time
+ * proportional to the number of zones, so creating or loading thousands of zones would otherwise
+ * stall the node. Returns true if the note was deferred. */
 static bool gather(struct hm_dns *dns, const struct hm_change_note *note)
 {
     struct hm_dns_gathered *gathered = dns->gathered;
@@ -49,7 +48,8 @@ static bool gather(struct hm_dns *dns, const struct hm_change_note *note)
     if (dns->zones.count <= FEW_ZONES || !hm_dns_is_setting(&note->scope)) {
         return false;
     }
-    /* The first after a pause is told at the end of this turn, with all others of its write. */
+    /* The first change after a quiet period is dispatched at the end of this event loop
+     * iteration, together with the other changes of the same write. */
     bool is_first = now >= gathered->until;
     gathered->latest = is_first && !dns->changes_wait ? now : gathered->latest;
     gathered->until = hm_min(now + pause, gathered->latest);
@@ -65,7 +65,8 @@ static bool gather(struct hm_dns *dns, const struct hm_change_note *note)
     return true;
 }
 
-/* Tells the parts what has changed. Without a zone they look at all. */
+/* Dispatches the batch to the parts when it is due. An empty zone name makes them check all
+ * zones. */
 static void tell_gathered(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_gathered *gathered = dns->gathered;
@@ -74,7 +75,7 @@ static void tell_gathered(struct hm_dns *dns, hm_ms now)
     const struct hm_change_note note = {HM_CHANGE_RECORD, .scope = hm_name_of(HM_DNS_SCOPE_OPTIONS),
                                         .key = hm_buf_view(&key)};
     if (dns->changes_wait && now >= gathered->until) {
-        /* Until there is a pause, none is told at once. */
+        /* Keep deferring changes until there is a quiet period. */
         hm_ms pause = dns->zones.count / ZONES_A_MS;
         *gathered = (struct hm_dns_gathered){.until = now + pause, .latest = now + PAUSES * pause};
         dns->changes_wait = false;
@@ -82,7 +83,7 @@ static void tell_gathered(struct hm_dns *dns, hm_ms now)
     }
 }
 
-/* ---- the functions ---- */
+/* ---- module hooks ---- */
 
 /* Calls the parts that are due, and sets the timer for the next one. */
 static void look_after_parts(struct hm_dns *dns, hm_ms now)
@@ -110,7 +111,7 @@ static void read_settings(struct hm_dns *dns, const struct hm_conf_node *section
     unsigned threads = dns->settings.threads;
     hm_dns_settings_fini(&dns->settings);
     hm_dns_settings_read(section, NULL, &dns->settings, &left_out);
-    if (reload) { /* the server keeps its threads, and each has its place in the filters */
+    if (reload) { /* the thread count is fixed, and filters have per-thread state */
         dns->settings.threads = threads;
     }
     HM_EACH(left_out.items, left_out.count, error) {
@@ -127,8 +128,8 @@ static void read_settings(struct hm_dns *dns, const struct hm_conf_node *section
 static void configure(struct hm_dns *dns, const struct hm_conf_node *section, bool reload,
                       struct hm_conf_errors *errors)
 {
-    /* With thousands of zones all else takes long, and another section may be the one that has
-     * changed. The files that this one names are read again. */
+    /* If this section is unchanged, only reread the files that it refers to. A full
+     * reconfiguration is slow with thousands of zones. */
     if (dns->section && hm_conf_same(dns->section, section)) {
         dns->section = section;
         hm_dns_zones_try_again(&dns->zones);
@@ -140,7 +141,7 @@ static void configure(struct hm_dns *dns, const struct hm_conf_node *section, bo
     HM_DNS_CALL_PARTS(configured, dns)
 }
 
-/* Allocates what a part keeps, or frees it. */
+/* Allocates or frees the private state of a part. */
 static void set_state(struct hm_dns *dns, const struct hm_dns_part *part, bool is_there)
 {
     void **state = (void **)(void *)((char *)dns + part->keeps.at);
@@ -198,7 +199,7 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *error)
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
     struct hm_dns *dns = hm_module_state(ctx);
-    if (gather(dns, note)) { /* one look after all of this turn */
+    if (gather(dns, note)) { /* handled once, at the end of this event loop iteration */
         hm_module_wake(ctx, hm_module_now(ctx));
         return;
     }
@@ -228,7 +229,8 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm
     look_after_parts(dns, hm_module_now(ctx));
 }
 
-/* Keys of zones and of transfers are judged where it is known what is asked of them. */
+/* Returns true for requests that modify state. Requests for DNSSEC and TSIG keys are authorized
+ * by their handlers, because that depends on the action. */
 static bool is_change(uint32_t number)
 {
     return number == HM_DNS_ASK_FORGET || number == HM_DNS_ASK_EDIT ||
@@ -264,7 +266,7 @@ static void on_fini(struct hm_module_ctx *ctx)
 {
     struct hm_dns *dns = hm_module_state(ctx);
     if (!dns->ctx) {
-        return; /* it was not initialised */
+        return; /* never initialized */
     }
     if (dns->server) { /* first, because its threads use data of the parts */
         hm_dns_server_stop(dns->server);
@@ -281,7 +283,7 @@ static void on_fini(struct hm_module_ctx *ctx)
 
 static const char *const performs[] = {HM_DNS_ROLE, NULL};
 static const char *const requires[] = {"control", NULL};
-/* nginx's nodes may ask for proofs (HM_ROLE_ASK_PROVE). */
+/* nginx nodes may request ACME challenge records (HM_ROLE_ASK_PROVE). */
 static const char *const bootstraps[] = {HM_DNS_ROLE, HM_NGINX_ROLE, NULL};
 
 extern const struct hm_module hm_module;

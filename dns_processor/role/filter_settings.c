@@ -34,7 +34,7 @@ static void replace_filters(struct hm_dns *dns, const struct hm_conf_node *secti
     if (dns->server) {
         hm_dns_server_filter(dns->server, filters);
     }
-    hm_dns_filters_tick(old, dns->ctx); /* let them log what is left */
+    hm_dns_filters_tick(old, dns->ctx); /* flush pending log messages */
     hm_dns_filters_free(old);
 }
 
@@ -58,8 +58,8 @@ static void tick_filters(struct hm_dns *dns, hm_ms now)
     hm_dns_filters_tick(dns->filter_settings->filters, dns->ctx);
 }
 
-/* Finds names in filters `near` that are no data centres of the federation, whose list role dc has
- * in a record. */
+/* Reports names in `near` filters that are not data centers of the federation, according to the
+ * dc role's record. */
 static void tell_strangers(struct hm_dns *dns)
 {
     const struct hm_dns_filters *filters = dns->filter_settings->filters;

@@ -8,19 +8,19 @@
 
 #include <string.h>
 
-#define LOOK_MS  1000u  /* between looks at the machine's addresses: a VIP may have come */
+#define LOOK_MS  1000u  /* interval for polling local addresses, such as new VIPs */
 #define FEWER_MS 60000u /* a missing address is removed from the records after this time */
-/* Queries that arrive during a start wait at most this long for the zones. Then they get
- * SERVFAIL, so that a resolver asks another server, as it would do 5 s after its query. */
+/* Maximum time to hold queries at startup while the zones load. After that, queries get SERVFAIL
+ * so that resolvers try another server, which they would do anyway after 5 s. */
 #define HOLD_MS 3000u
-/* The same while there is a copy of the zones. */
+/* Replaces HOLD_MS once the zones have been loaded from disk. */
 #define HOLD_COPY_MS 500u
-/* An address that another DNS server had is free for so long while that one is started again. */
+/* How long to leave another DNS server's address free, in case that server is restarting. */
 #define RESTART_MS 30000u
 
 struct refused {
     struct hm_addr addr;
-    hm_ms taken_at; /* last time when another program had it; 0: none had */
+    hm_ms taken_at; /* last time another process had the address; 0: never */
 };
 
 struct hm_dns_listen_addresses {
@@ -28,10 +28,10 @@ struct hm_dns_listen_addresses {
     bool configured;
     struct refused *refused; /* addresses that could not be opened */
     size_t refused_count;
-    hm_ms fewer_since; /* time since when some of `dns->self` are missing; HM_NEVER: none is */
-    /* Latest time to answer queries that arrived during a start; HM_NEVER: they were answered. */
+    hm_ms fewer_since; /* since when an address of `dns->self` is missing, or HM_NEVER */
+    /* Deadline for answering the queries held during startup; HM_NEVER once they are released. */
     hm_ms hold_until;
-    /* Next time to check the addresses of the machine; HM_NEVER: they do not matter. */
+    /* Next time to poll the machine's addresses; HM_NEVER if polling is not needed. */
     hm_ms look_at;
 };
 
@@ -56,8 +56,8 @@ static enum hm_status start_server(struct hm_dns *dns, struct hm_buf *error)
     return hm_dns_server_start(&config, error, &dns->server);
 }
 
-/* The configured addresses; if there are none, those of the machine, or in a cluster on loopback
- * that of the node. */
+/* Lists the addresses to listen on: the configured addresses, or else the machine's addresses,
+ * or the node's address if that is a loopback address. */
 static size_t wanted_addresses(const struct hm_dns *dns, struct hm_addr **out)
 {
     const struct hm_addr *own = hm_module_address(dns->ctx);
@@ -175,8 +175,8 @@ static enum hm_status follow_addresses(struct hm_dns *dns, struct hm_buf *error)
     return status;
 }
 
-/* Opens 127.0.0.1 as well, unless another DNS server of this machine is there. Only at the start:
- * such a server finds its address free when it is started again. */
+/* Also listens on 127.0.0.1, unless another local DNS server does. This is tried only at
+ * startup, so that the other server finds its address free after a restart. */
 static void open_loopback(struct hm_dns *dns)
 {
     if (!hm_addr_is_loopback(hm_module_address(dns->ctx)) &&
@@ -209,7 +209,7 @@ bool hm_dns_listening_source(const struct hm_dns *dns, const struct hm_addr *to,
     return hm_dns_socket_source(listen, count, to, out);
 }
 
-/* True if the second list has all addresses of the first one. */
+/* Returns true if `other` contains every address in `list`. */
 static bool is_within(const struct hm_addr *list, size_t count, const struct hm_addr *other,
                       size_t other_count)
 {
@@ -248,7 +248,7 @@ static bool update_reached(struct hm_dns *dns)
     return true;
 }
 
-/* ---- the whole ---- */
+/* ---- role hooks ---- */
 
 /* Closes sockets of the previous process for addresses that this node does not use. */
 static void drop_others(const struct hm_dns *dns)
@@ -288,8 +288,8 @@ static enum hm_status start_listening(struct hm_dns *dns, struct hm_buf *error)
     if (status == HM_OK) {
         status = follow_addresses(dns, error);
         if (status == HM_BUSY) {
-            /* Another DNS server was faster, as one that was installed since the last start. The
-             * other roles of the node do not wait for it. */
+            /* Another DNS server bound the addresses first, for example one installed since the
+             * last start. Do not let that block the node's other roles. */
             hm_buf_clear(error);
             status = hm_dns_server_run(dns->server, error);
         }
@@ -343,7 +343,7 @@ static void look_at_addresses(struct hm_dns *dns, hm_ms now)
         (void)follow_addresses(dns, &error);
     }
     if (update_reached(dns)) {
-        dns->zones.write_at = 0; /* the records of the zones' servers have these addresses */
+        dns->zones.write_at = 0; /* the zone server records contain these addresses */
     }
 }
 
@@ -352,8 +352,8 @@ static void append_address(struct hm_buf *list, const struct hm_addr *addr)
     hm_buf_printf(list, "%s%s", list->size ? ", " : "", HM_ADDR_TEXT(addr));
 }
 
-/* Tells addresses of `listen` that the machine does not have (it may be a standby, or there is a
- * typing error), and those of the machine that another program has. */
+/* Reports `listen` addresses that the machine does not have (a standby address or a typo), and
+ * addresses that another process is using. */
 static void tell_silent(struct hm_dns *dns)
 {
     const struct hm_dns_listen_addresses *listening = dns->listen_addresses;

@@ -20,7 +20,7 @@ static size_t sort_unique(struct hm_addr *list, size_t count)
     return kept;
 }
 
-/* True for addresses that the machine has for itself or for everybody (anycast). */
+/* Returns true for addresses on `lo`, which are either local-only or anycast addresses. */
 static bool is_on_loopback(const struct hm_link_addr *link)
 {
     return strcmp(link->interface, "lo") == 0;

@@ -16,7 +16,7 @@ static const struct hm_metric dropped = {"hivemind_dns_dropped_total",
 static const struct hm_metric withheld = {"hivemind_dns_filter_dropped_total",
                                           "Queries dropped by a filter", HM_METRIC_COUNTER, 0};
 
-/* The label for names outside our zones; it is no valid zone name. */
+/* Returns the label of a zone. The labels "(none)" and "(other)" cannot collide with zone names. */
 static const char *zone_text(const struct hm_dns_zone_numbers *zones, size_t zone,
                              char text[HM_DNS_NAME_TEXT_BYTES])
 {

@@ -1,6 +1,6 @@
-/* The parts of role dns: each is one file and one row of the table in parts.c, and keeps a struct
- * that only this file knows. struct hm_dns has what they share. The hooks of the module call the
- * parts in the order of the table. */
+/* The parts (subsystems) of the dns role. Each part is one source file with private state, and
+ * one row of the table in parts.c. struct hm_dns holds the shared state. The module's hooks call
+ * the parts in table order. */
 #pragma once
 
 #include "core/roles/clock_check.h"
@@ -19,24 +19,24 @@
 
 struct hm_dns {
     struct hm_module_ctx *ctx;
-    const struct hm_conf_node *section; /* valid until a reload has ended that brings another */
-    struct hm_dns_settings settings;    /* its zones are in `zones` alone */
+    const struct hm_conf_node *section; /* valid until the next reload completes */
+    struct hm_dns_settings settings;    /* its zones are moved to `zones` */
     struct hm_dns_zones zones;          /* zones in this node's configuration */
-    struct hm_dns_self self;            /* where other machines reach the server of this node */
-    bool complete;   /* the catalog has the whole cluster, which `map` follows soon after */
-    uint32_t serial; /* serial of all committed zones */
-    struct hm_clock_check clock; /* of this machine */
+    struct hm_dns_self self;            /* this server's reachable addresses */
+    bool complete;                      /* the catalog is fully loaded; `map` follows shortly */
+    uint32_t serial;                    /* serial of all committed zones */
+    struct hm_clock_check clock;        /* detects skew of the local clock */
 
-    /* ---- answers; follow_catalog.c changes them ---- */
-    struct hm_dns_map *map;          /* the map that is answered from */
-    struct hm_dns_composer composer; /* for the current zones, and the newer one of two maps */
+    /* ---- live answers, maintained by follow_catalog.c ---- */
+    struct hm_dns_map *map;          /* the active map */
+    struct hm_dns_composer composer; /* builds the newest map */
     struct hm_dns_zone_numbers counted;
-    struct hm_dns_pairs vhosts; /* with their services; valid while `complete` */
+    struct hm_dns_pairs vhosts; /* virtual host to service; valid while `complete` */
     /* Addresses of the nginx members; without any, virtual hosts have the addresses of the
      * instances. */
     struct hm_dns_targets proxies;
 
-    /* ---- the server, and who takes what it does not answer itself; NULL: nobody ---- */
+    /* ---- the server, and its handlers for transfers, updates and NOTIFY (may be NULL) ---- */
     struct hm_dns_server *server; /* NULL in the simulator */
     struct hm_dns_transferrer *transferrer;
     struct hm_dns_updater *updater;
@@ -46,42 +46,43 @@ struct hm_dns {
      */
     bool changes_wait;
 
-    /* ---- what each part keeps: a field with the name of the part, and of its file ---- */
+    /* ---- private state: one field per part, named after the part ---- */
     struct hm_dns_gathered *gathered; /* dns_role.c */
 #define PART(name) struct hm_dns_##name *name;
 #include "dns_processor/role/parts.def"
 #undef PART
 };
 
-/* The field of struct hm_dns with what a part keeps: allocated, zeroed, before the first hook, and
- * freed after the last one. */
+/* Describes the field of struct hm_dns that points to a part's private state. The state is
+ * allocated and zeroed before the first hook, and freed after the last hook. */
 #define HM_DNS_KEEPS(field)                                                 \
     {                                                                       \
         offsetof(struct hm_dns, field), sizeof *((struct hm_dns *)0)->field \
     }
 
-/* A part. Functions that it does not need are NULL. */
+/* The hooks of a part. Unused hooks are NULL. */
 struct hm_dns_part {
     struct {
         size_t at;
         size_t size;
     } keeps;
-    /* Fills in what is not zero at first. There are no settings yet. */
+    /* Initializes the fields that do not start at zero. The settings are not available yet. */
     void (*init)(struct hm_dns *dns);
-    /* Reads what the settings of the section name; called before `start` and by each reload. If a
+    /* Reads the files that the section refers to. Called before `start` and on each reload. If a
      * file is invalid, adds an error to `errors` and keeps the previous state. */
     void (*configure)(struct hm_dns *dns, const struct hm_conf_node *section,
                       struct hm_conf_errors *errors);
-    /* After that: applies `dns->settings` and `dns->zones`. */
+    /* Called after `configure`. Applies `dns->settings` and `dns->zones`. */
     void (*configured)(struct hm_dns *dns);
     enum hm_status (*start)(struct hm_dns *dns, struct hm_buf *error);
-    /* The catalog or the records have changed. `dns->complete` tells whether they are complete. The
-     * parts before this one, and the answers, have applied the change already. */
+    /* Called when the catalog or the records have changed. `dns->complete` indicates whether
+     * they are fully loaded. Earlier parts, and the live answers, have already applied the
+     * change. */
     void (*changed)(struct hm_dns *dns, const struct hm_change_note *note);
-    /* Handles a message to role dns. False: it belongs to another part. */
+    /* Handles a request to the dns role. Returns false if the request is for another part. */
     bool (*asked)(struct hm_dns *dns, const struct hm_question *question);
-    /* Handles the result of a write, or the answer to a message that this node has sent. False: it
-     * belongs to another part. */
+    /* Handle the result of a write, and the reply to a request that this node sent. Both return
+     * false if the write or request belongs to another part. */
     bool (*written)(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer);
     bool (*answered)(struct hm_dns *dns, uint64_t ask, const struct hm_reply *reply);
     /* Called when `deadline` has passed, and also directly after a hook that has set it to 0. */
@@ -90,9 +91,10 @@ struct hm_dns_part {
     /* True if the part needs the committed images of the zone (committed_zones.h). Called again,
      * after `changed`, when settings of zones have changed. */
     bool (*needs_image)(const struct hm_dns *dns, const struct hm_dns_named *zone);
-    /* A committed zone has a new image: its records have changed, its serial was raised by command,
-     * or the zone is new. Not called if only the serial has changed because of other zones. `zone`
-     * is the name in the settings, also for a reverse zone that belongs to it. */
+    /* Called when a committed zone has a new image: its records changed, its serial was raised
+     * by command, or the zone is new. Not called if only the serial changed because of other
+     * zones. `zone` is the configured zone's name, even if the image is one of its reverse
+     * zones. */
     void (*zone_changed)(struct hm_dns *dns, const char *zone, const struct hm_dns_image *image);
     void (*status)(struct hm_dns *dns);
     void (*metrics)(struct hm_dns *dns);
@@ -112,7 +114,7 @@ extern const struct hm_dns_part *const hm_dns_parts[]; /* NULL at the end */
             hm_dns_parts[part_at]->function(__VA_ARGS__);        \
         }                                                        \
     }
-/* The same until one returns true. */
+/* Like HM_DNS_CALL_PARTS, but stops when a part returns true. */
 #define HM_DNS_ASK_PARTS(taken, function, ...)                                                     \
     for (size_t part_at = 0; !(taken) && hm_dns_parts[part_at]; part_at++) {                       \
         (taken) = hm_dns_parts[part_at]->function && hm_dns_parts[part_at]->function(__VA_ARGS__); \

@@ -4,16 +4,16 @@
 #include "dns_processor/role/parts.h"
 
 #define PEER_WAIT_MS   5000u
-#define ANSWER_WAIT_MS 1500u /* less than the time that a command waits */
+#define ANSWER_WAIT_MS 1500u /* shorter than the command's timeout */
 #define ASKING_MAX     24u
 
-/* A command that waits for the answers of other nodes. */
+/* A command that is waiting for replies from peers. */
 struct asking {
     const struct hm_dns_survey *survey;
     uint64_t token;
     json_t *found;
     struct {
-        uint64_t ask; /* 0: it has answered */
+        uint64_t ask; /* 0 once the peer has replied */
         struct hm_name node;
     } * asked;
     size_t asked_count;
@@ -31,8 +31,9 @@ static bool is_peer(const struct hm_dns *dns, const struct hm_module_member *mem
     return hm_module_member_has(member, HM_DNS_ROLE) && !hm_id_equal(&member->id, &self);
 }
 
-/* Asks the next other dns node, and advances `cursor`, which begins at 0; `ask` has no role and
- * node. Returns that node, and the number of the question; NULL: all were asked. */
+/* Sends `ask` to the next DNS peer and advances `cursor`, which starts at 0. Fills in the role
+ * and node of `ask`. Returns the peer and stores the request number, or returns NULL if no peer
+ * is left. */
 static const struct hm_module_member *ask_next_peer(struct hm_dns *dns, size_t *cursor,
                                                     struct hm_ask ask, uint64_t *number)
 {
@@ -69,12 +70,12 @@ void hm_dns_tell_peers(struct hm_dns *dns, const struct hm_question *question)
     struct hm_ask ask = {
         .number = question->number, .body = question->body, .timeout_ms = PEER_WAIT_MS};
     bool is_over = hm_dns_is_from_peer(dns, question);
-    while (!is_over) { /* who is not told does it by itself, only later */
+    while (!is_over) { /* a peer that misses this catches up later */
         is_over = !ask_next_peer(dns, &cursor, ask, &number);
     }
 }
 
-/* ---- questions with answers ---- */
+/* ---- requests that collect replies ---- */
 
 static void end_asking(struct hm_dns_peers *peers, struct asking *asking)
 {

@@ -14,17 +14,17 @@
 /* Less than the time that a node waits for the answer to a forwarded request. */
 #define WAIT_PASSED_ON_MS 4000u
 #define COMMANDS_MAX      128u
-#define LOOK_MS           5u /* from one try to answer to the next */
+#define LOOK_MS           5u /* retry interval for pending replies */
 
-/* A command that waits for the result of a write, or until this node can answer it. */
+/* A command that is waiting for the result of a write, or until this node can reply. */
 struct command {
-    struct hm_question question; /* its body is owned, and wiped: it may have a secret */
+    struct hm_question question; /* owns its body, which is wiped on release */
     hm_ms until;
     hm_dns_try *answer;
-    uint64_t write;             /* 0: `answer` is to be called */
-    bool needs_change;          /* but not before something has changed, */
-    uint64_t index;             /* and this node knows this event */
-    struct hm_dns_written then; /* the reason in it is owned */
+    uint64_t write;             /* pending write; if 0, `answer` is called */
+    bool needs_change;          /* delays `answer` until the next change */
+    uint64_t index;             /* delays `answer` until this index is applied */
+    struct hm_dns_written then; /* owns `found.reason` */
 };
 
 struct hm_dns_replies {
@@ -106,11 +106,11 @@ static void end_command(struct hm_dns_replies *replies, struct command *command)
     *command = replies->items[--replies->count];
 }
 
-/* ---- a part of role dns ---- */
+/* ---- role hooks ---- */
 
 static bool tell_written(struct hm_dns *dns, const struct hm_question *question, hm_ms)
 {
-    const struct command *command = (const void *)question; /* its first field */
+    const struct command *command = (const void *)question; /* `question` is the first field */
     hm_module_reply(dns->ctx, question->token, &(struct hm_reply){.index = command->index});
     return true;
 }
@@ -126,7 +126,7 @@ static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_repl
     uint64_t token = command->question.token;
     bool tries_again = then->again && result->status == then->again_after;
     if (tries_again || (result->status == HM_OK && result->index > hm_module_index(dns->ctx))) {
-        if (!tries_again) { /* who is told that it is committed finds it here */
+        if (!tries_again) { /* delay the reply so that clients can read their writes */
             command->then.again = NULL;
             command->answer = tell_written;
         }

@@ -1,4 +1,5 @@
-/* Answers to commands such as `hivemind dns add`, which a dns node carries out. */
+/* Immediate and deferred replies to commands that a DNS node executes, such as `hivemind dns
+ * add`. */
 #pragma once
 
 #include <hivemind/module.h>
@@ -6,35 +7,38 @@
 
 struct hm_dns;
 
-/* Answers with a sentence: what was done, or why not. */
+/* Replies with a status and a formatted message. */
 void hm_dns_reply(struct hm_dns *dns, uint64_t token, enum hm_status status, const char *format,
                   ...) __attribute__((format(printf, 4, 5)));
-/* Answers with a JSON value, and takes it over. */
+/* Replies with a JSON value. Takes ownership of `json`. */
 void hm_dns_reply_json(struct hm_dns *dns, uint64_t token, json_t *json);
 
-/* Answers a command, or returns false: it cannot yet. From `until` on it has to. */
+/* Replies to a command, or returns false if that is not possible yet. Must reply once `until`
+ * has passed. */
 typedef bool hm_dns_try(struct hm_dns *dns, const struct hm_question *question, hm_ms until);
-/* Answers a command whose answer may have to wait: calls `answer` soon, and again until it has. */
+/* Defers a reply: calls `answer` soon, and repeatedly until it returns true. */
 void hm_dns_reply_when_able(struct hm_dns *dns, const struct hm_question *question, hm_ms until,
                             hm_dns_try *answer);
 
-/* What follows a write for a command. The texts are literals. */
+/* Specifies how to reply to a command after its write. The strings must be literals. */
 struct hm_dns_written {
-    const char *conflict; /* the reason when another change came first */
-    /* How to find out later whether the write is committed, when there is no quorum to ask. */
+    const char *conflict; /* error message for a conflict */
+    /* Advice on how to check the result later, if the commit cannot be confirmed without a
+     * quorum. */
     const char *check;
-    /* After this result `again` is called, as soon as its change is known here; NULL: never. */
+    /* Called if the write returns `again_after`, once this node has applied the change. May be
+     * NULL. */
     hm_dns_try *again;
     enum hm_status again_after;
-    /* The write has only confirmed what this node has found, which is the answer then. */
+    /* Set if the write only verifies this node's view. On success, the reply is `found`. */
     bool confirms;
     struct hm_reply found;
 };
-/* Writes for a command, and answers it with the result. */
+/* Submits a write for a command, and replies with the result. */
 void hm_dns_reply_when_written(struct hm_dns *dns, const struct hm_question *question,
                                const struct hm_module_write *write, hm_ms until,
                                const struct hm_dns_written *then);
 
-/* Deadline of a request: the one that it asks for, within the limits of the node. */
+/* Returns the deadline of a request: the requested timeout, capped by the node's limits. */
 hm_ms hm_dns_reply_until(const struct hm_dns *dns, const struct hm_question *question,
                          uint32_t wait_ms);

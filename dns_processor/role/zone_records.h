@@ -1,12 +1,12 @@
-/* The cluster's records about zones, and writes that change them. The key of a record is "ZONE
- * TAIL", in lower case; of scope zones it is the zone alone. */
+/* Helpers to read and write the committed records that describe zones. A record key has the form
+ * "ZONE TAIL" in lower case, except in scope zones, where the key is just the zone name. */
 #pragma once
 
 #include "core/base/arena.h"
 #include "core/base/bytes.h"
 #include <hivemind/module.h>
 
-/* A copy in `arena` as a text. */
+/* Returns a NUL-terminated copy of `text`, allocated in `arena`. */
 const char *hm_dns_text(struct hm_arena *arena, struct hm_bytes text);
 
 /* ---- keys ---- */
@@ -16,12 +16,12 @@ struct hm_bytes hm_dns_zone_key(struct hm_arena *arena, const char *zone, struct
 /* Returns the zone and the tail of such a key. */
 struct hm_bytes hm_dns_key_zone(struct hm_bytes key);
 struct hm_bytes hm_dns_key_tail(struct hm_bytes key);
-/* The same; false: the key belongs to another zone. */
+/* Stores the tail of `key` in `*tail`. Returns false if the key belongs to another zone. */
 bool hm_dns_zone_tail(struct hm_bytes key, const char *zone, struct hm_bytes *tail);
 
 /* ---- records ---- */
 
-/* True if a record of this scope has changed, or everything. */
+/* Returns true if the note reports a change in this scope, or HM_CHANGE_ALL. */
 static inline bool hm_dns_is_about(const struct hm_change_note *note, const char *scope)
 {
     return note->kind == HM_CHANGE_ALL || hm_name_is(&note->scope, scope);
@@ -40,11 +40,12 @@ struct hm_dns_walk {
     const struct hm_records *records;
     struct hm_name scope;
     const char *zone;
-    size_t place; /* of the next record */
+    size_t place; /* index of the next record */
 };
 struct hm_dns_walk hm_dns_walk(const struct hm_records *records, const char *scope,
                                const char *zone);
-/* NULL: there are no more. `tail` is that of the key, or the whole key; it may be NULL. */
+/* Returns the next record, or NULL at the end. If `tail` is not NULL, it receives the key's
+ * tail, or the whole key when iterating over all zones. */
 const struct hm_module_record *hm_dns_walk_next(struct hm_dns_walk *walk, struct hm_bytes *tail);
 /* The number of records that a zone has in a scope. With `zone` NULL it counts those of all zones.
  */
@@ -52,16 +53,17 @@ size_t hm_dns_record_count(const struct hm_records *records, const char *scope, 
 
 /* ---- writes ---- */
 
-#define HM_DNS_CHANGES_MAX 256u /* of one write, and as many conditions */
+#define HM_DNS_CHANGES_MAX 256u /* limit on changes, and on conditions, per write */
 
-/* Makes an empty write with room for so many conditions and changes, in `arena`. */
+/* Returns an empty write with capacity for `most` conditions and `most` changes, in `arena`. */
 struct hm_module_write hm_dns_write_new(struct hm_arena *arena, size_t most);
-/* Adds a change; none beyond HM_DNS_CHANGES_MAX. */
+/* Adds a change to the write. Changes beyond HM_DNS_CHANGES_MAX are silently dropped. */
 void hm_dns_write_change(struct hm_module_write *write, const char *scope, struct hm_bytes key,
                          bool present, struct hm_bytes value);
-/* Adds the condition that the last change of a record has this index; 0: there is no record. */
+/* Adds the condition that the record was last changed at `index`, or does not exist if `index`
+ * is 0. */
 void hm_dns_write_if(struct hm_module_write *write, const char *scope, struct hm_bytes key,
                      uint64_t index);
-/* The same with the index that this node knows. */
+/* Adds the condition that the record is unchanged from this node's current copy. */
 void hm_dns_write_if_same(struct hm_module_write *write, const struct hm_records *records,
                           const char *scope, struct hm_bytes key);

@@ -1,4 +1,4 @@
-/* Handles `hivemind dns export` in a dns node: sends the committed zone, some names at a time. */
+/* Handles `hivemind dns export` on a DNS node: sends the committed zone one page at a time. */
 #include "core/base/memory.h"
 #include "core/wire/field_codec.h"
 #include "dns_processor/role/parts.h"
@@ -17,7 +17,8 @@ static void put_record(const struct hm_dns_image_name *at, uint16_t type, uint32
     hm_wire_put_bytes(out, rdata);
 }
 
-/* Writes the records after a name; without a name from the SOA record on. */
+/* Encodes one page of the records that follow the name `after`. If `after` is empty, the page
+ * starts with the SOA record. */
 static void put_page(const struct hm_dns_image *image, struct hm_bytes after, struct hm_buf *out)
 {
     const struct hm_dns_image_name *at = hm_dns_image_next(image, after);
@@ -39,7 +40,7 @@ static void put_page(const struct hm_dns_image *image, struct hm_bytes after, st
     out->data[0] = at != NULL;
 }
 
-/* False: the zone is composed still. */
+/* Replies with a page of the zone. Returns false while the zone is still being built. */
 static bool tell_zone(struct hm_dns *dns, const struct hm_question *question, hm_ms until)
 {
     struct hm_reader in = hm_reader_of(question->body);
@@ -51,9 +52,9 @@ static bool tell_zone(struct hm_dns *dns, const struct hm_question *question, hm
     if (hm_wire_is_read(&in) && apex.size) {
         struct hm_dns_image *image = NULL;
         if (hm_dns_committed_now(dns, &apex, &image) == HM_BUSY) {
-            return hm_module_now(dns->ctx) >= until; /* nobody waits for the answer any more */
+            return hm_module_now(dns->ctx) >= until; /* give up once the request has timed out */
         }
-        /* A copy that has expired may be all that is left of its zone. */
+        /* An expired secondary zone may be the only remaining copy of the data. */
         image = image ? image : hm_dns_secondary_last(dns, &apex);
         reply.status = image ? HM_OK : HM_NOT_FOUND;
         reply.reason =

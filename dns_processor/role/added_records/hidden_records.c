@@ -1,5 +1,5 @@
-/* Logs when added records are not answered any more, because a service, virtual host or host of the
- * cluster now has their name. `hivemind dns list` shows all such records. */
+/* Logs a warning when static records are shadowed by a service, virtual host or host with the
+ * same name. `hivemind dns list` shows all shadowed records. */
 #include "core/base/words.h"
 #include "core/wire/role_ask.h"
 #include "dns_processor/records/zone_image.h"
@@ -10,17 +10,17 @@
 
 #include <string.h>
 
-#define ANNOUNCED_MAX 65u /* names of one announcement: a service and its virtual hosts */
-/* Limit for `told`; beyond it, it is cleared and everything is logged again. */
+#define ANNOUNCED_MAX 65u /* names per announcement: a service and its virtual hosts */
+/* Size limit of `told`. Above the limit, the buffer is cleared and all warnings are logged
+ * again. */
 #define TOLD_BYTES_MAX (64u << 10)
 
 struct hm_dns_hidden_records {
-    struct hm_buf
-        told; /* "ZONE NAME\n" for each name that was logged and that the cluster still uses */
+    struct hm_buf told; /* "ZONE NAME\n" for each logged name that is still shadowed */
 };
 
-/* Appends the types of the hidden records at a name, "A, AAAA", and why the first of them is
- * hidden. False: there are none. */
+/* Appends the types of the shadowed records at a name ("A, AAAA") to `types`, and the reason for
+ * the first type to `why`. Returns false if no record is shadowed. */
 static bool list_hidden(struct hm_dns *dns, const char *zone, struct hm_bytes within,
                         struct hm_buf *types, struct hm_buf *why)
 {
@@ -41,7 +41,7 @@ static bool list_hidden(struct hm_dns *dns, const char *zone, struct hm_bytes wi
     return types->size > 0;
 }
 
-/* Checks whether the added records at a name, if there are any, are answered. */
+/* Logs a warning, once, if the static records at a name are shadowed. */
 static void look_at_name(struct hm_dns *dns, const char *zone, struct hm_bytes within)
 {
     HM_LOCAL(hm_buf, types);
@@ -63,11 +63,11 @@ static void look_at_name(struct hm_dns *dns, const char *zone, struct hm_bytes w
     }
 }
 
-/* The name of a virtual host relative to the zone; "@" for the zone itself; empty: it is outside.
- */
+/* Returns the name of a virtual host relative to the zone: "@" for the apex, or an empty name if
+ * the virtual host is outside the zone. */
 static struct hm_bytes name_within(struct hm_bytes vhost, const char *zone)
 {
-    size_t tail = strlen(zone) + 1; /* size of the zone with the dot before it */
+    size_t tail = strlen(zone) + 1; /* zone name plus the leading dot */
     bool inside = vhost.size > tail && hm_text_is_within(vhost, hm_bytes_of_text(zone));
     return hm_text_is(vhost, zone) ? hm_bytes_of_text("@")
                                    : (struct hm_bytes){vhost.data, inside ? vhost.size - tail : 0};
@@ -87,7 +87,7 @@ static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
     }
 }
 
-/* ---- answers to `hivemind announce` ---- */
+/* ---- warnings for `hivemind announce` ---- */
 
 static void warn_of_name(struct hm_dns *dns, const char *zone, struct hm_bytes within,
                          struct hm_buf *out)
@@ -117,13 +117,13 @@ static void note_instance(void *context, const struct hm_module_instance *)
     *(bool *)context = true;
 }
 
-/* The name of a service comes before the same one as another service's virtual host. */
+/* Warns if a service's name is also another service's virtual host. The service name wins. */
 static void warn_of_name_conflict(const struct hm_dns *dns, const char *zone,
                                   struct hm_bytes within, struct hm_buf *out)
 {
     HM_LOCAL(hm_buf, vhost);
     struct hm_name service, owner;
-    bool is_service = false, has_owner = false; /* if that is away, `--take-over` is the way out */
+    bool is_service = false, has_owner = false; /* an offline owner needs `--take-over` */
     hm_buf_printf(&vhost, "%.*s.%s", HM_TEXT(within), zone);
     if (hm_name_set(&service, (const char *)within.data, within.size) &&
         hm_module_vhost(dns->ctx, hm_buf_view(&vhost), &owner) &&
@@ -140,7 +140,7 @@ static void warn_of_name_conflict(const struct hm_dns *dns, const char *zone,
     }
 }
 
-/* A virtual host in a zone that is taken from other servers is found if these have its name. */
+/* Warns if a virtual host is in a secondary zone that does not contain its name. */
 static void warn_of_copy(const struct hm_dns *dns, const struct hm_dns_named *zone,
                          struct hm_bytes vhost, struct hm_buf *out)
 {

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-/* An import while it is checked. */
+/* State of an import during validation. */
 struct plan {
     struct hm_dns *dns;
     const struct hm_records *records;
@@ -16,12 +16,12 @@ struct plan {
     const char *zone;
     struct hm_dns_name zone_name;
     struct hm_module_write write;
-    struct hm_buf hidden; /* lines about records that would be hidden */
-    struct hm_buf why;    /* the reason of a refusal */
+    struct hm_buf hidden; /* one line per record that would be shadowed */
+    struct hm_buf why;    /* reason for rejecting the import */
 };
 
-/* True if records have the form of their type, and are sorted as by hm_dns_own_add, so that equal
- * records have equal bytes. */
+/* Returns true if the records are valid for their type and sorted as by hm_dns_own_add, so that
+ * equal record sets have equal encodings. */
 static bool are_well_formed(const struct hm_dns_own *own)
 {
     HM_EACH(own->sets, own->count, set) {
@@ -35,7 +35,7 @@ static bool are_well_formed(const struct hm_dns_own *own)
     return true;
 }
 
-/* Checks a name, which must have the form of a record's key, and its records. */
+/* Validates a name and its records. The name must be in the canonical form used in record keys. */
 static bool is_sound(struct plan *plan, const struct hm_dns_list_name *name, struct hm_dns_own *own)
 {
     struct hm_dns_name parsed;
@@ -72,7 +72,7 @@ static enum hm_status add_name(struct plan *plan, const struct hm_dns_list_name 
     struct hm_bytes key = hm_dns_zone_key(&plan->arena, plan->zone, name->name);
     const struct hm_module_record *there =
         hm_dns_record_find(plan->records, HM_DNS_SCOPE_RECORDS, key);
-    /* An invalid record that an intruder has committed can still be listed and removed. */
+    /* An invalid record that an attacker committed can still be listed and removed. */
     bool lists_or_removes =
         there && (name->records.size == 0 ||
                   (plan->ask.checks && hm_bytes_equal(there->value, name->records)));
@@ -131,12 +131,12 @@ static enum hm_status check_import(struct plan *plan, struct hm_bytes body)
             return status;
         }
     }
-    /* If this is only a check, the command has counted the names itself, because its removals make
-     * room before this is written. */
+    /* In a dry run, the command counts the names itself, because its removals free capacity
+     * before this batch is written. */
     return plan->ask.checks ? HM_OK : check_room(plan);
 }
 
-/* ---- a part of role dns ---- */
+/* ---- role hooks ---- */
 
 static bool take_question(struct hm_dns *dns, const struct hm_question *question)
 {

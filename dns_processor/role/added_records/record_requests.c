@@ -1,6 +1,6 @@
-/* Adds and removes records for `hivemind dns add` and `remove`. A request is checked with the
- * committed records, and written on condition that the name has not changed meanwhile. After a
- * conflict it is tried again as soon as the other change has arrived. */
+/* Handles `hivemind dns add` and `remove`. A request is validated against the committed records,
+ * and written on condition that the name is unchanged. After a conflict, the request is retried
+ * as soon as this node has applied the conflicting change. */
 
 #include "core/base/words.h"
 #include "core/wire/field_codec.h"
@@ -13,7 +13,7 @@
 #include <stdlib.h>
 
 #define PAGE_BYTES (256u << 10)
-#define SERVED_MS  1000u /* less than the time for which a dns node waits for others */
+#define SERVED_MS  1000u /* shorter than the timeout for requests to peers */
 
 static enum hm_status add_record(struct hm_dns_name_change *change)
 {
@@ -36,7 +36,7 @@ static enum hm_status take_away(struct hm_dns_name_change *change)
     return HM_OK;
 }
 
-/* Puts the records of the question in place of all that the type has. */
+/* Replaces all records of the type with the records in the request. */
 static enum hm_status set_record(struct hm_dns_name_change *change)
 {
     struct hm_reader in = hm_reader_of(change->rdata);
@@ -54,8 +54,8 @@ static enum hm_status (*const edits[HM_DNS_EDIT_KINDS])(struct hm_dns_name_chang
     [HM_DNS_EDIT_REMOVE] = take_away,
     [HM_DNS_EDIT_SET] = set_record};
 
-/* Writes the change, or refuses it. Where nothing has to change, as this node sees it, the write
- * has only the condition: this node may not have heard yet of what others have committed. */
+/* Commits or rejects the change. If no change seems necessary, the write contains only the
+ * condition, because this node may not have applied all committed changes yet. */
 static bool write_edit(struct hm_dns *dns, const struct hm_question *question, hm_ms until)
 {
     HM_LOCAL(hm_buf, value);
@@ -67,7 +67,7 @@ static bool write_edit(struct hm_dns *dns, const struct hm_question *question, h
     };
     HM_LOCAL(hm_arena, arena);
     struct hm_dns_edit_ask ask;
-    (void)hm_dns_edit_ask_read(question->body, NULL, &ask); /* take_edit has checked it */
+    (void)hm_dns_edit_ask_read(question->body, NULL, &ask); /* validated by take_edit */
     struct hm_dns_name_change *change = hm_arena_alloc(&arena, 1, sizeof *change);
     *change = (struct hm_dns_name_change){.dns = dns,
                                           .records = hm_module_records(dns->ctx),
@@ -160,10 +160,10 @@ static void tell_zone_names(struct hm_dns *dns, const struct hm_question *questi
     }
 }
 
-/* ---- proofs for certificates ---- */
+/* ---- ACME challenge records ---- */
 
-/* Role dc adds no proof to a zone that has this many names `_acme-challenge.NAME`, because whoever
- * has the federation key could fill the zone with them. */
+/* Limit on `_acme-challenge.NAME` names per zone for requests from the dc role. Without it,
+ * anyone with the federation key could fill the zone. */
 #define PROVED_NAMES_MAX 1000u
 
 static size_t count_proved_names(struct hm_dns *dns, const char *zone)
@@ -177,8 +177,8 @@ static size_t count_proved_names(struct hm_dns *dns, const char *zone)
            hm_module_records_after(records, &scope, first);
 }
 
-/* Changes the records by which an authority sees who has a name (RFC 8555, section 8.4). Nodes of
- * role nginx may change these, and no others. */
+/* Adds or removes an ACME DNS-01 challenge record (RFC 8555, section 8.4). These are the only
+ * records that nginx nodes may change. */
 static void take_proof(struct hm_dns *dns, const struct hm_question *question)
 {
     HM_LOCAL(hm_buf, text);
@@ -213,7 +213,7 @@ static void take_proof(struct hm_dns *dns, const struct hm_question *question)
     }
     hm_put_u8(&rdata, (uint8_t)proof.size);
     hm_buf_append(&rdata, proof.data, proof.size);
-    rdata.size = proof.size ? rdata.size : 0; /* all */
+    rdata.size = proof.size ? rdata.size : 0; /* empty data removes all records */
     hm_dns_edit_ask_write(
         &(struct hm_dns_edit_ask){.zone = hm_bytes_of_text(HM_DNS_NAME_TEXT(zone)),
                                   .name = hm_buf_view(&text),
@@ -241,7 +241,7 @@ static void tell_late(struct hm_dns *dns, uint64_t token, json_t *late)
     json_decref(late);
 }
 
-/* Answers as soon as this node answers queries as of the index. */
+/* Replies once this node's DNS answers reflect the requested log index. */
 static bool tell_served(struct hm_dns *dns, const struct hm_question *question, hm_ms until)
 {
     static const struct hm_dns_survey survey = {add_late, tell_late};
@@ -260,7 +260,7 @@ static bool tell_served(struct hm_dns *dns, const struct hm_question *question, 
     return true;
 }
 
-/* ---- a part of role dns ---- */
+/* ---- role hooks ---- */
 
 static bool take_question(struct hm_dns *dns, const struct hm_question *question)
 {

@@ -66,7 +66,7 @@ enum hm_status hm_dns_name_change_read(struct hm_dns_name_change *change, struct
     return HM_OK;
 }
 
-/* Adds the records of the zone file, by precedence. */
+/* Merges the zone file's records into `change->file` if the zone file takes precedence. */
 static void add_zone_file(struct hm_dns_name_change *change, struct hm_bytes within)
 {
     struct hm_bytes value;
@@ -87,7 +87,7 @@ void hm_dns_name_change_begin(struct hm_dns_name_change *change)
     change->key = hm_dns_zone_key(change->arena, change->zone, within);
     change->record = hm_dns_record_find(change->records, HM_DNS_SCOPE_RECORDS, change->key);
     if (change->record && !hm_dns_own_read(change->record->value, change->arena, &change->own)) {
-        change->own.count = 0; /* the committed value is invalid: the new records replace it */
+        change->own.count = 0; /* the new records replace the invalid value */
     }
     HM_LOCAL(hm_buf, file_key);
     hm_buf_printf(&file_key, "%.*s" HM_DNS_OWN_FILE, HM_TEXT(change->key));
@@ -131,8 +131,8 @@ static enum hm_dns_sources sources_of(const struct hm_dns_name_change *change)
     return sources;
 }
 
-/* Does the cluster have a service or virtual host at a name of the zone, or a virtual host below?
- */
+/* Returns true if the cluster has a service or virtual host at this name, or a virtual host
+ * below the name. */
 static bool cluster_has(const struct hm_dns_name_change *change, const char *within)
 {
     return hm_dns_cluster_has(change->dns->ctx, NULL,
@@ -142,8 +142,7 @@ static bool cluster_has(const struct hm_dns_name_change *change, const char *wit
 
 static const struct hm_dns_name arpa = {.size = 6, .wire = "\4arpa"};
 
-/* Refuses records that would never be answered, because the cluster's own records have
- * precedence. */
+/* Rejects records that would never be served because generated records take precedence. */
 static enum hm_status check_cluster(struct hm_dns_name_change *change)
 {
     static const char *const holders[] = {
@@ -188,7 +187,7 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
         change->is_free ? HM_DNS_HOLDER_NONE
                         : hm_dns_build_vhost(change->dns->composer.build, change->text);
     struct hm_addr addr;
-    /* HOST.ZONE is the host only while nothing else has the name. */
+    /* HOST.ZONE resolves to the host only while nothing else uses the name. */
     bool gives_way = composed == HM_DNS_HOLDER_HOST &&
                      !hm_dns_build_reserves(change->dns->composer.build, &change->name) &&
                      !hm_dns_name_address(&change->name, &addr);
@@ -232,7 +231,7 @@ static enum hm_status check_cluster(struct hm_dns_name_change *change)
     return HM_OK;
 }
 
-/* Without NS records that give way to the cluster. */
+/* Finds the static records at a name, except NS records that the cluster's names override. */
 static bool find_records(void *context, const char *name, struct hm_arena *arena,
                          struct hm_dns_own *out)
 {
@@ -246,7 +245,7 @@ static bool find_records(void *context, const char *name, struct hm_arena *arena
     return found;
 }
 
-/* Refuses records at or below a delegation, or below a DNAME, where nobody would find them; glue is
+/* Rejects records that would be occluded: at or below a delegation, or below a DNAME. Glue is
  * allowed. */
 static enum hm_status check_above(struct hm_dns_name_change *change)
 {
@@ -260,7 +259,7 @@ static enum hm_status check_above(struct hm_dns_name_change *change)
     return HM_OK;
 }
 
-/* Refuses names in another zone that the cluster has, which answers for them. */
+/* Rejects names that belong to a child zone that the cluster also serves. */
 static enum hm_status check_other_zones(struct hm_dns_name_change *change)
 {
     const struct hm_dns_name *zone =
@@ -277,8 +276,7 @@ static enum hm_status check_other_zones(struct hm_dns_name_change *change)
     return HM_OK;
 }
 
-/* Refuses NS records and a DNAME above existing names, because no query would find those any
- * more. */
+/* Rejects NS and DNAME records that would occlude existing names. */
 static enum hm_status check_below(struct hm_dns_name_change *change)
 {
     bool is_apex = hm_dns_name_equal(&change->name, &change->zone_name);
@@ -293,7 +291,7 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
         for (uint32_t i = 0; i < change->own.count; i++) {
             uint16_t type = change->own.sets[i].type;
             if (type != HM_DNS_DS && type != HM_DNS_A && type != HM_DNS_AAAA &&
-                type != HM_DNS_CNAME) { /* a CNAME has a reason of its own */
+                type != HM_DNS_CNAME) { /* check_beside reports CNAME conflicts */
                 hm_buf_printf(
                     &change->why,
                     "%s has %s records, which the new record would hide: remove them first",
@@ -326,7 +324,8 @@ static enum hm_status check_below(struct hm_dns_name_change *change)
     return HM_OK;
 }
 
-/* Refuses a CNAME beside other records (RFC 2181, section 10.1), and a second CNAME or DNAME. */
+/* Rejects a CNAME that would coexist with other records (RFC 2181, section 10.1), and a second
+ * CNAME or DNAME. */
 static enum hm_status check_beside(struct hm_dns_name_change *change)
 {
     struct hm_dns_own *own = &change->own;
@@ -361,7 +360,7 @@ static enum hm_status check_beside(struct hm_dns_name_change *change)
 
 static enum hm_status check_form(struct hm_dns_name_change *change)
 {
-    /* A zone becomes an alias only as a whole, by an import or a zone file. */
+    /* Only an import or a zone file can turn a whole zone into an alias. */
     if (hm_dns_name_equal(&change->name, &change->zone_name) &&
         (change->type == HM_DNS_CNAME || change->type == HM_DNS_DNAME)) {
         hm_buf_printf(&change->why, "cannot add a CNAME or DNAME record at the zone apex %s",
@@ -397,7 +396,7 @@ enum hm_status hm_dns_name_change_check_room(struct hm_dns_name_change *change, 
                                              size_t names_max)
 {
     size_t count = hm_dns_record_count(change->records, HM_DNS_SCOPE_RECORDS, change->zone);
-    /* Proofs for authorities are gone after minutes: a full zone has room for them. */
+    /* ACME challenge records exist only for minutes, so they may exceed the zone's limit. */
     bool is_proof = strncasecmp(change->text, PROOF_NAME, strlen(PROOF_NAME)) == 0;
     if (size > HM_DNS_OWN_BYTES_MAX) {
         hm_buf_printf(&change->why, "the records of %s exceed the limit of %u bytes", change->text,

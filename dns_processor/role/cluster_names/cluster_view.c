@@ -118,7 +118,7 @@ void hm_dns_cluster_proxies(const struct hm_module_ctx *ctx, struct hm_dns_targe
     }
 }
 
-/* Has a member this VIP, as the address of sites? */
+/* Returns true if this VIP is for virtual hosts and a member holds it. */
 static bool is_held(const struct hm_module_ctx *ctx, struct hm_bytes key, struct hm_vip_record *vip)
 {
     const struct hm_module_record *record =
@@ -128,8 +128,8 @@ static bool is_held(const struct hm_module_ctx *ctx, struct hm_bytes key, struct
            hm_role_has_member(ctx, "vip", &vip->holder);
 }
 
-/* As hm_nginx_is_outside() of core/roles/nginx_members.h, but it decodes no records, since it runs
- * for each site. */
+/* Equivalent to hm_nginx_is_outside() in core/roles/nginx_members.h, but decodes no records,
+ * because it runs for every virtual host. */
 static bool is_outside(const struct hm_dns_targets *proxies, const struct hm_dns_targets *nginx,
                        const struct hm_name *host)
 {
@@ -150,7 +150,7 @@ static bool is_outside(const struct hm_dns_targets *proxies, const struct hm_dns
     return announces && has_another;
 }
 
-/* Can any member have a VIP? */
+/* Returns true if any member has the vip role. */
 static bool can_be_held(const struct hm_module_ctx *ctx)
 {
     const struct hm_module_record *record;
@@ -161,8 +161,8 @@ static bool can_be_held(const struct hm_module_ctx *ctx)
     return record;
 }
 
-/* Adds the VIPs that are the address of this site. Committed zones do not depend on who has them,
- * as their serial does not count that, but on whether anybody can. */
+/* Adds the VIPs that this virtual host resolves to. Committed zones depend only on whether any
+ * member can hold a VIP, because a change of holder does not change their serial. */
 static void add_site_vips(const struct hm_module_ctx *ctx, const struct hm_dns_view *view,
                           struct hm_bytes site, const struct hm_dns_targets *proxies,
                           const struct hm_dns_targets *nginx, struct hm_dns_targets *out)
@@ -180,7 +180,7 @@ static void add_site_vips(const struct hm_module_ctx *ctx, const struct hm_dns_v
             (view->context == ctx
                  ? is_held(ctx, key, &vip) && !is_outside(proxies, nginx, &vip.holder)
                  : can_be_held(ctx))) {
-            /* After a power failure nobody has the VIP until there is a quorum. */
+            /* After a power failure, no node holds the VIP until there is a quorum. */
             bool is_suspect =
                 (view->context == ctx &&
                  (!hm_module_has_state(ctx) || hm_module_state_as_of(ctx) != 0)) ||
@@ -191,9 +191,9 @@ static void add_site_vips(const struct hm_module_ctx *ctx, const struct hm_dns_v
     }
 }
 
-/* Is the nginx at this address drained, or does it not answer? With `suspect`: is its machine
- * suspected? One that no host announces has none of these. Any host can announce one at the address
- * of another, so all that do have to agree. */
+/* Returns true if the nginx at this address is drained or unhealthy, or, if `suspect` is set, if
+ * its host is suspected. Returns false if no host announces that nginx. Any host can announce an
+ * nginx at another host's address, so all announcements must agree. */
 static bool is_out(const struct hm_dns_targets *nginx, const struct hm_addr *addr, bool suspect)
 {
     bool is_there = false;
@@ -206,8 +206,8 @@ static bool is_out(const struct hm_dns_targets *nginx, const struct hm_addr *add
     return is_there && !is_good;
 }
 
-/* Visitors come to port 80. Where a healthy nginx has it, another web server may have it on the
- * machines of those at other ports. */
+/* Clients connect to port 80. If a healthy nginx listens there, excludes the nginx instances on
+ * other ports, because another web server may own port 80 on their machines. */
 static void leave_out_other_ports(struct hm_dns_targets *nginx)
 {
     bool is_usual = HM_FIND(nginx->instances, nginx->instance_count, one,
@@ -232,15 +232,15 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
     (void)view->service(view->context, &nginx_service, &nginx);
     leave_out_other_ports(&nginx);
     add_site_vips(ctx, view, hm_bytes_of_text(name), proxies, &nginx, out);
-    /* Without a quorum no other machine takes the VIP of one that is gone, and one of the other
-     * family does not stand in for it. A VIP of IPv4 alone replaces nginx's IPv6 addresses, too:
-     * browsers would prefer these. */
+    /* Without a quorum, the VIP of a failed machine does not fail over, and a VIP of the other
+     * address family is no substitute. An IPv4-only VIP also replaces nginx's IPv6 addresses,
+     * because browsers would prefer them. */
     size_t vips = out->address_count;
     bool needs_ipv4 = !HM_FIND(out->addresses, vips, one, !one->suspect && one->addr.family == 4);
     bool needs_ipv6 = !HM_FIND(out->addresses, vips, one, !one->suspect && one->addr.family == 6) &&
                       (needs_ipv4 || HM_FIND(out->addresses, vips, one, one->addr.family == 6));
     for (int all = 0; all < 2 && (needs_ipv4 || needs_ipv6) && out->address_count == vips; all++) {
-        for (size_t i = 0; i < proxies->address_count; i++) { /* all, if each one is out */
+        for (size_t i = 0; i < proxies->address_count; i++) { /* second pass: all are down */
             const struct hm_addr *addr = &proxies->addresses[i].addr;
             if ((addr->family == 4 ? needs_ipv4 : needs_ipv6) &&
                 (all || !is_out(&nginx, addr, false))) {
@@ -272,8 +272,8 @@ static bool read_own(const struct hm_module_ctx *ctx, struct hm_bytes key, struc
     return record && hm_dns_own_read(record->value, arena, out);
 }
 
-/* Finds the added records at a name: first those of role dc, then those of the configuration, then
- * those added by command. The name servers of the zone itself are those of all. */
+/* Finds the static records at a name. The order of precedence is the dc role, the configuration,
+ * then records added by command. NS records at the apex are merged from all sources. */
 static bool see_added(void *context, const char *zone, const char *name, struct hm_arena *arena,
                       struct hm_dns_own *out)
 {
@@ -304,7 +304,7 @@ static bool see_added(void *context, const char *zone, const char *name, struct 
     return found;
 }
 
-/* Merges them with the records of the zone file, by precedence. */
+/* Merges the static records at a name with the zone file's records, in order of precedence. */
 static bool see_own(void *context, const char *zone, const char *name, struct hm_arena *arena,
                     struct hm_dns_own *out)
 {

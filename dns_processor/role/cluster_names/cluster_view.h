@@ -1,39 +1,41 @@
-/* Reads from the node's catalog and records what zones are made of. */
+/* Reads the source data for zones from the node's service catalog and committed records. */
 #pragma once
 
 #include "dns_processor/answers/view.h"
 #include <hivemind/module.h>
 
-/* A view (view.h) of the cluster. `ctx` must outlive it. */
+/* Returns a view (view.h) of the cluster. `ctx` must outlive the view. */
 struct hm_dns_view hm_dns_cluster_view(struct hm_module_ctx *ctx);
 
-/* The host to which the SRV record of an instance leads: that of its machine, or of its own
- * address. */
+/* Returns the host name for the target of an instance's SRV record: the name of its host, or a
+ * name derived from the address if the instance has a separate address. */
 struct hm_name hm_dns_host_of(const struct hm_module_instance *instance);
-/* Parts of the functions of a view. Adds an instance to the struct hm_dns_targets `out`. */
+/* Helper for view callbacks. Adds an instance to `out`, a struct hm_dns_targets. */
 void hm_dns_see_instance(void *out, const struct hm_module_instance *instance);
-/* Adds the tags of a host and its configured addresses; without any the address of the member, if
- * that `is_reached` from here. This includes failed hosts that the removal brake keeps, because
- * their SRV records need an address. */
+/* Adds a host's tags and configured addresses to `out`. If the host has no configured address
+ * and `is_reached` is set, adds its member address. Also applies to failed hosts that the
+ * removal brake retains, because their SRV records need an address. */
 void hm_dns_see_host(const struct hm_module_host *host, bool is_reached,
                      struct hm_dns_targets *out);
-/* Has the host one of the tags, or one of the instances of its services? Removes the others. */
+/* Returns true if the host or any of its instances has a tag in `shown`. May remove the
+ * instances without such a tag from `services`. */
 bool hm_dns_host_is_shown(const struct hm_module_host *host, struct hm_dns_targets *services,
                           const struct hm_dns_shown_tags *shown);
 
-/* The function `vhost` of a view: virtual hosts have the addresses of the nginx members; without
- * any, those of the instances in this view. */
+/* Implements the `vhost` callback of a view. A virtual host resolves to the nginx members or, if
+ * there are none, to the service's instances in `view`. */
 bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *view,
                           const char *name, struct hm_name *service, struct hm_dns_targets *out);
 
-/* True if there is a service at NAME.ZONE, or a virtual host there or below. Both names are in
- * lower case. Services come from `view`; NULL: the served ones. */
+/* Returns true if there is a service at NAME.ZONE, or a virtual host at or below that name. Both
+ * names must be in lower case. Services come from `view`, or from the live catalog if `view` is
+ * NULL. */
 bool hm_dns_cluster_has(struct hm_module_ctx *ctx, const struct hm_dns_view *view,
                         const struct hm_dns_shown_tags *shown, const char *zone, const char *name);
 
 /* Gathers the addresses of all nginx members that have not failed, ordered by their names. */
 void hm_dns_cluster_proxies(const struct hm_module_ctx *ctx, struct hm_dns_targets *out);
 
-/* The serial of the committed zones: the sum, modulo 2^32, of the versions of all tables (scopes)
- * that zones are made of. Pushed configs that are not committed yet do not change it. */
+/* Returns the serial of the committed zones: the sum, modulo 2^32, of the versions of all scopes
+ * that zones are built from. Pushed changes do not affect the serial until they are committed. */
 uint32_t hm_dns_cluster_serial(const struct hm_module_ctx *ctx);

@@ -12,7 +12,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* The zones that it composes; valid until the configuration changes. */
+/* Returns the zones that the composer builds. Valid until the configuration changes. */
 static struct hm_dns_zones zones_of(const struct hm_dns_composer *composer)
 {
     struct hm_dns_zones zones = composer->dns->zones;
@@ -50,8 +50,8 @@ void hm_dns_composer_begin(struct hm_dns_composer *composer, struct hm_dns_zone_
 
 /* ---- the queue ---- */
 
-/* True if records are composed for the zone. One that comes from other servers is answered from its
- * image, so only a zone above it has any. */
+/* Returns true if records are generated for the zone. A secondary zone is served from its image,
+ * so it needs generated records only if this node also has a parent zone. */
 static bool is_composed(const struct hm_dns_build *build, const struct hm_dns_forward *forward)
 {
     return !forward->config.copied || build->founded[hm_dns_zone_place(forward->zone)].above;
@@ -70,7 +70,7 @@ void hm_dns_composer_add(struct hm_dns_composer *composer, enum hm_dns_subject s
                              &(struct hm_dns_queued){subject, false, hm_name_bytes(name)});
 }
 
-/* Adds the name of a record that people added, from the tail of its key. */
+/* Queues the name of a static record, given the tail of its key. */
 static void add_own(struct hm_dns_composer *composer, const char *zone, struct hm_bytes within)
 {
     char text[2 * HM_DNS_NAME_TEXT_BYTES];
@@ -84,7 +84,7 @@ static void add_own(struct hm_dns_composer *composer, const char *zone, struct h
     }
 }
 
-/* Adds all names of a zone that people added or that its zone file has. */
+/* Queues all names of a zone that have static records or appear in its zone file. */
 static void add_all_own(struct hm_dns_composer *composer, const char *zone)
 {
     const struct hm_records *records = hm_module_records(composer->dns->ctx);
@@ -100,8 +100,8 @@ static void add_all_own(struct hm_dns_composer *composer, const char *zone)
     }
 }
 
-/* Adds the names of reverse zones that people have added records to: all, or that of the record
- * with this key. */
+/* Queues names with static records in reverse zones: the name of the record with this key, or
+ * all names if `key` is empty. */
 static void add_reverse(struct hm_dns_composer *composer, struct hm_bytes key)
 {
     const struct hm_dns_name *zone;
@@ -145,8 +145,8 @@ static void add_servers(struct hm_dns_composer *composer, struct hm_bytes zone)
                              &(struct hm_dns_queued){HM_DNS_SUBJECT_ZONE, false, zone});
 }
 
-/* Sets the name servers of all zones, or has the queue do so, since there may be thousands.
- * Delegations that come from NS records have no such servers. */
+/* Queues an update of every zone's name servers, since there may be thousands of zones, and sets
+ * the name servers of delegated cluster zones. Delegations from NS records are skipped. */
 static void set_servers(struct hm_dns_composer *composer, const struct hm_dns_zones *zones)
 {
     const struct hm_dns_delegations *delegations = &composer->delegations;
@@ -161,7 +161,8 @@ static void set_servers(struct hm_dns_composer *composer, const struct hm_dns_zo
     }
 }
 
-/* True if the addresses of the nginx members have changed, which virtual hosts have. */
+/* Returns true if the nginx addresses, which virtual hosts resolve to, changed since the last
+ * call. */
 static bool have_proxies_moved(struct hm_dns_composer *composer)
 {
     const struct hm_dns_targets *proxies = &composer->dns->proxies;
@@ -191,9 +192,9 @@ void hm_dns_composer_add_others(struct hm_dns_composer *composer)
 
 /* ---- changes ---- */
 
-/* Adds a service, and its virtual hosts if they depend on its instances: without an nginx they have
- * the instances' addresses, and a zone that shows only some services (`show`) has them only while
- * it shows the service. */
+/* Queues a service, and its virtual hosts if they depend on its instances. Without nginx,
+ * virtual hosts resolve to the instances. A zone with the `show` setting contains a virtual host
+ * only while it publishes the service. */
 static void follow_service(struct hm_dns_composer *composer, const struct hm_dns_zones *zones,
                            const struct hm_name *name)
 {
@@ -223,8 +224,8 @@ bool hm_dns_is_setting(const struct hm_name *scope)
            hm_name_is(scope, HM_DNS_SCOPE_CONSUL);
 }
 
-/* The servers of zones have changed, or the nginx members. True: zones are delegated to others, or
- * have got or lost Consul's names. */
+/* Handles a change of zone servers or nginx members. Returns true if delegations changed, or if
+ * Consul names were enabled or disabled for a zone. */
 static bool follow_consumers(struct hm_dns_composer *composer, const struct hm_dns_zones *zones)
 {
     bool changed = hm_dns_composer_delegates(composer);
@@ -235,7 +236,7 @@ static bool follow_consumers(struct hm_dns_composer *composer, const struct hm_d
         set_servers(composer, zones);
         struct hm_dns_walk vips =
             hm_dns_walk(hm_module_records(composer->dns->ctx), HM_SITE_VIP_SCOPE, "");
-        /* Without role vip its machine has a VIP no more. */
+        /* A machine that drops the vip role no longer holds its VIP. */
         if (have_proxies_moved(composer) || hm_dns_walk_next(&vips, NULL)) {
             add_vhosts(composer);
         }
@@ -243,7 +244,7 @@ static bool follow_consumers(struct hm_dns_composer *composer, const struct hm_d
     return changed;
 }
 
-/* The servers of one zone have changed. */
+/* Handles a change of one zone's servers. Returns the same as follow_consumers. */
 static bool follow_servers(struct hm_dns_composer *composer, const struct hm_dns_zones *zones,
                            struct hm_bytes name)
 {
@@ -294,7 +295,7 @@ bool hm_dns_composer_follow(struct hm_dns_composer *composer, const struct hm_ch
 
 /* ---- composing ---- */
 
-/* Who has claimed a virtual host that is not answered for finds out why. */
+/* Generates the records of a queued item. Logs the reason if a virtual host cannot be served. */
 static void compose_item(struct hm_dns_composer *composer, const struct hm_dns_queued *item)
 {
     static const char *const holders[] = {

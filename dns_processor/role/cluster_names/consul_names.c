@@ -2,7 +2,8 @@
 
 #define CHANGES_MAX 128u
 
-/* A failed server may never come back. */
+/* Returns true if all live servers of the zone enable Consul names. Failed servers cannot block
+ * this, because they may never return. */
 static bool all_say_so(const struct hm_records *records, const char *zone)
 {
     HM_LOCAL(hm_arena, arena);

@@ -32,7 +32,7 @@ static const char *const holders[] = {
 
 /* ---- the answer ---- */
 
-/* Answers like the server over TCP, so that the answer is complete. */
+/* Resolves a query as the server would over TCP, so that the response is not truncated. */
 static size_t answer_question(const struct hm_dns_map *map, const struct hm_dns_name *name,
                               uint16_t type, uint8_t *out)
 {
@@ -91,7 +91,7 @@ static json_t *list_records(const struct answer *answer)
     return records;
 }
 
-/* ---- why these instances ---- */
+/* ---- why each instance is included or omitted ---- */
 
 struct trace {
     struct answer answer;
@@ -122,7 +122,7 @@ static bool is_answered(struct trace *trace, const struct hm_module_instance *in
     return false;
 }
 
-/* Has it the tag that the name asks for? */
+/* Returns true if the instance has the tag, or if `tag` is empty. */
 static bool has_tag(const struct hm_module_instance *instance, const struct hm_name *tag)
 {
     struct hm_dns_shown_tags tagged = {.limited = tag->size > 0, .count = 1, .tags = {*tag}};
@@ -182,7 +182,7 @@ struct source {
     struct hm_name tag; /* tag of the instances in the answer; empty: all instances */
 };
 
-/* Adds the name of a node, after `prefix`. */
+/* Writes `prefix` and the name of a tree node to `text`. */
 static void name_node(const struct hm_dns_node *node, const char *prefix,
                       char text[HM_DNS_NAME_TEXT_BYTES])
 {
@@ -219,8 +219,8 @@ static void find_other_source(const struct hm_dns_map *map, const struct hm_dns_
     }
 }
 
-/* Finds the source of types that the cluster does not provide: records of the zone itself, or added
- * ones. False: there are none. */
+/* Finds the source for record types that are not generated from the catalog: the zone's SOA and
+ * NS records, or static records. Returns false if there is no such source. */
 static bool find_source_of_type(const struct hm_dns_map *map, const struct hm_dns_zone *zone,
                                 const struct hm_dns_name *name, uint16_t type, struct source *out)
 {
@@ -308,7 +308,7 @@ static void add_answer(const struct hm_module_ctx *ctx, const struct hm_dns_map 
     json_object_set_new(out, "instances", trace.instances);
 }
 
-/* Does role dc have DNS answer with the addresses of a data centre? */
+/* Returns true if the dc role makes the name resolve to the addresses of a data center. */
 static bool is_gip(struct hm_module_ctx *ctx, const struct hm_dns_zone *zone,
                    const struct hm_dns_name *name)
 {
@@ -336,7 +336,7 @@ static json_t *describe_name(struct hm_module_ctx *ctx, const struct hm_dns_map 
     find_source(map, build, name, type, &owner, &source);
     if (shown->limited && strcmp(source.holder, holders[HM_DNS_HOLDER_NONE]) == 0 &&
         view.service(ctx, &build->service, &hidden)) {
-        source.service = build->service; /* it is called so, but the zone does not show it */
+        source.service = build->service; /* the service exists, but the zone hides it */
     }
     if (zone && (type == 0 || type == HM_DNS_A || type == HM_DNS_AAAA) && is_gip(ctx, zone, name)) {
         source = (struct source){.holder = "federation"};
@@ -353,9 +353,9 @@ static json_t *describe_name(struct hm_module_ctx *ctx, const struct hm_dns_map 
     return json;
 }
 
-/* ---- questions ---- */
+/* ---- requests ---- */
 
-/* Replaces this node's answer by that of a node which has the zone. */
+/* Replaces the local result with the result of a peer that serves the zone. */
 static bool take_peers_answer(json_t *found, const struct hm_name *, const struct hm_reply *reply)
 {
     json_auto_t *told = json_loadb((const char *)reply->body.data, reply->body.size, 0, NULL);
@@ -367,9 +367,9 @@ static bool take_peers_answer(json_t *found, const struct hm_name *, const struc
     return has_zone;
 }
 
-/* Answers with the zone of the name, the owner of its records, and the service of a virtual host.
- * With a type, also with the records, and for each instance whether it is in the answer, and why.
- * If this node does not have the zone, the others are asked. */
+/* Replies with the name's zone, the source of its records, and the service of a virtual host. If
+ * the request has a type, adds the DNS answer and the reason why each instance is included or
+ * omitted. Queries the peers if this node does not serve the zone. */
 static void tell_why(struct hm_dns *dns, const struct hm_question *question)
 {
     static const struct hm_dns_survey survey = {take_peers_answer, hm_dns_reply_json};
@@ -394,7 +394,7 @@ static void tell_why(struct hm_dns *dns, const struct hm_question *question)
     }
 }
 
-/* Answers `hivemind doctor` with what clients are told of the cluster's sites. */
+/* Replies to `hivemind doctor` with the DNS answers for the cluster's virtual hosts. */
 static void tell_sites(struct hm_dns *dns, const struct hm_question *question)
 {
     struct hm_dns_walk walk = hm_dns_walk(hm_module_records(dns->ctx), HM_SCOPE_VHOSTS, NULL);
@@ -406,7 +406,7 @@ static void tell_sites(struct hm_dns *dns, const struct hm_question *question)
         snprintf(text, sizeof text, "%.*s", HM_TEXT(site));
         if (*text == '*' || hm_dns_name_parse(text, &name) != HM_OK ||
             !hm_dns_map_zone_of(dns->map, &name)) {
-            continue; /* other servers have its name, or it has none */
+            continue; /* a wildcard, or not in a local zone */
         }
         json_t *json = describe_name(dns->ctx, dns->map, dns->composer.build, &name, HM_DNS_A);
         if (json_array_size(json_object_get(json, "records")) == 0) {
@@ -424,7 +424,7 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     bool is_why = question->number == HM_DNS_ASK_WHY;
     bool taken = (is_why || question->number == HM_ROLE_ASK_SITES) && dns->complete;
     if (taken) {
-        (void)hm_dns_follow_serves(dns); /* waits until the answers have the latest changes */
+        (void)hm_dns_follow_serves(dns); /* waits for pending map updates */
         (is_why ? tell_why : tell_sites)(dns, question);
     }
     return taken;

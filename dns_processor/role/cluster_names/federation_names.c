@@ -33,7 +33,7 @@ static void look_at_instance(void *context, const struct hm_module_instance *ins
     *is_healthy |= instance->served && instance->healthy && !instance->suspect;
 }
 
-/* Is the name one of a federation, and nothing healthy here? */
+/* Returns true if the name is a GIP whose service has no healthy local instance. */
 static bool is_down(const struct hm_module_ctx *ctx, const char *zone, const char *name)
 {
     char whole[2 * HM_DNS_NAME_TEXT_BYTES];
@@ -47,7 +47,8 @@ static bool is_down(const struct hm_module_ctx *ctx, const char *zone, const cha
     return service.size && !is_healthy;
 }
 
-/* Do all addresses of an offer stand in the answer? Then it leads there already. */
+/* Returns true if the answer already points to the offer, judged by the first address of each
+ * type. */
 static bool leads_there(struct hm_dns_own *own, struct hm_dns_own *offer)
 {
     bool same = true;
@@ -67,7 +68,7 @@ bool hm_dns_federation_own(void *context, const char *zone, const char *name,
     if (!found || !out->leads || name[0] == '_' || !is_down(ctx, zone, name)) {
         return found;
     }
-    /* What DC sto offers for the name shop is at _sto.shop. */
+    /* The offer of data center sto for the name shop is stored at _sto.shop. */
     struct hm_dns_own first = {0};
     struct hm_dns_walk walk = hm_dns_walk(hm_module_records(ctx), HM_DNS_SCOPE_RECORDS, zone);
     const struct hm_module_record *at;

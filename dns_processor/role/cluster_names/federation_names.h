@@ -6,10 +6,10 @@
 #include "dns_processor/answers/view.h"
 #include <hivemind/module.h>
 
-/* The function `own` of the view that queries are answered from: as hm_dns_cluster_view has it, but
- * while no instance of the name's service is healthy here, with what another place offers. */
+/* Implements the `own` callback for live answers. Behaves like hm_dns_cluster_view, but returns
+ * another data center's addresses while a GIP's service has no healthy local instance. */
 bool hm_dns_federation_own(void *context, const char *zone, const char *name,
                            struct hm_arena *arena, struct hm_dns_own *out);
-/* Adds the names of a federation that lead to this service to the queue. */
+/* Queues the GIPs that refer to this service. */
 void hm_dns_federation_follow(struct hm_dns_compose_queue *queue, const struct hm_records *records,
                               const struct hm_name *service);

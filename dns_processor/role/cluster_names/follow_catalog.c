@@ -1,5 +1,5 @@
-/* Composes names again when the catalog has changed, and writes them to the map that the server
- * answers from. */
+/* Regenerates records when the service catalog changes, and writes them to the map from which
+ * the server answers queries. */
 #include "dns_processor/role/cluster_names/follow_catalog.h"
 
 #include "core/base/assert.h"
@@ -14,31 +14,31 @@
 #include <stdio.h>
 
 #define COMPLETE_CHECK_MS 200  /* interval of checks until the catalog is complete */
-#define EMPTY_BELIEF_MS   1000 /* after this time a catalog without any state counts as complete */
+#define EMPTY_BELIEF_MS   1000 /* an empty catalog is trusted after this time */
 /* TTL of answers from the state on disk (RFC 8767, section 4). */
 #define STALE_TTL_S 30u
 
-/* A new map that is filled. Once it is complete, it replaces the map that is answered from. */
+/* A new map under construction. Once filled, it replaces the active map. */
 struct filling {
-    struct hm_dns_map *map; /* NULL: there is none */
-    bool complete;          /* it will have all names of the cluster, from current or stored data */
-    bool composed;          /* all names are composed: the writer has all orders */
-    uint64_t order;         /* number of the last order that fills it, once `composed` */
+    struct hm_dns_map *map; /* NULL if no rebuild is in progress */
+    bool complete;          /* built from the full catalog, live or from disk */
+    bool composed;          /* all names have been submitted to the writer */
+    uint64_t order;         /* last writer job for this map, once `composed` */
 };
 
 struct hm_dns_follow_catalog {
-    bool answers; /* the map is complete; false: zones answer SERVFAIL */
-    bool stale;   /* the cluster is not known, and answers come from the state that was on disk */
-    bool ended;   /* the node is fenced, so nothing is complete until it is a member again */
+    bool answers; /* the active map is complete; if false, zones return SERVFAIL */
+    bool stale;   /* answers come from the state on disk, not from the cluster */
+    bool ended;   /* the node is fenced; stays incomplete until it rejoins */
     struct filling filling;
     struct hm_dns_slice slice;
-    hm_ms told_at;     /* last time at which the node said that the catalog is complete; 0: never */
+    hm_ms told_at;     /* time of the last HM_CHANGE_ALL with live state; 0: never */
     hm_ms complete_at; /* next time to check whether the catalog is complete */
 };
 
-/* ---- composing, some names at a time ---- */
+/* ---- incremental building ---- */
 
-/* Updates the index of virtual hosts: files one under its present service, if it has one. */
+/* Updates the virtual host index: maps the virtual host to its current service, if any. */
 static void file_vhost(struct hm_dns *dns, struct hm_bytes key)
 {
     struct hm_name service;
@@ -48,7 +48,7 @@ static void file_vhost(struct hm_dns *dns, struct hm_bytes key)
     }
 }
 
-/* Updates the addresses of the nginx members, which are those of the virtual hosts. */
+/* Updates the addresses of the nginx members, which virtual hosts resolve to. */
 static void update_proxies(struct hm_dns *dns)
 {
     hm_dns_targets_clear(&dns->proxies);
@@ -84,8 +84,8 @@ static bool has_answers(const struct hm_dns *dns)
 
 static bool look_at_filling(struct hm_dns *dns);
 
-/* Composes names from the queue. When it is empty, the zones get their serial, and a new map is
- * ready. */
+/* Builds some queued names. Once the queue is empty, sets the zone serials and marks a new map
+ * as fully submitted. */
 static void compose_some(struct hm_dns *dns)
 {
     struct hm_dns_follow_catalog *follow = dns->follow_catalog;
@@ -114,7 +114,7 @@ void hm_dns_follow_free_map(struct hm_dns *dns, struct hm_dns_map *map)
     }
 }
 
-/* Answers from the new map, and frees the old one. */
+/* Activates the new map and frees the old map. */
 static void use_filled(struct hm_dns *dns)
 {
     struct hm_dns_follow_catalog *follow = dns->follow_catalog;
@@ -140,7 +140,8 @@ static void use_filled(struct hm_dns *dns)
     }
 }
 
-/* False: another map is filled still; when the writer has done so it says so (on_written). */
+/* Activates the new map if it is filled. Returns false while it is still being filled; the
+ * writer calls on_written when it finishes. */
 static bool look_at_filling(struct hm_dns *dns)
 {
     struct hm_dns_follow_catalog *follow = dns->follow_catalog;
@@ -206,8 +207,8 @@ static void update_all(struct hm_dns *dns)
     hm_dns_follow_zones(dns, true);
 }
 
-/* True if the catalog is complete. A catalog without any state may also not have been fetched yet,
- * which only time shows. */
+/* Returns true if the catalog is complete. An empty catalog may simply not have been fetched
+ * yet, so it is trusted only after EMPTY_BELIEF_MS. */
 static bool is_complete(const struct hm_dns *dns, hm_ms now)
 {
     bool told = dns->follow_catalog->told_at != 0;
@@ -218,14 +219,14 @@ static bool is_complete(const struct hm_dns *dns, hm_ms now)
     return told && (has_state || now - dns->follow_catalog->told_at >= EMPTY_BELIEF_MS);
 }
 
-/* Updates what the composer needs to know of a record. */
+/* Updates the composer's inputs after a record has changed. */
 static void look_at_record(struct hm_dns *dns, const struct hm_name *scope, struct hm_bytes key)
 {
     bool file = false;
     if (hm_name_is(scope, HM_DNS_SCOPE_RECORDS)) {
         (void)hm_dns_own_tail(key, &file);
     }
-    /* The committed settings may be equal to the file's now. */
+    /* The committed settings may now match the configuration. */
     if (file && hm_dns_zones_look(&dns->zones, hm_module_records(dns->ctx), hm_dns_key_zone(key))) {
         hm_dns_follow_zones(dns, true);
     }
@@ -240,8 +241,8 @@ static void look_at_record(struct hm_dns *dns, const struct hm_name *scope, stru
     }
 }
 
-/* Answers SERVFAIL from now on, so that resolvers ask another server: they would believe negative
- * and outdated answers. */
+/* Returns SERVFAIL from now on, so that resolvers try another server instead of accepting
+ * negative or stale answers. */
 static void stop_answering(struct hm_dns *dns)
 {
     dns->follow_catalog->ended = true;
@@ -272,9 +273,9 @@ static void follow_change(struct hm_dns *dns, const struct hm_change_note *note)
         return; /* the whole map is built when the catalog is complete */
     }
     struct hm_bytes zone = hm_dns_key_zone(note->key);
-    /* There may be thousands of zones, here or on other nodes: the settings of one are no reason to
-     * look at all. One write may change many: its first change has all looked at, and one new map.
-     */
+    /* There may be thousands of zones, so avoid scanning all of them when one zone's settings
+     * change. If one write changes many zones, its first change triggers a single scan and a
+     * single new map. */
     bool is_alone = hm_dns_is_setting(&note->scope) && zone.size &&
                     !hm_dns_delegations_concern(&dns->composer.delegations, &dns->zones, zone);
     bool is_others = is_alone && !hm_dns_zones_find(&dns->zones, zone);
@@ -313,7 +314,7 @@ static void configure_map(struct hm_dns *dns)
     }
 }
 
-/* Called in the node's thread when an order was written. Makes the node check again which
+/* Runs in the node's thread after the writer has finished a job. Makes the node recheck which
  * announcements are served. */
 static void on_written(struct hm_module_ctx *ctx, void *)
 {

@@ -1,16 +1,17 @@
-/* Composes names again when the catalog has changed. */
+/* Regenerates records when the service catalog changes. */
 #pragma once
 
 #include "dns_processor/role/parts.h"
 
-/* True if the answers have all changes. Waits a moment for them, once for each change. */
+/* Returns true if DNS answers reflect all changes. Blocks briefly for the writer, once per
+ * change. */
 bool hm_dns_follow_serves(struct hm_dns *dns);
-/* True while a new map is filled, which will replace the one that is answered from. */
+/* Returns true while a replacement for the active map is being filled. */
 bool hm_dns_follow_fills(const struct hm_dns *dns);
 
-/* Applies changed settings of zones, from the records or the configuration. `anew`: build a new map
- * in any case. */
+/* Applies changed zone settings, whether committed or configured. If `anew` is set, rebuilds the
+ * map even if nothing changed. */
 void hm_dns_follow_zones(struct hm_dns *dns, bool anew);
 
-/* Frees a map of the node's thread, which has no readers any more. */
+/* Frees a map that belongs to the node's thread and has no remaining readers. */
 void hm_dns_follow_free_map(struct hm_dns *dns, struct hm_dns_map *map);

@@ -31,7 +31,7 @@ static void tell_updaters(struct hm_bytes value, struct hm_dns_key_user *user,
     }
 }
 
-/* Reports a key; `key` has no name if the setting has none. */
+/* Passes a key to `take`, unless `key` is empty because the setting has no key. */
 static void take_key(const struct hm_dns_name *key, struct hm_dns_key_user *user,
                      void (*take)(void *, const struct hm_dns_key_user *), void *context)
 {
@@ -41,7 +41,7 @@ static void take_key(const struct hm_dns_name *key, struct hm_dns_key_user *user
     }
 }
 
-/* Finds the further keys of the option `transfer` with this key. */
+/* Returns the additional keys of the `transfer` option with this record key. */
 static struct hm_bytes more_keys(const struct hm_records *records, struct hm_bytes transfer)
 {
     HM_LOCAL(hm_buf, key);

@@ -64,8 +64,8 @@ bool hm_dns_keys_replaces(const struct hm_dns *dns, const struct hm_module_recor
            hm_module_now(dns->ctx) >= secret->spread_at;
 }
 
-/* Encrypts a value. The key of the record is authenticated with it, so that a member that can write
- * records cannot exchange keys. */
+/* Encrypts a value. The record key is authenticated as associated data, so that a member with
+ * write access cannot swap encrypted values between records. */
 static struct hm_bytes seal(const struct hm_dns *dns, struct hm_bytes key, struct hm_bytes bytes,
                             struct hm_arena *arena)
 {
@@ -101,7 +101,8 @@ static void hash_secret(const uint8_t secret[HM_SHARED_SECRET_BYTES],
     crypto_generichash(out, HM_SHARED_SECRET_BYTES, secret, HM_SHARED_SECRET_BYTES, NULL, 0);
 }
 
-/* The fingerprint is no key, nor is what an intruder has written under another kind. */
+/* Returns true for TSIG and DNSSEC keys, as opposed to the fingerprint record or to records of
+ * an unknown kind that an attacker wrote. */
 static bool is_key(const struct hm_module_record *record)
 {
     return hm_bytes_begin(record->key, hm_bytes_of_text(HM_DNS_KEY_KIND_TSIG " ")) ||
@@ -135,7 +136,7 @@ bool hm_dns_keys_are_sought(const struct hm_dns *dns)
     return hm_shared_secret_is_sought(&dns->sealed_keys->secret, dns->ctx);
 }
 
-/* ---- a part of role dns ---- */
+/* ---- role hooks ---- */
 
 static void init_keys(struct hm_dns *dns)
 {

@@ -18,28 +18,28 @@
 
 struct hm_dns;
 
-/* True if this node has the secret, so that it can read and add keys. False: it gets the secret,
- * and then calls `changed` of the parts with a note of scope dns_keys. */
+/* Returns true if this node has the secret and can therefore read and add keys. Otherwise starts
+ * fetching the secret; once it arrives, the parts' `changed` hook is called with scope dns_keys. */
 bool hm_dns_keys_ready(struct hm_dns *dns);
 
-/* True if no known dns node has the secret. */
+/* Returns true if no known DNS node has the secret. */
 bool hm_dns_keys_lost(const struct hm_dns *dns);
-/* True while this node lacks the secret, and has not asked all others yet. */
+/* Returns true while this node lacks the secret and has not queried all other DNS nodes yet. */
 bool hm_dns_keys_are_sought(const struct hm_dns *dns);
 
-/* Finds the record of a key; NULL: there is none. Valid until the records change. */
+/* Returns the record of a key, or NULL. The pointer is valid until the records change. */
 const struct hm_module_record *hm_dns_keys_find(const struct hm_dns *dns, const char *kind,
                                                 struct hm_bytes name);
-/* Decrypts a key into `out` (HM_DNS_KEY_BYTES_MAX bytes), which the caller must wipe. Returns its
- * size; 0: this node cannot decrypt it. */
+/* Decrypts a key into `out` (HM_DNS_KEY_BYTES_MAX bytes), which the caller must wipe. Returns
+ * the key's size, or 0 if this node cannot decrypt it. */
 size_t hm_dns_keys_open(const struct hm_dns *dns, const struct hm_module_record *record,
                         uint8_t *out);
 
-/* True if a revoked machine knows the key, and the other dns nodes have had the time to fetch the
- * secret that its successor needs. `record` may be NULL. */
+/* Returns true if the key must be replaced now: a revoked node has it, and the other DNS nodes
+ * have had time to fetch the secret that will encrypt the replacement. `record` may be NULL. */
 bool hm_dns_keys_replaces(const struct hm_dns *dns, const struct hm_module_record *record);
 
-/* Adds the change of a key to a write, which needs room for two more conditions, of the secret.
+/* Adds a key change to `write`, which needs capacity for two more conditions on the secret.
  * Empty `bytes` remove the key; otherwise hm_dns_keys_ready must be true. */
 void hm_dns_keys_change(const struct hm_dns *dns, const char *kind, struct hm_bytes name,
                         struct hm_bytes bytes, struct hm_arena *arena,

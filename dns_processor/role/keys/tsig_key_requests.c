@@ -1,5 +1,5 @@
-/* Handles `hivemind dns key` in a dns node: adds and removes TSIG keys, and updates the table of
- * the answering threads. */
+/* Handles `hivemind dns key` on a DNS node: adds and removes TSIG keys, and updates the key
+ * table of the server threads. */
 #include "dns_processor/role/keys/key_users.h"
 #include "dns_processor/role/keys/sealed_keys.h"
 #include "dns_processor/role/parts.h"
@@ -13,7 +13,7 @@
 #define STORED_MAX (1u + HM_DNS_TSIG_SECRET_MAX) /* one byte for the algorithm, then the secret */
 
 struct hm_dns_tsig_key_requests {
-    struct hm_dns_tsig_keys *table; /* the table of the threads; NULL: there are no keys */
+    struct hm_dns_tsig_keys *table; /* used by the server threads; NULL if no keys */
 };
 
 /* ---- the table ---- */
@@ -83,7 +83,7 @@ static void add_user(void *context, const struct hm_dns_key_user *user)
     }
 }
 
-/* Checks a change. After a failure there is a sentence with the reason. */
+/* Validates a key change. On failure, `why` contains the reason. */
 static enum hm_status check_change(const struct hm_dns *dns, const struct hm_dns_key_ask *ask,
                                    const struct hm_module_record *record, struct hm_buf *why)
 {
@@ -133,7 +133,7 @@ static size_t store_key(const struct hm_dns_key_ask *ask, uint8_t out[STORED_MAX
     return 1 + ask->secret.size;
 }
 
-/* Writes or refuses a change. False: this node cannot encrypt keys yet. */
+/* Commits or rejects a key change. Returns false if this node cannot encrypt keys yet. */
 static bool write_change(struct hm_dns *dns, const struct hm_question *question, hm_ms until)
 {
     struct hm_dns_key_ask ask;
@@ -175,7 +175,7 @@ static bool write_change(struct hm_dns *dns, const struct hm_question *question,
 
 /* ---- listing keys ---- */
 
-/* Answers with one key and its secret, or with all keys without secrets. */
+/* Replies with one key and its secret, or with all keys without secrets. */
 static void tell_keys(struct hm_dns *dns, const struct hm_question *question,
                       const struct hm_dns_key_ask *ask)
 {
@@ -202,16 +202,17 @@ static void tell_keys(struct hm_dns *dns, const struct hm_question *question,
             break;
         }
     }
-    hm_buf_reserve(&body,
-                   64 + HM_DNS_NAME_TEXT_BYTES + HM_DNS_TSIG_SECRET_MAX); /* no copy is left */
+    hm_buf_reserve(&body, 64 + HM_DNS_NAME_TEXT_BYTES +
+                              HM_DNS_TSIG_SECRET_MAX); /* no realloc leaks a copy */
     hm_dns_key_items_write(&list, &body);
     hm_module_reply(dns->ctx, question->token, &(struct hm_reply){.body = hm_buf_view(&body)});
     sodium_memzero(&key, sizeof key);
     sodium_memzero(body.data, shows ? body.size : 0);
 }
 
-/* Secrets are shown only to root on this machine: other dns nodes decrypt the records
- * themselves, and other members must not get the secrets in this way. NULL: they are shown. */
+/* Returns the reason why the client may not read secrets, or NULL if it may. Only local root and
+ * the node's user may: other DNS nodes decrypt the records themselves, and other members must
+ * not obtain the secrets. */
 static const char *why_hidden(const struct hm_question *question)
 {
     if (hm_id_is_none(&question->from)) {
@@ -246,7 +247,7 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     return true;
 }
 
-/* ---- a part of role dns ---- */
+/* ---- role hooks ---- */
 
 static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
 {

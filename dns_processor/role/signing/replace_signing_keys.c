@@ -19,20 +19,20 @@
 #define WRITE_MS         20000u
 #define OPTION_BYTES_MAX 64u
 #define LOOK_MS          5000u /* interval of checks; the clock may be changed meanwhile */
-#define CLOCK_MS         100u  /* the same while clocks are compared */
+#define CLOCK_MS         100u  /* interval during a clock comparison */
 
 struct hm_dns_signing_keys {
     struct hm_dnssec_signer *signers; /* signers of the present zones */
     size_t signer_count;
     uint64_t write;                /* number of the present write of a zone's state; 0: none */
     struct hm_dnssec_state writes; /* the state that is being written */
-    struct hm_buf new_key;         /* the zone and the key that it gets by that; empty: none */
+    struct hm_buf new_key;         /* log fields for the key being committed, if any */
     uint64_t token;                /* token of the request that caused the write; 0: none */
     hm_ms look_at;     /* next time to check for due steps; HM_NEVER: no zone is signed */
-    hm_ms asked_until; /* a person waits for the present write until then; 0: nobody does */
+    hm_ms asked_until; /* deadline of the waiting command; 0 if none */
 };
 
-/* Unix time, whether or not this clock agrees with others. */
+/* Returns the local Unix time, without checking for clock skew. */
 static uint32_t own_seconds(void)
 {
     return (uint32_t)(hm_wall_ms() / 1000);
@@ -80,7 +80,7 @@ static bool is_wanted(const struct hm_dns *dns, const char *zone)
 
 /* The setting `dnssec` of a zone. */
 struct wish {
-    enum hm_dnssec_algorithm algorithm; /* 0: one that this release does not know */
+    enum hm_dnssec_algorithm algorithm; /* 0 if unknown to this release */
     uint32_t days; /* maximum age of a key; 0: it is replaced by command only */
     bool compact;  /* compact denial (RFC 9824) */
 };
@@ -119,9 +119,9 @@ static enum hm_status find_state(const struct hm_dns *dns, const char *zone,
     return hm_dnssec_state_read(value, out) ? HM_OK : HM_BAD_BYTES;
 }
 
-/* Makes the signer of a zone. False: this node does not have the keys that it needs. One that was
- * away while the secret was replaced may lack the new key: it signs with the old one, which
- * resolvers believe until the parent zone has the new DS record. */
+/* Builds the signer of a zone. Returns false if this node lacks the required keys. A node that
+ * was offline while the secret was rotated may lack the new key. It then signs with the old key,
+ * which resolvers accept until the parent zone has the new DS record. */
 static bool read_signer(const struct hm_dns *dns, const char *zone,
                         const struct hm_dnssec_state *state, struct hm_dnssec_signer *out)
 {
@@ -259,7 +259,7 @@ static void remove_unused(struct hm_dns *dns)
     }
 }
 
-/* Notes for the log that a zone gets a key. */
+/* Records a new key, to be logged once the write is committed. */
 static void note_new_key(struct hm_dns *dns, const char *zone, const struct hm_dnssec_key *key)
 {
     hm_buf_clear(&dns->signing_keys->new_key);
@@ -310,8 +310,8 @@ static bool is_old(const struct hm_dns *dns, const char *zone, const struct hm_d
            (now - state->since) / HM_DNSSEC_DAY_S >= most;
 }
 
-/* True if a revoked machine knows the latest key. No honest node writes a second key without a
- * record of its secret. */
+/* Returns true if a revoked node has the latest key. A second key without a stored secret is
+ * treated as exposed, because only a compromised node would write that state. */
 static bool is_exposed(const struct hm_dns *dns, const char *zone,
                        const struct hm_dnssec_state *state)
 {
@@ -322,7 +322,7 @@ static bool is_exposed(const struct hm_dns *dns, const char *zone,
     return hm_dns_keys_replaces(dns, !record && state->key_count > 1 ? &oldest : record);
 }
 
-/* True if a revoked machine may have written the state of the zone's keys. */
+/* Returns true if a revoked node may have written the state of the zone's keys. */
 static bool is_state_exposed(const struct hm_dns *dns, const char *zone)
 {
     HM_LOCAL(hm_arena, arena);
@@ -345,8 +345,9 @@ static void advance(const struct hm_dns *dns, const char *zone, struct hm_dnssec
     }
 }
 
-/* Renews the signatures of a zone that this node signs with an old key, while no node answers that
- * has the latest secret. The stage stays, because no node could sign with the new key. */
+/* Renews the signatures of a zone that this node signs with an old key, while no node with the
+ * latest secret responds. The rollover does not advance, because no node could sign with the new
+ * key. */
 static void renew_without_secret(struct hm_dns *dns, const char *zone,
                                  struct hm_dnssec_state *state, uint32_t now)
 {
@@ -357,8 +358,8 @@ static void renew_without_secret(struct hm_dns *dns, const char *zone,
     }
 }
 
-/* Writes the due step of a zone. Renewing signatures has precedence over a rollover, because the
- * node may have been away for long. */
+/* Commits the step that is due for a zone. Renewing signatures takes precedence over a rollover,
+ * because the node may have been offline for a long time. */
 static void write_due(struct hm_dns *dns, const char *zone)
 {
     struct hm_dnssec_state state;
@@ -413,7 +414,7 @@ static hm_ms signing_deadline(const struct hm_dns *dns)
     return !dns->complete || dns->signing_keys->write ? HM_NEVER : dns->signing_keys->look_at;
 }
 
-/* Answers a request with the state of a zone's keys. */
+/* Replies with the state of a zone's keys. */
 static void tell_state(struct hm_dns *dns, uint64_t token, const struct hm_dnssec_state *state,
                        const struct hm_reply *reply)
 {
@@ -431,7 +432,7 @@ static bool see_written(struct hm_dns *dns, uint64_t write, const struct hm_repl
         return false;
     }
     signing->write = 0;
-    if (signing->new_key.size && answer->status == HM_OK) { /* not if another node was first */
+    if (signing->new_key.size && answer->status == HM_OK) { /* another node may win */
         hm_module_log(dns->ctx, HM_LOG_INFO, "zone key created", "%.*s", HM_TEXT(signing->new_key));
     }
     hm_buf_clear(&signing->new_key);
@@ -470,9 +471,9 @@ static void see_change(struct hm_dns *dns, const struct hm_change_note *note)
 
 /* ---- requests ---- */
 
-/* Checks a request to start again with new keys. Resolvers with the old DS record refuse all
- * answers then, so this is only for lost keys and for a change of the algorithm, which has no other
- * way. NULL: it is allowed; otherwise a sentence that says what to do instead. */
+/* Validates a request to start over with new keys. Resolvers with the old DS record would then
+ * reject all answers, so this is allowed only for lost keys and for a change of algorithm.
+ * Returns NULL if the request is allowed, or else an error message. */
 static const char *find_lost_key(struct hm_dns *dns, const char *zone,
                                  const struct hm_dnssec_state *state)
 {
@@ -493,12 +494,13 @@ static const char *find_lost_key(struct hm_dns *dns, const char *zone,
                   "seconds, and check `hivemind status` on that node";
 }
 
-/* Forgets the second key of a zone, if only that is lost and no DS record was asked for it, so that
- * the zone stays valid. A node without the last secret cannot know whether another one reads the
- * first key, and keeps it, too. Otherwise it forgets all, and the answer has the previous state. */
+/* Discards only the second key if only that key is lost and its DS record was not requested yet,
+ * so that the zone stays valid. A node without the latest secret also keeps the first key,
+ * because another node may still be able to read it. Otherwise discards all keys, and the reply
+ * contains the previous state. */
 static void forget_lost_keys(struct hm_dns *dns, const char *zone, struct hm_dnssec_state *state)
 {
-    struct hm_dnssec_signer signer; /* this node may not serve the zone, and then has none for it */
+    struct hm_dnssec_signer signer; /* read separately: this node may not serve the zone */
     bool keeps_first = state->stage == HM_DNSSEC_PUBLISHED &&
                        find_wish(dns, zone).algorithm == state->algorithm &&
                        (read_signer(dns, zone, state, &signer) || hm_dns_keys_lost(dns));
@@ -509,7 +511,7 @@ static void forget_lost_keys(struct hm_dns *dns, const char *zone, struct hm_dns
     write_state(dns, zone, keeps_first ? state : NULL, NULL, (struct hm_bytes){0});
 }
 
-/* Signs a zone with a key that another server had. NULL: done; otherwise the reason why not. */
+/* Imports a signing key from another server. Returns NULL on success, or else an error message. */
 static const char *take_key(struct hm_dns *dns, const char *zone, struct hm_bytes secret,
                             const struct hm_dnssec_state *before)
 {
@@ -536,7 +538,7 @@ static const char *take_key(struct hm_dns *dns, const char *zone, struct hm_byte
     return refused;
 }
 
-/* Starts a step that was requested. NULL: it was started; otherwise the reason why not. */
+/* Starts a requested step. Returns NULL on success, or else an error message. */
 static const char *take_step(struct hm_dns *dns, const char *zone,
                              const struct hm_dnssec_take *asked, struct hm_dnssec_state *state)
 {
@@ -580,7 +582,7 @@ static const char *take_step(struct hm_dns *dns, const char *zone,
     return NULL;
 }
 
-/* The reason to give no parent zone the DS record of this state; "": there is none. */
+/* Returns the reason why this state's DS record must not be published, or "" if it is safe. */
 static const char *find_doubt(const struct hm_dns *dns, const char *zone,
                               const struct hm_dnssec_state *state)
 {
@@ -610,12 +612,13 @@ static void answer_asked(struct hm_dns *dns, const struct hm_question *question,
     dns->signing_keys->asked_until = 0;
     if (refused) {
         hm_dns_reply(dns, question->token, HM_CONFLICT, "%s", refused);
-    } else { /* the request is answered after the commit */
+    } else { /* the reply is sent after the commit */
         dns->signing_keys->token = question->token;
     }
 }
 
-/* Finds the state that a request refers to. NULL: found; otherwise the reason why there is none. */
+/* Finds the key state that a request refers to. Returns NULL on success, or else an error
+ * message. */
 static const char *find_asked(const struct hm_dns *dns, const char *zone, const char *reverse,
                               struct hm_dnssec_state *state)
 {
@@ -665,7 +668,7 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     return true;
 }
 
-/* ---- a part of role dns ---- */
+/* ---- role hooks ---- */
 
 /* Reports a zone whose signatures are not valid yet or have expired. `hivemind doctor` reads
  * this. */
@@ -682,8 +685,8 @@ static void tell_period(struct hm_dns *dns, const char *zone, uint32_t time)
     }
 }
 
-/* `hivemind doctor` compares these facts with what the parent zone has. `i`: which of the zone's
- * keys. */
+/* Reports the DS record of the zone's key `i` as a status field. `hivemind doctor` compares it
+ * with the parent zone. */
 static void tell_ds(struct hm_dns *dns, const char *kind, const char *zone,
                     const struct hm_dnssec_state *state, uint32_t i, const char *until)
 {
@@ -700,7 +703,8 @@ static void tell_ds(struct hm_dns *dns, const char *kind, const char *zone,
     }
 }
 
-/* The record that the parent zone is to have, and the one that it had before, while that counts. */
+/* Reports the DS record that the parent zone should have, and the previous one during a
+ * rollover. */
 static void tell_records(struct hm_dns *dns, const char *zone, const struct hm_dnssec_state *state)
 {
     char until[HM_TIME_TEXT_BYTES + sizeof " until "] = "";

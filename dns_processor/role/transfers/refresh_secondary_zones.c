@@ -30,13 +30,13 @@
 #include <sys/random.h>
 #include <unistd.h>
 
-#define STATES_TOLD_MAX    1500u    /* zones whose state one answer has room for */
+#define STATES_TOLD_MAX    1500u    /* zone states per reply */
 #define REFRESHES_MAX      8u       /* limit for refreshes at the same time; each has a thread */
 #define SILENT_RETRY_MAX_S 60u      /* longest delay between tries while there is no image */
 #define NOTIFIED_MS        1000u    /* shortest interval between checks because of notifications */
 #define TIME_MAX_S         2419200u /* four weeks: limit for the intervals `refresh` and `retry` */
 #define KEEP_MS            60000u   /* shortest interval between writes of a zone to the disk */
-#define KEEP_PART          8u /* the stored time may be late by the expiry time divided by this */
+#define KEEP_PART          8u       /* the saved time may lag by 1/8 of the expiry time */
 #define KEPT_FORMAT        1u
 
 /* Offsets of the times in an SOA record's data, from its end. */
@@ -52,20 +52,20 @@ struct zone {
     /* The lock protects these for the threads that receive notifications: */
     char *name;
     struct hm_buf value; /* last valid value of the setting: its primaries */
-    bool told;         /* a notification was posted, which the node's thread has not handled yet */
-    bool told_refused; /* so was one of a server that may not notify, since the last that may */
+    bool told;           /* a NOTIFY is waiting for the node's thread */
+    bool told_refused;   /* a rejected NOTIFY was posted since the last valid one */
 
     struct hm_dns_image *image; /* latest version; NULL: none */
     struct running *running;    /* NULL: no refresh is running */
-    bool expired;               /* the zone has expired, and is not answered any more */
+    bool expired;               /* the zone is no longer served */
     bool again;                 /* a notification has arrived during the refresh */
-    bool is_later;              /* later than what all primaries have that answer */
-    bool whole;                 /* the next refresh takes the zone whatever its serial is */
-    uint64_t token;             /* the command that waits for that; 0: none */
+    bool is_later;              /* newer than on all responding primaries */
+    bool whole;                 /* force a full transfer, ignoring the serial */
+    uint64_t token;             /* command waiting for that transfer; 0: none */
     bool is_in_write;           /* the zone's file is being written */
-    bool is_unkept;             /* it could not be written the last time */
-    size_t first;               /* the primary to ask first */
-    size_t asked;               /* the one that was asked last */
+    bool is_unkept;             /* the last write of the file failed */
+    size_t first;               /* index of the primary to query first */
+    size_t asked;               /* index of the primary queried last */
     unsigned failures;          /* number of failures since the last success */
     struct hm_buf why;          /* last error */
     hm_ms checked_at;           /* time of the last success, or the start of the node */
@@ -81,7 +81,7 @@ struct hm_dns_refresh_secondary_zones {
     /* Must be the first field, because the threads have a pointer to it. */
     struct hm_dns_notified notified;
     struct hm_module_ctx *ctx;
-    pthread_mutex_t lock; /* only the node's thread changes zones, and reads them without it */
+    pthread_mutex_t lock; /* the node's thread, the only writer, reads without locking */
     struct zone *zones;
     size_t count;
     struct hm_index by_name;
@@ -169,14 +169,14 @@ static void keep_zone(struct hm_dns *dns, struct zone *zone, hm_ms now)
     }
 }
 
-/* The zone's file was written, or not. */
+/* Handles the result of writing a zone's file. */
 static void on_kept(struct hm_module_ctx *ctx, const char *name, enum hm_status status)
 {
     struct zone *zone = find_zone(hm_module_state(ctx), name);
     if (!zone) {
         return;
     }
-    if (status != HM_OK) { /* it is tried again in a minute, or when the zone has changed */
+    if (status != HM_OK) { /* retry in a minute, or when the zone changes */
         zone->keep_at = hm_min(zone->keep_at, hm_module_now(ctx) + KEEP_MS);
         hm_module_wake(ctx, hm_module_now(ctx));
     }
@@ -304,7 +304,7 @@ static void follow_settings(struct hm_dns *dns)
             pthread_mutex_unlock(&dns->refresh_secondary_zones->lock);
             zone->first = 0;
             zone->asked = 0;
-            zone->running = NULL; /* what the former primaries answer is dropped */
+            zone->running = NULL; /* discard the result from the old primaries */
             zone->again = false;
             zone->refresh_at = hm_module_now(dns->ctx);
         } else {
@@ -331,9 +331,9 @@ void hm_dns_secondary_configure(struct hm_dns *dns, struct hm_dns_zone_config *c
     }
 }
 
-/* ---- asking the primaries ---- */
+/* ---- refreshing from the primaries ---- */
 
-/* Answers the command that waits for the zone. */
+/* Replies to the command that is waiting for the transfer, if any. */
 static void answer_command(struct hm_dns *dns, struct zone *zone,
                            const struct hm_dns_refresh *refresh)
 {
@@ -376,8 +376,8 @@ static void log_refresh(struct hm_dns *dns, const struct zone *zone,
     }
 }
 
-/* Makes a time after an interval, of which up to a quarter is random, so that the nodes do not ask
- * a primary at the same time. */
+/* Returns the end of an interval, shortened by up to 25% of jitter so that the nodes do not
+ * query a primary at the same time. */
 static hm_ms later(struct hm_dns_refresh_secondary_zones *secondary, hm_ms now, uint32_t seconds)
 {
     hm_ms ms = (hm_ms)(seconds ? hm_min(seconds, TIME_MAX_S) : 1) * 1000;
@@ -409,8 +409,8 @@ static void take_good(struct hm_dns *dns, struct zone *zone, struct hm_dns_refre
     }
 }
 
-/* True if this refresh is the last one before the zone expires, with an earlier version on the
- * primaries. */
+/* Returns true if the primaries' older version should be accepted, because the zone has expired
+ * or would expire before the next retry. */
 static bool gives_way(const struct zone *zone, hm_ms now)
 {
     return zone->is_later &&
@@ -574,7 +574,7 @@ static hm_ms zones_deadline(const struct hm_dns *dns)
 /* ---- notifications ---- */
 
 struct notification {
-    struct hm_addr refused; /* its sender, who may not notify; none: it may */
+    struct hm_addr refused; /* the sender's address if it was rejected */
     size_t primary;
     char zone[HM_DNS_NAME_TEXT_BYTES];
 };
@@ -600,8 +600,8 @@ static void hear_notification(struct hm_module_ctx *ctx, void *argument)
     hm_free(notification);
 }
 
-/* Takes a notification, in a thread of the server. Forged notifications can at most make this node
- * check the zone once a second. */
+/* Handles a NOTIFY in a server thread. Forged messages can trigger at most one refresh per
+ * second. */
 static bool take_notification(struct hm_dns_notified *notified, const struct hm_dns_name *apex,
                               const struct hm_addr *from, const struct hm_dns_name *key)
 {
@@ -664,7 +664,7 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     return true;
 }
 
-/* ---- a part of role dns ---- */
+/* ---- role hooks ---- */
 
 static void init_secondary(struct hm_dns *dns)
 {
@@ -740,7 +740,7 @@ static void tell_transfers(struct hm_dns *dns, json_t *states)
 {
     hm_ms now = hm_module_now(dns->ctx);
     size_t count = dns->refresh_secondary_zones->count,
-           told = 0; /* those with a problem come first */
+           told = 0; /* zones with a problem come first */
     for (size_t i = 0; i < 2 * count && told < STATES_TOLD_MAX; i++) {
         const struct zone *zone = &dns->refresh_secondary_zones->zones[i % count];
         if ((zone->why.size > 0) != (i < count)) {
@@ -802,7 +802,7 @@ static void tell_metrics(struct hm_dns *dns)
         const struct hm_metric_label label = {"zone", zone->name};
         hm_ms now = hm_module_now(dns->ctx);
         if (secondary->count > HM_DNS_CLUSTER_ZONES_MAX && served(zone) && !zone->failures) {
-            continue; /* of very many zones those are told that may need somebody */
+            continue; /* with many zones, report only those with problems */
         }
         hm_module_metric(dns->ctx, &expires, &label, 1,
                          served(zone) ? (zone->expire_at - hm_min(now, zone->expire_at)) / 1000
@@ -823,7 +823,7 @@ static void end_all(struct hm_dns *dns)
     }
     HM_EACH(secondary->zones, secondary->count, zone) {
         if (zone->keep_at != HM_NEVER) {
-            zone->is_in_write = false; /* or an older version is the last one */
+            zone->is_in_write = false; /* force a write of the latest version */
             keep_zone(dns, zone, hm_module_now(dns->ctx));
         }
     }

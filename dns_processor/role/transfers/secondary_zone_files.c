@@ -17,7 +17,7 @@
 #include <unistd.h>
 
 #define PREFIX "secondary-"
-/* Of the disk, which zones never take: the log of the control plane is there, too. */
+/* Disk space that zone files leave free, because the Raft log is on the same disk. */
 #define LEFT_BYTES (16u << 20)
 #define SUM_BYTES  4u /* a checksum ends each file */
 #define END_MS     2000u
@@ -92,7 +92,7 @@ void hm_dns_secondary_files_start(struct hm_dns_secondary_files *files)
     if (io && io->directory) {
         hm_buf_printf(&path, "%s/dns", io->directory);
         files->directory = hm_copy_text(hm_buf_text(&path));
-        (void)mkdir(files->directory, 0700); /* without it, each write fails and says so */
+        (void)mkdir(files->directory, 0700); /* on failure, each write logs an error */
         files->writer = hm_dns_writer_new();
         hm_dns_writer_start(files->writer, NULL, NULL);
     }
@@ -134,7 +134,7 @@ void hm_dns_secondary_files_sift(const struct hm_dns_secondary_files *files,
         char *end;
         bool is_file = strncmp(entry->d_name, PREFIX, strlen(PREFIX)) == 0;
         uint64_t hash = is_file ? strtoull(entry->d_name + strlen(PREFIX), &end, 16) : 0;
-        /* A name that goes on is that of a write that was cut. */
+        /* A suffix after the hash marks an interrupted write. */
         if (is_file && (*end || hm_index_next(zones, hash, &cursor) == HM_INDEX_END)) {
             (void)unlinkat(dirfd(listing), entry->d_name, 0);
         }

@@ -1,5 +1,6 @@
-/* Files of secondary zones, in the folder `dns` of the data directory. They have a thread of their
- * own: that of hm_module_keep also writes the replicated log, which large zones would delay. */
+/* Stores secondary zones in the `dns` subdirectory of the data directory. The files are written
+ * by a dedicated thread, because the thread of hm_module_keep also writes the Raft log, and
+ * large zones would delay it. */
 #pragma once
 
 #include "core/base/hash_index.h"
@@ -12,28 +13,31 @@ struct hm_dns_secondary_files {
     struct hm_module_ctx *ctx;
     struct hm_dns_writer *writer;
     char *directory;
-    _Atomic(hm_ms) ends_at; /* nothing is written from then on; 0: the node goes on */
-    /* A write has ended, in the node's thread. After HM_NO_SPACE and HM_IO the former file is
-     * there. */
+    _Atomic(hm_ms) ends_at; /* shutdown deadline for writes; 0 while running */
+    /* Called in the node's thread when a write finishes. After HM_NO_SPACE or HM_IO, the
+     * previous file is intact. */
     void (*written)(struct hm_module_ctx *ctx, const char *zone, enum hm_status status);
 };
 
-/* Sets `ctx` and `written` before. Without a data directory (a simulator) there are no files. */
+/* Starts the writer thread. Set `ctx` and `written` first. Without a data directory, as in the
+ * simulator, storage is disabled. */
 void hm_dns_secondary_files_start(struct hm_dns_secondary_files *files);
 
-/* Reads the file of a zone, in the hook `start`. False: there is none, or it is damaged, which is
- * logged. */
+/* Reads the file of a zone. Call from the `start` hook. Returns false if the file is missing or
+ * corrupt; corruption is logged. */
 bool hm_dns_secondary_files_read(const struct hm_dns_secondary_files *files, const char *zone,
                                  struct hm_buf *out);
 
-/* Removes files of other zones than these, which are indexed by the hash of their name. */
+/* Removes the files of all zones that are not in `zones`, an index keyed by the hash of the
+ * name. */
 void hm_dns_secondary_files_sift(const struct hm_dns_secondary_files *files,
                                  const struct hm_index *zones);
 
-/* Writes `head` and the image; without an image, removes the file. False: there are no
- * files. */
+/* Queues a write of `head` and the image, or the removal of the file if `image` is NULL. Returns
+ * false if storage is disabled. */
 bool hm_dns_secondary_files_write(struct hm_dns_secondary_files *files, const char *zone,
                                   struct hm_bytes head, const struct hm_dns_image *image);
 
-/* Waits for the files that are to be written, two seconds and one file at most. */
+/* Waits for queued writes, for at most two seconds plus the write in progress, and frees
+ * `files`. */
 void hm_dns_secondary_files_fini(struct hm_dns_secondary_files *files);

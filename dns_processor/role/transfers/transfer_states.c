@@ -9,13 +9,13 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A secondary that was notified takes the zone at once. Another node may have notified it a little
- * before this one. */
+/* A notified secondary should transfer the zone promptly. Another node may have notified it
+ * slightly earlier than this node. */
 #define TAKEN_WITHIN_S  60
 #define TAKEN_EARLIER_S 2
-/* Of entries with each other, in one answer: enough for 2,000 that are all late. */
+/* Limit on pairwise comparisons per reply; enough for 2,000 entries that are all late. */
 #define COMPARISONS_MAX 4000000u
-/* The most transfers without a problem in `hivemind status`; `hivemind dns zones` lists all. */
+/* Limit on healthy transfers shown by `hivemind status`. `hivemind dns zones` lists all. */
 #define GOOD_TOLD_MAX 64u
 
 /* ---- entries ---- */
@@ -136,9 +136,10 @@ static bool are_same_machine(const json_t *one, const json_t *other)
            hm_addr_same_ip(&addr, &to);
 }
 
-/* May the secondary of an entry, or another one at its address, have taken the zone from any node
- * since the change? A node that does not answer may have sent the zone, and so may one that knows
- * of no change: it was started after the change, and does not know what it sent before. */
+/* Returns true if the entry's secondary, or another secondary at the same address, may have
+ * transferred the zone from any node since the change. An unresponsive node may have sent the
+ * zone. So may a node without a recorded change: it restarted after the change and lost its
+ * history. */
 static bool may_have_taken(const json_t *states, const json_t *entry)
 {
     json_int_t changed_s = json_integer_value(json_object_get(entry, "changed_s"));
@@ -150,7 +151,7 @@ static bool may_have_taken(const json_t *states, const json_t *entry)
             quiet ? json_integer_value(quiet) <= changed_s + TAKEN_EARLIER_S
                   : !json_object_get(other, "changed_s") && !*hm_json_text_at(other, "problem");
         bool is_silent =
-            !*hm_json_text_at(other, "zone"); /* the entry only tells that a node did not answer */
+            !*hm_json_text_at(other, "zone"); /* placeholder for an unresponsive node */
         if (is_silent ||
             (may_have &&
              strcmp(hm_json_text_at(other, "zone"), hm_json_text_at(entry, "zone")) == 0 &&
@@ -165,7 +166,7 @@ void hm_dns_transfer_judge(json_t *states)
 {
     size_t i;
     json_t *entry;
-    size_t judged = 0; /* each is compared with all, and another node says how many there are */
+    size_t judged = 0; /* bounds the quadratic work on entries from peers */
     json_array_foreach(states, i, entry) {
         const json_t *changed = json_object_get(entry, "changed_s");
         if (changed && json_integer_value(changed) > TAKEN_WITHIN_S &&
@@ -189,8 +190,7 @@ static void answer_states(struct hm_dns *dns, uint64_t token, json_t *all)
     hm_dns_reply_json(dns, token, all);
 }
 
-/* Answers a request: a command gets the states of all nodes, another dns node only those of this
- * one. */
+/* Replies to a command with the states of all nodes, or to a peer with the local states only. */
 static bool take_question(struct hm_dns *dns, const struct hm_question *question)
 {
     static const struct hm_dns_survey survey = {add_answer, answer_states};
@@ -207,10 +207,9 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     return true;
 }
 
-/* ---- a part of role dns ---- */
+/* ---- role hooks ---- */
 
-/* Tells in `hivemind status` of this node's own transfers: of all with a problem, and some others.
- */
+/* Reports this node's transfers in `hivemind status`: all failing ones, and some healthy ones. */
 static void tell_facts(struct hm_dns *dns)
 {
     json_t *states = list_states(dns);

@@ -15,16 +15,16 @@
  * client gets only a part of them, so that others can transfer zones while it reads slowly. */
 #define RUNNING_MAX        16u
 #define RUNNING_CLIENT_MAX 4u
-/* Limit for secondaries whose last transfer of a zone is remembered, each pair by itself, against a
- * flood with forged addresses. It is above what one server has: `hivemind doctor` takes a secondary
- * that is not remembered for one that takes no changes. */
+/* Limit on recorded (secondary, zone) pairs, to bound memory under a flood of spoofed addresses.
+ * It must exceed real use: `hivemind doctor` reports an unrecorded secondary as not
+ * transferring. */
 #define TAKEN_MAX 65536u
-/* Refusals that are remembered, so that each is logged once, and that one check logs at most, so
- * that strangers cannot fill the log. */
+/* Limits on refusals that are remembered, so that each is logged once, and on refusals that are
+ * logged per check, so that unauthenticated clients cannot flood the log. */
 #define REFUSED_MAX 64u
 #define LOGGED_MAX  4u
-/* Interval of checks for refusals, and for secondaries with a higher serial than ours. A node that
- * is late has caught up with the others by then. */
+/* Interval of checks for refusals, and for secondaries with a higher serial than ours. A lagging
+ * node has caught up by then. */
 #define AHEAD_CHECK_MS 10000
 
 /* A zone that this node serves, or has served since its start. */
@@ -50,8 +50,8 @@ struct taken {
     bool warned;      /* it was logged that the secondary has a higher serial */
 };
 
-/* A refused transfer of a zone that has the setting `transfer`, or that was signed. The client may
- * be a secondary that this setting does not name, or without the key. */
+/* A refused transfer request that was signed, or that was for a zone with the `transfer`
+ * setting. The client may be a real secondary that is not listed or lacks the key. */
 struct refused {
     struct hm_dns_name zone;
     struct hm_addr client;
@@ -75,8 +75,8 @@ struct hm_dns_transfers_to_secondaries {
     size_t zone_count;
     struct owned *owned;
     size_t owned_count;
-    struct hm_index by_apex; /* of `owned` */
-    struct hm_index by_name; /* of `zones` */
+    struct hm_index by_apex; /* index into `owned` */
+    struct hm_index by_name; /* index into `zones` */
     /* Checks are due: a zone has the setting `transfer`, or a refusal is to be logged. Only for the
      * node's thread. */
     bool is_watched;
@@ -84,12 +84,12 @@ struct hm_dns_transfers_to_secondaries {
     size_t taken_count;
     struct refused refused[REFUSED_MAX];
     size_t refused_count;
-    size_t logged_count; /* the first of them; logged_count <= refused_count */
+    size_t logged_count; /* entries already logged; logged_count <= refused_count */
     uint64_t counts[RESULTS];
     hm_ms look_at; /* next check for refusals and for secondaries with a higher serial */
 };
 
-/* ---- the record of transfers ---- */
+/* ---- transfer history ---- */
 
 static void count_result(struct hm_dns_transfers_to_secondaries *transfers, enum result result)
 {
@@ -208,7 +208,7 @@ static bool has_access(struct hm_dns_transferrer *transferrer, const struct hm_d
            hm_dns_secondaries_know(&zone->secondaries, hm_dns_client_key(client));
 }
 
-/* A query while it is answered. */
+/* A transfer query that is being answered. */
 struct asking {
     const struct hm_dns_client *client;
     struct hm_bytes packet;
@@ -319,7 +319,7 @@ static size_t send_zone(struct hm_dns_transfers_to_secondaries *transfers,
     return size;
 }
 
-/* Why a client may not have a zone, whose setting `transfer` may be missing. */
+/* Returns the reason for refusing a transfer. `zone` is NULL if it has no `transfer` setting. */
 static const char *explain_refusal(const struct zone *zone, const struct hm_dns_client *client)
 {
     if (!zone) {
@@ -335,7 +335,7 @@ static const char *explain_refusal(const struct zone *zone, const struct hm_dns_
                : "the request is not signed with a key listed in the zone's `transfer.tsig`";
 }
 
-/* Has refusals logged; runs in the node's thread, after a post. */
+/* Schedules the logging of refusals. Posted to the node's thread. */
 static void watch_refusals(struct hm_module_ctx *ctx, void *)
 {
     if (ctx) {
@@ -360,7 +360,7 @@ static void note_refused(struct hm_dns_transfers_to_secondaries *transfers,
     }
     if ((zone || client->tsig) && i == transfers->refused_count &&
         i < transfers->logged_count + LOGGED_MAX) {
-        if (i == REFUSED_MAX) { /* begins anew */
+        if (i == REFUSED_MAX) { /* the table is full: reset it */
             i = transfers->logged_count = 0;
         }
         transfers->refused[i] = refused;
@@ -403,7 +403,7 @@ static size_t answer_transfer(struct hm_dns_transferrer *transferrer,
     return size;
 }
 
-/* ---- the part of the role, in the node's thread ---- */
+/* ---- role hooks, in the node's thread ---- */
 
 static struct zone *find_zone(const struct hm_dns *dns, const char *name)
 {
@@ -536,7 +536,7 @@ static bool is_ahead(struct hm_dns *dns, const struct taken *taken, uint32_t *ow
     return hm_dns_serial_before(*own, taken->serial);
 }
 
-/* Do the present settings give the zone to who has taken it? */
+/* Returns true if the current settings still allow this client to transfer the zone. */
 static bool is_secondary(const struct hm_dns_transfers_to_secondaries *transfers,
                          const struct taken *taken)
 {

@@ -5,9 +5,9 @@
 
 struct hm_dns;
 
-/* For the node's thread. The name of the configured zone that has the zone or reverse zone `apex`,
- * which may move to another one. */
+/* Returns the name of the configured zone that currently owns the zone or reverse zone `apex`.
+ * Call only from the node's thread. */
 const char *hm_dns_transfers_zone(const struct hm_dns *dns, const struct hm_dns_name *apex);
-/* Its setting `transfer`; NULL: it has none. */
+/* Returns the `transfer` setting that applies to `apex`, or NULL if there is none. */
 const struct hm_dns_secondaries *hm_dns_transfers_secondaries(const struct hm_dns *dns,
                                                               const struct hm_dns_name *apex);

@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-/* Of HM_DNS_OWN_NAMES_MAX: a key that fills the zone leaves room for `dns add`. */
+/* Below HM_DNS_OWN_NAMES_MAX, so that `dns add` still works after updates have filled the zone. */
 #define HM_DNS_UPDATE_NAMES_MAX 9000u
 
 /* Limit for the names: a write has at most 256 conditions, and as many changes. */
@@ -31,7 +31,7 @@ struct hm_dns_batch_name {
     bool own_changes;
 };
 
-/* An update while it is checked. */
+/* State of an update during validation. */
 struct judged {
     struct hm_dns_update_batch *batch;
     struct hm_dns *dns;
@@ -74,7 +74,8 @@ static bool is_same_set(const struct hm_dns_image_set *set, const struct hm_dns_
     return same;
 }
 
-/* Finds the types whose records at a name were not added, but come from the cluster or a file. */
+/* Finds the types at a name whose records come from the cluster or a file, and are thus
+ * read-only. */
 static void find_others(struct hm_dns_batch_name *name)
 {
     for (uint32_t i = 0; name->committed && i < name->committed->set_count; i++) {
@@ -330,7 +331,7 @@ static bool add_record(struct judged *judged, struct hm_dns_batch_name *name,
     return (added && name->size <= HM_DNS_OWN_BYTES_MAX) || refuse(judged, HM_DNS_REFUSED, NULL);
 }
 
-/* Removes added records. The apex keeps its NS records if all of the name or type go
+/* Removes static records. Deleting a name or an RRset does not remove the NS records at the apex
  * (section 3.4.2.3). */
 static void remove_own(struct hm_dns_own *own, const struct hm_dns_update_record *record,
                        bool keeps_servers)
@@ -351,7 +352,7 @@ static bool remove_records(struct judged *judged, struct hm_dns_batch_name *name
     bool is_apex = hm_dns_name_equal(&record->name, &judged->zone->apex);
     bool is_all = record->type == HM_DNS_ANY;
     bool is_whole = record->rr_class == HM_DNS_CLASS_ANY;
-    bool is_own_server = /* added beside those of the cluster */
+    bool is_own_server = /* a static NS record, not one of the cluster's */
         is_apex && !is_whole && servers &&
         HM_FIND(servers->rdata, servers->count, one, hm_bytes_equal(*one, record->rdata));
     for (size_t i = 0; i < name->other_count; i++) {
@@ -395,7 +396,7 @@ static bool make_change(struct judged *judged, const struct hm_dns_update_record
         return refuse(judged, HM_DNS_REFUSED, NULL);
     }
     if (record->type == HM_DNS_SOA && record->rr_class != HM_DNS_CLASS_IN) {
-        return true; /* the apex keeps it (section 3.4.2.3) */
+        return true; /* the SOA record cannot be deleted (section 3.4.2.3) */
     }
     keep_before(judged, name);
     return record->rr_class == HM_DNS_CLASS_IN ? add_record(judged, name, record)
@@ -406,7 +407,7 @@ static bool make_change(struct judged *judged, const struct hm_dns_update_record
 static bool check_room(struct judged *judged)
 {
     struct hm_dns_update_batch *batch = judged->batch;
-    /* How many names there are more, after those that go: fewer wrap around. */
+    /* Net change in the number of names. A negative change wraps around. */
     size_t more = HM_SUM(batch->names, batch->name_count, one,
                          ((*one)->change.own.count > 0) - ((*one)->change.record != NULL));
     for (size_t i = 0; i < batch->name_count; i++) {

@@ -14,8 +14,8 @@ struct hm_dns_update_zone {
     struct hm_dns_image *image; /* committed image of the zone */
 };
 
-/* Names that other nodes change at the same time, so that writes have conflicts. They get writes of
- * their own, because a conflict would delay all other updates. */
+/* Names that other nodes are changing concurrently. They are committed in separate writes,
+ * because a conflict would delay all other updates. */
 #define HM_DNS_CONTESTED_MAX 16u
 struct hm_dns_contested {
     uint64_t names[HM_DNS_CONTESTED_MAX]; /* hashes */
@@ -23,7 +23,7 @@ struct hm_dns_contested {
     size_t next; /* index that the next name gets */
 };
 
-/* A zeroed struct is valid, and empty, but for `contested`. */
+/* A zeroed struct is an empty batch, but the caller must set `contested`. */
 struct hm_dns_update_batch {
     struct hm_arena arena;
     const struct hm_dns_contested *contested;
@@ -51,9 +51,9 @@ enum hm_dns_update_result hm_dns_update_batch_add(struct hm_dns_update_batch *ba
                                                   const struct hm_dns_update *update,
                                                   enum hm_dns_rcode *rcode, struct hm_buf *why);
 
-/* Makes `write` from all updates, with room for their signatures (update_signatures.h). A name
- * where nothing is to change, as this node sees it, is a condition: others may have committed
- * something that is not here yet. */
+/* Builds `write` from all updates, leaving capacity for their signatures (update_signatures.h).
+ * A name that seems unchanged still gets a condition, because this node may not have applied all
+ * committed changes yet. */
 void hm_dns_update_batch_end(struct hm_dns_update_batch *batch);
 
 /* The result of a write whose answer was lost, found by comparing the names with the current
@@ -61,7 +61,7 @@ void hm_dns_update_batch_end(struct hm_dns_update_batch *batch);
 enum hm_dns_update_fate {
     HM_DNS_UPDATE_UNDECIDED, /* not known yet: this node has no newer records */
     HM_DNS_UPDATE_WRITTEN,
-    HM_DNS_UPDATE_CONFLICT, /* another change came first; `contested` has the names now */
+    HM_DNS_UPDATE_CONFLICT, /* another change won; the names are added to `contested` */
 };
 enum hm_dns_update_fate hm_dns_update_batch_fate(const struct hm_dns_update_batch *batch,
                                                  const struct hm_records *records,

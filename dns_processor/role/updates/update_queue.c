@@ -51,11 +51,11 @@ enum state {
 struct zone {
     struct zone *next;
     struct hm_dns_update_zone settings;
-    bool is_busy; /* it is composed anew: its updates wait for that */
+    bool is_busy; /* the zone is being rebuilt, so its updates must wait */
 };
 
 struct hm_dns_updates {
-    struct hm_dns_updater updater; /* first */
+    struct hm_dns_updater updater; /* must be the first field */
     struct hm_module_ctx *ctx;
 
     pthread_mutex_t lock; /* protects the fields below, up to `refused` */
@@ -68,7 +68,7 @@ struct hm_dns_updates {
     struct list waiting;
     struct list written; /* the updates in `batch` */
     struct hm_dns_update_batch batch;
-    struct hm_dns_signatures signatures; /* theirs */
+    struct hm_dns_signatures signatures; /* signatures of those updates */
     struct hm_dns_contested contested;
     bool contested_turn; /* the next batch is for contested names */
     enum state state;
@@ -215,8 +215,8 @@ static void take_inbox(struct hm_dns *dns, hm_ms now)
 
 /* ---- batches ---- */
 
-/* Finds a zone with its grants and image. A reverse zone has the grants of the zone that it belongs
- * to. NULL: it is none of our zones. */
+/* Finds a zone with its grants and image. A reverse zone inherits the grants of its forward
+ * zone. Returns NULL if this node does not serve the zone. */
 static struct zone *find_zone(struct hm_dns *dns, struct zone **zones,
                               const struct hm_dns_name *apex)
 {
@@ -256,15 +256,15 @@ static void log_refusal(struct hm_dns *dns, const struct update *update,
                   HM_DNS_NAME_TEXT(&update->tsig.key.name), HM_DNS_NAME_TEXT(zone), HM_TEXT(*why));
 }
 
-/* True if the answer says that the zone is not as the client expected. */
+/* Returns true if the response code reports a failed prerequisite. */
 static bool is_answer_of_zone(enum hm_dns_rcode rcode)
 {
     return rcode == HM_DNS_NXDOMAIN || rcode == HM_DNS_YXDOMAIN || rcode == HM_DNS_NXRRSET ||
            rcode == HM_DNS_YXRRSET;
 }
 
-/* True if a prerequisite is about records that the client may neither ask for, because of an `acl`,
- * nor change: the answer would tell whether they exist. */
+/* Returns true if a prerequisite refers to records that the client may neither query (because of
+ * an `acl` filter) nor change. The response would reveal whether they exist. */
 static bool asks_for_hidden(const struct hm_dns *dns, const struct update *update,
                             const struct hm_dns_grants *grants, const struct hm_dns_update *read,
                             struct hm_buf *why)
@@ -283,8 +283,8 @@ static bool asks_for_hidden(const struct hm_dns *dns, const struct update *updat
     return why->size > 0;
 }
 
-/* Parses an update, and adds it to the batch. One whose prerequisites do not hold gets there, too,
- * without changes: somebody could send it again when they do. */
+/* Parses an update and adds it to the batch. An update with failed prerequisites is also
+ * recorded, without changes, so that an attacker cannot replay it once they hold. */
 static enum hm_dns_update_result judge(struct hm_dns *dns, struct update *update,
                                        struct zone **zones, enum hm_dns_rcode *rcode)
 {
@@ -309,7 +309,7 @@ static enum hm_dns_update_result judge(struct hm_dns *dns, struct update *update
         *rcode = HM_DNS_REFUSED;
     } else if (*rcode == HM_DNS_NOERROR &&
                hm_dns_signature_find(hm_module_records(dns->ctx), &update->tsig, rcode)) {
-        /* It was answered before. */
+        /* A replay or retransmission: repeat the first response. */
     } else if (*rcode == HM_DNS_NOERROR &&
                !hm_dns_signatures_have_room(&updates->signatures, &update->tsig)) {
         result = HM_DNS_UPDATE_LATER;
@@ -385,7 +385,7 @@ static void write_waiting(struct hm_dns *dns, hm_ms now)
 
 /* ---- the result of the write ---- */
 
-/* Checks the updates of the batch again, before others. */
+/* Requeues the updates of the batch at the front, to be validated again. */
 static void try_again(struct hm_dns_updates *updates)
 {
     append_all(&updates->written, &updates->waiting);
@@ -462,7 +462,7 @@ static void look_at_updates(struct hm_module_ctx *ctx, void *)
     }
 }
 
-/* ---- a part of role dns ---- */
+/* ---- role hooks ---- */
 
 static void init_updates(struct hm_dns *dns)
 {

@@ -1,6 +1,5 @@
-/* A record of scope zone_updates has the signatures of one second from one server, sorted, with 8
- * bytes for each. Its key begins with the second in hexadecimal, so the records of a second stand
- * together, and old ones come first. */
+/* A record in scope zone_updates holds one server's signatures for one second, sorted, 8 bytes
+ * each. Its key starts with the second in hexadecimal, so records sort by time. */
 #include "dns_processor/role/updates/update_signatures.h"
 
 #include "core/base/memory.h"
@@ -14,9 +13,9 @@
 #define SCOPE        "zone_updates"
 #define SECOND_BYTES 13u /* 12 digits and a final 0 */
 #define ENTRY_BYTES  8u
-#define ENTRIES_MAX  2048u /* in a record */
-#define RECORDS_MAX  4096u /* of all servers; beyond them the oldest go */
-/* A server takes a signature until HM_DNS_TSIG_FUDGE_MAX after its time, by its own clock. */
+#define ENTRIES_MAX  2048u /* per record */
+#define RECORDS_MAX  4096u /* for all servers; the oldest are evicted */
+/* A server accepts a signature for HM_DNS_TSIG_FUDGE_MAX after signing, by its local clock. */
 #define KEPT_S (2u * HM_DNS_TSIG_FUDGE_MAX)
 
 static struct hm_dns_signature signature_of(const struct hm_dns_tsig *tsig,
@@ -96,7 +95,8 @@ static int compare_signatures(const void *a, const void *b)
     return first < second ? -1 : first > second;
 }
 
-/* Adds the signatures of a second to this server's last record of it, or begins another one. */
+/* Adds the signatures of one second to this server's record for that second, or starts a new
+ * record if it is full. */
 static void write_second(const struct hm_dns_signatures *signatures, uint64_t second,
                          const struct hm_module_ctx *ctx, struct hm_arena *arena,
                          struct hm_module_write *write)
@@ -117,7 +117,7 @@ static void write_second(const struct hm_dns_signatures *signatures, uint64_t se
     }
     hm_buf_printf(&text, "%u", number);
     struct hm_bytes entries = old ? old->value : (struct hm_bytes){0};
-    entries.size -= entries.size % ENTRY_BYTES; /* it may be forged */
+    entries.size -= entries.size % ENTRY_BYTES; /* the record is untrusted */
     size_t at = 0;
     HM_EACH(signatures->items, signatures->count, item) {
         for (; at < entries.size && entry_at(entries, at / ENTRY_BYTES) < item->mac &&
@@ -135,8 +135,8 @@ static void write_second(const struct hm_dns_signatures *signatures, uint64_t se
     hm_dns_write_change(write, SCOPE, key, true, hm_arena_keep(arena, hm_buf_view(&value)));
 }
 
-/* Removes the oldest records: as many as a write can add, so that their number has a limit.
- * Those of seconds that no server takes yet are forged, and push none out. */
+/* Removes old records, up to as many as one write can add, which bounds their number. Records
+ * with future timestamps are forged, and do not cause evictions. */
 static void remove_old(const struct hm_records *records, uint64_t now,
                        struct hm_module_write *write)
 {

@@ -1,6 +1,6 @@
-/* The signatures of DNS updates that were answered, as committed records. Somebody who has recorded
- * an update and sends it again, to any server and by any protocol, gets the first answer, and
- * nothing changes. So does a client that repeats its own message. */
+/* Replay protection for dynamic updates. The signature of each processed update is committed. A
+ * replayed or retransmitted update gets the original response and changes nothing, on any server
+ * and over any transport. */
 #pragma once
 
 #include "core/base/arena.h"
@@ -9,8 +9,8 @@
 
 #include <hivemind/module.h>
 
-/* Limits of a write: seconds in which its updates were signed, and conditions and changes that it
- * needs for them. */
+/* Limits per write: distinct signing times (in seconds), conditions and changes for them, and
+ * updates. */
 #define HM_DNS_SIGNED_SECONDS_MAX 3u
 #define HM_DNS_SIGNED_CHANGES_MAX (2u * HM_DNS_SIGNED_SECONDS_MAX)
 #define HM_DNS_SIGNED_UPDATES_MAX 1024u
@@ -28,14 +28,14 @@ struct hm_dns_signatures {
     size_t second_count;
 };
 
-/* Finds the first answer to an update whose signature is valid. False: there was none, as far as
- * this node knows. A signature is committed in one event with the changes. While that event is on
- * its way to this node the conditions of the second write fail, unless the changes were undone
- * meanwhile, too. */
+/* Looks up the original response to an update with a valid signature. Returns false if this node
+ * has no record of the update. A signature is committed atomically with its changes. Until this
+ * node applies that event, the conditions of a second write fail, unless the changes were
+ * reverted in the meantime. */
 bool hm_dns_signature_find(const struct hm_records *records, const struct hm_dns_tsig *tsig,
                            enum hm_dns_rcode *answer);
 
-/* False: the write has this update already, or no room for its signature. */
+/* Returns false if the write already contains this update, or cannot hold another signature. */
 bool hm_dns_signatures_have_room(const struct hm_dns_signatures *signatures,
                                  const struct hm_dns_tsig *tsig);
 void hm_dns_signatures_add(struct hm_dns_signatures *signatures, const struct hm_dns_tsig *tsig,

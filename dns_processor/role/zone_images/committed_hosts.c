@@ -38,7 +38,8 @@ static bool see_vhost(void *context, const char *name, struct hm_name *service,
 {
     struct hm_dns_committed_hosts *hosts = context;
     struct hm_dns_view view = hm_dns_committed_view(hosts);
-    /* Not one that this server only keeps for a while: all have to agree on a serial's records. */
+    /* Skip virtual hosts that this server only retains temporarily. All servers must have the
+     * same records for a serial. */
     return hm_dns_record_find(hm_module_records(hosts->ctx), HM_SCOPE_VHOSTS,
                               hm_bytes_of_text(name)) &&
            hm_dns_cluster_vhost(hosts->ctx, &view, name, service, out);

@@ -1,4 +1,5 @@
-/* What committed zones (committed_zones.h) are composed of. */
+/* The view of committed hosts and services from which committed zones (committed_zones.h) are
+ * built. */
 #pragma once
 
 #include "dns_processor/answers/view.h"

@@ -24,7 +24,7 @@
 struct published {
     struct hm_dns_name apex;
     char *zone; /* its name in the settings; of a reverse zone, the name of the zone that has it */
-    /* The last order for the publisher: */
+    /* The last job submitted to the publisher: */
     struct hm_dns_image *plain; /* image without signatures */
     uint64_t signer;            /* hash of the signer; 0: none */
     uint32_t base;              /* base of the serial (serials.c); 0: received */
@@ -34,7 +34,7 @@ struct published {
     struct hm_dns_image *image_of; /* `plain` that `image` was made from */
     uint64_t image_signer;
     struct hm_dns_history history;
-    bool has_changed; /* the parts of the role do not know it yet */
+    bool has_changed; /* the parts have not been notified yet */
 };
 
 struct hm_dns_committed_zones {
@@ -53,12 +53,12 @@ struct hm_dns_committed_zones {
     struct published **published;
     size_t published_count;
     struct hm_index by_apex;
-    bool has_changed; /* one of them has: tell_parts is posted */
+    bool has_changed; /* a zone has changed, and tell_parts is posted */
 };
 
 /* --- For other threads ------------------------------------------------------------------------ */
 
-/* NULL: there is none. */
+/* Returns the published zone with this apex, or NULL. */
 static struct published *find_published(const struct hm_dns_committed_zones *committed,
                                         const struct hm_dns_name *apex)
 {
@@ -75,8 +75,8 @@ struct hm_dns_image *hm_dns_committed_get(struct hm_dns_committed_zones *committ
     return published && published->image ? hm_dns_image_hold(published->image) : NULL;
 }
 
-/* A copied zone has the records of a serial only if it was received with that: other DNS servers
- * may have received versions in between. */
+/* Returns true if the history can represent `serial`. For a secondary zone, this node must have
+ * received that exact serial, because other DNS servers may have received intermediate versions. */
 static bool may_have(const struct published *published, uint32_t serial)
 {
     const struct hm_dns_history *history = &published->history;
@@ -118,7 +118,7 @@ static bool has_changed(const struct hm_dns_image *before, const struct hm_dns_i
 static void tell_parts(struct hm_module_ctx *ctx, void *)
 {
     if (!ctx) {
-        return; /* the node has ended */
+        return; /* the node has stopped */
     }
     struct hm_dns *dns = hm_module_state(ctx);
     struct hm_dns_committed_zones *committed = dns->committed_zones;
@@ -140,7 +140,7 @@ static void tell_parts(struct hm_module_ctx *ctx, void *)
     hm_module_wake(ctx, hm_module_now(ctx));
 }
 
-/* An order for the publisher. */
+/* A job for the publisher thread. */
 struct publication {
     struct hm_dns_committed_zones *committed;
     struct published *published;
@@ -160,7 +160,7 @@ static void publish_image(void *argument)
     struct published *published = order->published;
     struct hm_dns_image *old = published->image;
     struct hm_dns_image *old_plain = published->image_of;
-    urcu_qsbr_thread_offline(); /* who frees a map waits for all threads that are online */
+    urcu_qsbr_thread_offline(); /* do not delay RCU grace periods while signing */
     bool same_signer = order->signed_by == published->image_signer;
     bool changed = !old || order->is_new || !same_signer || has_changed(old_plain, order->plain);
     struct hm_dns_image *image =
@@ -187,7 +187,7 @@ static void publish_image(void *argument)
     hm_dns_image_release(order->answered);
     urcu_qsbr_thread_online();
     if (tells && !hm_module_post(committed->ctx, tell_parts, NULL)) {
-        tell_parts(committed->ctx, NULL); /* there is one thread: a simulator */
+        tell_parts(committed->ctx, NULL); /* the simulator has only one thread */
     }
     hm_wipe(order, sizeof *order);
     hm_free(order);
@@ -219,11 +219,12 @@ static struct hm_dns_image *find_answered(const struct hm_dns *dns, const struct
     return held;
 }
 
-/* Orders the publisher to sign an image (`signer` NULL: not to) and to publish it. The history is
- * dropped in three cases, so that secondaries fetch the whole zone. Another `base`: a person has
- * raised the serial, and secondaries may have other records under the serials in between. A `gap`:
- * no images were made of some events, so other nodes have steps that are missing here. Another
- * `zone` has the reverse zone now, perhaps with other secondaries, which are notified. */
+/* Submits an image to the publisher, to be signed unless `signer` is NULL. The history is
+ * dropped, which forces secondaries to do a full transfer, in three cases:
+ * - `base` changed: the operator raised the serial, and secondaries may have different records
+ *  for the skipped serials.
+ * - `gap` is set: some events have no image, so other nodes have steps that are missing here.
+ * - `zone` changed: the reverse zone moved to another zone, which may have other secondaries. */
 static void hand_over(struct hm_dns *dns, const char *zone, const struct hm_dns_image *plain,
                       const struct hm_dnssec_signer *signer, uint32_t base, bool gap)
 {
@@ -289,8 +290,8 @@ static void publish_zone(struct hm_dns *dns, struct hm_dns_committed_zone *zone,
     }
 }
 
-/* Publishes the zones at the end of an event. A zone is published later if it is not whole, if its
- * keys are missing, or if too many orders wait for the publisher. */
+/* Publishes the zones at the end of an event. A zone is deferred if it is incomplete, if its
+ * keys are missing, or if the publisher's queue is full. */
 static void publish(struct hm_dns *dns)
 {
     struct hm_dns_committed_zones *committed = dns->committed_zones;
@@ -377,7 +378,7 @@ static void remove_zone(struct hm_dns_committed_zones *committed, size_t place)
     }
 }
 
-/* Called by the publisher after its last order for the zone. */
+/* Runs in the publisher thread after its last job for the zone. */
 static void free_published(void *argument)
 {
     struct published *published = argument;
@@ -420,7 +421,7 @@ static void sift_published(struct hm_dns_committed_zones *committed)
             committed->published[kept++] = published;
             continue;
         }
-        /* when it has done what it got for it */
+        /* The publisher frees the zone after its pending jobs. */
         hm_dns_writer_run(committed->publisher, free_published, published);
     }
     committed->published_count = kept;
@@ -481,7 +482,7 @@ void hm_dns_committed_receive(struct hm_dns *dns, const char *zone, const struct
     }
 }
 
-/* --- Following -------------------------------------------------------------------------------- */
+/* ---- applying changes ---- */
 
 static void tell_zones(void *context, const struct hm_change_note *note)
 {
@@ -497,8 +498,9 @@ static bool is_served(const struct hm_dns *dns, const char *name)
     return zone && hm_dns_zone_is_served(zone);
 }
 
-/* Handles changed settings; zones may have been removed. `key`: that of an option; NULL: all zones
- * may change, as there were many changes, or because two zones may claim the same reverse zone. */
+/* Handles changed settings, which may remove zones. `key` is the key of the changed option. If
+ * it is NULL, all zones are rebuilt, because there were many changes or because two zones may
+ * claim the same reverse zone. */
 static void rebuild_zones(struct hm_dns *dns, const struct hm_bytes *key)
 {
     struct hm_dns_committed_zones *committed = dns->committed_zones;
@@ -580,7 +582,7 @@ enum hm_status hm_dns_committed_now(struct hm_dns *dns, const struct hm_dns_name
     return HM_OK;
 }
 
-/* --- The part --------------------------------------------------------------------------------- */
+/* ---- role hooks ---- */
 
 static void init_committed(struct hm_dns *dns)
 {
@@ -600,7 +602,7 @@ static void configure_committed(struct hm_dns *dns)
     }
 }
 
-/* Runs in the node's thread. It does nothing, but the node then checks again what waits for a
+/* Does nothing, but wakes the node's thread so that it rechecks anything waiting for a
  * publication. */
 static void on_shown(struct hm_module_ctx *, void *)
 {
@@ -615,7 +617,7 @@ static void post_shown(void *context)
 
 static enum hm_status start_publisher(struct hm_dns *dns, struct hm_buf *)
 {
-    if (hm_module_post(dns->ctx, on_shown, NULL)) { /* else there are no threads: a simulator */
+    if (hm_module_post(dns->ctx, on_shown, NULL)) { /* false in the simulator */
         hm_dns_writer_start(dns->committed_zones->publisher, post_shown, dns->ctx);
     }
     return HM_OK;

@@ -29,9 +29,8 @@ static void take_name(void *context, const struct hm_dns_zone *of, const struct 
     }
 }
 
-/* After a whole zone was composed again, most names are usually unchanged. They should share their
- * memory with the last image. So the differences between that image and the fresh one are applied
- * to the last image. */
+/* After a full rebuild, most names are usually unchanged. To share their memory with the
+ * previous image, the differences from the fresh image are applied to the previous image. */
 struct hm_dns_sharing {
     struct hm_dns_image_walk walk;
     struct hm_dns_image *shared; /* the last image with the differences so far */
@@ -131,7 +130,7 @@ static void free_composed(struct hm_dns_composed *composed, size_t count)
     hm_free(composed);
 }
 
-/* Makes an entry for each image, and keeps the last images of the same zones. */
+/* Creates an entry for the zone and each reverse zone, reusing their previous images. */
 static void add_composed(struct hm_dns_committed_zone *zone)
 {
     const struct hm_dns_build *build = zone->composer.build;
@@ -193,7 +192,7 @@ void hm_dns_committed_zone_rebuild(struct hm_dns_committed_zone *zone)
     queue_all(zone);
     hm_dns_build_serial(composer->build, composer->dns->serial);
     for (size_t i = 0; i < zone->composed_count; i++) {
-        add_names(&zone->composed[i], &zone->composed[i].fresh); /* begins an image for all names */
+        add_names(&zone->composed[i], &zone->composed[i].fresh); /* starts a full image */
     }
     hm_dns_committed_zone_compose(zone);
 }
@@ -232,7 +231,7 @@ void hm_dns_committed_zone_follow(struct hm_dns_committed_zone *zone,
     if (hm_dns_composer_follow(&zone->composer, note)) {
         hm_dns_committed_zone_rebuild(zone);
     } else if (zone->is_whole) {
-        /* Before the next event, because each event is a step of the history. */
+        /* Build before the next event, because each event is one step of the history. */
         compose_slice(zone, &slice);
     }
 }

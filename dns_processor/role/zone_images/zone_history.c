@@ -51,7 +51,7 @@ void hm_dns_history_add(struct hm_dns_history *history, const struct hm_dns_imag
     if (history->count &&
         hm_dns_serial_before(hm_dns_image_serial(image),
                              hm_dns_image_serial(history->steps[history->count - 1].image))) {
-        hm_dns_history_fini(history); /* the serial was set back: the former ones may come again */
+        hm_dns_history_fini(history); /* the serial decreased, so serials may repeat */
     }
     size_t bytes =
         history->count ? count_difference(history->steps[history->count - 1].image, image) : 0;

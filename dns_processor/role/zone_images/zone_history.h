@@ -20,8 +20,8 @@ struct hm_dns_history {
 
 /* Adds the image after an event, and takes a reference to it. */
 void hm_dns_history_add(struct hm_dns_history *history, const struct hm_dns_image *image);
-/* As hm_dns_committed_since: the steps from `serial` to `present`, whose records are those of the
- * last step. */
+/* Implements hm_dns_committed_since: gets the versions from `serial` to `present`, which must
+ * have the same records as the last step. */
 bool hm_dns_history_since(const struct hm_dns_history *history, struct hm_dns_image *present,
                           uint32_t serial, struct hm_dns_versions *out);
 void hm_dns_history_fini(struct hm_dns_history *history);

@@ -7,7 +7,7 @@
 #include "dns_processor/settings/zone_options.h"
 #include "dns_processor/wire/messages.h"
 
-/* Answers as soon as this node's settings of the zone are committed. */
+/* Replies once this node's settings for the zone are committed. */
 static bool tell_committed(struct hm_dns *dns, const struct hm_question *question, hm_ms until)
 {
     struct hm_dns_forget_ask ask;
@@ -29,8 +29,8 @@ static bool tell_committed(struct hm_dns *dns, const struct hm_question *questio
     return true;
 }
 
-/* A zone is signed by a line in the file of any one node, and resolvers that validate would take
- * all its answers for forged without it. */
+/* Returns true if committing this node's settings would disable DNSSEC. Another node's
+ * configuration may have enabled it, and validating resolvers would reject all unsigned answers. */
 static bool ends_signing(const struct hm_dns *dns, const struct hm_dns_named *zone)
 {
     struct hm_bytes value;

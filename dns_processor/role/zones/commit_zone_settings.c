@@ -7,8 +7,8 @@
 
 #define CHECK_MS          1000
 #define STRAYS_MAX        32u   /* in one write */
-#define ARRIVAL_MS        10000 /* until what was written is known here, with very many zones */
-#define ITEMS_PER_REST_MS 100u  /* a scan of so many zones and records earns 1 ms of rest */
+#define ARRIVAL_MS        10000 /* time allowed for a write to be applied locally */
+#define ITEMS_PER_REST_MS 100u  /* pause 1 ms per this many scanned items */
 
 struct hm_dns_commit_zone_settings {
     uint64_t write;         /* number of the present write; 0: none */
@@ -32,9 +32,9 @@ static void tell_zone(struct hm_dns *dns, struct hm_dns_named *zone)
     zone->told = true;
 }
 
-/* After the revocation of a DNS server: removes records of scope vhosts_allow whose key has no
- * committed zone, or no suffix. Only an intruder writes such records. Those of this node's zones
- * are set to what their settings say. */
+/* After a DNS server was revoked, removes records in scope vhosts_allow whose key has no
+ * committed zone or no suffix. Only an attacker writes such records. Also restores the records
+ * of this node's zones from their settings. */
 static bool write_stray_allowed(const struct hm_dns *dns, struct hm_arena *arena,
                                 struct hm_module_write *out)
 {
@@ -95,18 +95,20 @@ static void write_zones(struct hm_dns *dns)
 
 static void write_what_is_due(struct hm_dns *dns, hm_ms now)
 {
-    /* The last write has arrived here, too: before that, another one would be refused, and its
-     * zones would seem to differ. With many zones the next write is about others. */
+    /* Wait until the last write is applied locally. Before that, another write would conflict,
+     * and the zones would seem to differ. With many zones, the next write covers other zones
+     * anyway. */
     bool whole = hm_module_index(dns->ctx) >= dns->commit_zone_settings->written_index;
     for (size_t i = 0; i < dns->zones.count && whole && !dns->changes_wait; i++) {
         tell_zone(dns, &dns->zones.items[i]);
     }
     if (whole || dns->zones.count > HM_DNS_CLUSTER_ZONES_MAX) {
         write_zones(dns);
-    } else { /* what arrives wakes this */
+    } else { /* the arriving change triggers an earlier check */
         dns->zones.write_at = now + CHECK_MS;
     }
-    /* Each changed record asks for this look at all zones, and other nodes may change thousands. */
+    /* Rate-limit this scan: each changed record triggers it, and other nodes may change
+     * thousands. */
     size_t looked = dns->zones.count +
                     hm_dns_record_count(hm_module_records(dns->ctx), HM_DNS_SCOPE_NAMED, NULL);
     if (!dns->commit_zone_settings->write) {
@@ -114,15 +116,15 @@ static void write_what_is_due(struct hm_dns *dns, hm_ms now)
     }
 }
 
-/* There is nothing to write before the answer to the previous write. */
+/* Returns the time of the next scan. Only one write is in flight at a time. */
 static hm_ms writing_deadline(const struct hm_dns *dns)
 {
     hm_ms at = hm_max(dns->zones.write_at, dns->commit_zone_settings->rests_until);
     return dns->complete && !dns->commit_zone_settings->write ? at : HM_NEVER;
 }
 
-/* Handles the answer for a zone in the write. True: something may be left to write, as the zone
- * still differs. */
+/* Handles the result of the write for one zone. Returns true if the zone still differs, so that
+ * another write may be needed. */
 static bool take_zone(struct hm_dns *dns, struct hm_dns_named *zone, const struct hm_reply *answer)
 {
     bool again = false;

@@ -11,7 +11,7 @@
 #include <string.h>
 
 #define ARENA_BYTES 256u         /* a zone has few settings, and there may be thousands */
-#define BYTES_MAX   (256u << 10) /* of a write with several zones */
+#define BYTES_MAX   (256u << 10) /* limit for a write with several zones */
 
 /* ---- the configuration ---- */
 
@@ -120,7 +120,7 @@ static bool edit_file(struct hm_dns_named *zone, const struct hm_dns_record *fil
     return !is_same || edits->count > count;
 }
 
-/* Begins the writes of a zone's settings anew. `edited`: a reload has changed them. */
+/* Resets the write state of a zone. `edited` is set if a reload changed its settings. */
 static void restart_writes(struct hm_dns_named *zone, bool reload, bool edited)
 {
     zone->edits.whole = zone->edits.whole || zone->agreement == HM_DNS_ZONE_UNSOUND;
@@ -247,7 +247,7 @@ static void note_difference(struct hm_dns_named *zone, const char *scope, struct
     }
 }
 
-/* Is this record or option to be committed as the file has it? */
+/* Returns true if the configured value of this record or option must be committed. */
 static bool is_edited(const struct hm_dns_named *zone, const char *scope, struct hm_bytes key)
 {
     return zone->edits.whole ||
@@ -255,8 +255,9 @@ static bool is_edited(const struct hm_dns_named *zone, const char *scope, struct
                    strcmp(edit->scope, scope) == 0 && hm_bytes_equal(edit->key, key));
 }
 
-/* Handles a record or option that the file (`part`; NULL: it has none) and the cluster do not have
- * alike: notes it, or with `write` writes what the file has, if that was edited. */
+/* Handles a record or option that differs between the configuration (`part`, NULL if absent) and
+ * the cluster. If `write` is NULL, records the difference. Otherwise adds the configured value
+ * to `write` if it was edited. */
 static void see_difference(struct hm_dns_named *zone, const char *scope, struct hm_bytes key,
                            const struct hm_dns_file_part *part, struct hm_module_write *write)
 {
@@ -288,9 +289,9 @@ static void compare_parts(struct hm_dns_named *zone, const struct hm_records *re
     }
 }
 
-/* Reads the committed options on which answers depend; without a record they have their default.
- * What a later release has written and this one cannot read changes nothing, but a zone that showed
- * everything shows nothing then, since it may have to hide some. True: one of them has changed. */
+/* Reads the committed options that affect answers; a missing option has its default. A value
+ * that this release cannot parse is ignored, except that an unrestricted zone then publishes no
+ * services, because some may have to be hidden. Returns true if any option changed. */
 static bool look_at_options(struct hm_dns_named *zone, const struct hm_records *records)
 {
     static const char *const names[] = {HM_DNS_OPTION_SOURCES, HM_DNS_OPTION_SHOW,
@@ -304,7 +305,7 @@ static bool look_at_options(struct hm_dns_named *zone, const struct hm_records *
         for (size_t i = 0; i < HM_COUNT(names); i++) {
             values[i] = hm_bytes_equal(tail, hm_bytes_of_text(names[i])) ? at->value : values[i];
         }
-        if (hm_text_is(tail, HM_DNS_OPTION_FILE)) { /* it is written again with mended blocks */
+        if (hm_text_is(tail, HM_DNS_OPTION_FILE)) { /* rewritten when blocks are repaired */
             hash = at->index;
         }
     }
@@ -401,9 +402,9 @@ bool hm_dns_zone_is_served(const struct hm_dns_named *zone)
     return zone->committed.name != NULL;
 }
 
-/* Resolves conflicts between zones. Their settings may come from the configurations of several
- * nodes, which were never compared. If two zones have the same name, the later one is served
- * without its reverse zones. Zones that are not committed yet give way at once. */
+/* Resolves name conflicts between zones, whose settings may come from different nodes. If a
+ * reverse zone has the same name as another zone, its owner is served without reverse zones.
+ * Uncommitted zones lose their reverse zones first. */
 static void part(struct hm_dns_zones *zones, struct hm_dns_zone_config *configs)
 {
     struct hm_dns_twice twice;
@@ -474,7 +475,7 @@ struct hm_dns_zone_config *hm_dns_zones_configs(struct hm_dns_zones *zones, stru
         configs[i] = hm_dns_zone_config_of(&zones->items[i]);
     }
     part(zones, configs);
-    for (size_t i = 0; i < zones->count; i++) { /* transfers have the zone as far as it is there */
+    for (size_t i = 0; i < zones->count; i++) { /* new zones wait for their zone file */
         const struct hm_dns_named *zone = &zones->items[i];
         bool waits = zone->founds_file && zone->content.order == HM_DNS_FILE_NONE;
         configs[i].pending = configs[i].pending || waits;
@@ -533,7 +534,7 @@ bool hm_dns_zones_mend_allowed(const struct hm_dns_zones *zones, const struct hm
             change_allowed(zone, records, arena, out);
         }
         if (out->changes_count) {
-            /* So many fit a write whatever their keys; the zone's own ones come first. */
+            /* This many changes fit for any key size. Configured suffixes come first. */
             out->changes_count = hm_min(out->changes_count, HM_DNS_CHANGES_MAX / 2);
             hm_dns_write_if(out, HM_DNS_SCOPE_ZONES, hm_bytes_of_text(zone->name), zone->index);
             return true;
@@ -542,7 +543,8 @@ bool hm_dns_zones_mend_allowed(const struct hm_dns_zones *zones, const struct hm
     return false;
 }
 
-/* Does a zone have to be written now? Else `write_at` is when to look again, if that is known. */
+/* Returns true if the zone must be written now. Otherwise lowers `zones->write_at` to the time
+ * of the next attempt, if there is one. */
 static bool is_due(struct hm_dns_zones *zones, struct hm_dns_named *zone,
                    const struct hm_records *records, hm_ms now)
 {
@@ -595,7 +597,7 @@ bool hm_dns_zones_write(struct hm_dns_zones *zones, hm_ms now, const struct hm_r
         }
         struct hm_module_write before = *out;
         write_zone(zone, records, self, arena, out);
-        /* The first zone is written alone if it takes all the room. */
+        /* Defer a zone that does not fit, unless it is the first zone in the write. */
         if (before.changes_count &&
             (out->changes_count == HM_DNS_CHANGES_MAX || size_of(out) > BYTES_MAX)) {
             *out = before;
@@ -605,7 +607,7 @@ bool hm_dns_zones_write(struct hm_dns_zones *zones, hm_ms now, const struct hm_r
         zone->in_write = true;
         zone->write_at = now + HM_DNS_WRITE_AGAIN_MS;
         if (zones->count <= HM_DNS_CLUSTER_ZONES_MAX) {
-            break; /* a conflict about one zone then delays no other */
+            break; /* one zone per write, so that a conflict delays no other zone */
         }
     }
     return out->changes_count > 0;

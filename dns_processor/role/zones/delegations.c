@@ -90,7 +90,8 @@ static bool has_name(const struct hm_dns_delegations *delegations, const char *n
                          strcmp(delegations->items[slot].name, name) == 0) != HM_INDEX_END;
 }
 
-/* The name is the key of a record, and becomes that of a zone: it needs room for host.NAME. */
+/* Adds a delegation. The name comes from an untrusted record key and becomes a zone name, so it
+ * is skipped unless host.NAME is a valid name. */
 static void add_delegation(struct hm_dns_delegations *delegations,
                            const struct hm_dns_delegation *item)
 {
@@ -219,7 +220,7 @@ static void add_own(const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
             continue;
         }
         while ((at = hm_dns_walk_next(&walk, &within))) {
-            /* Of the records of role dc only addresses count. */
+            /* Only address records of the dc role are valid, so they cannot delegate. */
             if (!hm_dns_own_is_gip(within) &&
                 has_cut(out, &own->items[i], ctx, hm_dns_own_tail(within, &file), at->value)) {
                 add_cut(own, at->key, out);
@@ -229,7 +230,7 @@ static void add_own(const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
     }
 }
 
-/* Adds those reverse zones of a zone that are below one of ours: `item` has its settings. */
+/* Adds the reverse zones of `item` that are below one of our zones. */
 static void add_reverse(const struct hm_dns_zones *own, struct hm_dns_delegation item,
                         struct hm_dns_delegations *out)
 {
@@ -287,7 +288,7 @@ struct hm_dns_zone_config *hm_dns_delegations_configs(const struct hm_dns_delega
                                                       struct hm_arena *arena)
 {
     if (delegations->count == 0) {
-        return own; /* there may be thousands */
+        return own; /* avoid copying thousands of zones */
     }
     struct hm_dns_zone_config *all = hm_arena_alloc(arena, count + delegations->count, sizeof *all);
     if (count) {

@@ -1,8 +1,8 @@
-/* Delegations: zones below ours that other servers have, to which this server refers its clients. A
- * zone is delegated to dns nodes that serve it while this one does not, or to the servers of NS
- * records that people added. If `cluster` comes first among the sources of the parent zone, NS
- * records do not apply to names that the cluster uses. Queries for reverse zones are answered here,
- * because every dns node knows all addresses; only the images of a zone delegate those below it. */
+/* Delegations: child zones on other servers, for which this server returns referrals. A zone is
+ * delegated to the DNS nodes that serve it if this node does not, or to the targets of static NS
+ * records. If `cluster` is the first source of the parent zone, NS records do not apply to names
+ * that the cluster uses. Reverse queries are answered locally, because every DNS node has all
+ * addresses; reverse zones are delegated only in zone images. */
 #pragma once
 
 #include "core/base/hash_index.h"
@@ -12,10 +12,10 @@
 #include <hivemind/module.h>
 
 struct hm_dns_delegation {
-    const char *name;          /* of the zone that is delegated */
-    struct hm_dns_record zone; /* the same, or the one that has it as a reverse zone */
+    const char *name;          /* name of the delegated zone */
+    struct hm_dns_record zone; /* its settings, or its forward zone's */
     uint64_t index;            /* index of the committed zone; 0: it comes from NS records */
-    bool copied;               /* the cluster has it from other servers */
+    bool copied;               /* it is a secondary zone */
 };
 
 /* All zero is valid and empty. */
@@ -23,23 +23,23 @@ struct hm_dns_delegations {
     struct hm_dns_delegation *items;
     size_t count;
     struct hm_index by_name;
-    struct hm_arena arena; /* of the items */
-    /* Source of the services that take precedence over NS records, for images; NULL: the served
-     * ones. */
+    struct hm_arena arena; /* holds the data of `items` */
+    /* For zone images: the source of the services that take precedence over NS records. NULL
+     * selects the live catalog. */
     const struct hm_dns_view *view;
 };
 
 /* Reads the committed zones and their servers again. True if the delegations have changed. */
 bool hm_dns_delegations_look(struct hm_dns_delegations *delegations, const struct hm_dns_zones *own,
                              struct hm_module_ctx *ctx);
-/* True if the zone may be delegated, or have a reverse zone that is: `own` refer to its servers. */
+/* Returns true if the zones in `own` may contain a delegation to `zone` or to its reverse zones. */
 bool hm_dns_delegations_concern(const struct hm_dns_delegations *delegations,
                                 const struct hm_dns_zones *own, struct hm_bytes zone);
 /* True if the change of a record of scope zone_records may change the delegations. */
 bool hm_dns_delegations_differ(const struct hm_dns_delegations *delegations,
                                const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
                                struct hm_bytes key);
-/* The same for a service or a virtual host that was added or removed. */
+/* Return true if adding or removing a service or virtual host may change the delegations. */
 bool hm_dns_delegations_differ_by_service(const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
                                           const struct hm_dns_pairs *vhosts,
                                           const struct hm_name *service);

@@ -1,5 +1,6 @@
-/* The last write of a new content sets the option `file` to it, and removes the old blocks. Blocks
- * that do not fit into that write are written before, and have no effect yet. */
+/* Commits zone files. The last write of a new version points the `file` option to that version
+ * and removes the old blocks. Blocks that do not fit into that write are written earlier, and
+ * have no effect until then. */
 #include "dns_processor/role/zones/file_sources.h"
 
 #include "core/base/hash.h"
@@ -20,15 +21,15 @@
 
 #define LOOK_AGAIN_MS 1000u
 #define BYTES_A_WRITE (512u << 10)
-/* A sentence with the name of a zone. */
+/* Buffer size for a message that contains a zone name. */
 #define DIFFERENCE_BYTES (HM_DNS_NAME_TEXT_BYTES + 160)
 
 /* The zone file of one zone in the configuration. */
 struct source {
     char *zone;
     char *path;               /* NULL: the zone has no file */
-    struct hm_conf_origin at; /* where the configuration names it; its file's name is owned */
-    bool is_unread;           /* it is read soon; nothing is looked at before */
+    struct hm_conf_origin at; /* position in the configuration; owns `at.file` */
+    bool is_unread;           /* not read yet, so it cannot be compared */
     /* The same zone before the reload: */
     bool was_known;
     bool was_broken;
@@ -36,7 +37,7 @@ struct source {
     struct hm_dns_file_option option;
     struct hm_dns_blocks blocks;
     size_t outside;   /* number of records in the file that are outside the zone */
-    size_t addresses; /* and of those that lead to an address, where a name belongs */
+    size_t addresses; /* records with an address where a name is required */
     bool broken;      /* the file could not be read at the start; the committed content is kept */
     /* Commit the content: the file has changed since it was last read, or `hivemind dns commit` was
      * called. */
@@ -48,8 +49,8 @@ struct source {
 struct hm_dns_file_sources {
     struct source *items; /* one for each zone, in the order of the configuration */
     size_t count;
-    struct hm_index by_zone; /* places in `items` */
-    hm_ms read_at;           /* of the next file; HM_NEVER: all are read */
+    struct hm_index by_zone; /* index into `items` */
+    hm_ms read_at;           /* time to read the next file, or HM_NEVER */
     uint64_t write;          /* number of the present write; 0: none */
     hm_ms look_at;
     size_t next; /* the file to look at next */
@@ -70,7 +71,7 @@ static void free_sources(struct hm_dns_file_sources *sources)
     }
 }
 
-/* ---- what the configuration says ---- */
+/* ---- reading the configuration ---- */
 
 /* Finds the source `file` of a zone; NULL: there is none. */
 static const struct hm_conf_node *find_file(const struct hm_conf_node *zone,
@@ -180,12 +181,12 @@ void hm_dns_file_sources_check(const struct hm_conf_node *section, struct hm_con
 
 /* ---- what is to be written ---- */
 
-/* A write while it is made. */
+/* A write under construction. */
 struct plan {
     const struct hm_records *records;
     struct hm_arena arena;
     struct hm_module_write write;
-    size_t bytes; /* of the blocks in it */
+    size_t bytes; /* total size of its blocks */
     bool is_full;
 };
 
@@ -194,7 +195,7 @@ static bool has_value(const struct hm_module_record *record, struct hm_bytes val
     return record && hm_bytes_equal(record->value, value);
 }
 
-/* Is this key, without its zone, that of a block of the file? */
+/* Returns true if `tail` (a record key without the zone) identifies a block of this file. */
 static bool is_block_of(const struct source *source, struct hm_bytes tail)
 {
     const struct hm_dns_blocks *blocks = &source->blocks;
@@ -207,8 +208,8 @@ static bool is_block_of(const struct source *source, struct hm_bytes tail)
     return HM_FIND(blocks->items, blocks->count, block, hm_bytes_equal(block->first, first));
 }
 
-/* The option only says which content is committed: a DNS server that was revoked may have written
- * other blocks under its name. */
+/* Returns true if the committed blocks differ from the file after a DNS server was revoked. The
+ * option only identifies the version, and that server may have written other blocks under it. */
 static bool has_forged_blocks(const struct hm_records *records, const struct source *source)
 {
     if (!source->path || source->broken ||
@@ -230,8 +231,9 @@ static bool has_forged_blocks(const struct hm_records *records, const struct sou
     return count < source->blocks.count;
 }
 
-/* Adds the blocks that are missing or differ, as many as fit into one write. True: these are all,
- * so the last one is never written without the option, which has the servers read them. */
+/* Adds missing or differing blocks, as many as fit into one write. Returns true if all were
+ * added, so that the last block is always written together with the option that activates the
+ * blocks. */
 static bool add_missing(struct plan *plan, const struct source *source)
 {
     for (size_t i = 0; i < source->blocks.count; i++) {
@@ -250,8 +252,8 @@ static bool add_missing(struct plan *plan, const struct source *source)
     return true;
 }
 
-/* Switches to the new content on condition that all of its blocks are as this node knows them, and
- * removes all other blocks. */
+/* Switches to the new version on condition that none of its blocks has changed, and removes all
+ * other blocks. */
 static void add_switch(struct plan *plan, const struct source *source, struct hm_bytes value)
 {
     struct hm_bytes option =
@@ -274,7 +276,8 @@ static void add_switch(struct plan *plan, const struct source *source, struct hm
     }
 }
 
-/* Adds the content of a file to the write, unless that has other files and no room. */
+/* Adds a file's content to the write. Sets `is_full` instead if it does not fit with earlier
+ * files. */
 static void add_source(struct plan *plan, const struct source *source, struct hm_bytes value)
 {
     struct hm_module_write before = plan->write;
@@ -293,9 +296,9 @@ static void add_source(struct plan *plan, const struct source *source, struct hm
     }
 }
 
-/* ---- agreement ---- */
+/* ---- comparing files with the committed content ---- */
 
-/* How the file is not what the cluster has, and what can be done. Returns `text`. */
+/* Describes how the file differs from the committed content, and the remedy. Returns `text`. */
 static const char *difference(const struct source *source, char text[DIFFERENCE_BYTES])
 {
     if (source->broken) {
@@ -325,8 +328,8 @@ static void tell_difference(struct hm_dns *dns, struct source *source)
     }
 }
 
-/* A file that was named before its zone was committed belongs to that, whichever of them comes to
- * be written first. */
+/* Marks a file that was configured before its zone was committed as the zone's initial content,
+ * regardless of which of the two is written first. */
 static void note_founding(const struct source *source, struct hm_dns_named *zone)
 {
     zone->founds_file = source->path && !source->broken && (zone->founds_file || zone->index == 0);
@@ -345,7 +348,7 @@ static void look_at(struct hm_dns *dns, struct source *source, struct hm_dns_nam
     source->agreed =
         hm_bytes_equal(committed, hm_buf_view(&value)) && !has_forged_blocks(plan->records, source);
     note_founding(source, zone);
-    zone->founds_file = zone->founds_file && committed.size == 0; /* some file has founded it */
+    zone->founds_file = zone->founds_file && committed.size == 0; /* no file is committed yet */
     bool may_write = !source->broken && (source->commits || zone->founds_file);
     if (source->agreed) {
         source->commits = false;
@@ -361,7 +364,7 @@ static bool are_agreed(const struct hm_dns_file_sources *sources)
     return !HM_FIND(sources->items, sources->count, source, !source->agreed);
 }
 
-/* Writes files that are due, as many as one write has room for. The next look begins there. */
+/* Commits as many pending files as fit into one write. The next call resumes after them. */
 static void write_due_files(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_file_sources *sources = dns->file_sources;
@@ -383,7 +386,7 @@ static void write_due_files(struct hm_dns *dns, hm_ms now)
     }
 }
 
-/* ---- a part of role dns ---- */
+/* ---- role hooks ---- */
 
 static struct source *find_source(const struct hm_dns_file_sources *sources, const char *zone)
 {
@@ -393,7 +396,7 @@ static struct source *find_source(const struct hm_dns_file_sources *sources, con
     return at == HM_INDEX_END ? NULL : &sources->items[at];
 }
 
-/* It is not as it was before the reload. */
+/* Returns true if the file has changed since before the reload, or was unreadable then. */
 static bool has_changed(const struct source *source)
 {
     HM_LOCAL(hm_buf, now);
@@ -428,8 +431,8 @@ static void tell_outside(struct hm_dns *dns, const struct source *source)
     }
 }
 
-/* Reads the next zone file after a reload. Large files take some 10 ms, so only one is read in a
- * turn of the node's thread. */
+/* Reads the next zone file after a reload. A large file takes tens of milliseconds, so only one
+ * file is read per event loop iteration. */
 static void read_next(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_file_sources *sources = dns->file_sources;

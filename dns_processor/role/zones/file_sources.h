@@ -9,7 +9,7 @@ struct hm_dns_file_sources;
 /* Reads the files of a valid section, and adds their errors to `errors`. */
 void hm_dns_file_sources_check(const struct hm_conf_node *section, struct hm_conf_errors *errors);
 
-/* Commits the content of the zone's file, or that the zone has no file any more. */
+/* Schedules a commit of the zone file's content, or of its removal if the zone has no file. */
 void hm_dns_file_sources_commit(struct hm_dns_file_sources *sources, const char *zone);
-/* True if the committed content is that of the file, or the file cannot be read. */
+/* Returns true if the committed content matches the file, or if the file cannot be read. */
 bool hm_dns_file_sources_agree(const struct hm_dns_file_sources *sources, const char *zone);

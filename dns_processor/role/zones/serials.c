@@ -41,8 +41,9 @@ static void write_serial(struct hm_dns *dns, const char *zone, uint32_t serial,
 
 /* --- Bases of zones --------------------------------------------------------------------------- */
 
-/* Commits a base for zones that need images for the first time, so that their serials start at Unix
- * time: by a clock that does not differ from most others, as a serial cannot be lowered again. */
+/* Commits a base for zones that need images for the first time, so that their serials start at
+ * the Unix time. A node with a skewed clock does not write, because a serial cannot be lowered
+ * again. */
 static void look_at_zones(struct hm_dns *dns, hm_ms now)
 {
     struct hm_dns_serials *serials = dns->serials;
@@ -118,7 +119,7 @@ static bool take_question(struct hm_dns *dns, const struct hm_question *question
     return true;
 }
 
-/* --- The part --------------------------------------------------------------------------------- */
+/* ---- role hooks ---- */
 
 static bool take_answer(struct hm_dns *dns, uint64_t write, const struct hm_reply *)
 {

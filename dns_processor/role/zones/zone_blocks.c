@@ -22,8 +22,8 @@ static const char *const order_words[] = {
 
 /* ---- packing ---- */
 
-/* A block while it is packed: names with their records, then the offset of each name and the number
- * of names, in two bytes each. */
+/* A block under construction. Layout: the names with their records, then the offset of each
+ * name, then the number of names. Offsets and the count are 16-bit little-endian values. */
 struct packing {
     struct hm_dns_blocks *blocks;
     struct hm_buf names;
@@ -153,7 +153,7 @@ static struct hm_bytes names_of(struct hm_bytes block, size_t *count)
     return (struct hm_bytes){block.data, sound ? block.size - 2 - 2 * *count : 0};
 }
 
-/* Compares the name at this place of a block with `name`, and reads its records. */
+/* Compares the name at index `at` of a block with `name`, and reads its records. */
 static int compare_name(struct hm_bytes names, size_t at, struct hm_bytes name,
                         struct hm_bytes *value)
 {

@@ -13,7 +13,7 @@
 #define NAMES_IN_TEXT_MAX 8u
 #define ZONE_SHOWN_BYTES  256u /* limit; a domain name is not longer */
 
-/* Makes a text from a record, which is not trusted, safe for a message. */
+/* Truncates an untrusted string from a record so that it fits into a message. */
 static struct hm_bytes shown(struct hm_bytes text)
 {
     return (struct hm_bytes){text.data, hm_min(text.size, HM_WIRE_TEXT_BYTES_MAX)};
@@ -74,7 +74,7 @@ static void tell_zones(struct hm_module_ctx *ctx, const struct hm_question *ques
     hm_module_reply(ctx, question->token, &(struct hm_reply){.body = hm_buf_view(&body)});
 }
 
-/* Adds what this node answers for a zone; nothing if it does not serve it. */
+/* Adds the serial, name count and age of a zone, if this node serves it. */
 static void add_content(struct hm_dns *dns, const char *name, json_t *zones)
 {
     const struct hm_dns_named *named = hm_dns_zones_find(&dns->zones, hm_bytes_of_text(name));
@@ -152,7 +152,7 @@ static void tell_uneven(struct hm_dns *dns, const struct hm_question *question)
     for (struct hm_bytes key; hm_dns_walk_next(&walk, &key);) {
         HM_LOCAL(hm_arena, arena);
         const char *zone = hm_dns_text(&arena, key);
-        struct names sides[2] = {0}; /* who lacks it, and who has it */
+        struct names sides[2] = {0}; /* servers without and with the zone */
         HM_EACH(nodes, count, node) {
             struct hm_bytes said = hm_dns_zone_key(&arena, zone, *node);
             bool has = hm_dns_record_find(records, HM_DNS_SCOPE_NAMED, said);

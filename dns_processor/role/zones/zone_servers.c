@@ -150,8 +150,7 @@ void hm_dns_set_nameservers(const struct hm_dns *dns, struct hm_dns_build *build
 
 /* ---- writes ---- */
 
-/* Makes the value of this node's record, in `arena`. It is empty if the address is that of the
- * node. */
+/* Encodes the value of this node's record in `arena`. An empty value means the node's address. */
 static struct hm_bytes value_of(const struct hm_dns_self *self, struct hm_arena *arena)
 {
     HM_LOCAL(hm_buf, encoded);

@@ -28,7 +28,7 @@ struct hm_dns_zone_server {
     size_t address_count;
 };
 
-/* This node, as it describes itself. */
+/* The name and addresses that this node publishes in its records. */
 struct hm_dns_self {
     const struct hm_name *name;
     struct hm_addr *addresses; /* addresses of its DNS server, sorted */
