@@ -1,4 +1,4 @@
-/* `hivemind store`: the commands. They run in the process of the command line, and ask a node. */
+/* The `hivemind store` commands. They run in the CLI process and send requests to a node. */
 #include "core/base/json_text.h"
 #include "core/base/memory.h"
 #include "core/io/clock.h"
@@ -15,15 +15,15 @@
 #include <time.h>
 
 #define WAIT_MS          6000u
-#define FOLLOW_MS        20000u /* the longest wait for a change */
+#define FOLLOW_MS        20000u /* long-poll timeout */
 #define IMPORTED_AT_ONCE 200u
-#define COLUMNS_MAX      32 /* of a query that are shown */
-#define GONE_MAX         9u /* rows at the end of an answer that are deleted during a list */
+#define COLUMNS_MAX      32 /* columns shown for a query */
+#define GONE_MAX         9u /* deleted cursor rows to skip while paginating */
 
-/* ---- asking ---- */
+/* ---- requests ---- */
 
-/* Asks the role; its answer is JSON, which becomes the output for programs, too, if `tells`. 0:
- * `*json` has the answer. */
+/* Sends a request to the store role and parses the JSON response into `*json`. If `tells` is
+ * set, the response also becomes the command's JSON output. Returns an exit code, 0 on success. */
 static int ask_store(struct hm_cli *cli, uint32_t number, const struct hm_message *message,
                      uint32_t wait_ms, bool tells, json_t **json)
 {
@@ -55,7 +55,7 @@ static void tell_json(struct hm_cli *cli, const json_t *json)
     hm_cli_json_value(cli, NULL, text.data, text.size);
 }
 
-/* The dataset, which is the first word. What is no name is refused by the node. */
+/* Returns the dataset name from the first argument. The node rejects invalid names. */
 static struct hm_name dataset_name(const struct hm_cli *cli)
 {
     struct hm_name name = {0};
@@ -141,7 +141,7 @@ static int run_status(struct hm_cli *cli)
         "DATASET",       "NODE",   "STATE",    "LATEST WRITE", "DELAY",
         "RESPONSE TIME", "ERRORS", "LOCATION", "LAST CONTACT", NULL};
     static const struct {
-        const char *key, *format; /* of a number */
+        const char *key, *format; /* `format` is NULL for text columns */
         double unit;
         bool is_time;
     } columns[] = {{"node"},
@@ -181,7 +181,7 @@ static int run_status(struct hm_cli *cli)
                 if (!columns[k].format) {
                     hm_cli_cell(cli, "%s", hm_json_text_at(replica, columns[k].key));
                 } else if (!value || (number == 0 && columns[k].is_time)) {
-                    hm_cli_cell(cli, "-"); /* a node without a replica asks the others nothing */
+                    hm_cli_cell(cli, "-"); /* a node without a replica has no measurements */
                 } else {
                     number = columns[k].is_time ? fmax(now - number, 0) : number;
                     hm_cli_cell(cli, columns[k].format, number);
@@ -216,7 +216,7 @@ static int write_changes(struct hm_cli *cli, struct hm_store_change *changes, ui
     return code;
 }
 
-/* The content of a file as a value. NULL: it cannot be read, which was printed. */
+/* Returns a file's content as a JSON value. On failure, prints an error and returns NULL. */
 static json_t *read_file(struct hm_cli *cli, const char *path)
 {
     HM_LOCAL(hm_arena, arena);
@@ -271,7 +271,7 @@ static int read_field(struct hm_cli *cli, const char *word, json_t *row)
                      "field names and text values must be UTF-8; for binary data, use NAME=@FILE");
 }
 
-/* Changes the row that the words name. `row` may be NULL. */
+/* Changes the row that the arguments specify. `row` may be NULL. */
 static int change_row(struct hm_cli *cli, enum hm_store_what what, json_t *row, uint32_t for_ms)
 {
     HM_LOCAL(hm_arena, arena);
@@ -313,7 +313,7 @@ static void print_line(const json_t *value)
     puts(hm_buf_text(&text));
 }
 
-/* Prints a field as it is: text without quotes, a file's bytes, other values as JSON. */
+/* Prints a field's raw value: text without quotes, a file as bytes, other values as JSON. */
 static void print_field(const json_t *value)
 {
     HM_LOCAL(hm_arena, arena);
@@ -353,7 +353,7 @@ static int run_get(struct hm_cli *cli)
     return code;
 }
 
-/* Prints rows as lines for `import`, or tells them in a table. */
+/* Prints rows as lines for `import`, or as a table. */
 static void tell_rows(struct hm_cli *cli, const json_t *rows, bool as_lines)
 {
     const json_t *item;
@@ -374,15 +374,16 @@ static void tell_rows(struct hm_cli *cli, const json_t *rows, bool as_lines)
     }
 }
 
-/* Asks for rows, page by page, and prints them as lines or tells them in a table: the last ones
- * when all are there, as they come from the end. `version` gets that of the first page. */
+/* Fetches rows page by page and prints them as lines or as a table. With --last, the pages
+ * arrive in reverse order and are printed at the end. `version` receives the version of the
+ * first page. */
 static int read_rows(struct hm_cli *cli, struct hm_store_read *read, bool as_lines,
                      struct hm_buf *version)
 {
     struct hm_message message = {.kind = HM_MSG_store_read};
     json_auto_t *last = json_array();
-    json_auto_t *page = NULL; /* the rows of the answer before */
-    size_t gone = 0;          /* of those that are next to the following answer */
+    json_auto_t *page = NULL; /* rows of the previous response */
+    size_t gone = 0;          /* cursor rows of `page` that were deleted */
     json_t *rows;
     size_t i;
     bool more = true;
@@ -396,7 +397,7 @@ static int read_rows(struct hm_cli *cli, struct hm_store_read *read, bool as_lin
         message.store_read = *read;
         code = ask_store(cli, HM_STORE_ASK_READ, &message, read->wait_ms + WAIT_MS, false, &json);
         if (code == hm_status_exit_code(HM_NOT_FOUND) && ++gone < hm_min(count, GONE_MAX)) {
-            continue; /* the row was deleted meanwhile, which the answer has told */
+            continue; /* the cursor row was deleted; try its neighbor */
         }
         if (code != 0) {
             break;
@@ -466,7 +467,7 @@ static int run_query(struct hm_cli *cli)
 {
     struct hm_message message =
         HM_MSG(store_read, .dataset = dataset_name(cli), .sql = word_bytes(cli, 1));
-    static json_t *json; /* has the headings of the table, which is printed at the end */
+    static json_t *json; /* owns the headings until the table is printed */
     const char *headings[COLUMNS_MAX + 1] = {NULL};
     json_t *item;
     json_t *value;
@@ -481,7 +482,7 @@ static int run_query(struct hm_cli *cli)
             headings[i] = json_string_value(item);
         }
     }
-    headings[0] = headings[0] ? headings[0] : "?"; /* a forged answer has none */
+    headings[0] = headings[0] ? headings[0] : "?"; /* a forged response may have no columns */
     hm_cli_table(cli, headings);
     json_array_foreach(json_object_get(json, "rows"), i, item) {
         json_array_foreach(item, j, value) {
@@ -502,7 +503,7 @@ static int run_import(struct hm_cli *cli)
     HM_LOCAL(hm_arena, arena);
     uint32_t count = 0;
     unsigned long line = 0;
-    unsigned long first = 0; /* of those that are written together */
+    unsigned long first = 0; /* first line of the current batch */
     unsigned long rows = 0;
     size_t bytes = 0;
     size_t capacity = 0;
@@ -518,7 +519,7 @@ static int run_import(struct hm_cli *cli)
             if (hm_store_json_change(json, &arena, &changes[count])) {
                 const json_t *until = json_object_get(json_object_get(json, "row"), "until");
                 if (hm_until_ms(until) <
-                    (int64_t)hm_wall_ms() + WAIT_MS) { /* or during the write */
+                    (int64_t)hm_wall_ms() + WAIT_MS) { /* or expires during the write */
                     (void)hm_cli_failed(cli, HM_OK, "skipped line %lu: row %.*s has expired", line,
                                         HM_TEXT(changes[count].key));
                     continue;
@@ -553,7 +554,7 @@ static int run_import(struct hm_cli *cli)
     return code;
 }
 
-/* ---- the table ---- */
+/* ---- command table ---- */
 
 static const struct hm_cli_option create_options[] = {
     {"replicas", 'r', "N", "Number of nodes that store the dataset (default: 3)"}, {0}};

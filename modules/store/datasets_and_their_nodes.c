@@ -1,4 +1,4 @@
-/* Which datasets there are, and which nodes have replicas: records, which the cluster commits. */
+/* Manages datasets and the placement of their replicas. Each dataset has a committed record. */
 #include "core/base/hash.h"
 #include "core/base/hold.h"
 #include "core/base/location.h"
@@ -16,13 +16,13 @@
 
 #define COPIES      3u
 #define WRITE_MS    5000u
-#define LATE_MS     50u               /* until a command is tried again that knew an old record */
-#define STAND_IN_MS 600000u           /* a replica that is away for so long is replaced */
-#define GIVEN_UP_MS (7 * 86400000ull) /* and leaves the list after this time */
+#define LATE_MS     50u               /* retry delay after a write conflict */
+#define STAND_IN_MS 600000u           /* offline time until a replica is replaced */
+#define GIVEN_UP_MS (7 * 86400000ull) /* offline time until it is removed */
 
 #define DROPPED_MAX 16u
-#define DELAY_MS    3000u  /* replicas hear of each other within this time */
-#define SETTLE_MS   60000u /* who has left a dataset may be about to leave the cluster */
+#define DELAY_MS    3000u  /* expected replication delay */
+#define SETTLE_MS   60000u /* a node that left a dataset may be leaving the cluster */
 
 bool hm_store_has_given_up(const struct hm_module_ctx *ctx, const struct hm_id *node)
 {
@@ -39,7 +39,7 @@ size_t hm_store_place_of(const struct hm_dataset *dataset, const struct hm_id *n
     return place;
 }
 
-/* ---- following the records ---- */
+/* ---- applying dataset records ---- */
 
 static struct hm_store_dataset *find_dataset(const struct hm_store *store,
                                              const struct hm_name *name)
@@ -62,9 +62,10 @@ static void close_replica(struct hm_store_files *files)
     }
 }
 
-/* Opens the file. A damaged one is put aside, with SQLite's log of its last changes, and another
- * replica is copied. If there is none the dataset is closed as long as that file is there: an empty
- * one would seem to be right. */
+/* Opens the replica's file. A corrupt file is quarantined together with its write-ahead log, and
+ * the replica is resynchronized from another replica. If there is no other replica, the dataset
+ * stays unavailable while the quarantined file exists, because an empty dataset would look
+ * valid. */
 static enum hm_status open_replica(struct hm_store_job *job, bool is_damaged)
 {
     static const char *const suffixes[] = {"", "-wal"};
@@ -166,7 +167,7 @@ static void print_path(const struct hm_store *store, const struct hm_name *name,
                   (unsigned long long)id);
 }
 
-/* In the writer's thread, which has closed the file if it was open. */
+/* Removes a dataset's files. Runs in the writer thread, after the files were closed. */
 static void run_remove(struct hm_store_job *job)
 {
     static const char *const suffixes[] = {"", "-wal", "-shm"};
@@ -179,7 +180,8 @@ static void run_remove(struct hm_store_job *job)
     }
 }
 
-/* At once return_to_dataset does not find the file any more. */
+/* Removes a dataset's files. The main file is unlinked immediately, so that return_to_dataset
+ * cannot find it. */
 static void remove_files(struct hm_store *store, const struct hm_store_dataset *dataset,
                          uint64_t id)
 {
@@ -216,7 +218,7 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     }
     dataset->own = hm_store_place_of(&dataset->record.dataset, &id);
     bool has_replica = dataset->own < dataset->record.dataset.replicas_count;
-    /* After a bootstrap the record may be that of a backup, which is older than this replica. */
+    /* After an initial sync, the record may come from a backup that is older than this replica. */
     dataset->is_elsewhere &= has_replica || (dataset->files && !is_anew);
     if (!has_replica || dataset->record.dataset.id != id_before) {
         hm_store_close(ctx, dataset);
@@ -227,7 +229,7 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     HM_EACH(dataset->record.dataset.dropped, dataset->record.dataset.dropped_count, dropped) {
         remove_files(store, dataset, dropped->id);
         print_path(store, &dataset->name, dropped->id, &path);
-        hm_buf_append_text(&path, "." HM_STORE_BEFORE); /* it outlasts the replica until now */
+        hm_buf_append_text(&path, "." HM_STORE_BEFORE); /* kept until the dataset is dropped */
         (void)!unlink(hm_buf_text(&path));
     }
     if (has_replica && store->directory) {
@@ -246,7 +248,7 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
         job->list = record->index;
         hm_buf_append(&job->body, record->value.data, record->value.size);
         hm_store_add_job(ctx, job);
-        dataset->is_healing = true; /* it asks one after the other at once */
+        dataset->is_healing = true; /* pull from the peers without delay */
         hm_store_exchange(ctx, dataset);
     }
 }
@@ -284,7 +286,7 @@ static bool locate(const struct hm_module_ctx *ctx, const struct hm_name *node,
            hm_location_of_tags(host.tags, host.tag_count, out);
 }
 
-/* How far a node is from the nearest replica; without locations 0. */
+/* Returns the distance from a node to the nearest replica, or 0 if the node has no location. */
 static double distance_km(const struct hm_module_ctx *ctx, const struct hm_name *node,
                           const struct hm_dataset *dataset)
 {
@@ -303,9 +305,9 @@ static double distance_km(const struct hm_module_ctx *ctx, const struct hm_name 
     return nearest;
 }
 
-/* The member with this role and without a replica that is farthest from all replicas; of equals the
- * one whose id comes next after the dataset's, so that not all get the same. With a name: that
- * one. NULL: there is none. */
+/* Chooses the store member without a replica that is farthest from all replicas. Ties are broken
+ * by a hash of the dataset and node ids, to spread datasets. If `name` is not empty, only that
+ * node is considered. Returns NULL if no node qualifies. */
 static const struct hm_module_member *choose_node(const struct hm_module_ctx *ctx,
                                                   const struct hm_dataset *dataset,
                                                   const struct hm_name *name)
@@ -331,7 +333,7 @@ static const struct hm_module_member *choose_node(const struct hm_module_ctx *ct
 
 /* ---- changing a record ---- */
 
-/* A record with room for changes. */
+/* An editable copy of a dataset record. */
 struct draft {
     struct hm_dataset dataset;
     struct hm_dataset_replica replicas[HM_STORE_REPLICAS_MAX + 1];
@@ -378,7 +380,7 @@ static void remove_replica(struct draft *draft, size_t place)
     HM_TAKE_OUT(draft->dataset.replicas, draft->dataset.replicas_count, place, 1);
 }
 
-/* Is the machine of a replica a member that has role store still? */
+/* Returns true if the replica's node is still a member with the store role. */
 static bool is_there(const struct hm_module_ctx *ctx, const struct hm_dataset_replica *replica)
 {
     const struct hm_module_member *member = hm_module_find_member(ctx, &replica->node);
@@ -390,8 +392,8 @@ static bool is_any_there(const struct hm_module_ctx *ctx, const struct hm_datase
     return HM_FIND(dataset->replicas, dataset->replicas_count, replica, is_there(ctx, replica));
 }
 
-/* The files of a dataset whose machines are all away, or without role store, stay there: they may
- * come back after all. */
+/* Marks a dataset as dropped. If none of its nodes is currently a store member, the caller keeps
+ * the files, because those nodes may still return. */
 static void drop_dataset(struct draft *draft, bool removes_files)
 {
     if (removes_files) {
@@ -404,7 +406,7 @@ static void drop_dataset(struct draft *draft, bool removes_files)
     draft->dataset.id = 0;
 }
 
-/* Writes the record, if nobody has changed it meanwhile. Returns the number of the write. */
+/* Writes the record on condition that it is unchanged. Returns the write's number. */
 static uint64_t write_draft(struct hm_module_ctx *ctx, const struct hm_name *name, uint64_t index,
                             const struct draft *draft)
 {
@@ -440,7 +442,7 @@ struct hm_store_dataset *hm_store_look_up(const struct hm_store *store, const st
     return NULL;
 }
 
-/* Changes the draft as a command asks. HM_OK: write it. */
+/* Applies a command to the draft. On HM_OK, the caller writes the draft. */
 static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft *draft,
                                    const struct hm_store_manage *asked, struct hm_buf *why)
 {
@@ -470,7 +472,7 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
         while (dataset->replicas_count < dataset->copies &&
                add_replica(ctx, draft, &(struct hm_name){0}, 0)) {
         }
-        if (!dataset->replicas_count) { /* this node has just got the role */
+        if (!dataset->replicas_count) { /* this node only just got the role */
             hm_buf_append_text(why, "no member has the store role yet: try again in a few seconds");
             return HM_NOT_READY;
         }
@@ -499,21 +501,22 @@ static enum hm_status change_draft(const struct hm_module_ctx *ctx, struct draft
         }
         if (!asked->copies && hm_module_find_member(ctx, &draft->replicas[place].node)) {
             dataset->copies = (uint8_t)(dataset->replicas_count - 1);
-        } /* else another node stands in */
+        } /* otherwise another node replaces it */
         remove_replica(draft, place);
         return HM_OK;
     }
 }
 
-/* Has this node's replica all that another one has? Not if that is refused for its clock. */
+/* Returns true if this replica recently had all changes of replica `place`. That is never the
+ * case if the other replica is rejected for clock skew. */
 static bool has_all_of(const struct hm_store_dataset *dataset, size_t place)
 {
     uint64_t late_ms = (uint64_t)DELAY_MS * dataset->record.dataset.replicas_count;
     return dataset->peers[place].whole_ms + late_ms > (uint64_t)hm_wall_ms();
 }
 
-/* Does this node's replica stay, with all that the one has which is to go? Others may still copy
- * one. */
+/* Returns true if the replica on `node` can be removed safely: this node's replica remains, and
+ * has all of its changes unless it is offline. Other replicas may still be resynchronizing. */
 static bool may_remove(const struct hm_store_dataset *dataset, const struct hm_name *node)
 {
     size_t i = 0;
@@ -535,8 +538,8 @@ static void tell_replicas(const struct hm_name *name, const struct hm_dataset *d
     hm_buf_append_text(out, "]}");
 }
 
-/* If another write to the record came first, the command is made to the newer record, which comes
- * here soon; for some seconds, as this node may be unable to read it. */
+/* Finishes a command. After a write conflict, retries on the newer record, but only for a few
+ * seconds, because this node may be unable to read that record. */
 static void end_manage(struct hm_module_ctx *ctx, struct hm_store_job *job,
                        const struct hm_reply *answer)
 {
@@ -581,7 +584,7 @@ void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job)
         return;
     }
     tell_replicas(&asked->dataset, &draft.dataset, &job->answer);
-    /* A dataset whose file cannot be opened has no index, and may be dropped all the same. */
+    /* A dataset whose file cannot be opened has no index, but can still be dropped. */
     const struct hm_module_record *record =
         hm_role_record(ctx, HM_STORE_SCOPE, hm_name_bytes(&asked->dataset));
     uint64_t index = dataset ? dataset->index : 0;
@@ -598,8 +601,9 @@ void hm_store_on_manage(struct hm_module_ctx *ctx, const struct hm_question *que
         const struct hm_store *store = hm_module_state(ctx);
         struct hm_store_job *job = hm_store_job_of(question);
         job->until = hm_module_now(ctx) + WRITE_MS;
-        /* Without a body this node is about to leave the cluster: its next replica that is not the
-         * only one goes. Of two nodes that leave at once the record lets one do so. */
+        /* An empty body means that this node is about to leave the cluster: remove its next
+         * replica that is not the only one. If two nodes leave concurrently, the conditional
+         * write lets only one of them succeed. */
         for (const struct hm_store_dataset *one = store->datasets; one && !job->body.size;
              one = one->next) {
             const struct hm_dataset *record = &one->record.dataset;
@@ -625,7 +629,7 @@ void hm_store_manage_again(struct hm_module_ctx *ctx)
     }
 }
 
-/* ---- replicas that are gone ---- */
+/* ---- replacing lost replicas ---- */
 
 bool hm_store_is_only_here(const struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset)
 {
@@ -637,8 +641,7 @@ bool hm_store_is_only_here(const struct hm_module_ctx *ctx, const struct hm_stor
     return only;
 }
 
-/* The latest times that are known of a replica, by any other: of its last sign of life, and of its
- * last write. */
+/* Returns the latest known times of a replica: its last activity and its last write. */
 static struct hm_store_known latest_of(const struct hm_store_dataset *dataset, size_t place)
 {
     struct hm_store_known latest = {0};
@@ -651,16 +654,18 @@ static struct hm_store_known latest_of(const struct hm_store_dataset *dataset, s
     return latest;
 }
 
-/* Before a replica was heard of, this node's own start counts. */
+/* Returns the Unix time of the last contact with a replica, or at least the time at which this
+ * node opened the dataset. */
 static uint64_t heard_ms(const struct hm_store_dataset *dataset, size_t place)
 {
     uint64_t heard = hm_max(dataset->opened_ms, dataset->peers[place].whole_ms);
     return hm_max(heard, HM_STORE_MS(latest_of(dataset, place).known));
 }
 
-/* A machine that has the file still takes its place again, if it joined anew under another id, as
- * after `control rejoin`, and a new one if it was away until it was removed: its file may have the
- * only copy of some rows. A new replica begins by copying another one, so one has to be there. */
+/* Re-adds this node to a dataset whose file it still has, because the file may hold the only
+ * copy of some rows. A node that rejoined under a new id (`control rejoin`) reclaims its old
+ * entry. A node that was removed while offline becomes a new replica, which requires another
+ * live replica to copy from. */
 static void return_to_dataset(struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset)
 {
     const struct hm_store *store = hm_module_state(ctx);
@@ -701,7 +706,8 @@ void hm_store_mend(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)
     size_t stand_in = count;
     uint32_t there = 0;
     struct draft draft;
-    /* No command deletes a record, so this one was made after a backup that was restored. */
+    /* No command deletes a record, so this dataset was created after the backup that was
+     * restored. */
     if (hm_module_has_state(ctx) &&
         !hm_role_record(ctx, HM_STORE_SCOPE, hm_name_bytes(&dataset->name))) {
         begin_draft(&draft, dataset);
@@ -711,7 +717,7 @@ void hm_store_mend(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)
     if (dataset->own == count && count && store->directory) {
         return_to_dataset(ctx, dataset);
     }
-    if (!dataset->is_ready || dataset->is_refused) { /* or this clock is wrong */
+    if (!dataset->is_ready || dataset->is_refused) { /* a rejected replica's clock is unreliable */
         return;
     }
     for (size_t i = 0; i < count; i++) {
@@ -719,7 +725,7 @@ void hm_store_mend(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset)
         heard = hm_max(heard, dataset->record.dataset.replicas[i].added * UINT64_C(1000));
         uint64_t away_ms = i == dataset->own ? 0 : now - hm_min(now, heard);
         if (away_ms < STAND_IN_MS && i < dataset->own) {
-            return; /* that one looks after it */
+            return; /* the first live replica is responsible */
         }
         there += away_ms < STAND_IN_MS;
         gone = away_ms >= STAND_IN_MS ? i : gone;
@@ -798,8 +804,8 @@ static void tell_replica(const struct hm_module_ctx *ctx, const struct hm_store_
     hm_buf_append_text(out, "}");
 }
 
-/* Does this node's replica know of no write at all? The replicas' latest writes do not tell that:
- * they lack writers that have ended, as by a restart, and those of former replicas. */
+/* Returns true if this replica has no record of any write. The replicas' latest write times do
+ * not show that, because they omit retired writers (after a restart) and former replicas. */
 static bool is_unwritten(const struct hm_store_dataset *dataset)
 {
     const struct hm_store_vector *has = &dataset->has;

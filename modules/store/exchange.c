@@ -1,30 +1,31 @@
-/* Between replicas: changes are pushed to the others with their commit, and once a second each
- * replica asks another one for what it has missed. */
+/* Replication. Changes are pushed to the other replicas while they are committed locally. Once a
+ * second, each replica also pulls missed changes from another replica (anti-entropy). */
 #include "core/io/clock.h"
 #include "modules/store/merge_rows.h"
 #include "modules/store/store.h"
 
 #include <sys/statvfs.h>
 
-#define PUSH_MS 1000u /* after that a write is answered with the copies that there are */
+#define PUSH_MS 1000u /* then a write is acknowledged with fewer acks */
 #define PULL_MS 3000u
-#define AWAY_MS 1000u /* the same for a replica that did not answer the last time */
-/* Of the disk, for deletions, which take room before they give any, and for changes of others. */
+#define AWAY_MS 1000u /* pull timeout for an unresponsive replica */
+/* Disk space reserved for replicated changes, and for deletions, which temporarily need space. */
 #define SPARE_BYTES (16u << 20)
-/* Of the disk, which the store never takes: the log of the control plane is there, too. */
+/* Disk space that the store never uses, because the Raft log is on the same disk. */
 #define LEFT_BYTES (4u << 20)
-/* Pages of a row, in the table and three indexes, each written to SQLite's log, then the file. */
+/* Disk space per row: a page in the table and in three indexes, each written to the WAL and the
+ * file. */
 #define ROW_ROOM_BYTES (2u * 4u * 4096u)
-#define ALONE_MS       2000u /* a replica that starts waits for others so long before it answers */
-/* The same for one that could not save changes, which may be those of others. It tries that again
- * with each answer of another one. */
+#define ALONE_MS       2000u /* wait for peers at startup before serving */
+/* How long a replica stops serving after it failed to save changes, which may have come from
+ * peers. It retries with every pull. */
 #define BEHIND_MS 10000u
-/* One that starts, and lacks more than fits into an answer, lets others answer for so long. */
+/* How long a starting replica forwards requests while it is more than one page behind. */
 #define CATCH_UP_MS 60000u
 
 /* ---- in the writer's thread ---- */
 
-/* What of the disk the store may take. */
+/* Returns the disk space available to the store, in bytes. */
 static uint64_t find_room(const struct hm_store_files *files)
 {
     struct statvfs disk;
@@ -32,8 +33,8 @@ static uint64_t find_room(const struct hm_store_files *files)
     return free - hm_min(free, LEFT_BYTES);
 }
 
-/* Is there room for a write of a client? Pages of SQLite's file that deletions have freed count: it
- * uses them first. */
+/* Returns true if there is space for a client write. Free pages in the SQLite file are included,
+ * because SQLite reuses them first. */
 static bool has_spare(struct hm_store_files *files, uint64_t room, uint64_t needed)
 {
     needed += SPARE_BYTES - LEFT_BYTES;
@@ -95,7 +96,7 @@ static void run_ask(struct hm_store_job *job)
     }
 }
 
-/* Takes the answer to run_ask, or notes that there was none. */
+/* Applies the response to a pull, or records that there was none. */
 static void run_take(struct hm_store_job *job)
 {
     struct hm_store_replica *replica = &job->files->replica;
@@ -115,8 +116,7 @@ static void run_take(struct hm_store_job *job)
         job->asks_again =
             hm_store_replica_take(replica, job->list, now_ms, &job->message.store_pulled);
         if (!job->asks_again && !hm_vector_covers(&replica->has, &job->message.store_pulled.has)) {
-            job->status =
-                HM_STALE; /* it was refused, or there are newer changes: not all is here */
+            job->status = HM_STALE; /* rejected, or newer changes exist: not in sync */
         }
     }
 }
@@ -140,7 +140,7 @@ static void end_tick(struct hm_module_ctx *ctx, struct hm_store_job *job)
 static void send_push(struct hm_module_ctx *ctx, struct hm_store_job *job);
 static void see_commit(struct hm_module_ctx *ctx, struct hm_store_job *job);
 
-/* Sends what clients have written to the others, and makes it durable at the same time. */
+/* Pushes this batch's client writes to the other replicas, and commits them locally in parallel. */
 static void finish_files(struct hm_worker *worker, struct hm_store_job *first,
                          struct hm_store_files *files)
 {
@@ -155,7 +155,8 @@ static void finish_files(struct hm_worker *worker, struct hm_store_job *first,
     for (struct hm_store_job *job = first; job; job = job->next) {
         if (job->files == files && job->status == HM_OK) {
             job->time = time;
-            /* Others may have it: one of them makes the write again, and says so. */
+            /* Peers may have received the push. Forward the write, so that a peer repeats it and
+             * replies. */
             job->status = status == HM_OK || !files->replica.other_count ? status : HM_NOT_READY;
         }
     }
@@ -189,13 +190,13 @@ void hm_store_finish(struct hm_worker *worker, struct hm_store_job *jobs)
     }
     for (struct hm_store_job *job = jobs; job; job = job->next) {
         if (job->files) {
-            *job->files->room = 0; /* as the disk is from now on */
+            *job->files->room = 0; /* measure the disk again for the next batch */
             job->files->is_finished = job->files->is_undone = false;
         }
     }
 }
 
-/* ---- writes, until enough replicas have them ---- */
+/* ---- waiting for write acknowledgments ---- */
 
 static void tell_saved(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t copies)
 {
@@ -279,9 +280,10 @@ static void send_push(struct hm_module_ctx *ctx, struct hm_store_job *push)
     hm_store_job_free(push);
 }
 
-/* ---- what others ask ---- */
+/* ---- requests from other replicas ---- */
 
-/* The dataset of a message, whose id is its first field, if this node has a replica. */
+/* Returns the dataset whose id is the first field of the message, or NULL if this node has no
+ * replica of it. */
 static struct hm_store_dataset *dataset_of(const struct hm_store *store, struct hm_bytes body)
 {
     struct hm_reader in = hm_reader_of(body);
@@ -304,8 +306,8 @@ static void take_question(struct hm_module_ctx *ctx, const struct hm_question *q
         hm_module_reply(ctx, question->token, &(struct hm_reply){.status = HM_NOT_FOUND});
         return;
     }
-    /* The rows are for replicas alone. One that was added just now may know the record before this
-     * node does, and asks again. */
+    /* Only replicas may receive rows. A new replica may see the record before this node, and
+     * retries. */
     size_t peer = hm_store_place_of(&dataset->record.dataset, &question->from);
     if (peer == dataset->record.dataset.replicas_count ||
         hm_store_has_given_up(ctx, &question->from)) {
@@ -327,7 +329,7 @@ static void take_question(struct hm_module_ctx *ctx, const struct hm_question *q
     hm_store_add_job(ctx, job);
 }
 
-/* A push behind a gap waits until this replica has asked for what it lacks. */
+/* Finishes a push. A push that arrives after a gap waits until the missing changes are pulled. */
 static void end_push(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     if (!ctx || job->status != HM_CONFLICT || hm_module_now(ctx) >= job->until) {
@@ -349,12 +351,12 @@ void hm_store_on_pull(struct hm_module_ctx *ctx, const struct hm_question *quest
     take_question(ctx, question, run_pull, hm_store_end);
 }
 
-/* ---- asking others ---- */
+/* ---- pulling from other replicas ---- */
 
 static void end_pull(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     struct hm_store_dataset *dataset = job->dataset;
-    job->asks_again &= job->status == HM_OK; /* else the commit has failed, and may fail again */
+    job->asks_again &= job->status == HM_OK; /* do not loop on a failing commit */
     if (ctx) {
         dataset->is_asking = false;
         dataset->is_refused = job->was_refused;
@@ -368,7 +370,8 @@ static void end_pull(struct hm_module_ctx *ctx, struct hm_store_job *job)
             }
             hm_store_pull(ctx, dataset, job->peer);
         } else if (dataset->is_healing || job->status == HM_TIMEOUT) {
-            dataset->is_healing = job->status == HM_TIMEOUT; /* who is away is asked all the time */
+            dataset->is_healing =
+                job->status == HM_TIMEOUT; /* keep polling while a peer is offline */
             hm_store_exchange(ctx, dataset);
         }
         while (!job->asks_again && dataset->missed) {
@@ -445,7 +448,7 @@ static void see_commit(struct hm_module_ctx *ctx, struct hm_store_job *job)
         }
         is_alone &= hm_module_now(ctx) >= dataset->behind_until || is_only;
         if (job->status == HM_DAMAGED) {
-            dataset->index = 0; /* its record is followed again, and the file is made anew */
+            dataset->index = 0; /* reapply the record, which recreates the file */
         }
         dataset->status = job->status;
         dataset->differs = job->differs;

@@ -1,14 +1,14 @@
-/* The limits of datasets. How much of a disk they may take: datasets_and_their_nodes.c. */
+/* Limits for datasets. The disk space limits are in exchange.c. */
 #pragma once
 
-/* A row, as a client may write it. It has to fit an answer of a replica (replica.c) and a request's
- * body (modules/http/server.c). */
+/* Limits for a row that a client writes. A row must fit into a replication response (replica.c)
+ * and into an HTTP request body (modules/http/server.c). */
 #define HM_ROW_KEY_BYTES_MAX  1024u
 #define HM_ROW_BYTES_MAX      (512u << 10)
 #define HM_ROW_FIELDS_MAX     1024u
-#define HM_ROW_NAME_BYTES_MAX 255u         /* of a field */
-#define HM_ROW_LEVELS_MAX     32u          /* of objects and arrays */
-#define HM_ROW_FILE_BYTES_MAX (380u << 10) /* as base64 it fits HM_ROW_BYTES_MAX */
+#define HM_ROW_NAME_BYTES_MAX 255u         /* field name */
+#define HM_ROW_LEVELS_MAX     32u          /* nested objects and arrays */
+#define HM_ROW_FILE_BYTES_MAX (380u << 10) /* fits HM_ROW_BYTES_MAX in base64 */
 
-#define HM_STORE_REPLICAS_MAX 64u         /* of a dataset */
-#define HM_STORE_QUERY_BYTES  (64u << 20) /* memory of a client's SELECT */
+#define HM_STORE_REPLICAS_MAX 64u         /* per dataset */
+#define HM_STORE_QUERY_BYTES  (64u << 20) /* memory for a client's SELECT */

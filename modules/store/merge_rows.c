@@ -9,7 +9,7 @@ static bool is_newer(const struct hm_store_cell *a, const struct hm_store_cell *
                                 : a->writer > b->writer;
 }
 
-/* The cell that says whether there is a row; it comes first. */
+/* Returns the head cell, or NULL. It comes first, and records whether the row exists. */
 static const struct hm_store_cell *head_of(const struct hm_store_row *row)
 {
     return row->cells_count && row->cells[0].name.size == 0 ? &row->cells[0] : NULL;
@@ -20,7 +20,8 @@ static bool is_shown(const struct hm_store_cell *head, const struct hm_store_cel
     return head && head->value.size && cell != head && cell->value.size && cell->row == head->row;
 }
 
-/* Does nobody need a cell any more? */
+/* Returns true if a cell can be discarded: it belongs to an earlier incarnation of the row, or
+ * is a purged tombstone. */
 static bool is_void(const struct hm_store_cell *head, const struct hm_store_cell *cell,
                     uint64_t forgotten)
 {

@@ -1,5 +1,5 @@
-/* A row: its cells, each with a version, as message store_row has them. Rows are merged cell by
- * cell, and the result does not depend on the order in which changes arrive. */
+/* Merging of rows. A row is a list of versioned cells (message store_row). Rows are merged cell
+ * by cell, last writer wins, so the result does not depend on the order in which changes arrive. */
 #pragma once
 
 #include "modules/store/limits.h"
@@ -7,34 +7,39 @@
 
 #include <jansson.h>
 
-/* Adds changes to a row, whose lists live in `arena`. Deletions up to `forgotten` are not known any
- * more: what belongs to an earlier row than that is dropped. False: nothing has changed. */
+/* Merges `changes` into `row`, allocating the cell list in `arena`. Tombstones up to the
+ * timestamp `forgotten` have been purged, so cells of rows older than that are dropped. Returns
+ * false if nothing changed. */
 bool hm_row_merge(struct hm_store_row *row, const struct hm_store_row *changes, uint64_t forgotten,
                   struct hm_arena *arena);
-/* The cells that a replica or a reader lacks which has this; the list lives in `arena`. */
+/* Returns the cells of `row` that are not covered by the version vector `has`, allocated in
+ * `arena`. */
 struct hm_store_row hm_row_lacked(const struct hm_store_row *row, const struct hm_store_vector *has,
                                   struct hm_arena *arena);
-/* Is it there, for readers? It may have ended since. */
+/* Returns true if the row exists and is not deleted. It may have expired. */
 bool hm_row_is_there(const struct hm_store_row *row);
-/* The value of a field, whose name is a JSON string. NULL: there is none. */
+/* Returns a new reference to the value of a field, or NULL. `name` must be encoded as a JSON
+ * string. */
 json_t *hm_row_value(const struct hm_store_row *row, struct hm_bytes name);
-/* When a row with this field `until` ends, as Unix milliseconds. INT64_MAX: never. */
+/* Converts the value of an `until` field to Unix milliseconds. INT64_MAX means no expiry. */
 int64_t hm_until_ms(const json_t *value);
-/* When it ends by its field `until`, as Unix milliseconds. 0: it is not there; INT64_MAX: never. */
+/* Returns the row's expiry time in Unix milliseconds: 0 if the row does not exist, INT64_MAX if
+ * it never expires. */
 int64_t hm_row_ends_ms(const struct hm_store_row *row);
-/* Time of its latest change. */
+/* Returns the timestamp of the row's latest change. */
 uint64_t hm_row_time(const struct hm_store_row *row);
-/* Exclusive or of a hash of each field and its version; 0: the row is not there. */
+/* Returns the row's checksum: the XOR of hashes of each field's name and version. Returns 0 if
+ * the row does not exist. */
 uint64_t hm_row_sum(const struct hm_store_row *row, struct hm_bytes key);
 /* Appends the fields as a JSON object. */
 void hm_row_print(const struct hm_store_row *row, struct hm_buf *out);
 /* Appends a text as a JSON string. */
 void hm_row_quote(struct hm_bytes text, struct hm_buf *out);
 
-/* Makes the changes that a client asks for. `row` is the row as it is, and the result has no
- * version yet: `time` of all cells is 0. HM_BAD_ARGUMENT, with the reason: the JSON is wrong. */
+/* Parses a client's change into cells, allocated in `arena`. The cells have no version yet:
+ * their `time` is 0. Returns HM_BAD_ARGUMENT, with the reason in `why`, if the JSON is invalid. */
 HM_MUST_USE enum hm_status hm_row_read_change(const struct hm_store_change *change, int64_t now_ms,
                                               struct hm_arena *arena, struct hm_store_row *out,
                                               struct hm_buf *why);
-/* Is each value of changes from another replica JSON, and each name? */
+/* Returns true if changes from another replica have valid JSON names and values, sorted by name. */
 bool hm_row_is_valid(const struct hm_store_row *changes);

@@ -7,8 +7,8 @@
 #include <math.h>
 
 #define TEXT_MAX HM_STORE_SORTED_BYTES
-#define MORE     5 /* digits that are added where no place is left: 33 million places */
-#define RANDOM   4 /* digits at the end */
+#define MORE     5 /* digits added when no position is left: 33 million positions */
+#define RANDOM   4 /* random digits at the end */
 
 static const char digits[] = "0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
@@ -34,9 +34,9 @@ static bool read_digits(struct hm_bytes text, uint8_t *number)
     return text.size <= TEXT_MAX;
 }
 
-/* All are fractions, and the new one is about as short as it can be. It is near the longer one of
- * the two, which was made later: so a list grows at one place without longer texts, whether rows go
- * before or behind the last one. */
+/* Positions are base-32 fractions, and the new position is nearly as short as possible. It is
+ * placed close to the longer neighbor, which was created later. Repeated insertions at one point
+ * therefore do not lengthen the positions, whether they go before or after the previous row. */
 bool hm_place_between(struct hm_bytes before, struct hm_bytes next, struct hm_buf *out)
 {
     static const int steps[] = {1024, 256, 64, 16, 4, 1};
@@ -67,7 +67,8 @@ bool hm_place_between(struct hm_bytes before, struct hm_bytes next, struct hm_bu
     return false;
 }
 
-/* Lists that release 0.5 began have numbers. They stay before all texts. */
+/* Computes a numeric position, for lists created by release 0.5. Numbers sort before all
+ * strings. */
 static json_t *number_between(sqlite3_stmt *statement)
 {
     double before = sqlite3_column_double(statement, 0);
@@ -90,8 +91,8 @@ static json_t *text_between(sqlite3_stmt *statement)
     return is_found ? json_stringn((const char *)text.data, text.size) : NULL;
 }
 
-/* Finds the place. NULL: there is none, as between rows to which clients gave the same one, or the
- * search has taken too long. */
+/* Computes the new position. Returns NULL if none is available, for example between rows with
+ * equal positions, or if the search timed out. */
 static json_t *find_place(struct hm_store_file *file, const struct hm_store_change *change,
                           struct hm_bytes list, int64_t now_ms)
 {

@@ -16,13 +16,14 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#define START_MS     1000u        /* for the start of the process on a busy machine */
-#define MEMORY_BYTES (160u << 20) /* with the answer, which is made beside SQLite's heap */
-#define SAID_BYTES   (2u << 20)   /* an answer has about 900 KiB */
+#define START_MS     1000u        /* process startup on a busy machine */
+#define MEMORY_BYTES (160u << 20) /* SQLite's heap plus the result */
+#define SAID_BYTES   (2u << 20)   /* a result has at most about 900 KiB */
 
 /* ---- in the node ---- */
 
-/* Sends the SQL, and reads what the process says until its end. False: that takes too long. */
+/* Sends the SQL and reads the process's output until EOF. Returns false on timeout or excess
+ * output. */
 static bool talk(int end, struct hm_bytes sql, struct hm_buf *said)
 {
     hm_ms until = hm_now_ms() + HM_STORE_SLOW_MS + START_MS;
@@ -81,15 +82,16 @@ enum hm_status hm_store_run_query(const char *path, struct hm_bytes sql, struct 
     } else if (WIFSIGNALED(how) || said.size < sizeof prefix) {
         hm_buf_printf(why, "the query exceeded the memory limit of %u MiB",
                       HM_STORE_QUERY_BYTES >> 20);
-    } else { /* without the end of the line */
+    } else { /* strip the prefix and the newline */
         hm_buf_append(why, said.data + sizeof prefix - 1, said.size - sizeof prefix);
     }
     return HM_BAD_ARGUMENT;
 }
 
-/* ---- in the process ---- */
+/* ---- in the child process ---- */
 
-/* The memory is limited beyond what the program has already, which is much with sanitizers. */
+/* Sets resource limits. The memory limit is relative to the current size, which is large with
+ * sanitizers. */
 static void limit_process(void)
 {
     unsigned long pages = 0;

@@ -1,5 +1,5 @@
-/* Runs the SELECT of a client in a process of its own, which the kernel limits: a few hundred bytes
- * of SQL can ask for any amount of memory, and some of SQLite's steps cannot be interrupted. */
+/* Runs a client's SELECT in a child process with resource limits. A few hundred bytes of SQL can
+ * consume any amount of memory, and some SQLite operations cannot be interrupted. */
 #pragma once
 
 #include "core/base/bytes.h"
@@ -8,12 +8,12 @@
 
 struct hm_cli;
 
-/* What a client's question may take of a thread's time: a SELECT, or a list that is searched. */
+/* CPU time limit for a slow client request: a SELECT, or a list scan. */
 #define HM_STORE_SLOW_MS 1000u
 
-/* Appends the answer as hm_reader_query does, whose errors it has; HM_IO: the process cannot be
- * started. Blocks for at most two seconds. */
+/* Runs hm_reader_query in a child process and appends its result to `out`. Returns that
+ * function's errors, or HM_IO if the process cannot be started. Blocks for at most two seconds. */
 HM_MUST_USE enum hm_status hm_store_run_query(const char *path, struct hm_bytes sql,
                                               struct hm_buf *out, struct hm_buf *why);
-/* The command that the process runs: `hivemind store query-file FILE`, with SQL as its input. */
+/* Implements the child process: `hivemind store query-file FILE`, with SQL on standard input. */
 int hm_store_serve_query(struct hm_cli *cli);

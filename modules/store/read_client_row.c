@@ -1,4 +1,4 @@
-/* Rows as clients write them, in JSON. */
+/* Parses and validates the JSON rows that clients write. */
 #include "core/base/utf8.h"
 #include "core/show/store_json.h"
 #include "modules/store/merge_rows.h"
@@ -15,8 +15,9 @@ static int order_cells(const void *a, const void *b)
                             ((const struct hm_store_cell *)b)->name);
 }
 
-/* Size of the string without escapes, or the whole number, with which JSON begins. 0: it begins
- * with something else. Most values are such, and jansson needs 100 instructions for each byte. */
+/* Returns the length of the unescaped string or unsigned integer at the start of `json`, or 0
+ * for any other value. This fast path covers most values; jansson needs 100 instructions per
+ * byte. */
 static size_t plain_size(struct hm_bytes json)
 {
     if (json.size && json.data[0] == '"') {
@@ -32,8 +33,8 @@ static size_t plain_size(struct hm_bytes json)
     return digits > 18 || (digits > 1 && json.data[0] == '0') ? 0 : digits;
 }
 
-/* Has a value more levels of objects and arrays? jansson reads no more than 2,048, and answers put
- * some around a row. */
+/* Returns true if a value is nested deeper than `levels`. jansson parses at most 2,048 levels,
+ * and responses add some levels around a row. */
 static bool is_deeper(const json_t *json, unsigned levels)
 {
     const char *name;
@@ -72,12 +73,12 @@ static bool take_plain(struct hm_bytes *json, struct hm_bytes *value)
     return value->size > 0;
 }
 
-/* Reads a row whose values are all plain. False: others are, or it is wrong. */
+/* Parses a row that has only plain values (see plain_size). Returns false for any other input. */
 static bool read_plain_row(struct hm_bytes json, struct hm_arena *arena, struct hm_store_row *out)
 {
     size_t most = hm_min(json.size / 5, HM_ROW_FIELDS_MAX); /* the shortest field is "a":1 */
     out->cells = hm_arena_alloc(arena, most + 1, sizeof *out->cells);
-    out->cells_count = 1; /* the head */
+    out->cells_count = 1; /* cell 0 is the head */
     bool goes_on = take_mark(&json, '{');
     while (goes_on) {
         struct hm_store_cell *cell = &out->cells[out->cells_count];
@@ -92,7 +93,7 @@ static bool read_plain_row(struct hm_bytes json, struct hm_arena *arena, struct 
     HM_SORT(out->cells, out->cells_count, order_cells);
     for (uint32_t i = 1; i < out->cells_count; i++) {
         if (order_cells(&out->cells[i - 1], &out->cells[i]) >= 0) {
-            return false; /* a name stands there twice */
+            return false; /* duplicate field name */
         }
     }
     return out->cells_count > 1 && take_mark(&json, '}') && json.size == 0;
@@ -133,7 +134,7 @@ enum hm_status hm_row_read_change(const struct hm_store_change *change, int64_t 
                             json_real((double)now_ms / 1e3 + (double)change->for_ms / 1e3));
     }
     out->cells = hm_arena_alloc(arena, json_object_size(row) + 1, sizeof *out->cells);
-    out->cells_count = 1; /* the head */
+    out->cells_count = 1; /* cell 0 is the head */
     json_object_foreach(row, name, value) {
         struct hm_store_cell *cell = &out->cells[out->cells_count++];
         if (strlen(name) == 0 || strlen(name) > HM_ROW_NAME_BYTES_MAX) {

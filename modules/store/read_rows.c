@@ -9,10 +9,10 @@
 #include <string.h>
 
 #define ANSWER_BYTES_MAX (900u << 10)
-#define ANSWER_ROWS_MAX  (ANSWER_BYTES_MAX / 20) /* {"key":"","row":{}}, is longer */
-#define BETWEEN_MS       3000 /* from an answer to the next question, and a look for ended rows */
+#define ANSWER_ROWS_MAX  (ANSWER_BYTES_MAX / 20) /* an entry takes more than 20 bytes */
+#define BETWEEN_MS       3000                    /* gap between two polls, plus one expiry check */
 
-/* Appends a row, behind others after a comma. Its closing brace is left to the caller. */
+/* Appends a row, preceded by a comma if needed. The caller adds the closing brace. */
 static void add_row(struct hm_buf *out, struct hm_bytes key, struct hm_bytes row)
 {
     bool is_first = out->size == 0 || out->data[out->size - 1] == '[';
@@ -44,9 +44,10 @@ static enum hm_status answer_one(struct hm_store_file *file, const struct hm_sto
     return HM_OK;
 }
 
-/* The rows whose keys begin with a prefix, between two others; the last ones in reverse. Only the
- * keys are sorted by a field, and no more of them than an answer has room for. Those of the answer
- * before are left out after that: LIMIT -1 has SQLite look at each row once. */
+/* Selects the rows with a key prefix between two cursor keys, in reverse order for `last`. When
+ * sorting by a field, only the keys are sorted, and only as many as fit into a response. The
+ * cursor filter is applied outside the subquery: LIMIT -1 makes SQLite evaluate each row only
+ * once. */
 static sqlite3_stmt *select_rows(struct hm_store_file *file, const struct hm_store_read *read,
                                  struct hm_buf *end, struct hm_buf *by, int64_t now_ms)
 {
@@ -62,7 +63,7 @@ static sqlite3_stmt *select_rows(struct hm_store_file *file, const struct hm_sto
         "?5") ") AND (?6 = '' OR (place, key) < " PLACE_OF("?6") ") ORDER BY "
     int64_t most = hm_min(read->most ? read->most : UINT32_MAX, ANSWER_ROWS_MAX);
     hm_buf_append(end, read->key.data, read->key.size);
-    hm_put_u8(end, 0xff); /* behind all UTF-8 */
+    hm_put_u8(end, 0xff); /* sorts after all UTF-8 */
     if (read->by.size) {
         hm_row_quote(read->by, by);
         return hm_store_sql(file,
@@ -78,7 +79,7 @@ static sqlite3_stmt *select_rows(struct hm_store_file *file, const struct hm_sto
                         read->key, read->after, hm_buf_view(end), now_ms, most);
 }
 
-/* Puts the rows of an answer into the opposite order; `ends` has the end of each. */
+/* Reverses the rows of a response. `ends` holds the end offset of each row. */
 static void reverse_rows(struct hm_buf *out, size_t start, const struct hm_buf *ends)
 {
     HM_LOCAL(hm_buf, rows);
@@ -132,8 +133,8 @@ static enum hm_status answer_list(struct hm_store_file *file, const struct hm_st
     return hm_store_file_error(file);
 }
 
-/* Adds rows that have ended since a version, and are not deleted yet. Followers ask again and
- * again: they get those of one question and what lies between two. */
+/* Adds the rows that have expired since a version but are not deleted yet. A long-polling client
+ * gets only the rows that expired within one poll and the gap before it. */
 static void add_ended(struct hm_store_file *file, const struct hm_store_read *read,
                       const struct hm_store_vector *since, int64_t now_ms, struct hm_buf *out)
 {
@@ -157,7 +158,7 @@ static void add_ended(struct hm_store_file *file, const struct hm_store_read *re
     sqlite3_reset(statement);
 }
 
-/* The rows that were changed since a version, each as it is now. */
+/* Responds with the current content of the rows that changed since a version. */
 static enum hm_status answer_changes(struct hm_store_file *file, const struct hm_store_vector *has,
                                      const struct hm_store_read *read,
                                      const struct hm_store_vector *since, int64_t now_ms,
@@ -210,7 +211,7 @@ enum hm_status hm_reader_answer(struct hm_store_file *file, const struct hm_stor
                             : answer_list(file, has, read, now_ms, out);
 }
 
-/* ---- SQL of clients ---- */
+/* ---- client SQL queries ---- */
 
 static int permit(void *unused, int action, const char *first, const char *second,
                   const char *database, const char *trigger)
@@ -236,7 +237,7 @@ static void add_value(sqlite3_stmt *statement, int column, struct hm_buf *out)
     } else if (type != SQLITE_NULL && !(text.size && memchr(text.data, 0, text.size))) {
         hm_row_quote(text, out);
     }
-    if (out->size == start) { /* or it is no UTF-8, or has a byte 0, as no row has */
+    if (out->size == start) { /* NULL, invalid UTF-8, or a NUL byte, which no row contains */
         hm_buf_append_text(out, "null");
     }
 }
@@ -248,10 +249,10 @@ enum hm_status hm_reader_query(struct hm_store_file *file, struct hm_bytes sql, 
     sqlite3_exec(
         file->db,
         "PRAGMA temp_store = MEMORY; CREATE TEMP VIEW rows AS SELECT key, fields(cells) AS "
-        "row FROM main.kept WHERE " HM_STORE_IS_THERE     /* faster than that of the file */
-        "; SELECT 1 FROM json_each('1'), json_tree('1')", /* no others can be made later */
+        "row FROM main.kept WHERE " HM_STORE_IS_THERE     /* faster than the file's view */
+        "; SELECT 1 FROM json_each('1'), json_tree('1')", /* cannot be instantiated later */
         NULL, NULL, NULL);
-    /* Else fts3_tokenizer() tells and takes addresses of functions. */
+    /* Otherwise fts3_tokenizer() exposes and accepts function pointers. */
     sqlite3_db_config(file->db, SQLITE_DBCONFIG_ENABLE_FTS3_TOKENIZER, 0, NULL);
     sqlite3_set_authorizer(file->db, permit, NULL);
     hm_store_file_limit(file, HM_STORE_SLOW_MS);

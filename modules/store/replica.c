@@ -9,25 +9,26 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A replica whose clock is further ahead than this is refused: its writes would win for ever. */
+/* A replica whose clock is further ahead than this is rejected, because its writes would always
+ * win. */
 #define AHEAD_MS 300000u
 
-#define PAGE_BYTES (HM_ROW_BYTES_MAX + (88u << 10)) /* of an answer */
-/* Larger changes are not pushed: the others hear of them, and ask, one page after the other. They
- * ask each second, so a push that takes longer would come twice. */
+#define PAGE_BYTES (HM_ROW_BYTES_MAX + (88u << 10)) /* size of a pull response */
+/* Larger changes are announced without rows, and the peers pull them page by page. Peers pull
+ * every second, so a slower push would transfer the rows twice. */
 #define PUSH_BYTES    (128u << 10)
-#define PAGE_ROWS     8192u  /* that are looked at for an answer */
-#define HEARD_MS      10000u /* a replica that was not heard for so long is away */
-#define NAMED_BYTES   200u   /* of a key, in a refusal */
-#define ENDED_AT_ONCE 1000   /* rows that are deleted in one round, because they have ended */
-/* What message store_row takes: all replicas may have set other fields. Only forged changes make
- * more. */
+#define PAGE_ROWS     8192u  /* rows scanned per pull response */
+#define HEARD_MS      10000u /* time without contact until a peer is offline */
+#define NAMED_BYTES   200u   /* key bytes shown in an error */
+#define ENDED_AT_ONCE 1000   /* expired rows deleted per tick */
+/* Capacity of message store_row: every replica may have set different fields. Only forged
+ * changes exceed it. */
 #define ROW_CELLS_MAX (HM_STORE_REPLICAS_MAX * (HM_ROW_FIELDS_MAX + 6))
-#define ROW_HAS_ENDED 0 /* besides enum hm_store_what: a deletion that ends no later row */
+#define ROW_HAS_ENDED 0 /* extends enum hm_store_what: deletes only the expired row */
 
-/* ---- time ---- */
+/* ---- timestamps (hybrid logical clock) ---- */
 
-/* A time that no replica has given before, and higher than all that were seen. */
+/* Returns a timestamp that is unique across replicas and higher than all timestamps seen so far. */
 static uint64_t give_time(struct hm_store_replica *replica, uint64_t now_ms)
 {
     uint64_t count = hm_max((replica->last >> 8) + 1, HM_STORE_TIME(now_ms) >> 8);
@@ -43,18 +44,18 @@ static void see_time(struct hm_store_replica *replica, const struct hm_store_vec
     }
 }
 
-/* The time from which `for_ms` counts. Where this clock is slow, the row would have ended for
- * others at once. */
+/* Returns the start time for a TTL (`for_ms`). With a slow local clock, the row would otherwise
+ * expire immediately on other replicas. */
 static int64_t common_ms(const struct hm_store_replica *replica, uint64_t now_ms)
 {
     uint64_t seen_ms = HM_STORE_MS(replica->last);
     return (int64_t)(seen_ms <= now_ms + AHEAD_MS ? hm_max(now_ms, seen_ms) : now_ms);
 }
 
-/* Is a time of another replica from a clock that is far ahead? What this one has seen counts, too:
- * its own clock may be behind, as after a start without a battery. All clocks may have been ahead
- * once: so nobody is refused if two are ahead, nor by a replica without rows, or one that has to
- * copy another one. */
+/* Returns true if a peer's timestamp comes from a clock that is far ahead. Timestamps already
+ * seen also serve as a reference, because the local clock may be behind, for example without an
+ * RTC battery. All clocks may once have been ahead, so no peer is rejected if two peers are
+ * ahead, or if this replica is empty or must resynchronize. */
 static bool is_ahead(struct hm_store_replica *replica, uint64_t time, uint64_t now_ms)
 {
     uint64_t most = hm_max(now_ms, HM_STORE_MS(replica->last)) + AHEAD_MS;
@@ -69,7 +70,7 @@ static bool is_ahead(struct hm_store_replica *replica, uint64_t time, uint64_t n
     return is_alone && HM_STORE_MS(time) > most;
 }
 
-/* Says that this replica has all of its own changes up to now. */
+/* Records in the version vector that this replica has all of its own changes up to now. */
 static void raise_own(struct hm_store_replica *replica, uint64_t now_ms)
 {
     if (replica->has.writer) {
@@ -87,9 +88,9 @@ static void open_transaction(struct hm_store_replica *replica)
     }
 }
 
-/* Where the clock is behind the times that were seen, two starts could become the same writer. So
- * the writer is saved with the next commit, and starts from the same old image of a disk differ by
- * the clock's last milliseconds. */
+/* Starts a new writer. If the clock is behind the timestamps seen, two starts could get the same
+ * writer id. The id is therefore saved with the next commit, and includes the clock's low bits
+ * to distinguish starts from the same disk snapshot. */
 static void begin_writer(struct hm_store_replica *replica, uint64_t now_ms)
 {
     open_transaction(replica);
@@ -191,11 +192,11 @@ void hm_store_replica_set_list(struct hm_store_replica *replica, uint64_t list,
         }
     }
     if (replica->other_count == 0 && replica->must_copy) {
-        end_copy(replica, now_ms); /* there is nobody to copy */
+        end_copy(replica, now_ms); /* there is no replica to copy from */
     }
 }
 
-/* Reads a row, with the time of its latest change ever. */
+/* Reads a row, and stores the highest timestamp that it ever had in `*time`. */
 static struct hm_store_row load_row(struct hm_store_replica *replica, struct hm_bytes key,
                                     uint64_t *time, struct hm_arena *arena)
 {
@@ -210,8 +211,8 @@ static struct hm_store_row load_row(struct hm_store_replica *replica, struct hm_
     return row;
 }
 
-/* Merges changes into a row of the file. False: it would be larger than a client may make it, so
- * that a client's change was not made. */
+/* Merges changes into a stored row. Returns false, without changing the row, if the result would
+ * exceed the size limits. */
 static bool merge_row(struct hm_store_replica *replica, const struct hm_store_row *changes,
                       bool is_client)
 {
@@ -227,7 +228,7 @@ static bool merge_row(struct hm_store_replica *replica, const struct hm_store_ro
     if (row.cells_count > ROW_CELLS_MAX) {
         return false;
     }
-    /* The time of a row never falls, so that answers in the order of times skip none. */
+    /* A row's timestamp never decreases, so that paging in timestamp order skips no row. */
     time = hm_max(time, hm_row_time(&row));
     hm_message_encode(&cells, &(struct hm_message){.kind = HM_MSG_store_row, .store_row = row});
     if (is_client && (row.cells_count > HM_ROW_FIELDS_MAX + 3 || cells.size > PAGE_BYTES)) {
@@ -241,8 +242,8 @@ static bool merge_row(struct hm_store_replica *replica, const struct hm_store_ro
     return true;
 }
 
-/* Reads what the last commit has saved, after one that has failed. Others may have the changes of
- * the old writer already, so that must not go on. */
+/* Reloads the last committed state after a failed commit. Starts a new writer, because peers may
+ * already have the old writer's rolled-back changes. */
 static void read_again(struct hm_store_replica *replica, uint64_t now_ms)
 {
     load_vector(replica);
@@ -263,23 +264,24 @@ enum hm_status hm_store_replica_commit(struct hm_store_replica *replica, uint64_
                                    "b", hm_buf_view(&vector)));
         hm_store_run(&replica->file, "COMMIT");
     }
-    enum hm_status status = hm_store_file_error(&replica->file); /* or of reads, for others */
+    enum hm_status status =
+        hm_store_file_error(&replica->file); /* includes errors from serving pulls */
     replica->is_open = false;
     replica->pushed_count = 0;
     replica->is_damaged |= status == HM_DAMAGED;
     if (status != HM_OK) {
-        if (!sqlite3_get_autocommit(replica->file.db)) { /* else SQLite has done it */
+        if (!sqlite3_get_autocommit(replica->file.db)) { /* unless SQLite already rolled back */
             hm_store_run(&replica->file, "ROLLBACK");
             (void)!hm_store_file_error(&replica->file);
         }
-        hm_store_replica_unanswered(replica); /* rows of an answer may have been undone */
+        hm_store_replica_unanswered(replica); /* pulled rows may have been rolled back */
         read_again(replica, now_ms);
     }
     hm_arena_clear(&replica->arena);
     return status;
 }
 
-/* ---- writes of clients ---- */
+/* ---- client writes ---- */
 
 static void keep_for_push(struct hm_store_replica *replica, const struct hm_store_row *changes)
 {
@@ -289,25 +291,25 @@ static void keep_for_push(struct hm_store_replica *replica, const struct hm_stor
     HM_APPEND(replica->pushed, replica->pushed_count) = *changes;
 }
 
-/* Steps of the times at which rows begin that nobody knows of, 4.4 minutes: less than
- * HM_STORE_FORGET_MS by more than clocks may differ, so that such a time has passed. */
+/* Granularity (4.4 minutes) of the creation timestamps of previously unknown rows. It is below
+ * HM_STORE_FORGET_MS by more than the allowed clock skew, so such a timestamp is in the past. */
 #define UNKNOWN_ROW_BITS 39
 
-/* Time at which the row has ended that is not there any more. Where two sites patch a new row at
- * once, both have to begin the same one, or one of them would lose its fields. So the time follows
- * from what all replicas know, and is later than each deletion that is forgotten here. */
+/* Returns the timestamp at which a missing or expired row ended. If two replicas patch a new row
+ * concurrently, both must create the same incarnation, or one would lose its fields. The
+ * timestamp is therefore derived from shared state, and is later than every purged tombstone. */
 static uint64_t end_of_row(const struct hm_store_replica *replica, const struct hm_store_row *row)
 {
     uint64_t end = ((replica->has.forgotten >> UNKNOWN_ROW_BITS) + 1) << UNKNOWN_ROW_BITS;
-    int64_t ends_ms = hm_row_ends_ms(row); /* 0: it was deleted, or never there */
+    int64_t ends_ms = hm_row_ends_ms(row); /* 0 if deleted or never created */
     for (uint32_t i = 0; i < row->cells_count; i++) {
         end = hm_max(end, row->cells[i].row + (ends_ms != 0));
     }
     return hm_max(end, HM_STORE_TIME(ends_ms));
 }
 
-/* Gives the changes a version, and merges them. A patch of a row that is not there begins it.
- * False: the row is too large now. */
+/* Assigns a version to the changes and merges them. A patch creates the row if it does not
+ * exist. Returns false if the row would be too large. */
 static bool write_row(struct hm_store_replica *replica, uint64_t now_ms,
                       const struct hm_store_change *change, struct hm_store_row *changes)
 {
@@ -325,7 +327,7 @@ static bool write_row(struct hm_store_replica *replica, uint64_t now_ms,
             row_time = end_of_row(replica, &row) + (change->what == HM_STORE_PATCH);
             if (change->what == HM_STORE_PATCH && changes->cells_count > 1 &&
                 !HM_FIND(changes->cells + 1, changes->cells_count - 1, cell, cell->value.size)) {
-                return true; /* it takes fields away alone, and there are none */
+                return true; /* the patch only removes fields of a missing row */
             }
         }
     }
@@ -361,7 +363,7 @@ enum hm_status hm_store_replica_write(struct hm_store_replica *replica, uint64_t
 {
     HM_ASSERT(replica->has.writer != 0);
     if (replica->file.error != SQLITE_OK) {
-        return HM_OK; /* no write of this round is made, and the commit says so */
+        return HM_OK; /* the whole batch fails at commit */
     }
     struct hm_store_row *rows = hm_arena_alloc(&replica->arena, write->changes_count, sizeof *rows);
     enum hm_status status = HM_OK;
@@ -374,7 +376,7 @@ enum hm_status hm_store_replica_write(struct hm_store_replica *replica, uint64_t
                                         &rows[i], &reason);
         }
         if (status == HM_OK && (change->what == HM_STORE_PUT || change->what == HM_STORE_PATCH)) {
-            rows[i].cells[0].value = hm_bytes_of_text("1"); /* there is a row */
+            rows[i].cells[0].value = hm_bytes_of_text("1"); /* marks the row as existing */
         }
         if (status == HM_OK && rows[i].cells[0].value.size &&
             hm_row_ends_ms(&rows[i]) <= (int64_t)now_ms) {
@@ -432,7 +434,7 @@ uint64_t hm_store_replica_push(struct hm_store_replica *replica, struct hm_buf *
         return 0;
     }
     size_t before = out->size;
-    /* A row takes more than two bytes, and the message has no room for more rows. */
+    /* A row takes more than two bytes, so more rows than this cannot fit. */
     bool may_fit = replica->pushed_count <= PUSH_BYTES / 2;
     if (may_fit) {
         hm_message_encode(out, &message);
@@ -446,10 +448,10 @@ uint64_t hm_store_replica_push(struct hm_store_replica *replica, struct hm_buf *
     return message.store_push.time;
 }
 
-/* ---- exchange ---- */
+/* ---- replication ---- */
 
-/* Merges those changes that are not here yet. Where a row that nobody knew has begun a step later
- * at another replica, the fields that clients have set here go into that row. */
+/* Merges the changes that this replica lacks. If a peer created a previously unknown row one
+ * step (UNKNOWN_ROW_BITS) later, the fields written here are carried over into that incarnation. */
 static void take_row(struct hm_store_replica *replica, uint64_t now_ms,
                      const struct hm_store_row *row)
 {
@@ -460,7 +462,7 @@ static void take_row(struct hm_store_replica *replica, uint64_t now_ms,
     if (new.cells_count == 0 || !hm_row_is_valid(&new)) {
         return;
     }
-    /* A patch has begun it. During a copy no client has set anything here. */
+    /* The row was created by a patch. During a resync there are no local writes to carry over. */
     if (replica->has.writer && new.cells[0].name.size == 0 && new.cells[0].row % step == 1) {
         own = load_row(replica, new.key, &unused, &replica->arena);
     }
@@ -522,8 +524,8 @@ void hm_store_replica_ask(struct hm_store_replica *replica, uint64_t now_ms, str
     hm_message_encode(out, &message);
 }
 
-/* Appends the cells of a row that the asking replica lacks, as many as fit. False: there are more,
- * from `*first` on. */
+/* Appends as many as fit of the row's cells that the requester lacks. Returns false if cells
+ * remain, starting at `*first`. */
 static bool add_row(struct hm_store_replica *replica, const struct hm_store_pull *pull,
                     struct hm_store_pulled *out, const struct hm_store_row *row, uint32_t *first,
                     size_t *bytes)
@@ -546,7 +548,7 @@ static bool add_row(struct hm_store_replica *replica, const struct hm_store_pull
     return *first >= lacked.cells_count;
 }
 
-/* Adds the rows with changes after a time, from where the last answer ended. */
+/* Adds the rows changed after a timestamp, resuming where the previous page ended. */
 static void add_rows(struct hm_store_replica *replica, const struct hm_store_pull *pull,
                      uint64_t after, struct hm_store_pulled *out)
 {
@@ -573,7 +575,7 @@ static void add_rows(struct hm_store_replica *replica, const struct hm_store_pul
     }
 }
 
-/* Remembers what another replica has. */
+/* Records a peer's version vector. */
 static struct hm_store_replica_other *note_other(struct hm_store_replica *replica, uint64_t now_ms,
                                                  const struct hm_store_vector *has)
 {
@@ -619,17 +621,17 @@ enum hm_status hm_store_replica_answer(struct hm_store_replica *replica, uint64_
     return HM_OK;
 }
 
-/* ---- a fresh copy ---- */
+/* ---- full resync ---- */
 
-/* Begins to copy another replica, which has this. If this one's clock was ahead, its times are
- * forgotten. */
+/* Starts a full resync from a replica with the version vector `has`. Discards this replica's
+ * timestamps if its clock was ahead. */
 static bool begin_copy(struct hm_store_replica *replica, uint64_t now_ms,
                        const struct hm_store_vector *has)
 {
     if (!hm_store_put_aside(replica, *has)) {
         return false;
     }
-    if (replica->has.writer) { /* else it is new, or has only a part of a copy */
+    if (replica->has.writer) { /* otherwise it is new or only partly copied */
         hm_store_keep_rows(replica);
     }
     open_transaction(replica);
@@ -650,7 +652,7 @@ bool hm_store_replica_take(struct hm_store_replica *replica, uint64_t list, uint
     if (!hm_vector_has_room(&replica->has, &pulled->has) ||
         is_ahead(replica, hm_vector_known(&pulled->has, pulled->has.writer), now_ms) ||
         (!replica->must_copy && hm_vector_needs_copy(&replica->has, &pulled->has))) {
-        hm_store_replica_unanswered(replica); /* the other one has to copy this one */
+        hm_store_replica_unanswered(replica); /* the peer must resync from this replica */
         return false;
     }
     if (pulled->copy) {
@@ -676,7 +678,7 @@ bool hm_store_replica_take(struct hm_store_replica *replica, uint64_t list, uint
     }
     struct hm_store_replica_other *other = note_other(replica, now_ms, &pulled->has);
     if (!hm_vector_covers(&replica->has, &replica->taken)) {
-        open_transaction(replica); /* the vector is saved with it */
+        open_transaction(replica); /* so that the vector is saved */
     }
     hm_vector_merge(&replica->has, &replica->taken);
     see_time(replica, &replica->taken);
@@ -702,14 +704,14 @@ void hm_store_replica_unanswered(struct hm_store_replica *replica)
 void hm_store_replica_refused(struct hm_store_replica *replica, uint64_t now_ms)
 {
     bool was_ahead = HM_STORE_MS(replica->last) > now_ms + AHEAD_MS;
-    for (size_t i = 0; i < replica->other_count; i++) { /* not if another one has such times, too */
+    for (size_t i = 0; i < replica->other_count; i++) { /* not if a peer is also ahead */
         was_ahead &= HM_STORE_MS(replica->others[i].told) <= now_ms + AHEAD_MS;
     }
     hm_store_replica_unanswered(replica);
     replica->must_copy |= was_ahead;
 }
 
-/* ---- once a second ---- */
+/* ---- periodic maintenance ---- */
 
 static void forget_deletions(struct hm_store_replica *replica, uint64_t now_ms)
 {
@@ -744,7 +746,7 @@ uint64_t hm_store_replica_last_end(struct hm_store_replica *replica, uint64_t no
     return ends;
 }
 
-/* Deletes rows that have ended, when every replica has heard of all that could prolong them. */
+/* Deletes expired rows, once every replica has received all changes that could extend their TTL. */
 static void delete_ended(struct hm_store_replica *replica, uint64_t now_ms)
 {
     int64_t until = (int64_t)hm_min(HM_STORE_MS(replica->has.stable), now_ms);
@@ -765,7 +767,8 @@ static void delete_ended(struct hm_store_replica *replica, uint64_t now_ms)
     }
 }
 
-/* Do two others, which have the same changes as this one, agree on other rows? */
+/* Returns true if this replica has diverged: two peers have the same changes as this replica,
+ * and agree with each other on different rows. */
 static bool is_odd(const struct hm_store_replica *replica)
 {
     for (size_t i = 0; i < replica->other_count; i++) {
@@ -786,7 +789,7 @@ void hm_store_replica_tick(struct hm_store_replica *replica, uint64_t now_ms)
     size_t count = 1;
     bool is_first = true;
     if (replica->must_copy && replica->other_count == 0) {
-        read_again(replica, now_ms); /* there is nobody to copy */
+        read_again(replica, now_ms); /* there is no replica to copy from */
     }
     if (replica->must_copy) {
         return;

@@ -1,4 +1,4 @@
-/* Requests of clients: answered by this node's replica, or passed on to a node that has one. */
+/* Client requests. They are served by the local replica, or forwarded to a node that has one. */
 #include "core/base/hash.h"
 #include "core/base/hold.h"
 #include "core/io/clock.h"
@@ -11,26 +11,26 @@
 #include <sodium.h>
 #include <string.h>
 
-/* A question that takes longer is asked again where others do not wait for it. */
+/* A read that takes longer is retried in the slow-read thread, so that it does not block others. */
 #define QUICK_MS 20u
 
 #define VERSION_MS 5000u    /* wait for a version */
-#define BEHIND_MS  1000u    /* wait for what a follower has seen at another replica */
-#define WAITS_MAX  512u     /* for a version, of each dataset: who has waited longest gives up */
-#define FOLLOW_MS  25000u   /* the longest wait for a change, */
-#define AWAY_MS    3000u    /* and at another node, which may die meanwhile */
-#define KEY_SPREAD 0x10000u /* keys of one time differ by less */
-#define PASS_MS    2500u    /* then the next replica is asked, */
-#define PASS_BYTES 128u     /* or a millisecond later for so much of a write */
-#define CLOCK_MS   60000u   /* the clock of a replica is known for so long */
-#define DRIFT_MS   500u     /* by which it may differ then */
-#define READY_MS   2000u    /* a write waits until a replica is ready, as after `create` */
-#define QUEUED_MS  5000u    /* what takes long waits so long for others: then its client gives up */
+#define BEHIND_MS  1000u    /* wait for changes that a client saw elsewhere */
+#define WAITS_MAX  512u     /* version waits per dataset; the oldest fail */
+#define FOLLOW_MS  25000u   /* long-poll timeout */
+#define AWAY_MS    3000u    /* long-poll timeout when forwarded */
+#define KEY_SPREAD 0x10000u /* random part of a generated key */
+#define PASS_MS    2500u    /* timeout for a forwarded request */
+#define PASS_BYTES 128u     /* each so many bytes add 1 ms to PASS_MS */
+#define CLOCK_MS   60000u   /* validity of a measured clock offset */
+#define DRIFT_MS   500u     /* allowance for drift in that time */
+#define READY_MS   2000u    /* wait for a ready replica, as after `create` */
+#define QUEUED_MS  5000u    /* longest queueing time for a slow request */
 
-/* ---- passing on ---- */
+/* ---- forwarding ---- */
 
-/* Is this the answer of a replica to a client? All else, as from a node that starts, or whose disk
- * has failed, says nothing of the rows: then the next replica is asked. */
+/* Returns true if the status is a definitive response. Other statuses, for example from a
+ * starting node or a failed disk, mean that the next replica must be tried. */
 static bool is_answer(enum hm_status status)
 {
     return status == HM_OK || status == HM_NOT_FOUND || status == HM_BAD_ARGUMENT ||
@@ -45,7 +45,7 @@ void hm_store_see(struct hm_store_dataset *dataset, const struct hm_store_vector
     }
 }
 
-/* An answer ends with its version. */
+/* Records the version at the end of a forwarded response. */
 static void see_version(struct hm_store_job *job, struct hm_bytes answer)
 {
     struct hm_store_vector has;
@@ -66,8 +66,8 @@ static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
     job->may_be_made |=
         !is_again && reply->status != HM_NO_SPACE && job->message.kind == HM_MSG_store_write;
     job->status = reply->status;
-    /* A replica says when it has refused the question. Another node, or one that starts, cannot:
-     * the network may have a second copy of it. */
+    /* A reply from a replica is a definitive rejection. Other errors are not: a duplicate of the
+     * request may still be in the network. */
     job->ends_at = reply->index ? 0 : job->ends_at;
     if (!is_answer(job->status) && hm_module_now(ctx) < job->ends_at) {
         job->next = job->dataset->until_ready;
@@ -85,8 +85,9 @@ static void on_passed(struct hm_module_ctx *ctx, struct hm_store_job *job,
     }
 }
 
-/* The number of a request that is passed on. A write ends before the next replica is asked: the
- * network may hold it back, and made later it would undo what clients have written since. */
+/* Returns the request number for forwarding. For a write, it encodes a deadline that expires
+ * before the next replica is tried. A write delayed by the network could otherwise undo newer
+ * writes. */
 static uint32_t number_to_pass(struct hm_module_ctx *ctx, struct hm_store_job *job,
                                uint32_t wait_ms)
 {
@@ -102,7 +103,7 @@ static uint32_t number_to_pass(struct hm_module_ctx *ctx, struct hm_store_job *j
     return ends && !job->asks_clock ? number | (uint32_t)(until | 1) << 8 : number;
 }
 
-/* When a write that was passed on ends, by this node's clock. */
+/* Decodes the deadline of a forwarded write, in local time. */
 static hm_ms end_of_write(struct hm_module_ctx *ctx, uint32_t number)
 {
     hm_ms now = hm_module_now(ctx);
@@ -114,7 +115,7 @@ static hm_ms end_of_write(struct hm_module_ctx *ctx, uint32_t number)
 void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     const struct hm_message *record = &job->dataset->record;
-    hm_buf_clear(&job->why); /* from this node's replica */
+    hm_buf_clear(&job->why); /* clear the local replica's result */
     hm_buf_clear(&job->answer);
     uint32_t count = record->dataset.replicas_count;
     for (; job->tries < count; job->tries++) {
@@ -159,7 +160,8 @@ void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job)
 
 /* ---- the dataset ---- */
 
-/* Does a plain host ask, or a store for one? That is a node with no other role than `host`. */
+/* Returns true if the request comes from, or was forwarded for, a node that has only the host
+ * role. */
 static bool is_of_host(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
     const struct hm_module_member *asker = hm_module_find_member(ctx, &question->from);
@@ -168,8 +170,8 @@ static bool is_of_host(struct hm_module_ctx *ctx, const struct hm_question *ques
             (!asker || !HM_FIND(asker->roles, asker->role_count, role, !hm_name_is(role, "host"))));
 }
 
-/* Begins the job for a request. NULL: it is malformed, or there is no such dataset, which was
- * answered. */
+/* Creates the job for a request. If the request is malformed or the dataset does not exist,
+ * replies with an error and returns NULL. */
 static struct hm_store_job *begin_job(struct hm_module_ctx *ctx, const struct hm_question *question,
                                       enum hm_message_kind kind)
 {
@@ -183,7 +185,8 @@ static struct hm_store_job *begin_job(struct hm_module_ctx *ctx, const struct hm
         if (job->dataset) {
             return job;
         }
-        /* Another node has found it, or this one has not heard of the cluster since its start. */
+        /* The forwarding node knows the dataset, or this node has not contacted the cluster
+         * since startup. */
         if ((job->number & HM_STORE_ASK_PASSED) || hm_module_state_as_of(ctx)) {
             job->status = HM_NOT_READY;
         }
@@ -194,9 +197,9 @@ static struct hm_store_job *begin_job(struct hm_module_ctx *ctx, const struct hm
 
 /* ---- writes ---- */
 
-/* Makes puts of appends: a key that begins with the given one and 13 characters whose order is that
- * of the times, and later than of all rows that clients here have seen, whatever the clocks are.
- * The key is made here, so that a question that is asked twice makes one row. False: there are no
+/* Converts appends to puts. The key gets a 13-character suffix that sorts by time, and after all
+ * rows that this node's clients have seen, regardless of clock skew. Keys are generated before
+ * forwarding, so that a retried request creates only one row. Returns false if there are no
  * appends. */
 static bool make_keys(struct hm_store_write *write, uint64_t seen, struct hm_arena *arena)
 {
@@ -245,11 +248,11 @@ static void run_write(struct hm_store_job *job)
     }
 }
 
-/* Has the same question come before? A node sends it again when a connection hangs, and the network
- * may still deliver the first one later, when the client has written again. */
+/* Returns true for a duplicate of a forwarded write. A node resends a request when a connection
+ * hangs, and the first copy may still arrive after the client's next write. */
 static bool is_repeated(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
-    uint64_t hash = hm_hash(question->number, question->body); /* whichever node brings it */
+    uint64_t hash = hm_hash(question->number, question->body); /* independent of the sender */
     uint64_t *kept = &((struct hm_store *)hm_module_state(ctx))->passed[hash % HM_STORE_PASSED];
     bool is_there = (question->number & HM_STORE_ASK_UNTIL) && *kept == hash;
     *kept = hash;
@@ -274,7 +277,7 @@ static void run_read(struct hm_store_job *job)
     }
 }
 
-/* In a thread for what takes long, and with a connection that is closed at its end. */
+/* Runs a slow request in a separate thread, with a temporary database connection. */
 static void run_slowly(struct hm_store_job *job)
 {
     const struct hm_store_read *read = &job->message.store_read;
@@ -308,7 +311,7 @@ static void run_slowly(struct hm_store_job *job)
     }
 }
 
-/* What may take long runs where quick reads do not wait for it. */
+/* Queues a slow read on a separate thread, so that it does not block fast reads. */
 static void read_slowly(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     struct hm_store *store = hm_module_state(ctx);
@@ -318,8 +321,8 @@ static void read_slowly(struct hm_module_ctx *ctx, struct hm_store_job *job)
     hm_worker_add(job->message.store_read.sql.size ? &store->queries : &store->slow, job);
 }
 
-/* The next commit then fails, as if the writer had met the damage, and the file is put aside. A
- * replica that copies has a new file already. */
+/* Makes the next commit fail as if the writer had found the corruption, which quarantines the
+ * file. A replica that is resynchronizing already has a new file. */
 static void run_note_damage(struct hm_store_job *job)
 {
     if (job->files->is_open && !job->files->replica.must_copy) {
@@ -359,7 +362,8 @@ static void end_read(struct hm_module_ctx *ctx, struct hm_store_job *job)
     hm_store_end(ctx, job);
 }
 
-/* A row that this one is to stand behind may be about to come from another replica. */
+/* Continues a write after its list positions are computed. A missing predecessor row may still
+ * be replicating, so the write is retried for a short time. */
 static void end_places(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     if (ctx && job->status == HM_OK) {
@@ -377,15 +381,15 @@ static void end_places(struct hm_module_ctx *ctx, struct hm_store_job *job)
     }
 }
 
-/* Gives a request to this node's replica, or to another node. */
+/* Dispatches a request to the local replica, or forwards it. */
 static void begin_answer(struct hm_module_ctx *ctx, struct hm_store_job *job)
 {
     struct hm_store *store = hm_module_state(ctx);
     struct hm_store_dataset *dataset = job->dataset;
     job->files = dataset->files;
     job->tries = 0;
-    /* What another replica has just told clients here may not have come yet: a patch would go into
-     * an older row. */
+    /* Keep forwarding writes until the changes that another replica just returned to this node's
+     * clients have arrived. Otherwise a patch could be applied to an older row. */
     const struct hm_store_peer *other = &dataset->peers[dataset->answered_last];
     bool is_behind = job->message.kind == HM_MSG_store_write && !other->is_away &&
                      other->whole_ms < dataset->passed_ms &&
@@ -425,8 +429,8 @@ void hm_store_on_write(struct hm_module_ctx *ctx, const struct hm_question *ques
     begin_answer(ctx, job);
 }
 
-/* Does a read wait for what this node does not have yet? A follower that has seen more elsewhere
- * begins anew if that does not come soon: it may be lost. */
+/* Returns true if a read must keep waiting for changes. A client that saw newer changes
+ * elsewhere has to start over if they do not arrive soon, because they may be lost. */
 static bool must_wait(const struct hm_store_job *job, hm_ms now)
 {
     const struct hm_store_vector *has = &job->dataset->has;
@@ -483,7 +487,7 @@ void hm_store_look_after_waiting(struct hm_module_ctx *ctx, struct hm_store_data
             begin_answer(ctx, late);
         }
     }
-    struct hm_store_job **at = &dataset->waiting; /* the latest is first */
+    struct hm_store_job **at = &dataset->waiting; /* newest first */
     size_t waits = 0;
     while (*at) {
         struct hm_store_job *job = *at;
@@ -493,7 +497,7 @@ void hm_store_look_after_waiting(struct hm_module_ctx *ctx, struct hm_store_data
             continue;
         }
         *at = job->next;
-        if (job->files != dataset->files) { /* this node has no replica any more, or a new one */
+        if (job->files != dataset->files) { /* the local replica was removed or replaced */
             hm_store_pass_on(ctx, job);
         } else if (hm_vector_covers(&dataset->has, &job->needs)) {
             hm_vector_copy(&job->has, &dataset->has);

@@ -9,7 +9,7 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define SPARE_BYTES (64u << 20) /* of the disk, which PATH.before leaves free */
+#define SPARE_BYTES (64u << 20) /* disk space that PATH.before leaves free */
 
 /* Prints the changes of a row that `has` lacks, as a line for `hivemind store import`. */
 static void print_later(struct hm_store_replica *replica, const struct hm_store_row *row,
@@ -17,12 +17,13 @@ static void print_later(struct hm_store_replica *replica, const struct hm_store_
 {
     struct hm_store_row later = hm_row_lacked(row, has, &replica->arena);
     bool has_head = later.cells_count && later.cells[0].name.size == 0;
-    bool is_put = has_head && later.cells[0].row == later.cells[0].time; /* else a patch began it */
+    bool is_put =
+        has_head && later.cells[0].row == later.cells[0].time; /* else created by a patch */
     bool is_there = hm_row_is_there(row);
     if (later.cells_count) {
         hm_buf_append_text(out, !is_there ? "{\"delete\":" : is_put ? "{\"put\":" : "{\"patch\":");
         hm_row_quote(key, out);
-        if (is_there && !has_head) { /* the head was not lacked, so there is room for it */
+        if (is_there && !has_head) { /* `later` has a free slot for the head */
             memmove(&later.cells[1], later.cells, later.cells_count++ * sizeof *later.cells);
             later.cells[0] = row->cells[0];
         }
@@ -67,7 +68,7 @@ void hm_store_keep_rows(struct hm_store_replica *replica)
     bool has_room =
         stat(replica->path, &about) == 0 && statvfs(replica->path, &disk) == 0 &&
         (uint64_t)disk.f_bavail * disk.f_frsize > 2 * (uint64_t)about.st_size + SPARE_BYTES;
-    FILE *file = NULL; /* without a row the last such file stays */
+    FILE *file = NULL; /* opened lazily: with no rows, keep the old file */
     sqlite3_stmt *statement =
         hm_store_sql(&replica->file, "SELECT cells, key FROM kept WHERE " HM_STORE_IS_THERE, "");
     while (has_room && hm_store_step(&replica->file, statement)) {

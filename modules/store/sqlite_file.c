@@ -7,12 +7,12 @@
 
 #include <stdarg.h>
 
-/* The view `rows` for SQL tools, which lack the function fields(): the same in SQL, from the
- * message store_row in `cells`. Each step reads the byte `b` at `at` of field n of the message: of
- * its head below 0, then name, value, row, time and writer of each cell. A number `v` has seven
- * bits in each byte, and 128 is set in all but its last one; it is followed by as many bytes for a
- * name or value. `head` is the time of the row in its first cell, which all cells have that are
- * shown. */
+/* The view `rows`, for SQL tools that lack the function fields(). It decodes the store_row
+ * message in `cells` in pure SQL. Each step reads byte `b` at offset `at`, which belongs to
+ * field `n`: negative for the message header, then name, value, row, time and writer of each
+ * cell. `v` accumulates a varint (7 bits per byte, 128 set in all but the last), which for a
+ * name or value is the length. `head` is the row timestamp of the first cell; only cells that
+ * match it are shown. */
 /* clang-format off */
 #define DIGIT(at, n) "instr('123456789ABCDEF', substr(hex(substr(cells, " at ", 1)), " n ", 1))"
 #define BYTE(at)     DIGIT(at, "1") " * 16 + " DIGIT(at, "2")
@@ -33,8 +33,8 @@
     "FROM kept WHERE " HM_STORE_IS_THERE
 /* clang-format on */
 
-/* `ends` is what hm_row_ends_ms returns. With Debian's default for secure_delete the deletion of a
- * row takes as much of the disk as the row. */
+/* `ends` is the result of hm_row_ends_ms. With Debian's default for secure_delete, deleting a
+ * row would need as much disk space as the row itself. */
 static const char schema[] =
     "PRAGMA journal_mode=WAL; PRAGMA journal_size_limit=8388608; PRAGMA secure_delete=FAST; "
     "PRAGMA synchronous=FULL; PRAGMA cache_size=-2000;"
@@ -43,12 +43,12 @@ static const char schema[] =
     "INDEX IF NOT EXISTS "
     "by_end ON kept (ends, time) WHERE ends < 9223372036854775807;CREATE TABLE IF NOT EXISTS "
     "replica (id INTEGER PRIMARY KEY, vector BLOB NOT NULL);";
-/* A file that release 0.5 made may still have a view that only nodes can read: on a full disk the
- * view stays as it is. */
+/* A file from release 0.5 may have a view that only nodes can read. On a full disk, it stays
+ * unchanged. */
 static const char renew_view[] = "BEGIN; DROP VIEW IF EXISTS rows; CREATE " VIEW "; COMMIT";
 
-/* SQL function fields(cells): the fields of a row as JSON. fields(cells, name): the value of one,
- * by which rows are sorted; NULL if it is no number, text or truth value. */
+/* Implements two SQL functions. fields(cells) returns a row's fields as JSON. fields(cells,
+ * name) returns one value for sorting, or NULL unless it is a number, string or boolean. */
 static void read_fields(sqlite3_context *context, int count, sqlite3_value **values)
 {
     HM_LOCAL(hm_arena, arena);
@@ -59,7 +59,7 @@ static void read_fields(sqlite3_context *context, int count, sqlite3_value **val
         sqlite3_result_error_code(context, SQLITE_CORRUPT);
         return;
     }
-    /* Of `cells` no text is taken: SQLite would convert the value, and free its bytes. */
+    /* Never read `cells` as text: SQLite would convert the value and free its bytes. */
     const char *name = count > 1 ? (const char *)sqlite3_value_text(values[1]) : NULL;
     json_auto_t *value =
         count > 1 ? hm_row_value(&message.store_row, hm_bytes_of_text(name ? name : "")) : NULL;

@@ -1,137 +1,137 @@
-/* What the parts of role store share: its datasets, each with its replica if this node has one, and
- * jobs for the two threads that have the files open. All of this belongs to the node's thread, but
- * for struct hm_store_files. */
+/* Shared state of the store role: datasets, local replicas, and jobs for the worker threads that
+ * access the files. Everything except struct hm_store_files belongs to the node's thread. */
 #pragma once
 
 #include "core/wire/role_ask.h"
 #include "modules/store/replica.h"
 #include "modules/store/worker.h"
 
-#define HM_STORE_PASSED 16384u /* writes of others that are remembered */
+#define HM_STORE_PASSED 16384u /* forwarded writes remembered for deduplication */
 
-/* The files of a replica. They stay in memory when they are closed, as jobs may know them. */
+/* The files of a replica. The struct outlives the open files, because jobs may still refer to
+ * it. */
 struct hm_store_files {
     struct hm_store_files *next;
-    struct hm_store_replica replica; /* of the writer's thread */
-    pthread_mutex_t lock;            /* protects the following two */
-    struct hm_store_file reads;      /* of the reader's thread, which opens it */
+    struct hm_store_replica replica; /* owned by the writer thread */
+    pthread_mutex_t lock;            /* protects the next two fields */
+    struct hm_store_file reads;      /* opened and used by the reader thread */
     bool is_closed;                  /* `reads` must not be opened any more */
-    bool is_open;                    /* `replica` is */
-    bool is_full;                    /* the disk is: there is room for deletions alone */
-    bool lacks_changes;              /* of others, in this round: there was no room for them */
-    bool is_undone;                  /* changes of this round are: the replica was closed */
-    uint64_t *room;                  /* in struct hm_store */
-    bool is_finished;                /* in this round of the writer */
+    bool is_open;                    /* `replica` is open */
+    bool is_full;                    /* the disk has space only for deletions */
+    bool lacks_changes;              /* this batch dropped peer changes: disk full */
+    bool is_undone;                  /* this batch was rolled back by a close */
+    uint64_t *room;                  /* points to hm_store.room */
+    bool is_finished;                /* already committed in this batch */
     char path[];
 };
 
-/* Another replica, as this node sees it. */
+/* This node's view of another replica. */
 struct hm_store_peer {
-    bool is_away;         /* it did not answer: it gets no pushes until it does */
-    hm_ms clock_at;       /* when its clock was heard, */
-    hm_ms clock_ahead;    /* and how far it is ahead of this node's, at least */
+    bool is_away;         /* unresponsive; gets no pushes until it responds */
+    hm_ms clock_at;       /* when its clock was last sampled */
+    hm_ms clock_ahead;    /* lower bound of its offset from the local clock */
     uint32_t response_us; /* moving average */
-    uint32_t errors;      /* the same, of questions without an answer, in millionths */
-    uint64_t answered_ms; /* Unix time of its latest answer, also while it copies another one */
-    uint64_t whole_ms;    /* Unix time when this replica last had all that the other one has */
-    uint64_t answered;    /* time of the latest push that it has answered */
-    uint64_t saved;       /* the same, of those that it has on disk */
+    uint32_t errors;      /* moving average of the failure rate, in millionths */
+    uint64_t answered_ms; /* Unix time of its last response, even during a resync */
+    uint64_t whole_ms;    /* Unix time when this replica last had all its changes */
+    uint64_t answered;    /* timestamp of the latest push that it responded to */
+    uint64_t saved;       /* timestamp of the latest push that it made durable */
 };
 
 struct hm_store_dataset {
     struct hm_store_dataset *next;
     struct hm_name name;
-    uint64_t index;       /* of its record */
-    uint64_t followed_ms; /* Unix time at which that came */
+    uint64_t index;       /* log index of the record */
+    uint64_t followed_ms; /* Unix time at which the record was applied */
     uint64_t returns_ms;  /* Unix time before which this node does not add itself to the record */
     struct hm_arena arena;
     struct hm_message record;     /* in `arena` */
-    size_t own;                   /* place of this node's replica in the record */
-    struct hm_store_files *files; /* NULL: it has none */
+    size_t own;                   /* index of the local replica in the record */
+    struct hm_store_files *files; /* NULL without a local replica */
     struct hm_store_vector has;   /* as of the last commit */
-    uint64_t seen;                /* time of the latest write that clients here may know */
-    bool is_ready;                /* the replica answers clients */
+    uint64_t seen;                /* latest write that local clients may have seen */
+    bool is_ready;                /* the replica serves clients */
     enum hm_status status;        /* HM_OK, or why the replica cannot be used */
-    bool is_refused;              /* by others, for its clock */
-    bool is_elsewhere;            /* another replica has all that clients have written here */
-    bool differs;                 /* another one has the same changes, and other rows */
+    bool is_refused;              /* peers reject it because of clock skew */
+    bool is_elsewhere;            /* a peer has all local client writes */
+    bool differs;                 /* a peer has the same changes but different rows */
     uint64_t writes;
     struct hm_store_peer peers[HM_STORE_REPLICAS_MAX]; /* in the order of the record */
-    bool is_asking;               /* a question to another replica is under way */
-    size_t asked;                 /* the one that was asked last */
-    size_t answered_last;         /* the one that has answered a client's request last */
-    uint64_t passed_ms;           /* Unix time of that, if the own replica was not ready */
-    bool is_healing;              /* a replica is back that did not answer: others may be, too */
-    uint64_t opened_ms;           /* Unix time at which the files were opened */
-    hm_ms behind_until;           /* a commit has failed: it may lack what others have */
-    uint64_t last_end_ms;         /* as hm_store_replica_last_end */
-    struct hm_store_job *missed;  /* pushes that came before earlier ones */
-    struct hm_store_job *waiting; /* for a change */
+    bool is_asking;                                    /* a pull is in flight */
+    size_t asked;                                      /* the peer of the last pull */
+    size_t answered_last;             /* the peer that last served a forwarded request */
+    uint64_t passed_ms;               /* Unix time of that, if not ready locally */
+    bool is_healing;                  /* a peer is back, so pull from the next one now */
+    uint64_t opened_ms;               /* Unix time at which the files were opened */
+    hm_ms behind_until;               /* do not serve before this: changes are missing */
+    uint64_t last_end_ms;             /* result of hm_store_replica_last_end */
+    struct hm_store_job *missed;      /* pushes that arrived out of order */
+    struct hm_store_job *waiting;     /* reads that wait for a change */
     struct hm_store_job *until_ready; /* requests that wait until a replica is ready */
-    struct hm_store_job *saving;      /* writes that others do not have on disk yet */
+    struct hm_store_job *saving;      /* writes that wait for acknowledgments */
 };
 
 struct hm_store_job {
-    struct hm_store_job *next; /* in the worker's list, or in one of the node's thread */
-    void (*run)(struct hm_store_job *job); /* in the worker's thread; NULL: nothing */
-    /* In the node's thread, after the round. It frees the job. `ctx` is NULL when the node has
-     * ended. */
+    struct hm_store_job *next;             /* in a worker queue or a wait list */
+    void (*run)(struct hm_store_job *job); /* runs in the worker thread; may be NULL */
+    /* Runs in the node's thread after the batch, and frees the job. `ctx` is NULL if the node
+     * has stopped. */
     void (*done)(struct hm_module_ctx *ctx, struct hm_store_job *job);
     struct hm_store_dataset *dataset;
     struct hm_store_files *files;
-    uint64_t token; /* who waits for the answer; 0: nobody */
+    uint64_t token; /* the request to reply to; 0: none */
     uint32_t number;
-    struct hm_buf body;        /* a message */
-    struct hm_message message; /* the same, read by hm_store_read_body; its lists are in `arena` */
+    struct hm_buf body;        /* an encoded message */
+    struct hm_message message; /* `body`, decoded into `arena` by hm_store_read_body */
     struct hm_arena arena;
-    struct hm_buf answer; /* for the asker, or for another replica */
+    struct hm_buf answer; /* the response body */
     struct hm_buf why;
     enum hm_status status;
     hm_ms until;
-    bool is_of_host; /* a plain host has asked for it: see worker.h */
-    /* A question to another node or a write of a record, which is under way. */
+    bool is_of_host; /* requested by a host-only node; see worker.h */
+    /* The number of the in-flight peer request or record write. */
     uint64_t call;
-    hm_ms called_at; /* before that: when the request of a client came */
+    hm_ms called_at; /* when it was sent; initially when the client request arrived */
     void (*answered)(struct hm_module_ctx *ctx, struct hm_store_job *job,
                      const struct hm_reply *reply);
     size_t peer;
     uint64_t list;              /* as in struct hm_store_replica */
-    struct hm_store_vector has; /* a copy */
-    /* Of a write, and of the push with it. */
+    struct hm_store_vector has; /* an owned copy */
+    /* For a write and its push. */
     uint64_t time;
-    uint8_t wanted; /* copies */
-    /* Of a request that is passed on. */
-    uint32_t tries;   /* replicas that were asked or skipped */
-    bool may_be_made; /* a replica has got it that did not answer */
-    bool asks_clock;  /* it was sent without a time at which it ends */
-    hm_ms ends_at;    /* until then the replica that was asked last may make it; 0: it does not */
-    /* Of a pull. */
+    uint8_t wanted; /* required acknowledgments */
+    /* For a forwarded request. */
+    uint32_t tries;   /* replicas tried or skipped */
+    bool may_be_made; /* an unresponsive replica may have applied it */
+    bool asks_clock;  /* sent without a deadline, to sample the peer's clock */
+    hm_ms ends_at;    /* the last peer may apply it until then; 0: it cannot */
+    /* For a pull. */
     bool asks_again;
-    bool was_refused; /* as in struct hm_store_dataset */
-    /* Of a commit. */
+    bool was_refused; /* see hm_store_dataset.is_refused */
+    /* For a commit. */
     bool differs;
     bool is_elsewhere;
     bool has_failed;
-    /* Of a look for ended rows. */
+    /* For an expiry check. */
     uint64_t last_end_ms;
-    /* Of a read, in `arena`: what the replica needs to have, and what the reader has. */
+    /* For a read, in `arena`: the version that the replica must have, and the client's version. */
     struct hm_store_vector needs;
     struct hm_store_vector since;
-    uint64_t since_ms; /* Unix time at which the question came */
+    uint64_t since_ms; /* Unix time at which the request arrived */
 };
 
 struct hm_store {
     const char *directory;
     struct hm_worker writer;
-    uint64_t room; /* of the writer's thread: what this round may still take of the disk; 0: ask */
+    uint64_t room; /* writer thread: disk bytes left for this batch; 0: not measured */
     struct hm_worker reader;
-    struct hm_worker slow;                   /* reads that have taken too long for it */
-    struct hm_worker queries;                /* by SQL */
-    struct hm_store_dataset *datasets;       /* as they were heard of */
-    struct hm_store_files *files;            /* all, also closed ones */
-    struct hm_store_job *called;             /* jobs that wait for an answer */
-    struct hm_store_job *until_newer_record; /* commands that wait for one */
-    uint64_t passed[HM_STORE_PASSED];        /* hashes of writes that were passed on to this node */
+    struct hm_worker slow;                   /* reads too slow for `reader` */
+    struct hm_worker queries;                /* SQL queries */
+    struct hm_store_dataset *datasets;       /* all known datasets */
+    struct hm_store_files *files;            /* including closed files */
+    struct hm_store_job *called;             /* jobs that wait for a response */
+    struct hm_store_job *until_newer_record; /* commands to retry after a conflict */
+    uint64_t passed[HM_STORE_PASSED];        /* hashes of forwarded writes received */
 };
 
 /* ---- store_role.c ---- */
@@ -139,84 +139,85 @@ struct hm_store {
 struct hm_store_job *hm_store_job_new(struct hm_store_dataset *dataset,
                                       void (*run)(struct hm_store_job *),
                                       void (*done)(struct hm_module_ctx *, struct hm_store_job *));
-/* The job of a question, with its body. */
+/* Creates a job for a request, with a copy of its body. */
 struct hm_store_job *hm_store_job_of(const struct hm_question *question);
-/* Decodes the body. False: it is malformed, and so is the status of the job. */
+/* Decodes the job's body and sets its status. Returns false if the body is malformed. */
 bool hm_store_read_body(struct hm_store_job *job, enum hm_message_kind kind);
 void hm_store_job_free(struct hm_store_job *job);
-/* For the writer's thread. */
+/* Queues a job on the writer thread. */
 void hm_store_add_job(struct hm_module_ctx *ctx, struct hm_store_job *job);
-/* Answers the request of a job, by its status, `why` and `answer`, and frees it. */
+/* Replies to the job's request with its status, `why` and `answer`, and frees the job. */
 void hm_store_end(struct hm_module_ctx *ctx, struct hm_store_job *job);
-/* Asks the node of a replica, number `peer` of the job; `answered` is called in any case, perhaps
- * at once. */
+/* Sends a request to the replica with index `job->peer`. `answered` is always called, possibly
+ * before this function returns. */
 void hm_store_call(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t number,
                    struct hm_bytes body, uint32_t timeout_ms,
                    void (*answered)(struct hm_module_ctx *, struct hm_store_job *,
                                     const struct hm_reply *));
 
-/* ---- exchange.c: between replicas ---- */
+/* ---- exchange.c: replication ---- */
 
-/* Takes room on the disk for changes that are about to be made, as much as they may need; it is
- * given back after the commit. The last MiB are for deletions, and for changes of others. False:
- * there is none. */
+/* Reserves worst-case disk space for pending changes, until the commit. The last few MiB are
+ * available only if `is_urgent` is set (deletions and replicated changes). Returns false if
+ * there is not enough space. */
 bool hm_store_take_room(struct hm_store_files *files, uint32_t rows, size_t bytes, bool is_urgent);
-/* Given to the writer's thread. */
+/* Pushes and commits a batch of jobs. This is the writer thread's `finish` callback. */
 void hm_store_finish(struct hm_worker *worker, struct hm_store_job *jobs);
-/* Once a second. */
+/* Runs maintenance and pulls from the next peer. Call once a second. */
 void hm_store_exchange(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
 void hm_store_on_push(struct hm_module_ctx *ctx, const struct hm_question *question);
 void hm_store_on_pull(struct hm_module_ctx *ctx, const struct hm_question *question);
-/* Asks another replica for what this one lacks, unless a question is under way. */
+/* Pulls missing changes from a peer, unless a pull is already in flight. */
 void hm_store_pull(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset, size_t peer);
 
-/* In the node's thread, when a write of a client is durable here: answers it as soon as enough
- * others have it. */
+/* Called in the node's thread when a client write is durable locally. Replies once enough peers
+ * have acknowledged it. */
 void hm_store_saved(struct hm_module_ctx *ctx, struct hm_store_job *job);
-/* Answers writes that enough others have, or that have waited long enough. */
+/* Replies to writes that have enough acknowledgments or have timed out. */
 void hm_store_look_after_writes(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
 
-/* ---- requests.c: of clients ---- */
+/* ---- requests.c: client requests ---- */
 
 void hm_store_on_write(struct hm_module_ctx *ctx, const struct hm_question *question);
 void hm_store_on_read(struct hm_module_ctx *ctx, const struct hm_question *question);
-/* Notes what clients of this node may have seen. */
+/* Records the latest write that this node's clients may have seen. */
 void hm_store_see(struct hm_store_dataset *dataset, const struct hm_store_vector *has);
-/* Asks the replicas of other nodes, one after the other: first the one that has answered last, as
- * another one may lack for a moment what that one has told. */
+/* Forwards a request to the other replicas in turn. Starts with the replica that responded last,
+ * because the others may briefly lack changes that it has returned. */
 void hm_store_pass_on(struct hm_module_ctx *ctx, struct hm_store_job *job);
-/* A commit may have brought what requests wait for; and some have waited long enough. */
+/* Resumes waiting requests whose changes have arrived or that have timed out. */
 void hm_store_look_after_waiting(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
 
-/* ---- datasets_and_their_nodes.c: which there are, and who has them ---- */
+/* ---- datasets_and_their_nodes.c: datasets and replica placement ---- */
 
-/* The place of a node's replica; replicas_count: it has none. */
+/* Returns the index of a node's replica, or `replicas_count` if it has none. */
 size_t hm_store_place_of(const struct hm_dataset *dataset, const struct hm_id *node);
-/* Is this node a member without role store? Its replicas stay in the records for a week, and what
- * it says of them does not count. */
+/* Returns true if the node is a member without the store role. Its replicas stay in the records
+ * for a week, and its messages about them are ignored. */
 bool hm_store_has_given_up(const struct hm_module_ctx *ctx, const struct hm_id *node);
-/* Finds a dataset for a request. NULL: there is none (it may have been dropped), and the job has
- * the refusal. */
+/* Finds the dataset for a request. If it does not exist or was dropped, sets the job's error and
+ * returns NULL. */
 struct hm_store_dataset *hm_store_look_up(const struct hm_store *store, const struct hm_name *name,
                                           struct hm_store_job *job);
 /* Closes the files of this node's replica, if it has one. */
 void hm_store_close(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
-/* Follows the records. `is_anew`: a bootstrap has replaced all of them. */
+/* Applies changed dataset records. Set `is_anew` if an initial sync has replaced all records. */
 void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_anew);
 void hm_store_on_manage(struct hm_module_ctx *ctx, const struct hm_question *question);
-/* Does what a store_manage asks, or has another replica judge it. */
+/* Executes a store_manage request, or forwards it to a replica that can decide on it. */
 void hm_store_manage(struct hm_module_ctx *ctx, struct hm_store_job *job);
-/* Tries commands again that another change has come before. */
+/* Retries commands that failed with a write conflict. */
 void hm_store_manage_again(struct hm_module_ctx *ctx);
-/* Replaces replicas that are gone for long. */
+/* Replaces replicas that have been offline for a long time. */
 void hm_store_mend(struct hm_module_ctx *ctx, struct hm_store_dataset *dataset);
 /* True if this node waits to become a replica of the dataset again, and `file` is its old file. */
 bool hm_store_waits_to_return(struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset,
                               const char *file);
-/* For how long this replica may have lacked a change that another one has, in milliseconds. */
+/* Returns the replication lag in milliseconds: how long this replica may have lacked a peer's
+ * change. */
 uint64_t hm_store_delay_ms(const struct hm_store_dataset *dataset);
-/* True if no other machine that answers has the whole dataset. */
+/* Returns true if no other reachable node has a fully synchronized replica. */
 bool hm_store_is_only_here(const struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset);
-/* "ready", or why this node's replica is not. */
+/* Returns "ready", or the reason why the local replica is not ready. */
 const char *hm_store_state(const struct hm_store_dataset *dataset);
 void hm_store_tell_status(struct hm_module_ctx *ctx, struct hm_buf *out);

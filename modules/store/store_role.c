@@ -1,5 +1,5 @@
-/* Role store: replicated datasets that every site can read and write. docs/develop/store.md says
- * what it promises. */
+/* The store role: replicated datasets that accept reads and writes on every replica. See
+ * docs/develop/store.md for the guarantees. */
 #include "core/base/memory.h"
 #include "core/io/clock.h"
 #include "modules/store/store.h"
@@ -74,7 +74,8 @@ void hm_store_call(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t
                                     const struct hm_reply *))
 {
     struct hm_store *store = hm_module_state(ctx);
-    if (job->peer >= job->dataset->record.dataset.replicas_count) { /* it has fewer by now */
+    if (job->peer >=
+        job->dataset->record.dataset.replicas_count) { /* the replica list has shrunk */
         answered(ctx, job, &(struct hm_reply){.status = HM_UNREACHABLE});
         return;
     }
@@ -94,7 +95,7 @@ void hm_store_call(struct hm_module_ctx *ctx, struct hm_store_job *job, uint32_t
     store->called = job;
 }
 
-/* Moving averages over some ten answers. */
+/* Updates a peer's moving averages, which cover about ten responses. */
 static void measure(struct hm_store_dataset *dataset, size_t place, bool answered, hm_ms took_ms)
 {
     struct hm_store_peer *peer = &dataset->peers[place];
@@ -109,7 +110,7 @@ static void measure(struct hm_store_dataset *dataset, size_t place, bool answere
     peer->answered_ms = answered ? (uint64_t)hm_wall_ms() : peer->answered_ms;
 }
 
-/* Of a question to another node, or a write of a record. */
+/* Handles the result of a peer request or of a record write. */
 static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct hm_reply *reply)
 {
     struct hm_store *store = hm_module_state(ctx);
@@ -141,7 +142,7 @@ static void on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct
 
 /* ---- hooks ---- */
 
-/* The question may name a dataset, which has to be there. */
+/* Replies with the status of all datasets. Fails if the request specifies an unknown dataset. */
 static void tell_status(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
     struct hm_store_job *job = hm_store_job_of(question);
@@ -162,7 +163,7 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
     uint32_t number = question->number % HM_STORE_ASK_FOR_HOST;
     struct hm_reply refusal = {.status = HM_WRONG_FEATURE};
     const struct hm_store *store = hm_module_state(ctx);
-    if (!store->datasets && !hm_module_has_state(ctx)) { /* with datasets no quorum is needed */
+    if (!store->datasets && !hm_module_has_state(ctx)) { /* known datasets need no quorum */
         refusal.status = HM_NOT_READY;
         refusal.reason = hm_bytes_of_text("this node has not loaded the list of datasets yet");
     } else if (number && number < sizeof takes / sizeof *takes) {
@@ -172,7 +173,8 @@ static void on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
     hm_module_reply(ctx, question->token, &refusal);
 }
 
-/* A control node that starts applies its log again: who had a replica long ago does not count. */
+/* Applies dataset records, except while a starting control node replays its log, which contains
+ * obsolete replica lists. */
 static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *note)
 {
     bool is_present = hm_module_joined(ctx) || hm_module_has_state(ctx);
@@ -259,7 +261,7 @@ static void on_fini(struct hm_module_ctx *ctx)
     }
 }
 
-/* Tells what is wrong with this node's replica, and a command that helps. */
+/* Reports a fault of the local replica, with a command that helps. */
 static void tell_fault(struct hm_module_ctx *ctx, const struct hm_store_dataset *dataset)
 {
     char key[HM_NAME_MAX + 20];
@@ -284,7 +286,8 @@ static void tell_fault(struct hm_module_ctx *ctx, const struct hm_store_dataset 
                        "has different rows; hivemind store status");
     } else if (dataset->status == HM_NO_SPACE) {
         hm_module_fact(ctx, key, "the disk is full; df -h /var/lib/hivemind");
-    } else if (dataset->status != HM_OK && dataset->status != HM_NOT_READY) { /* or it copies */
+    } else if (dataset->status != HM_OK &&
+               dataset->status != HM_NOT_READY) { /* NOT_READY is a resync */
         hm_module_fact(ctx, key,
                        "the dataset file cannot be used; journalctl -u hivemind -g dataset");
     } else if (was_damaged && dataset->status == HM_NOT_READY) {
@@ -303,8 +306,8 @@ static void tell_fault(struct hm_module_ctx *ctx, const struct hm_store_dataset 
     }
 }
 
-/* What doctor proposes for a file that `read` prints rows of. Nothing is deleted behind a pipe: its
- * first program may fail, or not be there. */
+/* The fix that doctor suggests for a leftover file; `read` is a command that prints its rows. It
+ * uses no pipe, so that the file is not deleted if `read` fails or is not installed. */
 #define LEFT_FILE(read)                                                                            \
     "a leftover file may contain rows that were never replicated. Importing them overwrites "      \
     "newer rows with the "                                                                         \
@@ -312,8 +315,8 @@ static void tell_fault(struct hm_module_ctx *ctx, const struct hm_store_dataset 
     "keys; f=%s && " read " >/root/rows && hivemind store export %.*s >/root/before-$(date +%%s) " \
     "&& hivemind store import %.*s </root/rows && rm \"$f\""
 
-/* Names files with rows that are in no dataset. A replica's own file is one when its dataset was
- * made anew while this machine was away. */
+/* Reports files with rows that belong to no dataset, for example because the dataset was
+ * recreated while this node was offline. */
 static void tell_left_files(struct hm_module_ctx *ctx)
 {
     const struct hm_store *store = hm_module_state(ctx);

@@ -6,12 +6,12 @@
 #include <string.h>
 
 #define TEXT_BYTES_MAX 4000u
-#define ENDED_MAX      50u /* more writers do not fit into the version of an answer */
-/* A quarter of what message store_vector takes. Writers stay while a replica is away, and each
- * start adds one. */
+#define ENDED_MAX      50u /* the most writers that fit into a client's version */
+/* A quarter of the capacity of message store_vector. Each start adds a writer, and no writer is
+ * dropped while a replica is offline. */
 #define WRITERS_MAX 16384u
 #define BASE64      sodium_base64_VARIANT_URLSAFE_NO_PADDING
-/* No replica has a number with this bit. The only replica of a dataset sets it in `stable`. */
+/* Never set in a replica number. A dataset's only replica sets this bit in `stable`. */
 #define ALONE_BIT 0x80u
 
 struct hm_store_known *hm_vector_find(const struct hm_store_vector *vector, uint64_t writer)
@@ -56,10 +56,11 @@ bool hm_vector_is_set_back(const struct hm_store_vector *vector, uint64_t writer
     return is_early;
 }
 
-/* Did a replica take itself for the only one while `other` was there, too? A replica that is added
- * copies `stable`, so it has a lower one only if the first one ran from an older image of its
- * machine: that one claims all changes up to `stable`, and lacks those of the others. If it has
- * heard of others since `stable` of `other`, that one was removed, and a restore lists it again. */
+/* Returns true if the replica of `vector` acted as the only replica while `other` also existed.
+ * A new replica copies `stable`, so `other` has a lower value only if the first replica was
+ * rolled back to a snapshot. That replica then claims all changes up to `stable` but lacks those
+ * of its peers. The exception: if it has seen peers since `other->stable`, then `other` was
+ * removed and a restore listed it again. */
 static bool went_on_alone(const struct hm_store_vector *vector, const struct hm_store_vector *other)
 {
     uint8_t own = HM_STORE_NUMBER(vector->writer);
@@ -71,7 +72,7 @@ static bool went_on_alone(const struct hm_store_vector *vector, const struct hm_
 
 bool hm_vector_needs_copy(const struct hm_store_vector *vector, const struct hm_store_vector *asker)
 {
-    /* The version of a reader has no writer, and `ended` in the place of `stable`. */
+    /* A client's version has no writer, and stores `ended` in `stable`. */
     if (asker->writer && (went_on_alone(vector, asker) || went_on_alone(asker, vector))) {
         return vector->stable < asker->stable;
     }
@@ -96,7 +97,8 @@ bool hm_vector_knows(const struct hm_store_vector *vector, const struct hm_store
 
 /* ---- what all replicas have ---- */
 
-/* The present writer of the replica that once was `writer`; 0: that replica is not listed. */
+/* Returns the current writer of the replica that `writer` belonged to, or 0 if that replica is
+ * not listed. */
 static uint64_t present_writer(const struct hm_store_vector *const *replicas, size_t count,
                                uint64_t writer)
 {
@@ -105,8 +107,8 @@ static uint64_t present_writer(const struct hm_store_vector *const *replicas, si
     return found ? (*found)->writer : 0;
 }
 
-/* Lowers `*low` to what the replica that has the least of a writer has. A writer that has ended
- * limits nothing once all have the same of it. */
+/* Lowers `*low` to the minimum progress of any replica for `writer`. A retired writer is ignored
+ * once all replicas agree on it. */
 static void limit_by(const struct hm_store_vector *const *replicas, size_t count, uint64_t writer,
                      uint64_t *low)
 {
@@ -137,7 +139,7 @@ uint64_t hm_vector_stable(const struct hm_store_vector *const *replicas, size_t 
     return count == 1 ? low | ALONE_BIT : low;
 }
 
-/* ---- changing ---- */
+/* ---- updates ---- */
 
 void hm_vector_raise(struct hm_store_vector *vector, uint64_t writer, uint64_t known,
                      uint64_t wrote)
@@ -215,7 +217,7 @@ void hm_vector_fini(struct hm_store_vector *vector)
     *vector = (struct hm_store_vector){0};
 }
 
-/* ---- for readers ---- */
+/* ---- versions for clients ---- */
 
 void hm_vector_print(const struct hm_store_vector *vector, struct hm_buf *out)
 {
@@ -231,7 +233,7 @@ void hm_vector_print(const struct hm_store_vector *vector, struct hm_buf *out)
     hm_message_encode(&bytes, &message);
     size_t size = sodium_base64_encoded_len(bytes.size, BASE64);
     sodium_bin2base64((char *)hm_buf_extend(out, size), size, bytes.data, bytes.size, BASE64);
-    out->size--; /* the final 0 */
+    out->size--; /* drop the terminating NUL */
     hm_vector_fini(&told);
 }
 
@@ -249,7 +251,7 @@ bool hm_vector_read(struct hm_bytes text, struct hm_arena *arena, struct hm_stor
     }
     *out = message.store_vector;
     for (uint32_t i = 0; i < out->writers_count; i++) {
-        out->writers[i].known = out->writers[i].wrote; /* is not written twice */
+        out->writers[i].known = out->writers[i].wrote; /* not encoded separately */
     }
     return true;
 }

@@ -1,58 +1,60 @@
-/* Version vectors: which changes a replica has. A change is known by its writer, which is one start
- * of a replica, and its time. A replica has all changes up to `stable`, and of each listed writer
- * those up to `known`. All that replicas tell each other follows from comparing two vectors. The
- * struct is that of message store_vector. */
+/* Version vectors, which describe the changes that a replica has. A change is identified by its
+ * writer (one start of a replica) and its timestamp. A replica has all changes up to `stable`,
+ * and each listed writer's changes up to `known`. Replicas decide what to exchange by comparing
+ * vectors. The struct is defined by message store_vector. */
 #pragma once
 
 #include "core/wire/message.h"
 
-/* A time is Unix milliseconds * 2^21, a count * 2^8, and the number of the replica that gave it, so
- * that no two replicas give the same one. */
+/* A timestamp is Unix milliseconds * 2^21 + a counter * 2^8 + the replica's number, so it is
+ * unique across replicas. */
 #define HM_STORE_TIME(ms)     ((uint64_t)(ms) << 21)
 #define HM_STORE_MS(time)     ((time) >> 21)
 #define HM_STORE_NUMBER(time) ((uint8_t)(time))
 
-/* What is known of a writer; NULL: it is not listed. */
+/* Returns the entry of a writer, or NULL if the writer is not listed. */
 struct hm_store_known *hm_vector_find(const struct hm_store_vector *vector, uint64_t writer);
-/* The time up to which a vector has all changes of a writer. */
+/* Returns the timestamp up to which the vector covers all changes of a writer. */
 uint64_t hm_vector_known(const struct hm_store_vector *vector, uint64_t writer);
-/* May the writers of `other` be added? Only a forged vector has so many that they may not. */
+/* Returns true if the writers of `other` fit into `vector`. Only a forged vector has too many. */
 bool hm_vector_has_room(const struct hm_store_vector *vector, const struct hm_store_vector *other);
-/* Has it every change that is known to be written in `other`? */
+/* Returns true if `vector` covers every write recorded in `other`. */
 bool hm_vector_covers(const struct hm_store_vector *vector, const struct hm_store_vector *other);
-/* The changes that `asker` lacks are later than this; UINT64_MAX: it lacks none. */
+/* Returns a timestamp that precedes all changes that `asker` lacks, or UINT64_MAX if it lacks
+ * none. */
 uint64_t hm_vector_lacks_after(const struct hm_store_vector *vector,
                                const struct hm_store_vector *asker);
-/* Is a writer new here, though it began before a time up to which its replica had told everything?
- * Then that replica has an older image of its disk. `stable` of any replica may include that time,
- * so nobody may take changes of this writer: it would seem to be known where it is not. */
+/* Detects a replica whose disk was rolled back. A writer id is the timestamp at which a replica
+ * started. Returns true if `writer` is not in `vector`, although its timestamp is already
+ * covered, either by `vector->stable` or by an earlier writer of the same replica. Callers must
+ * reject this writer's changes: other replicas would treat them as already received and never
+ * fetch them. */
 bool hm_vector_is_set_back(const struct hm_store_vector *vector, uint64_t writer);
-/* Does `asker` lack a deletion that this replica may have forgotten, or is its disk an older image?
- * Then what it has cannot be mended by changes. */
+/* Returns true if `asker` needs a full resync, because it lacks a tombstone that this replica
+ * may have purged or because its disk was rolled back. */
 bool hm_vector_needs_copy(const struct hm_store_vector *vector,
                           const struct hm_store_vector *asker);
-/* Has it each change that a reader has seen? One may be lost: what a replica had alone is put aside
- * when it copies another one. */
+/* Returns true if `vector` covers every change that a client has seen. Changes can be lost,
+ * because a full resync discards unreplicated changes. */
 bool hm_vector_knows(const struct hm_store_vector *vector, const struct hm_store_vector *reader);
-/* The time up to which all replicas have everything, from what each of them has told of itself. */
+/* Returns the timestamp up to which all replicas have all changes, given their reported vectors. */
 uint64_t hm_vector_stable(const struct hm_store_vector *const *replicas, size_t count);
 
-/* The following functions change a vector whose list was allocated by them. All zero is an empty
- * one. */
+/* Raises a writer's `known` and `wrote` timestamps, adding the writer if needed. This function
+ * and those below require a vector whose list they allocated. A zeroed vector is empty. */
 void hm_vector_raise(struct hm_store_vector *vector, uint64_t writer, uint64_t known,
                      uint64_t wrote);
-/* Adds what another one has. */
+/* Merges `other` into `vector`. */
 void hm_vector_merge(struct hm_store_vector *vector, const struct hm_store_vector *other);
-/* Drops writers that tell nothing any more: those that ended `ago` before, a difference of times,
- * and whose changes all replicas have. `replicas` as for hm_vector_stable. False: there are none.
- */
+/* Drops writers that retired at least `ago` (a timestamp difference) ago and whose changes all
+ * replicas have. `replicas` is as for hm_vector_stable. Returns true if any writer was dropped. */
 bool hm_vector_trim(struct hm_store_vector *vector, const struct hm_store_vector *const *replicas,
                     size_t count, uint64_t ago);
 void hm_vector_copy(struct hm_store_vector *to, const struct hm_store_vector *from);
 void hm_vector_fini(struct hm_store_vector *vector);
 
-/* What a reader has after an answer of this replica, as text that it sends back; and the other way.
- * False: it is no such text. */
+/* Encode and decode the opaque version string that clients receive and send back. hm_vector_read
+ * returns false if the string is invalid. */
 void hm_vector_print(const struct hm_store_vector *vector, struct hm_buf *out);
 HM_MUST_USE bool hm_vector_read(struct hm_bytes text, struct hm_arena *arena,
                                 struct hm_store_vector *out);

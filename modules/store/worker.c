@@ -4,7 +4,7 @@
 #include "core/io/thread.h"
 #include "modules/store/store.h"
 
-/* Jobs of plain hosts begin for as long as the round before has taken, and at least so long. */
+/* Minimum length of the time slice for jobs from host-only nodes (see worker.h). */
 #define HOSTS_TURN_MS 20u
 
 static void end_job(struct hm_module_ctx *ctx, void *argument)
@@ -27,7 +27,7 @@ static void run_round(struct hm_worker *worker, struct hm_store_job *jobs)
         if (job->run) {
             job->run(job);
         }
-        if (!worker->finish) { /* at once: answers of a round may take much memory */
+        if (!worker->finish) { /* post now: a batch's responses may be large */
             hm_worker_post(worker, job);
         }
     }
