@@ -1,8 +1,8 @@
-/* Questions to other DCs. */
+/* Sends requests to other data centers (DCs). */
 #include "core/base/hash.h"
 #include "modules/dc/dc.h"
 
-#define ASK_MS 6000u /* six round trips of a second */
+#define ASK_MS 6000u /* six round trips of one second each */
 
 void hm_dc_job_fini(struct hm_dc_job *job)
 {
@@ -17,7 +17,7 @@ struct hm_dc_job *hm_dc_add_job(struct hm_module_ctx *ctx, uint64_t token, struc
     while (i < HM_DC_JOBS_MAX - 1 && dc->jobs[i].is_used) {
         i++;
     }
-    struct hm_dc_job *job = &dc->jobs[i]; /* when there are too many, the last one gets no answer */
+    struct hm_dc_job *job = &dc->jobs[i]; /* if the table is full, evict the last job */
     hm_dc_job_fini(job);
     *job = (struct hm_dc_job){.is_used = true, .token = token};
     hm_buf_append(&job->heard, heard.data, heard.size);
@@ -30,8 +30,8 @@ struct hm_dc_job *hm_dc_find_job(struct hm_dc *dc, bool is_write, uint64_t numbe
                    job->is_used && job->is_write == is_write && job->number == number);
 }
 
-/* Others choose names without limit. A new one takes a free place, or that of the name which has
- * been out of the list for longest: there are twice as many places as the list has. */
+/* Remote DCs can introduce any number of names. A new name takes a free slot, or evicts the name
+ * that has been off the member list the longest. The table is twice the size of the list. */
 struct hm_dc_seen *hm_dc_find_seen(struct hm_dc *dc, const struct hm_name *name)
 {
     struct hm_dc_seen *place = dc->sites;
@@ -53,22 +53,22 @@ void hm_dc_send_question(struct hm_module_ctx *ctx, struct hm_dc_job *job)
     struct hm_dc *dc = hm_module_state(ctx);
     struct hm_dc_seen *seen = hm_dc_find_seen(dc, &job->to);
     struct hm_bytes body = hm_buf_view(&job->asked);
-    if (job->what == HM_DC_OFFERS) { /* each attempt has the present ones */
+    if (job->what == HM_DC_OFFERS) { /* each attempt sends the current offers */
         body = hm_buf_view(&dc->gips.offers);
         job->change = hm_hash(0, body);
         seen->confirmed = 0;
     }
-    const struct hm_ask ask = {.role = "dc",
-                               .number = job->what == HM_DC_OFFERS ? HM_DC_OFFERS : HM_DC_QUESTION,
-                               .body = body,
-                               .timeout_ms =
-                                   job->what == HM_DC_REACH /* while the asker waits */
-                                       ? (ASK_MS - HM_DC_LOOK_MS) / hm_max(job->addrs_count, 1u)
-                                       : ASK_MS};
+    const struct hm_ask ask = {
+        .role = "dc",
+        .number = job->what == HM_DC_OFFERS ? HM_DC_OFFERS : HM_DC_QUESTION,
+        .body = body,
+        .timeout_ms = job->what == HM_DC_REACH /* must finish before the requester times out */
+                          ? (ASK_MS - HM_DC_LOOK_MS) / hm_max(job->addrs_count, 1u)
+                          : ASK_MS};
     job->sent = hm_module_now(ctx);
     job->at = (seen->at + (job->what == HM_DC_OFFERS ? seen->offers_skip : 0)) %
               hm_max(job->addrs_count, 1u);
-    /* Without an address the question would come to this node, as a command of its own. */
+    /* Without an address, the request would go to this node and be treated as a local command. */
     job->is_used = !hm_addr_is_none(&job->addrs[job->at]) &&
                    hm_module_ask_cluster(ctx, &job->addrs[job->at], &ask, &job->number) == HM_OK;
 }
@@ -81,7 +81,7 @@ void hm_dc_ask_site(struct hm_module_ctx *ctx, struct hm_dc_job *job,
     const struct hm_dc_site *added =
         what == HM_DC_PROMISE ? hm_dc_asked(own, own->list.sites_count) : NULL;
     uint32_t place = hm_dc_place(&own->list, &own->name); /* a forged list may lack this DC */
-    /* The members have to reach the new DC, and that one has to reach the asker. */
+    /* The members must be able to reach the new DC, and the new DC must reach the requester. */
     if (added && place < own->list.sites_count) {
         ask.dc_ask.reach = (struct hm_dc_site *)(added == site ? &own->list.sites[place] : added);
         ask.dc_ask.reach_count = 1;
@@ -120,7 +120,8 @@ void hm_dc_ask_all(struct hm_module_ctx *ctx, const struct hm_dc_record *own, ui
             struct hm_dc_seen *seen = hm_dc_find_seen(dc, &site->name);
             seen->listed_at = hm_module_now(ctx);
             seen->since = seen->since ? seen->since : seen->listed_at;
-            /* The next address, if one has been silent since the last comparison. */
+            /* Try the next address if a request from the previous comparison is still
+             * unanswered. */
             for (size_t k = 0; k < HM_DC_JOBS_MAX && what == HM_DC_COMPARE; k++) {
                 seen->at += hm_name_equal(&dc->jobs[k].to, &site->name) && dc->jobs[k].is_used &&
                             dc->jobs[k].what != HM_DC_OFFERS &&

@@ -1,5 +1,5 @@
-/* DNS answers for a GIP with the addresses of this DC while its service is healthy here, and with
- * those of another DC otherwise. */
+/* GIP failover. A GIP resolves to this data center's addresses while its service is healthy
+ * here, and to another data center's addresses otherwise. */
 #include "core/base/hash.h"
 #include "core/base/words.h"
 #include "core/roles/records.h"
@@ -9,13 +9,14 @@
 #include <stdio.h>
 #include <string.h>
 
-#define SILENT_MS       3000u  /* without an answer: others stand in for the DC */
-#define DC_BACK_MS      10000u /* a silent DC that returns has to answer for so long, */
-#define SERVICE_BACK_MS 10000u /* and a service has to be healthy */
-#define OFFER_MS        10000u /* offers are told when they change, and so often */
+#define SILENT_MS       3000u  /* time without a response until a DC is unreachable */
+#define DC_BACK_MS      10000u /* time that a DC must respond before failback */
+#define SERVICE_BACK_MS 10000u /* time that a service must be healthy before failback */
+#define OFFER_MS        10000u /* interval for resending unchanged offers */
 #define TTL_S           5u
-/* Writes for the filter `near` at one look. All at once, GIPs times DCs, keep the node busy for so
- * long that it takes the other DCs for silent, and deletes them again. */
+/* Limit on writes for the `near` filter per pass. Writing all records (GIPs times DCs) at once
+ * would stall the node until it considered the other DCs unreachable and deleted the records
+ * again. */
 #define NEAR_WRITES_MAX 512u
 
 hm_ms hm_dc_silent_ms(const struct hm_module_ctx *ctx, const struct hm_dc_seen *site)
@@ -29,7 +30,8 @@ bool hm_gips_are_drained(const struct hm_module_ctx *ctx)
     return hm_gip_record(ctx, HM_DC_SCOPE, HM_DC_DRAINED).size > 0;
 }
 
-/* Notes whether a GIP is healthy. Returns since when it has been; 0: for long enough. */
+/* Records a GIP's health. Returns a pointer to the time since which it has been healthy; 0 means
+ * long enough. */
 static hm_ms *note_health(struct hm_gips *gips, const char *name, bool is_healthy, hm_ms now)
 {
     uint64_t hash = hm_hash(1, hm_bytes_of_text(name));
@@ -44,8 +46,8 @@ static hm_ms *note_health(struct hm_gips *gips, const char *name, bool is_health
     return &gips->health[i].since;
 }
 
-/* Has DNS answer for a name with these addresses, as records of the zone; none: as without the GIP.
- * Returns the number of the write; 0: it does that already. */
+/* Writes the zone records that make `name` resolve to `addrs`. An empty list removes them.
+ * Returns the write's number, or 0 if no write is needed. */
 static uint64_t answer_with(struct hm_module_ctx *ctx, const char *gip, const char *name,
                             const struct hm_gip_addrs *addrs)
 {
@@ -81,9 +83,10 @@ static uint64_t answer_with(struct hm_module_ctx *ctx, const char *gip, const ch
                            hm_module_now(ctx) + HM_GIP_WRITE_MS);
 }
 
-/* Writes what each other DC offers for a GIP, for the DNS filter `near`: for shop.example and DC
- * sto as _sto.shop.example. Nothing is left of DCs that are not in `sites`, or silent. False: all
- * of that is so already. `writes` counts those of this look, up to NEAR_WRITES_MAX. */
+/* Writes each remote DC's offer for a GIP, for the DNS filter `near`. The offer of DC sto for
+ * shop.example is stored as _sto.shop.example. Removes the records of DCs that are unreachable
+ * or not in `sites`. Returns false if all records are up to date. `writes` counts this pass's
+ * writes, up to NEAR_WRITES_MAX. */
 static bool answer_nearer(struct hm_module_ctx *ctx, const struct hm_gips *gips, const char *name,
                           const struct hm_gip_site *sites, size_t count, size_t *writes)
 {
@@ -110,9 +113,9 @@ static bool answer_nearer(struct hm_module_ctx *ctx, const struct hm_gips *gips,
     return *writes > before || *writes == NEAR_WRITES_MAX;
 }
 
-/* Deletes the offers of DCs that are not in `sites`. answer_nearer() finds its records by them, so
- * this is called only when that has no more to delete. Records that nobody reads go when they
- * leave no room for offers. */
+/* Deletes the offers of DCs that are not in `sites`. answer_nearer() needs the offers to find
+ * its records, so call this only after it has deleted them. Also deletes unknown records if they
+ * leave no capacity for offers. */
 static void forget_offers(struct hm_module_ctx *ctx, const struct hm_gip_site *sites, size_t count)
 {
     char key[HM_GIP_NAME_MAX + 1];
@@ -132,7 +135,7 @@ static void forget_offers(struct hm_module_ctx *ctx, const struct hm_gip_site *s
     }
 }
 
-/* Do the records with this key lead to an address? MX or TXT records alone do not. */
+/* Returns true if the records with this key resolve to an address, unlike MX or TXT records. */
 static bool has_address(const struct hm_module_ctx *ctx, const char *key)
 {
     HM_LOCAL(hm_arena, arena);
@@ -142,8 +145,8 @@ static bool has_address(const struct hm_module_ctx *ctx, const char *key)
                    set->type == 1 || set->type == 28 || set->type == 5); /* A, AAAA, CNAME */
 }
 
-/* Does the zone answer for a name itself, without a GIP: for the service of that name, a virtual
- * host, or addresses that people have added, by command or in the configuration? */
+/* Returns true if the name resolves even without a GIP: as the service's name, as a virtual
+ * host, or through static records. */
 static bool has_answer(const struct hm_module_ctx *ctx, const char *name,
                        const struct hm_name *service)
 {
@@ -159,7 +162,7 @@ static bool has_answer(const struct hm_module_ctx *ctx, const char *name,
            has_address(ctx, configured);
 }
 
-/* Does a name without a healthy instance keep its addresses, as the zone says (`none_healthy`)? */
+/* Returns true if the zone's `none_healthy` setting keeps the addresses of unhealthy services. */
 static bool keeps_unhealthy(const struct hm_module_ctx *ctx, const char *name)
 {
     char within[HM_GIP_NAME_MAX + 1];
@@ -171,8 +174,8 @@ static bool keeps_unhealthy(const struct hm_module_ctx *ctx, const char *name)
            !settings.none_healthy_nodata;
 }
 
-/* Does this node decide about answers? Of those with the role it is the one with the lowest id: the
- * others may see other DCs silent. */
+/* Returns true if this node decides the DNS answers. Only the dc node with the lowest id does,
+ * because nodes may disagree on which DCs are reachable. */
 static bool decides_here(const struct hm_module_ctx *ctx)
 {
     struct hm_id self = hm_module_node_id(ctx);
@@ -186,9 +189,8 @@ static bool decides_here(const struct hm_module_ctx *ctx)
     return true;
 }
 
-/* Has DNS answer for each GIP with the addresses of the first DC that offers some: this one, then
- * `sites` in their order. True: what this DC offers has changed. `acts` false: only finds that
- * out. */
+/* Points each GIP to the first DC that offers addresses: this DC, then `sites` in order. Returns
+ * true if this DC's offers have changed. If `acts` is false, only recomputes the offers. */
 static bool choose_sites(struct hm_module_ctx *ctx, struct hm_gips *gips,
                          const struct hm_name *self, const struct hm_gip_site *sites, size_t count,
                          bool acts)
@@ -202,7 +204,7 @@ static bool choose_sites(struct hm_module_ctx *ctx, struct hm_gips *gips,
     hm_gip_offer_proofs(ctx, &offers);
     gips->is_full = false;
     size_t near_writes = 0;
-    bool is_written = acts; /* all records are as they should be */
+    bool is_written = acts; /* all records are up to date */
     for (size_t place = 0; hm_gip_next(ctx, &place, name, &gip);) {
         struct hm_gip_addrs own = hm_gip_own_addrs(ctx, name, &gip, false);
         struct hm_gip_addrs other = {.count = 0};
@@ -213,7 +215,8 @@ static bool choose_sites(struct hm_module_ctx *ctx, struct hm_gips *gips,
         bool is_steady = own.is_healthy && (*since == 0 || now >= *since + SERVICE_BACK_MS);
         bool is_own = !is_ended && is_steady && !is_drained;
         size_t all = is_answered ? count : 0;
-        for (size_t i = 0; i < 2 * all && !is_own && other.count == 0; i++) { /* silent: last */
+        for (size_t i = 0; i < 2 * all && !is_own && other.count == 0;
+             i++) { /* unreachable DCs last */
             if (sites[i % all].is_silent == (i >= all)) {
                 other = hm_gip_offered_addrs(ctx, gips, &sites[i % all], "=", name);
             }
@@ -225,10 +228,10 @@ static bool choose_sites(struct hm_module_ctx *ctx, struct hm_gips *gips,
         for (size_t i = 0; i < all && keeps && own.count + other.count == 0; i++) {
             other = hm_gip_offered_addrs(ctx, gips, &sites[i], HM_GIP_UNHEALTHY, name);
         }
-        /* A service that has just returned is offered when no other DC has it, and then stays. */
+        /* Skip the failback delay if no other DC offers the service. */
         *since = own.is_healthy && other.count == 0 ? 0 : *since;
         bool has_room =
-            offers.size < HM_GIP_OFFERS_MAX - HM_GIP_OFFER_MAX; /* nobody takes longer offers */
+            offers.size < HM_GIP_OFFERS_MAX - HM_GIP_OFFER_MAX; /* peers reject larger offers */
         if (own.count && (own.is_healthy || keeps) && !is_drained && other.count == 0 && has_room) {
             hm_gip_offer_addrs(own.is_healthy ? "=" : HM_GIP_UNHEALTHY, name, &own, &offers);
         }
@@ -280,8 +283,8 @@ void hm_dc_choose_answers(struct hm_module_ctx *ctx, const struct hm_dc_record *
         dc->offer_at = now + OFFER_MS;
         hm_dc_ask_all(ctx, own, HM_DC_OFFERS);
     } else if (acts && count && now >= dc->offer_at) {
-        /* A node that is cut off or revoked takes itself for the one that decides, too. Only one
-         * with a quorum repeats confirmed offers, so these prevail. */
+        /* A partitioned or revoked node also considers itself the decider. Only a node with a
+         * quorum resends confirmed offers, so its offers prevail. */
         dc->offer_at = now + OFFER_MS;
         dc->quorum_write =
             hm_module_write(ctx, &(struct hm_module_write){0}, now + HM_GIP_WRITE_MS);

@@ -1,4 +1,4 @@
-/* `hivemind dc`, and GET /dc. */
+/* The `hivemind dc` commands, and the HTTP route GET /dc. */
 #include "core/roles/list_command.h"
 #include "modules/dc/dc.h"
 
@@ -11,7 +11,7 @@
 extern const struct hm_commands hm_dc_commands;
 extern const struct hm_http_routes hm_dc_http_routes;
 
-/* Asks for a change. The answer says in a sentence what came of it. */
+/* Sends a change request and prints the result message. */
 static int ask_change(struct hm_cli *cli, uint32_t number, const char *body)
 {
     struct hm_cli_answer answer;
@@ -43,13 +43,13 @@ static int run_add(struct hm_cli *cli)
     return change_list(cli, HM_DC_ADD, name ? name : "-");
 }
 
-/* Without a name: `dc leave`. */
+/* Implements `dc remove`, and `dc leave`, which has no names. */
 static int run_remove(struct hm_cli *cli)
 {
     return change_list(cli, HM_DC_REMOVE, hm_cli_option(cli, 'l') ? "1" : "0");
 }
 
-/* NAME SERVICE ADDRESS .. */
+/* The request body is "NAME SERVICE ADDRESS ..". */
 static int run_gip_add(struct hm_cli *cli)
 {
     const char *service = hm_cli_option(cli, 's');

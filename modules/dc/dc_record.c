@@ -1,4 +1,4 @@
-/* Reads and writes the record of this cluster: the list of the federation, and a change of it. */
+/* Reads and writes this cluster's federation record: the member list and any pending change. */
 #include "core/roles/records.h"
 #include "modules/dc/dc.h"
 
@@ -9,7 +9,7 @@ static bool has_addr(const struct hm_dc_site *site, const struct hm_addr *addr)
     return HM_FIND(site->addrs, site->addrs_count, one, hm_addr_equal(&one->addr, addr));
 }
 
-/* `site` has room for ADDRS_MAX. */
+/* Adds an address unless it is a duplicate. `site` must have capacity for HM_DC_ADDRS_MAX. */
 static void add_addr(struct hm_dc_site *site, const struct hm_addr *addr)
 {
     if (site->addrs_count < HM_DC_ADDRS_MAX && !has_addr(site, addr)) {
@@ -61,7 +61,8 @@ struct hm_dc_record *hm_dc_load(struct hm_module_ctx *ctx, struct hm_dc_draft *d
         for (uint32_t i = 0; i < before.addrs_count; i++) {
             add_addr(self, &before.addrs[i].addr);
         }
-        /* Nodes may have different `address`es, and each would write its own in front again. */
+        /* Change the order only to add an address. Nodes with different `address` settings would
+         * otherwise keep overwriting each other. */
         *self = missing ? *self : before;
     }
     return own;

@@ -1,4 +1,5 @@
-/* Changes of the federation that people want: asks the other DCs, and tells what came of it. */
+/* Operator commands of the dc role. Coordinates membership changes with the other DCs, and
+ * reports the result. */
 #include "core/io/clock.h"
 #include "modules/dc/dc.h"
 
@@ -19,7 +20,7 @@ static void end_plan(struct hm_module_ctx *ctx, struct hm_dc_draft *draft)
     hm_dc_release(own);
 }
 
-/* The record shows that the plan of this node is over: tells what came of it. */
+/* Replies to the operator once the record shows that this node's plan has finished. */
 static void tell_end(struct hm_module_ctx *ctx, const struct hm_dc_record *own)
 {
     struct hm_dc *dc = hm_module_state(ctx);
@@ -71,7 +72,8 @@ void hm_dc_go_on(struct hm_module_ctx *ctx)
     if (draft.index != dc->seen) {
         dc->seen = draft.index;
         dc->compare_at = 0;
-        dc->offer_at = hm_min(dc->offer_at, now + HM_DC_LOOK_MS); /* a new DC has the list then */
+        dc->offer_at =
+            hm_min(dc->offer_at, now + HM_DC_LOOK_MS); /* by then a new DC has the list */
         dc->since = now;
         hm_module_log(ctx, HM_LOG_INFO, "federation", "dc=%s state=%u list=%llu requester=%s",
                       own->name.text, own->state, (unsigned long long)own->list.number,
@@ -79,8 +81,9 @@ void hm_dc_go_on(struct hm_module_ctx *ctx)
     }
     dc->plan.is_written |= is_ours;
     if (dc->plan.token && now >= dc->plan.until && !*dc->plan.refusal) {
-        uint64_t missing = is_ours ? dc->plan.votes.missing : 0; /* 0: nothing can be committed */
-        const struct hm_dc_site *silent = /* a forged record may not have it any more */
+        uint64_t missing =
+            is_ours ? dc->plan.votes.missing : 0; /* 0: the plan was never committed */
+        const struct hm_dc_site *silent =         /* may be missing from a forged record */
             missing ? hm_dc_asked(own, (uint32_t)__builtin_ctzll(missing)) : NULL;
         if (silent) {
             dc->plan.silent = silent->name;
@@ -92,7 +95,7 @@ void hm_dc_go_on(struct hm_module_ctx *ctx)
         end_plan(ctx, &draft);
     } else if (is_ours && !dc->plan.votes.missing) {
         hm_dc_decide(own, &draft.arena);
-    } else if (is_ours) { /* all at once: one after the other they would need twice the time */
+    } else if (is_ours) { /* in parallel, because sequential requests would take too long */
         hm_dc_ask_for_plan(ctx, own, HM_DC_PROMISE, dc->plan.votes.missing & ~dc->plan.asked);
         dc->plan.asked |= dc->plan.votes.missing;
     } else if (dc->plan.token && (dc->plan.is_written || *dc->plan.refusal)) {
@@ -110,8 +113,8 @@ void hm_dc_go_on(struct hm_module_ctx *ctx)
     (void)hm_dc_save(ctx, &draft);
 }
 
-/* Writes a plan, whose steps hm_dc_go_on takes. Returns the number of the write; 0: the change is
- * refused, and `why` has the reason. */
+/* Writes a plan, which hm_dc_go_on then executes. Returns the write's number, or 0 with the
+ * reason in `why` if the change is rejected. */
 static uint64_t begin_plan(struct hm_module_ctx *ctx, uint64_t token, struct hm_dc_draft *draft,
                            struct hm_dc_change *change, struct hm_buf *why)
 {
@@ -136,8 +139,9 @@ static uint64_t begin_plan(struct hm_module_ctx *ctx, uint64_t token, struct hm_
     return 0;
 }
 
-/* The DC is in the list, and silent: after both have moved neither finds the other. The answer, and
- * the question there, tell the present addresses (hm_dc_learn_addrs). */
+/* Contacts an unreachable member at a new address, and returns true if it did. If two DCs have
+ * both moved, neither can find the other. The request and its reply exchange the current
+ * addresses (hm_dc_learn_addrs). */
 static bool asks_elsewhere(struct hm_module_ctx *ctx, const struct hm_dc_record *own,
                            const struct hm_dc_site *site)
 {
@@ -175,7 +179,7 @@ static uint64_t add_site(struct hm_module_ctx *ctx, uint64_t token, const char *
         *status = HM_OK;
         return 0;
     }
-    if (own->state == HM_DC_STANDALONE) { /* a federation of itself */
+    if (own->state == HM_DC_STANDALONE) { /* start a federation with one member */
         hm_dc_add_own_addrs(ctx, &self);
         struct hm_id node = hm_module_node_id(ctx);
         own->name = self.name;
@@ -187,7 +191,8 @@ static uint64_t add_site(struct hm_module_ctx *ctx, uint64_t token, const char *
     return begin_plan(ctx, token, &draft, &(struct hm_dc_change){.add = &added}, why);
 }
 
-/* "1 NAME .." with --lost, else "0 NAME .."; no name: this DC leaves, as if all were lost */
+/* Parses "1 NAME .." (--lost) or "0 NAME ..". Without names this DC leaves; with --lost, it
+ * treats all other DCs as lost. */
 static uint64_t remove_sites(struct hm_module_ctx *ctx, uint64_t token, const char *text,
                              struct hm_buf *why)
 {
@@ -246,7 +251,7 @@ void hm_dc_obey(struct hm_module_ctx *ctx, uint64_t token, uint32_t command, str
     (void)hm_dc_load(ctx, &draft);
     HM_LOCAL(hm_buf, why);
     uint64_t write = 0;
-    enum hm_status status = HM_DENIED; /* if there is no write */
+    enum hm_status status = HM_DENIED; /* used if there is no write */
     snprintf(text, sizeof text, "%.*s", HM_TEXT(body));
     if (command == HM_DC_ADD) {
         write = add_site(ctx, token, hm_dc_lower(text), &status, &why);

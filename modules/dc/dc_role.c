@@ -1,6 +1,6 @@
-/* Role `dc`: DNS failover between federated data centers (docs/explanation/federation.md).
- * federation_list.c has the rules. Every node with the role asks other DCs and answers them: each
- * step is a write on condition that the record is as it was read, so several at once do no harm. */
+/* The dc role: DNS failover between federated data centers (docs/explanation/federation.md).
+ * federation_list.c has the membership rules. Every dc node sends and handles requests. Each
+ * step is a conditional write of the federation record, so concurrent steps are safe. */
 #include "core/base/words.h"
 #include "core/roles/records.h"
 #include "core/wire/role_records.h"
@@ -9,9 +9,9 @@
 
 #include <stdio.h>
 
-#define SETTLE_MS 5000u /* after a start services may not be there yet, which are healthy */
+#define SETTLE_MS 5000u /* wait at startup for healthy services to appear */
 
-/* If another write to the record came first, the question is heard again. */
+/* Handles the result of a write. After a conflict, the request is processed again. */
 static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct hm_reply *answer)
 {
     struct hm_dc *dc = hm_module_state(ctx);
@@ -24,7 +24,7 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
         done = *job;
         bool is_plan = done.command == HM_DC_ADD || done.command == HM_DC_REMOVE;
         *job = (struct hm_dc_job){0};
-        if (done.what == HM_DC_OFFERS) { /* their sender repeats them */
+        if (done.what == HM_DC_OFFERS) { /* the sender retries offers */
             hm_dc_answer_site(ctx, done.token, answer->status, answer->reason);
         } else if (answer->status == HM_CONFLICT && !done.command) {
             hm_dc_take_question(ctx, done.token, hm_buf_view(&done.heard));
@@ -43,8 +43,8 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
     }
 }
 
-/* Begins a write that fails if the record of these offers is not as this node has it: that may be
- * an old copy, or a write of other offers may be on its way. Returns its number. */
+/* Starts a write that only checks that the local copy of this DC's offers is current. The copy
+ * may be stale, or a write of other offers may be in flight. Returns the write's number. */
 static uint64_t confirm_offers(struct hm_module_ctx *ctx, struct hm_bytes offers)
 {
     char key[HM_NAME_MAX + 8];
@@ -57,8 +57,8 @@ static uint64_t confirm_offers(struct hm_module_ctx *ctx, struct hm_bytes offers
                            hm_module_now(ctx) + HM_GIP_WRITE_MS);
 }
 
-/* Answers when the offers are committed, so their sender goes on to another node if this one has no
- * quorum. */
+/* Stores offers and replies after the commit, so that the sender tries another node if this node
+ * has no quorum. */
 static void take_offers(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
     HM_LOCAL(hm_dc_draft, draft);
@@ -132,7 +132,7 @@ static void on_metrics(struct hm_module_ctx *ctx)
     hm_module_metric(ctx, &silent, NULL, 0, count);
 }
 
-/* Findings for `hivemind doctor`. */
+/* Reports problems to `hivemind doctor`. */
 static void on_status(struct hm_module_ctx *ctx)
 {
     struct hm_dc *dc = hm_module_state(ctx);
@@ -207,7 +207,7 @@ static enum hm_status on_init(struct hm_module_ctx *ctx, const struct hm_conf_no
     hm_module_wake(ctx, 0);
     enum hm_status status =
         io ? io->federate(io->context, hm_conf_text(section, "key_file"), error) : HM_OK;
-    if (status == HM_OK && error->size) { /* a warning, as of two keys in the file */
+    if (status == HM_OK && error->size) { /* a warning, such as two keys in the file */
         hm_module_log(ctx, HM_LOG_WARN, "federation key", "why=\"%s\"", hm_buf_text(error));
         error->size = 0;
     }

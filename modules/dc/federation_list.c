@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-/* A list whose number is so far above the own one is forged: after the highest number no change of
- * the federation would ever count again. It is 1,000 removals without asking. */
+/* A list whose number is further ahead than this is forged: at the maximum number, no later
+ * change could take effect. The limit equals 1,000 removals with --lost. */
 #define FORGED_STEP (1000u * HM_DC_LOST)
 
 #define LEFT_MAX 16u
@@ -29,7 +29,7 @@ static bool has(const struct hm_dc_list *list, const struct hm_name *name)
     return hm_dc_place(list, name) < list->sites_count;
 }
 
-/* Which of two lists counts: > 0, the first one. */
+/* Compares two lists. Returns a positive value if `a` takes precedence. */
 static int compare(const struct hm_dc_list *a, const struct hm_dc_list *b)
 {
     return a->number != b->number ? (a->number > b->number ? 1 : -1)
@@ -43,7 +43,7 @@ bool hm_dc_same_list(const struct hm_dc_list *a, const struct hm_dc_list *b)
 
 void hm_dc_release(struct hm_dc_record *own)
 {
-    /* Its own first plan has made it a federation of itself, and came to nothing. */
+    /* If the first plan failed, dissolve the single-member federation that it created. */
     bool is_first = own->list.number == 1 && own->list.sites_count == 1;
     own->state = own->list.federation && !is_first ? HM_DC_MEMBER : HM_DC_STANDALONE;
     own->list = own->state == HM_DC_MEMBER ? own->list : (struct hm_dc_list){0};
@@ -83,11 +83,11 @@ static void take_list(struct hm_dc_record *own, const struct hm_dc_list *list,
     }
 }
 
-/* Is it later than the list with which this cluster left the federation? An old one would bring it
- * back. */
+/* Returns true if `list` is newer than the list with which this cluster left that federation. An
+ * older list must not make it a member again. */
 static bool is_news(const struct hm_dc_record *own, const struct hm_dc_list *list)
 {
-    if (own->state == HM_DC_INVITED) { /* it may have left alone, with a higher number */
+    if (own->state == HM_DC_INVITED) { /* it may have left unilaterally, with a higher number */
         return compare(list, &own->plan) > 0;
     }
     const struct hm_dc_list *left =
@@ -95,13 +95,13 @@ static bool is_news(const struct hm_dc_record *own, const struct hm_dc_list *lis
     return !left || compare(list, left) > 0;
 }
 
-/* `name`: by which the sender, `from`, knows this cluster. */
+/* Applies a list received from `from`. `name` is the sender's name for this cluster. */
 static void hear_list(struct hm_dc_record *own, const struct hm_name *from,
                       const struct hm_name *name, const struct hm_dc_list *list,
                       struct hm_arena *arena)
 {
-    /* Two DCs that have taken each other for lost only meet when one is to add the other. The
-     * refusal must not remove either. */
+    /* Two DCs that removed each other as lost communicate only when one tries to add the other.
+     * The rejection must not remove either of them. */
     bool concerns = has(list, &own->name) || has(&own->list, from);
     bool awaits = own->state == HM_DC_STANDALONE ||
                   (own->state == HM_DC_INVITED && own->plan.federation == list->federation);
@@ -133,7 +133,7 @@ void hm_dc_learn_addrs(struct hm_dc_record *own, const struct hm_dc_list *list,
                        const struct hm_name *name)
 {
     uint32_t place = hm_dc_place(&own->list, name);
-    uint32_t theirs = hm_dc_place(list, name); /* another one only if somebody forges lists */
+    uint32_t theirs = hm_dc_place(list, name); /* differs only in a forged list */
     if (hm_dc_same_list(list, &own->list) && place < own->list.sites_count &&
         theirs < list->sites_count) {
         own->list.sites[place] = list->sites[theirs];
@@ -151,7 +151,7 @@ static enum hm_status promise(struct hm_dc_record *own, const struct hm_dc_ask *
     bool is_member = has(&ask->list, &ask->to);
     /* A later plan of the same DC replaces the one before. */
     bool is_same = is_asker(own, ask) && ask->change >= own->change;
-    if (!hm_name_is_label(&ask->from)) { /* a promise to nobody would never end */
+    if (!hm_name_is_label(&ask->from)) { /* an anonymous promise could never be released */
         hm_buf_append_text(why, "the requesting data center has no valid name");
     } else if (hm_name_equal(&own->name, &ask->from) &&
                own->list.federation == ask->list.federation) {
@@ -202,7 +202,7 @@ enum hm_status hm_dc_hear(struct hm_dc_record *own, const struct hm_dc_ask *ask,
     return HM_OK;
 }
 
-/* Does the list lose this DC? */
+/* Returns true if the change removes this DC. */
 static bool goes(const struct hm_dc_change *change, const struct hm_name *name)
 {
     return HM_FIND(change->gone, change->gone_count, gone, hm_name_equal(gone, name)) != NULL;
@@ -317,7 +317,7 @@ void hm_dc_decide(struct hm_dc_record *own, struct hm_arena *arena)
     struct hm_dc_list plan = own->plan;
     bool stays = has(&plan, &own->name) || plan.sites_count == 0;
     take_list(own, &plan, arena);
-    if (!stays) { /* until another DC has the list */
+    if (!stays) { /* until another DC has the new list */
         own->list = plan;
         own->state = HM_DC_LEAVING;
     }

@@ -1,64 +1,68 @@
-/* The member list of a federation and its state machine (docs/explanation/federation.md). No
- * I/O, no clock: a caller reads the record of its cluster, has these functions change it, and
- * writes it on condition that nobody else has. Only then it answers, or asks others. */
+/* The member list of a federation and its state machine (docs/explanation/federation.md). A
+ * change is a plan that every affected data center (DC) must approve with a promise. There is no
+ * I/O and no clock: the caller reads its cluster's record, updates it with these functions, and
+ * writes it conditionally. Only then may the caller send replies or requests. */
 #pragma once
 
 #include "core/wire/dc_state.h"
 #include "core/wire/message.h"
 
 #define HM_DC_SITES_MAX 50u
-/* What a removal without asking adds to the list's number, so that nothing counts that the removed
- * DC decides meanwhile. */
+/* Increment of the list number for a removal with --lost. It supersedes any changes that the
+ * removed DC makes in the meantime. */
 #define HM_DC_LOST 1000u
-/* The number of the list with which a DC leaves without asking the others. As these do not know
- * that, none of their lists brings it back until one of them invites it. */
+/* The list number with which a DC leaves unilaterally. The other DCs still list it, but none of
+ * their lists makes it a member again until one of them invites it. */
 #define HM_DC_NO_LIST UINT64_MAX
 
 enum hm_dc_what { HM_DC_COMPARE = 1, HM_DC_REACH, HM_DC_PROMISE, HM_DC_RELEASE };
 
-/* The place of a DC; sites_count: it is not in the list. */
+/* Returns the index of a DC in the list, or `sites_count` if it is not listed. */
 uint32_t hm_dc_place(const struct hm_dc_list *list, const struct hm_name *name);
-/* Has the list a name that no DC can have? `hivemind doctor` prints commands with these names. */
+/* Returns true if the list has an invalid or duplicate name. This matters because `hivemind
+ * doctor` prints commands that contain these names. */
 bool hm_dc_is_forged(const struct hm_dc_list *list);
 bool hm_dc_same_list(const struct hm_dc_list *a, const struct hm_dc_list *b);
 
-/* Ends a plan or a promise, and nothing is decided. */
+/* Aborts the current plan or promise. */
 void hm_dc_release(struct hm_dc_record *own);
-/* Takes another DC's question. HM_OK: yes. Otherwise `why` gets the reason. `own` may have changed
- * in both cases. What is new in it points into `ask` and `arena`. */
+/* Applies another DC's request to `own`. Returns HM_OK if it is accepted, or else an error with
+ * the reason in `why`. `own` may change in both cases, and may then point into `ask` and
+ * `arena`. */
 enum hm_status hm_dc_hear(struct hm_dc_record *own, const struct hm_dc_ask *ask,
                           struct hm_arena *arena, struct hm_buf *why);
-/* Takes the list of another DC's answer to a question. One without this DC counts only if `from` is
- * on the own list. */
+/* Applies the list in another DC's reply. A list without this DC is accepted only if `from` is
+ * in the local list. */
 void hm_dc_hear_answer(struct hm_dc_record *own, const struct hm_name *from,
                        const struct hm_dc_list *list, struct hm_arena *arena);
-/* Takes the addresses of a DC from what it says, if it has the same list. */
+/* Copies the addresses of DC `name` from its list, if that is the same version as the local
+ * list. */
 void hm_dc_learn_addrs(struct hm_dc_record *own, const struct hm_dc_list *list,
                        const struct hm_name *name);
 
-/* A change that a person wants. */
+/* A membership change that an operator requested. */
 struct hm_dc_change {
-    uint64_t number;              /* higher than that of all earlier ones of this DC */
-    const struct hm_dc_site *add; /* NULL: `gone` leave */
+    uint64_t number;              /* higher than all earlier changes by this DC */
+    const struct hm_dc_site *add; /* the DC to add; NULL to remove `gone` */
     const struct hm_name *gone;
     size_t gone_count;
-    size_t elsewhere; /* how many of them have said that they are not in this federation */
-    bool lost;        /* they are not asked; if these are all, only this DC leaves */
+    size_t elsewhere; /* how many of `gone` report that they are not members */
+    bool lost;        /* do not contact `gone`; if that is all DCs, leave alone */
 };
-/* Plans a change: `own` has the plan in `plan`, and all others have to be asked. HM_OK, or a
- * refusal with its reason in `why`; then `own` is as it was. */
+/* Stores a proposed change in `own->plan`; the other DCs must then approve it. On failure, `why`
+ * contains the reason and `own` is unchanged. */
 enum hm_status hm_dc_plan(struct hm_dc_record *own, const struct hm_dc_change *change,
                           struct hm_arena *arena, struct hm_buf *why);
-/* Whose yes a plan needs, at places 0 to sites_count of the list: the last one is the candidate's.
- * NULL: nobody's. */
+/* Returns the DC at index `place` if it must approve the plan, or else NULL. The index
+ * `sites_count` refers to the DC that is being added. */
 const struct hm_dc_site *hm_dc_asked(const struct hm_dc_record *own, uint32_t place);
-/* Who has not said yes to a plan yet: a bit for each place. */
+/* The DCs that have not approved a plan yet, with one bit per index. */
 struct hm_dc_votes {
     uint64_t change;
     uint64_t missing;
 };
 void hm_dc_vote(struct hm_dc_votes *votes, uint64_t change, uint32_t place);
-/* All have said yes: the plan is the list. */
+/* Makes the plan the member list, after all DCs have approved it. */
 void hm_dc_decide(struct hm_dc_record *own, struct hm_arena *arena);
-/* Ends the membership: whoever takes part is off the list, and the others know. */
+/* Ends this DC's membership, once it is off the list and the other DCs have been informed. */
 void hm_dc_left(struct hm_dc_record *own, struct hm_arena *arena);

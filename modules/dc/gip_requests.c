@@ -1,4 +1,4 @@
-/* `hivemind dc gip` and `dc drain`: what the node does for them, and what is wrong with GIPs. */
+/* Handles `hivemind dc gip` and `hivemind dc drain` in the node, and reports GIP problems. */
 #include "core/base/utf8.h"
 #include "core/base/words.h"
 #include "core/roles/records.h"
@@ -71,7 +71,7 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
     const char *value = (const char *)rest.data + strspn((const char *)rest.data, " ");
     bool is_service = hm_gip_read(&rest, &gip) && hm_name_is_service(&gip.service);
     struct hm_bytes wrong = hm_text_word(&rest);
-    /* An intruder may have left addresses in the zone without a GIP. */
+    /* An attacker may have left addresses in the zone without a GIP. */
     char left[2 * HM_GIP_NAME_MAX + 8];
     const char *zone = hm_gip_zone(ctx, name, word);
     snprintf(left, sizeof left, "%s %s gip", zone ? zone : "", word);
@@ -82,7 +82,7 @@ uint64_t hm_gips_command(struct hm_module_ctx *ctx, uint32_t number, const char 
         if (hm_gip_is_plain(hm_bytes_of_text(name), "*")) {
             return hm_gip_put_record(ctx, HM_GIP_SCOPE, name, hm_bytes_of_text(HM_GIP_ENDED));
         }
-        /* hm_gip_next() passes over such a name, so nothing else would delete its records. */
+        /* hm_gip_next() skips invalid names, so nothing else would delete these records. */
         struct hm_module_change both[] = {{hm_name_of(HM_GIP_SCOPE), hm_bytes_of_text(name)},
                                           {hm_name_of("zone_records"), hm_bytes_of_text(left)}};
         return hm_module_write(ctx, &(struct hm_module_write){NULL, 0, both, 2},

@@ -1,4 +1,4 @@
-/* Questions of other DCs, and their answers. */
+/* Handles requests and replies from other data centers (DCs). */
 #include "core/io/clock.h"
 #include "modules/dc/dc.h"
 
@@ -33,7 +33,7 @@ void hm_dc_take_question(struct hm_module_ctx *ctx, uint64_t token, struct hm_by
             draft.before = (struct hm_bytes){0};
         }
     }
-    /* After a no there may be new addresses to write, but the answer would be that of the write. */
+    /* Write nothing after a rejection, because the write's result would replace the error. */
     uint64_t write = status == HM_OK ? hm_dc_save(ctx, &draft) : 0;
     if (write) {
         struct hm_dc_job *job = hm_dc_add_job(ctx, token, body);
@@ -41,7 +41,7 @@ void hm_dc_take_question(struct hm_module_ctx *ctx, uint64_t token, struct hm_by
         job->number = write;
     } else {
         hm_dc_answer_site(ctx, token, status, hm_buf_view(&why));
-        if (status == HM_OK) { /* no answer waits for that, so it comes without a quorum, too */
+        if (status == HM_OK) { /* after the reply, so that replying needs no quorum */
             hm_dc_learn_addrs(own, &ask.dc_ask.list, &ask.dc_ask.from);
             (void)hm_dc_save(ctx, &draft);
         }
@@ -54,7 +54,7 @@ void hm_dc_on_question(struct hm_module_ctx *ctx, const struct hm_question *ques
     HM_LOCAL(hm_arena, arena);
     struct hm_message message;
     const struct hm_dc_ask *ask = &message.dc_ask;
-    if (question->body.size > QUESTION_BYTES_MAX) { /* jobs keep it */
+    if (question->body.size > QUESTION_BYTES_MAX) { /* jobs keep a copy of the body */
         hm_dc_answer_site(ctx, question->token, HM_TOO_LARGE, (struct hm_bytes){0});
         return;
     }
@@ -62,7 +62,7 @@ void hm_dc_on_question(struct hm_module_ctx *ctx, const struct hm_question *ques
     for (size_t i = 0; is_ask && ask->what == HM_DC_RELEASE && i < HM_DC_JOBS_MAX; i++) {
         struct hm_dc_job *job = &dc->jobs[i];
         if (job->is_used && job->what == HM_DC_REACH && job->change == ask->change) {
-            job->is_used = false; /* or the promise would follow when the change is over */
+            job->is_used = false; /* otherwise a promise would follow the release */
             hm_dc_answer_site(ctx, job->token, HM_DENIED, (struct hm_bytes){0});
         }
     }
@@ -81,7 +81,8 @@ static void take_answer(struct hm_module_ctx *ctx, const struct hm_dc_job *job,
     struct hm_dc *dc = hm_module_state(ctx);
     struct hm_dc_seen *site = hm_dc_find_seen(dc, &job->to);
     char reason[512];
-    bool is_seen_there = answer->status == HM_UNREACHABLE; /* it does not reach this DC */
+    bool is_seen_there =
+        answer->status == HM_UNREACHABLE; /* the remote DC failed a reachability check */
     snprintf(reason, sizeof reason, "%s%s%.*s", is_seen_there ? job->to.text : "",
              is_seen_there ? " reports that " : "", HM_TEXT(answer->reason));
     if (!list) {
@@ -107,7 +108,7 @@ static void take_answer(struct hm_module_ctx *ctx, const struct hm_dc_job *job,
             bool is_same = hm_dc_same_list(list, &own->list);
             site->differs = is_same ? 0 : site->differs ? site->differs : site->answered;
             site->elsewhere = list->federation != own->list.federation;
-            if (site->elsewhere) { /* what it has offered does not count any more */
+            if (site->elsewhere) { /* discard its offers */
                 char nothing[HM_NAME_MAX + 2];
                 snprintf(nothing, sizeof nothing, "%s ", job->to.text);
                 hm_gips_take(ctx, &own->list, hm_bytes_of_text(nothing));
@@ -120,11 +121,11 @@ static void take_answer(struct hm_module_ctx *ctx, const struct hm_dc_job *job,
     if (job->what == HM_DC_PROMISE && answer->status == HM_OK) {
         hm_dc_vote(&dc->plan.votes, job->change, job->place);
     } else if (job->what == HM_DC_PROMISE && job->change == dc->plan.votes.change &&
-               !*dc->plan.refusal) { /* the end of the plan has the others say no, too */
+               !*dc->plan.refusal) { /* keep the first reason: aborting causes more */
         snprintf(dc->plan.refusal, sizeof dc->plan.refusal, "%s", reason);
         dc->plan.silent = list || answer->status == HM_UNSEALED ? (struct hm_name){0} : job->to;
     }
-    if (job->what == HM_DC_PROMISE) { /* after HM_DC_RELEASE it would only ask that again */
+    if (job->what == HM_DC_PROMISE) { /* after HM_DC_RELEASE this would resend the release */
         hm_dc_go_on(ctx);
     }
 }
@@ -144,7 +145,8 @@ void hm_dc_on_answered(struct hm_module_ctx *ctx, uint64_t number, const struct 
         uint32_t count = hm_max(job->addrs_count, 1u);
         if (job->what == HM_DC_OFFERS) {
             site->offers_skip = (job->at + 1 + count - site->at % count) % count;
-        } else if (site->at % count == job->at) { /* otherwise a later one may answer by now */
+        } else if (site->at % count ==
+                   job->at) { /* otherwise another request has already advanced it */
             site->at = job->at + 1;
         }
         site->unsealed = answer->status == HM_UNSEALED ? hm_module_now(ctx) : site->unsealed;

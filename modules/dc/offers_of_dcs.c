@@ -1,5 +1,5 @@
-/* Where a GIP's service is healthy: the addresses that this DC offers, and those that the others
- * do. */
+/* Builds this data center's offers and parses those of other DCs. An offer lists the addresses
+ * at which a GIP's service is healthy. */
 #include "core/base/search.h"
 #include "core/base/words.h"
 #include "core/roles/nginx_members.h"
@@ -77,7 +77,7 @@ static void see_instance(void *context, const struct hm_module_instance *instanc
     struct hm_gip_addrs *addrs = context;
     bool is_healthy = instance->served && instance->healthy && !instance->suspect;
     struct hm_name host = hm_name_lower(instance->host);
-    /* A host without role vip cannot stand in for the holder of a VIP that fails its check. */
+    /* A host without the vip role cannot take over the VIP from an unhealthy holder. */
     addrs->is_healthy |=
         is_healthy && (!addrs->vips_of || hm_role_has_member(addrs->vips_of, "vip", &host));
     bool is_wanted = !addrs->is_given || (addrs->needs_ipv4 && instance->addr->family == 4);
@@ -86,7 +86,8 @@ static void see_instance(void *context, const struct hm_module_instance *instanc
     }
 }
 
-/* Adds the VIPs of a service that some host has; with `site` those to which DNS leads that one. */
+/* Adds the service's VIPs that have a holder. If `site` is set, adds only the VIPs that this
+ * virtual host resolves to. */
 static void add_vips(const struct hm_module_ctx *ctx, const struct hm_name *service,
                      const char *site, struct hm_gip_addrs *addrs)
 {
@@ -100,7 +101,7 @@ static void add_vips(const struct hm_module_ctx *ctx, const struct hm_name *serv
             !hm_nginx_is_outside(ctx, service, &vip.holder) &&
             hm_text_copy(record->key, key + 1, sizeof key - 1) &&
             hm_addr_parse(key + 1, 0, &addr) && hm_addr_reach(&addr) == HM_REACH_ROUTED &&
-            hm_text_is(record->key, HM_IP_TEXT(&addr))) { /* as role vip reads them */
+            hm_text_is(record->key, HM_IP_TEXT(&addr))) { /* same rule as in the vip role */
             const struct hm_module_record *zone =
                 hm_role_record(ctx, HM_SITE_VIP_SCOPE, hm_bytes_of_text(key));
             if (!site || (zone && (!zone->value.size ||
@@ -111,7 +112,7 @@ static void add_vips(const struct hm_module_ctx *ctx, const struct hm_name *serv
     }
 }
 
-/* Leaves out an nginx that is drained or fails its check. */
+/* Excludes an nginx that is drained or unhealthy. */
 static void see_nginx(void *context, const struct hm_module_instance *instance)
 {
     struct hm_gip_addrs *addrs = context;
@@ -119,8 +120,8 @@ static void see_nginx(void *context, const struct hm_module_instance *instance)
             (instance->served && instance->healthy) || !hm_addr_same_ip(one, instance->addr));
 }
 
-/* Finds where DNS leads the visitors of a virtual host here: to nginx, or its VIPs. False: this
- * cluster has no nginx, so they go to the service itself. */
+/* Finds the local addresses of a virtual host: the nginx members or their VIPs. Returns false if
+ * the cluster has no nginx, so that clients connect directly to the service. */
 static bool find_nginx(const struct hm_module_ctx *ctx, const char *site,
                        struct hm_gip_addrs *addrs)
 {
@@ -184,7 +185,7 @@ void hm_gips_note_members(const struct hm_module_ctx *ctx, struct hm_gips *gips)
     HM_SORT(gips->members, gips->members_count, hm_addr_compare_ip);
 }
 
-/* Does the address lead to another DC from here? Two of them may have the same private network. */
+/* Returns true if the address can refer to another DC. Two DCs may use the same private network. */
 static bool is_elsewhere(const struct hm_module_ctx *ctx, const struct hm_gips *gips,
                          const struct hm_addr *addr)
 {
@@ -197,9 +198,10 @@ static bool is_elsewhere(const struct hm_module_ctx *ctx, const struct hm_gips *
            !(place < gips->members_count && hm_addr_same_ip(&gips->members[place], addr));
 }
 
-/* ---- offers: "NAME =GIP ADDRESS .. @ZONE SERVER .." ----
+/* ---- offers ----
  *
- * They stay a text, as the other DC is a cluster of its own, whose release nobody here knows. */
+ * Format: "DC NAME:PROOF .. =GIP ADDRESS .. @ZONE SERVER .. ", with a space after each word. The
+ * proofs are ACME challenge responses. It is text because the other DC may run any release. */
 
 void hm_gip_offer_addrs(const char *mark, const char *name, const struct hm_gip_addrs *addrs,
                         struct hm_buf *offers)
@@ -218,7 +220,7 @@ static struct hm_bytes offers_of(const struct hm_module_ctx *ctx, const struct h
     return hm_gip_is_plain(offers, OFFER_MARKS) ? offers : (struct hm_bytes){0};
 }
 
-/* Finds what follows "@ZONE" in the offers. False: they do not have it. */
+/* Finds the words that follow "@ZONE" in the offers. Returns false if the zone is absent. */
 static bool find_offer(struct hm_bytes offers, const char *what, struct hm_bytes *out)
 {
     char word[HM_GIP_NAME_MAX + 8];
@@ -337,7 +339,7 @@ void hm_gip_offer_servers(const struct hm_module_ctx *ctx, const struct hm_gips 
 void hm_gip_offer_proofs(const struct hm_module_ctx *ctx, struct hm_buf *offers)
 {
     const struct hm_module_record *record;
-    /* Proofs from before the revocation of an nginx do not count: it may have written them. */
+    /* Ignore challenges from before an nginx node was revoked, because it may have written them. */
     const struct hm_module_record *exposure =
         hm_role_record(ctx, HM_SCOPE_PERMITS, hm_bytes_of_text(HM_EXPOSED HM_NGINX_ROLE));
     for (size_t place = 0; (record = hm_role_next_record(ctx, HM_HTTPS_SCOPE, &place));) {
@@ -349,15 +351,15 @@ void hm_gip_offer_proofs(const struct hm_module_ctx *ctx, struct hm_buf *offers)
     }
 }
 
-/* Has DNS show, or no longer show, the proofs "NAME:TEXT" at the beginning of some offers that
- * others do not have, for zones with names of the federation. Those with a dot are for nginx. */
+/* Adds or removes (`what`) DNS records for the ACME challenges "NAME:TEXT" that are in `offers`
+ * but not in `others`, in zones that have GIPs. Challenge responses with a dot are for nginx. */
 static void prove(struct hm_module_ctx *ctx, const char *what, struct hm_bytes offers,
                   struct hm_bytes others)
 {
     const struct hm_dc *dc = hm_module_state(ctx);
     struct hm_bytes word, unused;
     uint64_t number;
-    offers.size = hm_min(offers.size, 2 * HM_GIP_OFFER_MAX); /* no DC has proofs behind that */
+    offers.size = hm_min(offers.size, 2 * HM_GIP_OFFER_MAX); /* valid challenges come earlier */
     others.size = hm_min(others.size, 2 * HM_GIP_OFFER_MAX);
     (void)hm_text_word(&offers);
     while ((word = hm_text_word(&offers)).size && !strchr("=*@", word.data[0])) {
@@ -368,13 +370,13 @@ static void prove(struct hm_module_ctx *ctx, const char *what, struct hm_bytes o
         bool is_news = *end && !strchr(end, '.') &&
                        !(others.size && memmem(others.data, others.size, word.data, word.size));
         *end = 0;
-        const char *found = hm_gip_zone(ctx, hm_dc_lower(name), within); /* as DNS finds it */
+        const char *found = hm_gip_zone(ctx, hm_dc_lower(name), within); /* same lookup as DNS */
         snprintf(zone, sizeof zone, "@%s", found ? found : "");
         *end = ' ';
         if (is_news && find_offer(hm_buf_view(&dc->gips.offers), zone, &unused)) {
             struct hm_ask ask = {
                 .role = "dns", .number = HM_ROLE_ASK_PROVE, .body = hm_buf_view(&body)};
-            (void)!hm_module_ask(ctx, &ask, &number); /* or that order fails, and comes again */
+            (void)!hm_module_ask(ctx, &ask, &number); /* on failure, ACME retries */
         }
     }
 }
@@ -387,7 +389,7 @@ uint64_t hm_gips_take(struct hm_module_ctx *ctx, const struct hm_dc_list *list,
         const struct hm_name *name = &list->sites[i].name;
         snprintf(key, sizeof key, HM_GIP_OFFERS "%s", name->text);
         struct hm_bytes old = hm_gip_record(ctx, HM_DC_SCOPE, key);
-        /* Forged lists could bring new names faster than the offers of former ones are deleted. */
+        /* Forged lists could introduce names faster than old offers are deleted. */
         bool has_room =
             old.size || !hm_role_next_record(ctx, HM_DC_SCOPE, &(size_t){HM_DC_SEEN_MAX});
         if (has_room && text.size > name->size && text.data[name->size] == ' ' &&
@@ -424,7 +426,7 @@ void hm_gips_status(struct hm_module_ctx *ctx, const struct hm_gips *gips,
         const char *gip = strchr(word, '=');
         if (gip) {
             snprintf(what, sizeof what, "%s", gip + 1);
-        } else if (word[0] == '@' && zones++ < HM_DC_GIPS_MAX && /* no honest DC has more */
+        } else if (word[0] == '@' && zones++ < HM_DC_GIPS_MAX && /* only a forged offer has more */
                    find_offer(hm_buf_view(&gips->offers), word, &own) &&
                    find_offer(offers, word, &theirs) &&
                    (!own.size || !hm_bytes_equal(own, theirs))) {
