@@ -1,4 +1,4 @@
-/* `hivemind vip`, and GET /vip. */
+/* The `hivemind vip` commands, and the HTTP route GET /vip. */
 #include "core/base/socket_address.h"
 #include "core/io/clock.h"
 #include "core/roles/list_command.h"
@@ -12,25 +12,25 @@
 #include <sys/time.h>
 #include <unistd.h>
 
-#define REACH_S 10 /* for the first connection to a VIP: the API of a cloud may be slow */
-/* Until the node that is asked has heard of what another one has answered. */
+#define REACH_S 10 /* timeout for the first connection; a cloud API may be slow */
+/* How long to wait for the queried node to apply a change that another node made. */
 #define KNOWN_MS 1000u
 #define LOOK_US  10000
-#define SITES    0x500 /* key of an option without a letter */
+#define SITES    0x500 /* key of an option without a short form */
 
-#define WAIT_MS 9000u /* for the answer: several nodes may be asked, and a write committed */
+#define WAIT_MS 9000u /* reply timeout: covers several nodes and a commit */
 
 extern const struct hm_commands hm_vip_commands;
 extern const struct hm_http_routes hm_vip_http_routes;
 
-/* Connects to a VIP as a client does. Returns what is wrong; NULL: this machine reaches it, a new
- * one on another machine. */
+/* Connects to a VIP as a client would. Returns an error message, or NULL if the VIP is
+ * reachable. A new VIP must also be on another machine. */
 static const char *try_vip(const char *text, bool is_old)
 {
     static const struct timeval wait = {REACH_S, 0};
     struct sockaddr_storage name;
     struct hm_addr vip = {0};
-    (void)!hm_addr_parse(text, 80, &vip); /* that of HTTP; a refusal is an answer, too */
+    (void)!hm_addr_parse(text, 80, &vip); /* a refused connection also proves reachability */
     socklen_t size = hm_socket_address(&vip, 0, &name);
     int fd = socket(name.ss_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     (void)setsockopt(fd, SOL_SOCKET, SO_SNDTIMEO, &wait, sizeof wait);
@@ -47,8 +47,8 @@ static const char *try_vip(const char *text, bool is_old)
                : NULL;
 }
 
-/* Waits until the node that is asked lists the VIP, or does not list it any more: a command may
- * come right after another one that a different node has carried out. */
+/* Waits until the VIP's presence in the node's list matches `is_listed`. The previous command
+ * may have been executed by a different node just before. */
 static int await_listed(struct hm_cli *cli, bool is_listed)
 {
     struct hm_cli_answer answer;
@@ -64,8 +64,8 @@ static int await_listed(struct hm_cli *cli, bool is_listed)
     return code;
 }
 
-/* Asks for a change. The answer says in a sentence what came of it. `is_old`: the VIP was there as
- * it is to be; may be NULL. */
+/* Sends a change request and prints the result. Unless `is_old` is NULL, it is set to whether
+ * the VIP already existed as requested. */
 static int change(struct hm_cli *cli, enum hm_vip_ask what, const char *service, const char *host,
                   bool *is_old)
 {
@@ -85,7 +85,7 @@ static int change(struct hm_cli *cli, enum hm_vip_ask what, const char *service,
     return code;
 }
 
-/* Has DNS lead sites to a VIP. A new one is removed if that would not work. */
+/* Makes virtual hosts resolve to a VIP. On failure, removes the VIP if it is new. */
 static int lead_sites(struct hm_cli *cli, const char *zone, bool is_old)
 {
     struct hm_cli_answer answer;

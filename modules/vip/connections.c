@@ -1,5 +1,5 @@
-/* TCP connections of this machine. They are ended by sock_diag(7), as `ss -K` does, which needs
- * CAP_NET_ADMIN, and a kernel with CONFIG_INET_DIAG_DESTROY, as Debian's; others do nothing. */
+/* Closes local TCP connections with sock_diag(7), like `ss -K`. This requires CAP_NET_ADMIN and
+ * a kernel with CONFIG_INET_DIAG_DESTROY, such as Debian's. Otherwise it has no effect. */
 #include "core/base/ids.h"
 #include "core/base/memory.h"
 #include "modules/vip/vip.h"
@@ -14,15 +14,15 @@
 #include <string.h>
 #include <sys/socket.h>
 
-/* Listeners stay, and so does what is closed already. */
+/* All TCP states except listening and closed sockets. */
 #define STATES (0xfffu & ~(1u << TCP_LISTEN | 1u << TCP_CLOSE | 1u << TCP_TIME_WAIT))
 
-/* For connections whose own address is a certain one; the kernel sorts out the others. */
+/* A dump request with a kernel-side filter on the local address. */
 struct question {
     struct nlmsghdr head;
     struct inet_diag_req_v2 sockets;
     struct rtattr filter;
-    struct inet_diag_bc_op compare; /* with what follows, as in struct inet_diag_hostcond */
+    struct inet_diag_bc_op compare; /* the next fields match struct inet_diag_hostcond */
     uint8_t family;
     uint8_t bits;
     int port;
@@ -40,7 +40,7 @@ static void end_connection(int fd, const struct inet_diag_msg *found)
     (void)!send(fd, &order, sizeof order, 0);
 }
 
-/* Reads the answer to a question to its end. */
+/* Reads a socket dump from `fd`, and destroys each socket through `orders`. */
 static void end_listed(int fd, int orders)
 {
     _Alignas(struct nlmsghdr) uint8_t answer[32768];
@@ -73,7 +73,7 @@ void hm_vip_end_connections(const struct hm_addr *vip)
         .bits = (uint8_t)(8 * hm_addr_ip_bytes(vip)),
         .port = -1};
     memcpy(question.ip, vip->ip, hm_addr_ip_bytes(vip));
-    /* A server on :: has connections of IPv4 on sockets of IPv6. */
+    /* A server bound to :: has IPv4 connections on IPv6 sockets. */
     for (int i = 0; i < 2 && fd >= 0 && orders >= 0; i++) {
         question.sockets.sdiag_family = i ? AF_INET6 : AF_INET;
         if (send(fd, &question, sizeof question, 0) > 0) {

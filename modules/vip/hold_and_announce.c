@@ -1,30 +1,30 @@
-/* The host that has a VIP: sets the address, renews it, and tells the neighbours. */
+/* The holder of a VIP: assigns the address, renews its lifetime, and announces it on the
+ * network. */
 #include "modules/vip/vip.h"
 
 #include <string.h>
 
-#define LIFETIME_S  3u    /* of the address, unless it is renewed */
-#define RENEW_MS    1000u /* between renewals */
-#define ANNOUNCE_MS 4000u /* a new holder tells its neighbours for so long, past the lifetime */
-#define REPEAT_MS   250u  /* between two such announcements */
-#define REFRESH_MS                                                                                 \
-    5000u               /* between two later ones: a switch may have lost the first ones, or a cut \
-                           network may have kept neighbours from hearing them */
-#define LEAVES_MS 5000u /* for so long others can take the VIP of a holder that ends */
-#define LEAD_MS   300000u
-#define RUNS_MAX  4    /* of one command at once, as one may hang */
-#define GONE_MS   200u /* until the last holder of a VIP that was just removed has let it go */
-#define HEARD_MAX 1000 /* packets at once, so that a flood does not stop the node */
+#define LIFETIME_S  3u    /* address lifetime without renewal */
+#define RENEW_MS    1000u /* renewal interval */
+#define ANNOUNCE_MS 4000u /* initial announcement period; exceeds the lifetime */
+#define REPEAT_MS   250u  /* announcement interval during that period */
+#define REFRESH_MS  5000u /* later interval, in case neighbors missed the announcements */
+#define LEAVES_MS   5000u /* takeover window after a holder shuts down */
+#define LEAD_MS     300000u
+#define RUNS_MAX    4    /* concurrent runs of the command, since a run may hang */
+#define GONE_MS     200u /* time for the holder of a removed VIP to release it */
+#define HEARD_MAX   1000 /* packets per call, so that a flood cannot stall the node */
 
 bool hm_vip_command_failed(const struct hm_vip *vip)
 {
     return vip->runner && hm_module_runner_failures(vip->runner) > vip->failures;
 }
 
-/* Has the user's program lead the VIP to this machine. After a failure it runs again, as the API of
- * a provider may be busy: first after a second, at last each minute. Else it runs again after
- * LEAD_MS, as a slow run of the holder before this one may have ended last, but only when the
- * control plane has confirmed the record: a node that is out would take the VIP from its holder. */
+/* Runs the configured command that routes the VIP to this machine. After a failure, it is
+ * retried with a backoff from one second to one minute. After a success, it is repeated every
+ * LEAD_MS, because a slow run on the previous holder may have finished later. That repeat
+ * requires the control plane to confirm the record, so that a revoked node cannot take the VIP
+ * from its holder. */
 static void run_command(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
 {
     const struct hm_vips *vips = hm_module_state(ctx);
@@ -40,8 +40,8 @@ static void run_command(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now
     (void)hm_module_runner_run(vip->runner, &command);
 }
 
-/* A run that ends after the next holder's leads the VIP to this machine. The record is written once
- * more then, which has the holder run its command again. */
+/* A run that finishes after the new holder's run routes the VIP back to this machine. Rewriting
+ * the record makes the holder run its command again. */
 hm_ms hm_vip_await_command(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
 {
     if (!vip->runner) {
@@ -69,7 +69,8 @@ static void begin_to_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms n
     vip->runs = 0;
     hm_module_log(ctx, HM_LOG_INFO, "vip acquired", "addr=%s service=%s interface=%s", vip->text,
                   vip->service.text, vip->link.name);
-    if (vips->command && vip->index == HM_VIP_KEPT) { /* it runs when the record names this node */
+    if (vips->command &&
+        vip->index == HM_VIP_KEPT) { /* runs once the record confirms this holder */
         vip->runner = vip->runner ? vip->runner : hm_module_runner_new(ctx, RUNS_MAX, 1);
         vip->run_at = now;
     } else if (vips->command) {
@@ -77,12 +78,12 @@ static void begin_to_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms n
     }
 }
 
-/* Has the machine's own address in the VIP's network gone to another interface, as when its card
- * is put into a bridge or a bond? A larger network around that one does not count. */
+/* Returns true if the machine's address in the VIP's network has moved to another interface, for
+ * example to a bridge or bond. A larger enclosing network is ignored. */
 static bool has_network_moved(struct hm_vip *vip, hm_ms now)
 {
     struct hm_vip_link link;
-    if (now < vip->looked_at + REFRESH_MS) { /* reading all addresses of a machine takes time */
+    if (now < vip->looked_at + REFRESH_MS) { /* listing all addresses is slow */
         return false;
     }
     vip->looked_at = now;
@@ -90,9 +91,9 @@ static bool has_network_moved(struct hm_vip *vip, hm_ms now)
            link.bits >= vip->link.bits && !link.is_tied;
 }
 
-/* Reads the interface anew: its MAC address may be another one, as that of a bridge when a virtual
- * machine starts. Without a cable the address goes to another interface of that network. False:
- * nobody reaches it here. */
+/* Rereads the interface, whose MAC address may change, as a bridge's does when a VM starts. If
+ * the interface has no carrier, moves the VIP to another interface in that network. Returns
+ * false if the VIP is unreachable on this machine. */
 static bool follow_interface(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
 {
     const struct hm_vips *vips = hm_module_state(ctx);
@@ -115,9 +116,9 @@ static bool follow_interface(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_m
     return true;
 }
 
-/* Renews the address. If this process was stopped for a while, or another machine claims the
- * address, the control plane is asked whether the record is unchanged. An address that nobody
- * reaches here stays until the record says so, which needs a quorum. Returns when to look again. */
+/* If this process was paused, or another machine claims the address, the control plane must
+ * confirm that the record is unchanged. An unreachable address stays assigned until the record
+ * changes, which requires a quorum. */
 hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
 {
     const struct hm_vips *vips = hm_module_state(ctx);
@@ -143,7 +144,7 @@ hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
         vip->renew_at = now + RENEW_MS;
     }
     if ((!vip->link.index || is_lost) && !vip->write) {
-        hm_vip_write_record(ctx, vip, HM_VIP_NOBODY); /* another host can have it */
+        hm_vip_write_record(ctx, vip, HM_VIP_NOBODY); /* let another host take over */
     }
     if (!vip->link.index) {
         return now + RENEW_MS;
@@ -167,12 +168,12 @@ hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
     return now < vip->announce_end ? now + REPEAT_MS : vip->renew_at;
 }
 
-/* The control plane has said whether this node still holds the VIP, or did not answer. Without an
- * answer the address stays, unless another machine claims it. */
+/* Without a response from the control plane, the address stays unless another machine claims it. */
 void hm_vip_settle_doubt(struct hm_module_ctx *ctx, struct hm_vip *vip, enum hm_status status)
 {
     if (status == HM_OK || (status != HM_CONFLICT && !vip->is_claimed)) {
-        /* Not after a pause: that run could wait for a minute, and the VIP be elsewhere by then. */
+        /* Not after a pause: the run could be delayed by a minute, and the VIP may have moved by
+         * then. */
         vip->runs_again |= status == HM_OK && vip->runner && !vip->is_paused;
         vip->is_claimed = vip->is_paused = false;
         vip->renew_at = hm_module_now(ctx);
@@ -213,9 +214,9 @@ void hm_vip_on_claims(void *user, int)
         } else if (!vip->link.index) {
             vip->silent_at = vip->silent_at == HM_NEVER ? HM_NEVER : hm_module_now(ctx);
         } else if (!vip->is_claimed && memcmp(mac, vip->link.mac, sizeof heard.mac) != 0 &&
-                   /* the holder before this one may have claimed it until its lifetime is over */
+                   /* the previous holder may claim it until its lifetime expires */
                    hm_module_now(ctx) + ANNOUNCE_MS >= vip->announce_end + LIFETIME_S * 1000 &&
-                   !hm_vip_is_own_mac(mac)) { /* another card in this network asks for it, too */
+                   !hm_vip_is_own_mac(mac)) { /* another local NIC may send ARP for it */
             hm_module_log(ctx, HM_LOG_WARN, "vip is claimed by another machine", "addr=%s mac=%s",
                           vip->text, text);
             vip->is_claimed = true;
@@ -226,7 +227,7 @@ void hm_vip_on_claims(void *user, int)
     }
 }
 
-/* ---- the end ---- */
+/* ---- shutdown ---- */
 
 struct service_search {
     struct hm_module_ctx *ctx;
@@ -234,7 +235,7 @@ struct service_search {
     bool is_there;
 };
 
-/* Does something listen at the VIP, on a port of the service? */
+/* Checks whether a local process listens on the VIP, at one of the service's ports. */
 static void see_instance(void *context, const struct hm_module_instance *instance)
 {
     struct service_search *search = context;

@@ -1,5 +1,5 @@
-/* Addresses by rtnetlink(7); claims by ARP (RFC 826, announced as in RFC 5227) and by neighbour
- * advertisements (RFC 4861). */
+/* Assigns addresses with rtnetlink(7). Sends and receives address claims with ARP (RFC 826, RFC
+ * 5227) and IPv6 neighbor advertisements (RFC 4861). */
 #include "core/base/ids.h"
 #include "core/base/memory.h"
 #include "core/base/socket_address.h"
@@ -19,8 +19,8 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-#define LABEL          ":vip" /* of an IPv4 address; core/io/interface_addresses.c knows VIPs by it */
-#define NEIGHBOUR_HOPS 255    /* hop limit of all messages between neighbours */
+#define LABEL          ":vip" /* IPv4 label that marks VIPs for core/io/interface_addresses.c */
+#define NEIGHBOUR_HOPS 255    /* hop limit of neighbor discovery messages */
 
 /* ---- interfaces ---- */
 
@@ -37,7 +37,7 @@ bool hm_vip_read_link(struct hm_vip_link *link)
     return runs;
 }
 
-/* Has hm_vip_set made this address? Those of IPv6 have no label, and are deprecated. */
+/* Returns true if hm_vip_set created this address. IPv6 VIPs have no label, but are deprecated. */
 static bool is_marked(const struct ifaddrs *at, const struct hm_addr *addr)
 {
     if (addr->family == 4) {
@@ -82,7 +82,7 @@ bool hm_vip_find_link(const struct hm_addr *vip, bool anywhere, struct hm_vip_li
             is_last = is_last && (vip->ip[i] | mask.ip[i]) == 0xff;
             bits += (unsigned)__builtin_popcount(mask.ip[i]);
         }
-        /* Of networks that overlap the smallest counts, as for routes. */
+        /* The longest prefix wins, as in routing. */
         fits = is_inside ? !out->index || bits > out->bits : fits && anywhere && !out->index;
         bits = is_inside ? bits : 0;
         if (fits || has_it || is_inside) {
@@ -96,7 +96,7 @@ bool hm_vip_find_link(const struct hm_addr *vip, bool anywhere, struct hm_vip_li
             out->is_tied &= !fits;
             out->index = fits ? index : out->index;
             out->bits = fits ? bits : out->bits;
-            /* Networks of two addresses have no others (RFC 3021, RFC 6164). */
+            /* Point-to-point networks have no reserved addresses (RFC 3021, RFC 6164). */
             out->is_edge =
                 fits ? bits && (is_first || is_last) && bits + 1 < 8 * hm_addr_ip_bytes(vip)
                      : out->is_edge;
@@ -117,9 +117,9 @@ static void put_attribute(struct nlmsghdr *head, unsigned short type, const void
     head->nlmsg_len += (uint32_t)RTA_SPACE(size);
 }
 
-/* The address is alone in its network, as with a shared prefix it may become the first address of
- * the interface, and take the machine's own ones away when it goes. It counts as deprecated
- * (preferred lifetime 0), so that nobody takes it for the source of new connections. */
+/* The VIP gets a host prefix (/32 or /128). With a shared prefix it could become the interface's
+ * primary address, and removing it would also remove the machine's other addresses. It is
+ * deprecated (preferred lifetime 0), so that it is not chosen as a source address. */
 int hm_vip_set(unsigned interface, const struct hm_addr *vip, uint32_t seconds)
 {
     union {
@@ -143,7 +143,8 @@ int hm_vip_set(unsigned interface, const struct hm_addr *vip, uint32_t seconds)
     if (vip->family == 4) {
         char name[IF_NAMESIZE] = "";
         char label[IF_NAMESIZE];
-        /* getifaddrs() tells only the label, so a name that does not fit gives way to the index. */
+        /* getifaddrs() returns only the label, so use the index if the interface name does not
+         * fit. */
         if (!if_indextoname(interface, name) || strlen(name) > IF_NAMESIZE - sizeof LABEL) {
             snprintf(name, sizeof name, "%u", interface);
         }
@@ -165,10 +166,10 @@ void hm_vip_remove_address(const struct hm_addr *vip)
     if (link.is_own) {
         return;
     }
-    hm_vip_end_connections(vip); /* first: the other ends hear of it while the address is here */
+    hm_vip_end_connections(vip); /* first, so that resets can still be sent */
     if (link.has_it) {
         (void)hm_vip_set(link.has_it, vip, 0);
-        hm_vip_end_connections(vip); /* that were made meanwhile */
+        hm_vip_end_connections(vip); /* connections accepted in the meantime */
     }
 }
 
@@ -188,7 +189,7 @@ bool hm_vip_is_own_mac(const uint8_t mac[6])
     return is_own;
 }
 
-/* A neighbour solicitation or advertisement with the one option that says who sends it. */
+/* A neighbor solicitation or advertisement with a link-layer address option. */
 struct neighbour {
     struct nd_neighbor_advert head;
     struct nd_opt_hdr option;
@@ -215,8 +216,8 @@ bool hm_vip_open(int fds[2], bool hears)
     return (!hears || fds[0] >= 0) && hm_vip_set(1, &nobody, 0) != EPERM;
 }
 
-/* A holder that ends sends an ARP answer without a sender's address, or an advertisement that does
- * not override what neighbours know. */
+/* HM_VIP_LEAVES is an ARP reply without a sender address, or a neighbor advertisement without
+ * the override flag. */
 void hm_vip_tell_network(const int fds[2], const struct hm_vip_link *link,
                          const struct hm_addr *vip, enum hm_vip_word word)
 {
@@ -246,7 +247,7 @@ void hm_vip_tell_network(const int fds[2], const struct hm_vip_link *link,
     }
 }
 
-/* No router passes ARP on. */
+/* Reads the next ARP packet. ARP is never routed, so the sender is on the local link. */
 static bool hear_arp(int fd, struct hm_vip_heard *out)
 {
     struct ether_arp arp;
@@ -266,8 +267,8 @@ static bool hear_arp(int fd, struct hm_vip_heard *out)
     return false;
 }
 
-/* Each router takes one from the hop limit, so a packet that has the highest one is from a
- * neighbour (RFC 4861, 7.1.2). The kernel gives raw sockets the others, too. */
+/* Reads the next neighbor advertisement. Only a packet with the maximum hop limit is from the
+ * local link (RFC 4861, section 7.1.2), and the kernel does not check that for raw sockets. */
 static bool hear_advertisement(int fd, struct hm_vip_heard *out)
 {
     struct neighbour packet;

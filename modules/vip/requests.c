@@ -1,4 +1,4 @@
-/* Requests: VIPs are added, removed, moved and listed. */
+/* Handles requests to add, remove, move and list VIPs. */
 #include "core/base/utf8.h"
 #include "core/io/clock.h"
 #include "core/roles/records.h"
@@ -21,13 +21,13 @@ static void see_host(void *context, const struct hm_module_committed_host *host)
     search->id = hm_name_equal_nocase(host->name, search->name) ? host->id : search->id;
 }
 
-/* Has the host that is to have the VIP take it: the one that was named, else the first that has not
- * been asked. */
+/* Forwards a request to the intended holder: the specified host, or else the best host not tried
+ * yet. */
 static void pass_on(struct hm_module_ctx *ctx, struct hm_vip_request *request)
 {
     struct hm_vips *vips = hm_module_state(ctx);
     const struct hm_name *host = &request->host;
-    const struct hm_name *last = host->size ? host : &vips->own; /* this machine tries the VIP */
+    const struct hm_name *last = host->size ? host : &vips->own; /* ranked last: it tests the VIP */
     const struct hm_name *service = &request->service;
     struct hm_vip_standing standing =
         hm_vip_stand(ctx, &request->addr, service, last, request->rank);
@@ -62,7 +62,7 @@ static void pass_on(struct hm_module_ctx *ctx, struct hm_vip_request *request)
     }
 }
 
-/* The next host is asked if this one is away, or cannot have the VIP. */
+/* Tries the next host if this one is offline or cannot hold the VIP. */
 void hm_vip_on_answered(struct hm_module_ctx *ctx, uint64_t, const struct hm_reply *reply)
 {
     struct hm_vips *vips = hm_module_state(ctx);
@@ -96,8 +96,8 @@ hm_ms hm_vip_tell_taken(struct hm_module_ctx *ctx, hm_ms now)
     return vips->taken.index ? vips->taken.until : HM_NEVER;
 }
 
-/* This node is to have the VIP. A new one must not be in use. `length`: of its network, as the user
- * has written it, such as "/24"; or "". */
+/* Makes this node the holder of a VIP. A new VIP must not be in use. `length` is the prefix
+ * length as the user wrote it, such as "/24", or "". */
 static void take_vip(struct hm_module_ctx *ctx, uint64_t token, const struct hm_addr *addr,
                      const char *length, const struct hm_name *service)
 {
@@ -140,8 +140,8 @@ static void take_vip(struct hm_module_ctx *ctx, uint64_t token, const struct hm_
     }
 }
 
-/* Has DNS lead the sites of a zone to an address, or all sites. A `zone` of NULL ends that for an
- * address that is no VIP, as an intruder may have left one. */
+/* Makes the virtual hosts in `zone`, or in all zones if it is "", resolve to an address. A NULL
+ * `zone` removes that mapping for an address that is not a VIP, which an attacker may have left. */
 static void lead_sites(struct hm_module_ctx *ctx, uint64_t token, const struct hm_addr *addr,
                        const char *zone)
 {
@@ -184,11 +184,11 @@ static void tell_list(struct hm_module_ctx *ctx, uint64_t token)
     hm_module_reply(ctx, token, &(struct hm_reply){.body = hm_buf_view(&body)});
 }
 
-/* Another node with the role has this one take a VIP. */
+/* Authorizes a request. Only nodes with the vip role may send HM_VIP_TAKE. */
 static bool may_ask(struct hm_module_ctx *ctx, const struct hm_question *question)
 {
     const struct hm_module_member *from = hm_module_find_member(ctx, &question->from);
-    if (question->number == HM_VIP_LEAD) { /* this node would write it with its role dns */
+    if (question->number == HM_VIP_LEAD) { /* the write needs this node's dns role */
         struct hm_question of_dns = *question;
         of_dns.role = "dns";
         return hm_module_may_command(ctx, &of_dns);
@@ -257,7 +257,7 @@ void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
                     "'%s' is not a valid host address: use a form such as 10.0.0.100/24", text);
     } else if (federation_blocks(ctx, question->number, vip, &error)) {
         hm_vip_tell(ctx, &token, HM_DENIED, "", "%s", hm_buf_text(&error));
-    } else if (question->number == HM_VIP_LEAD) { /* this node may not know the new VIP yet */
+    } else if (question->number == HM_VIP_LEAD) { /* the new VIP may not be applied here yet */
         lead_sites(ctx, token, &addr, zone ? zone + 1 : "");
     } else if (vip && vip->token) {
         hm_vip_tell(ctx, &token, HM_BUSY, "", "a change to %s is in progress: try again",
@@ -271,7 +271,7 @@ void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *questi
     } else if (question->number == HM_VIP_TAKE) {
         take_vip(ctx, token, &addr, length, &service);
     } else if (question->number == HM_VIP_ADD && vip) {
-        /* `add --sites` may have been cut off before DNS led the sites there. */
+        /* `add --sites` may have been interrupted before it updated DNS. */
         bool is_same =
             strcmp(names[0], HM_SITES_SERVICE) == 0 && hm_name_is(&vip->service, HM_SITES_SERVICE);
         hm_vip_tell(ctx, &token, is_same ? HM_OK : HM_EXISTS, is_same ? "{}" : "",

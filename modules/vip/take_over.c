@@ -1,22 +1,23 @@
-/* Which host is to have a VIP, and when another one takes it over. */
+/* VIP failover: ranks the candidate hosts, and decides when to take over from the holder. */
 #include "core/base/hash.h"
 #include "core/roles/nginx_members.h"
 #include "modules/vip/vip.h"
 
-#define ASK_MS    100u /* between two questions who has the address of a suspected holder */
-#define SILENT_MS 300u /* without an answer: nobody has it */
-/* So many hosts have time of their own to take a VIP. The others try it at once, and one wins: most
- * may not have its network. */
+#define ASK_MS    100u /* interval of probes for a suspected holder */
+#define SILENT_MS 300u /* time without a reply until the address is free */
+/* Number of top-ranked hosts that each get an exclusive time slot to take a VIP. The remaining
+ * hosts race, because most of them may not be in the VIP's network. */
 #define FIRST_HOSTS 2u
 
-/* How well an nginx serves visitors of sites, who come to port 80. */
+/* Rates an nginx for serving virtual hosts, whose clients connect to port 80. */
 static unsigned fitness_of(const struct hm_module_ctx *ctx, const struct hm_addr *nginx)
 {
     return (hm_nginx_is_member_at(ctx, nginx) ? HM_VIP_IS_MEMBER : 0u) |
            (nginx->port == HM_SITES_PORT ? HM_VIP_AT_PORT_80 : 0u);
 }
 
-/* A drained member gives its VIP to any other member, but not to an nginx that is none. */
+/* Finds the best fitness. A drained nginx member yields its VIP to any other member, but not to
+ * an nginx that is not a member. */
 static void see_fitness(void *context, const struct hm_module_instance *instance)
 {
     struct hm_vip_standing *standing = context;
@@ -71,8 +72,8 @@ struct hm_vip_standing hm_vip_stand(struct hm_module_ctx *ctx, const struct hm_a
     return standing;
 }
 
-/* Asks the network who has a VIP, when the control plane has answered: this node may be the one
- * that is cut off. True: nobody has said for some time that he has it. */
+/* Probes the network for a VIP's holder. Checks the control plane first, because this node may
+ * be the partitioned one. Returns true if no machine has claimed the address for SILENT_MS. */
 static bool is_silent(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
 {
     const struct hm_vips *vips = hm_module_state(ctx);
@@ -83,7 +84,7 @@ static bool is_silent(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
         }
         return false;
     }
-    if (now > vip->asked_at + 2 * ASK_MS) { /* this process had to wait */
+    if (now > vip->asked_at + 2 * ASK_MS) { /* this process was stalled */
         vip->silent_at = now;
     }
     vip->asked_at = now;
@@ -94,10 +95,8 @@ static bool is_silent(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
     return now >= vip->silent_at + SILENT_MS;
 }
 
-/* Takes the VIP when its holder does not pass any more, and this node does. Hosts that come before
- * this one have some time to do that. The cluster needs more than a second to remove a machine, so
- * a suspected one loses the VIP as soon as nobody answers at the address. Returns when to look
- * again. */
+/* Higher-ranked hosts get a head start. The cluster needs more than a second to remove a failed
+ * machine, so a suspected holder loses the VIP as soon as the address stops responding. */
 hm_ms hm_vip_stand_by(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
 {
     const struct hm_vips *vips = hm_module_state(ctx);

@@ -1,4 +1,4 @@
-/* What role vip and its commands share, and what the role asks of the kernel. */
+/* Internal interface of the vip role and its commands, including its kernel operations. */
 #pragma once
 
 #include "core/wire/role_ask.h"
@@ -9,8 +9,8 @@
 #include <net/if.h>
 #include <stdio.h>
 
-/* Questions to the role. The body is text: an address as the user has written it, a service and a
- * host, with '-' for what was not given. The answer is JSON, and a sentence for people. */
+/* Requests to the role. The body is text: the address as the user wrote it, a service and a
+ * host, with '-' for omitted values. The reply has a JSON body and a human-readable message. */
 enum hm_vip_ask {
     HM_VIP_LIST = 1,
     HM_VIP_ADD,
@@ -19,50 +19,49 @@ enum hm_vip_ask {
     HM_VIP_TAKE,
     HM_VIP_LEAD
 };
-/* HM_VIP_LEAD has DNS lead sites to the VIP. Before the address it has this word, which release
- * 0.6 sends and expects; after it a zone, or nothing. */
+/* HM_VIP_LEAD makes virtual hosts resolve to the VIP. Its body is this prefix, which release 0.6
+ * sends and expects, then the address and an optional zone. */
 #define HM_VIP_LEADS      "--sites-needs-0.6-on-nodes-with-role-vip "
-#define HM_VIP_TEXT_BYTES 400u /* of an answer's sentence, or its JSON about one VIP */
+#define HM_VIP_TEXT_BYTES 400u /* size of a reply's message or JSON */
 
-/* An interface of this machine, and its Ethernet address. `index` 0: none. */
+/* A local network interface, and its relation to a VIP. `index` is 0 if there is none. */
 struct hm_vip_link {
     unsigned index;
     char name[IF_NAMESIZE];
     uint8_t mac[6];
     unsigned has_it; /* index of the interface that has the VIP as an address now; 0: none */
-    bool is_own;     /* the machine has that address, and not as a VIP: it is left alone */
-    unsigned bits;   /* length of its network's prefix; 0: the VIP may be in another one */
-    bool is_edge;    /* the VIP is the first or last address of that network: no machine's */
+    bool is_own;     /* the address is a regular local address, and is never changed */
+    unsigned bits;   /* prefix length; 0 if the VIP is outside its network */
+    bool is_edge;    /* the VIP is the network's first or last (reserved) address */
     bool is_tied;    /* another interface is in that network, too */
 };
 
-/* Finds the interface in whose network `vip` is; with `anywhere` any, if there is none. One
- * without a carrier, such as a card without its cable, does not count. Without `anywhere` there is
- * none for an own address of the machine. */
+/* Finds the interface whose network contains `vip`, ignoring interfaces without a carrier. If
+ * `anywhere` is set, falls back to any interface. Otherwise also fails if `vip` is a regular
+ * local address. */
 bool hm_vip_find_link(const struct hm_addr *vip, bool anywhere, struct hm_vip_link *out);
-/* Reads name and Ethernet address of the interface anew. False: it is gone, or has no carrier. */
+/* Rereads the interface's name and MAC address. Returns false if it is gone or has no carrier. */
 bool hm_vip_read_link(struct hm_vip_link *link);
-/* Gives the interface the address for so many seconds, or takes it away (0). Returns 0 or an error
- * number: EPERM without CAP_NET_ADMIN. */
+/* Assigns the address to the interface for `seconds`, or removes it if `seconds` is 0. Returns 0
+ * or an errno value, such as EPERM without CAP_NET_ADMIN. */
 int hm_vip_set(unsigned interface, const struct hm_addr *vip, uint32_t seconds);
-/* Takes the address away from this machine, and ends the TCP connections that use it here: no
- * packet reaches them any more, and their programs would wait for up to 15 minutes. Does nothing
- * to an own address of the machine, which a forged record may name. */
+/* Removes the VIP from this machine and closes its TCP connections, which would otherwise hang
+ * for up to 15 minutes. Never removes a regular local address, which a forged record may
+ * specify. */
 void hm_vip_remove_address(const struct hm_addr *vip);
-/* Ends this machine's TCP connections whose own address is the VIP. */
+/* Closes the TCP connections whose local address is the VIP. */
 void hm_vip_end_connections(const struct hm_addr *vip);
 
-/* Opens sockets that hear who claims an address, if `hears`: for ARP (IPv4) and for neighbour
- * advertisements (IPv6); -1: there is none. False: this process lacks CAP_NET_RAW for that, or
+/* If `hears` is set, opens the sockets for ARP and for IPv6 neighbor advertisements; an
+ * unavailable socket is -1. Returns false if the process lacks CAP_NET_RAW for them, or
  * CAP_NET_ADMIN for hm_vip_set. */
 bool hm_vip_open(int fds[2], bool hears);
 enum hm_vip_word {
-    HM_VIP_IS_HERE, /* a claim: neighbours send to this machine */
-    HM_VIP_WHO,     /* whoever has the address answers with a claim */
-    HM_VIP_LEAVES,  /* its holder ends. Only this role understands that; no neighbour changes its
-                       table */
+    HM_VIP_IS_HERE, /* a claim (gratuitous ARP): route to this machine */
+    HM_VIP_WHO,     /* a probe: the address's owner replies with a claim */
+    HM_VIP_LEAVES,  /* the holder is shutting down; only vip nodes react */
 };
-/* Tells the network something about an address. */
+/* Broadcasts a claim, probe or shutdown notice for an address. */
 void hm_vip_tell_network(const int fds[2], const struct hm_vip_link *link,
                          const struct hm_addr *vip, enum hm_vip_word word);
 
@@ -70,147 +69,150 @@ struct hm_vip_heard {
     struct hm_addr vip;
     uint8_t mac[6];
     unsigned interface;
-    bool leaves; /* false: a claim */
+    bool leaves; /* a shutdown notice instead of a claim */
 };
-/* Is this the Ethernet address of an interface of this machine? */
+/* Returns true if a local interface has this MAC address. */
 bool hm_vip_is_own_mac(const uint8_t mac[6]);
-/* Reads what another machine has said next, or this one; false: nothing. Only machines of the same
- * network are heard, no packets that a router has passed on. */
+/* Reads the next claim or shutdown notice, which may be from this machine. Returns false if none
+ * is pending. Routed packets are ignored. */
 bool hm_vip_hear(const int fds[2], struct hm_vip_heard *out);
 
 /* ---- vip_records.c ---- */
 
 #define HM_VIPS_MAX 1024u
-#define HM_VIP_HELD "held"     /* a file with the addresses that this machine has */
-#define HM_VIP_KEPT UINT64_MAX /* as the index of one of these, until its record is known */
+#define HM_VIP_HELD "held"     /* file that lists the VIPs this machine holds */
+#define HM_VIP_KEPT UINT64_MAX /* index of a VIP from that file, until its record loads */
 
-/* A record, and what this node does about it. */
+/* A VIP's committed record, and this node's state for it. */
 struct hm_vip {
     struct hm_addr addr;
     char text[HM_ADDR_TEXT_BYTES]; /* key of the record */
-    uint64_t index;                /* of its last change; 0: there is no record yet */
-    bool is_there;                 /* it was not deleted */
+    uint64_t index;                /* log index of the record; 0 if there is none yet */
+    bool is_there;                 /* the record still exists */
     struct hm_name service;
     struct hm_name holder;   /* in lower case */
-    struct hm_vip_link link; /* index 0: this node does not have the address */
-    bool is_claimed;    /* another machine claims it; the control plane is asked who is right */
-    bool is_paused;     /* not renewed until the control plane confirms the record */
-    uint64_t write;     /* that is being decided; 0: none */
-    uint64_t token;     /* of the request that waits for the change; 0: none */
-    hm_ms take_at;      /* when this node writes itself into the record; or HM_NEVER */
-    hm_ms silent_at;    /* while its holder is suspected: since when nobody has said that he has the
-                           address; HM_NEVER: not asked */
-    hm_ms asked_at;     /* last; of a new VIP: for the second time, as somebody had it; 0: not */
-    unsigned asked_on;  /* the interface; 0: not asked yet */
-    hm_ms leaves_until; /* its holder has said that it ends: until then it counts as suspected */
+    struct hm_vip_link link; /* index 0 if the address is not assigned here */
+    bool is_claimed;         /* another machine claims it; the control plane decides */
+    bool is_paused;          /* not renewed until the control plane confirms the record */
+    uint64_t write;          /* the pending write; 0: none */
+    uint64_t token;          /* the request that waits for the change; 0: none */
+    hm_ms take_at;           /* when this node takes over, or HM_NEVER */
+    hm_ms silent_at;         /* since when probes are unanswered; HM_NEVER if not probing */
+    hm_ms asked_at;          /* time of the last probe (new VIP: the second probe); 0: none */
+    unsigned asked_on;       /* interface of the last probe; 0: none */
+    hm_ms leaves_until;      /* the holder is suspected until then, after a shutdown notice */
     hm_ms renew_at;
     hm_ms announce_end;
     hm_ms announced_at;
-    hm_ms looked_at;                 /* whether its network is on another interface now */
-    struct hm_module_runner *runner; /* of the command; NULL: it has not run */
-    uint64_t failures;               /* of that, before the last run */
-    unsigned runs;                   /* since this node has the address */
+    hm_ms looked_at;                 /* last check for a change of interface */
+    struct hm_module_runner *runner; /* runs the command; NULL if it has not run */
+    uint64_t failures;               /* the runner's failure count before the last run */
+    unsigned runs;                   /* runs since this node acquired the address */
     hm_ms run_at;                    /* the earliest time for the next run */
-    bool runs_again;     /* another host's run has ended since, and may have led the VIP there */
-    hm_ms claimed_at;    /* when another machine has claimed it last; 0: never */
-    char claimed_by[18]; /* its Ethernet address */
+    bool runs_again;                 /* another host's run may have rerouted the VIP */
+    hm_ms claimed_at;                /* time of the last conflicting claim; 0: never */
+    char claimed_by[18];             /* MAC address of that claim */
 };
 
-/* A request to add or move a VIP, which the host that is to have it answers. */
+/* A request to add or move a VIP, forwarded to the intended holder. */
 struct hm_vip_request {
-    uint64_t token; /* 0: none waits */
+    uint64_t token; /* 0 if no request is pending */
     struct hm_addr addr;
     struct hm_name service;
     struct hm_name host;           /* in lower case; empty: any */
-    char body[HM_DOMAIN_MAX + 80]; /* of the question */
-    uint64_t rank;                 /* hosts of a lower one can be asked next; 0: there is none */
+    char body[HM_DOMAIN_MAX + 80]; /* the request body */
+    uint64_t rank;                 /* lower-ranked hosts are tried next; 0: none left */
 };
 
 struct hm_vips {
     const char *command; /* NULL: none */
     struct hm_name own;  /* this node's name in lower case */
-    bool is_barred;      /* the kernel does not let this process set addresses */
-    int fds[2];          /* for claims: of IPv4, of IPv6; -1: none */
+    bool is_barred;      /* the process lacks the required capabilities */
+    int fds[2];          /* IPv4 and IPv6 claim sockets, or -1 */
     struct hm_module_watch *watches[2];
     struct hm_vip *items;
     size_t count;
     struct hm_vip_request passed;
-    /* The host's answer to `passed`, which waits until this node has the record, too. */
+    /* The holder's reply to `passed`, delayed until this node has applied the record. */
     struct {
-        uint64_t index; /* of the record; 0: no answer waits */
+        uint64_t index; /* log index of the record; 0: no pending reply */
         hm_ms until;
         char text[HM_VIP_TEXT_BYTES];
         char json[HM_VIP_TEXT_BYTES];
     } taken;
-    uint64_t lead_token; /* of a request HM_VIP_LEAD; 0: none waits */
+    uint64_t lead_token; /* the pending HM_VIP_LEAD request; 0: none */
     uint64_t lead_write;
     bool lead_ends; /* the write removes a record that has no VIP */
 };
 
-/* Answers a request with a sentence for people, and with JSON. */
+/* Replies to a request with a formatted message and a JSON body, and clears `*token`. */
 __attribute__((format(printf, 5, 6))) void hm_vip_tell(struct hm_module_ctx *ctx, uint64_t *token,
                                                        enum hm_status status, const char *json,
                                                        const char *format, ...);
 /* Finds a VIP; NULL: there is none. */
 struct hm_vip *hm_vip_find(const struct hm_vips *vips, const struct hm_addr *addr);
 struct hm_vip *hm_vip_find_or_add(struct hm_vips *vips, const struct hm_addr *addr);
-/* May the address become a VIP, by a request or by another node's record? Not beyond HM_VIPS_MAX,
- * nor that of a control node: its holder would never hear that it is to give it back. */
+/* Returns true if the address may become a VIP, by request or through a record. Rejects
+ * addresses beyond HM_VIPS_MAX, and a control node's address, because its holder could never be
+ * told to release it. */
 bool hm_vip_may_add(struct hm_module_ctx *ctx, const struct hm_addr *addr);
-/* Writes a holder into the record, if nobody has changed it. Without a holder only that condition
- * is sent, and with an empty one the record is deleted, whoever has the VIP by then. */
+/* Sets the holder on condition that the record is unchanged. A NULL `holder` only checks the
+ * condition. An empty `holder` deletes the record unconditionally. */
 void hm_vip_write_record(struct hm_module_ctx *ctx, struct hm_vip *vip, const char *holder);
 void hm_vip_follow_records(struct hm_module_ctx *ctx);
 
 /* ---- take_over.c ---- */
 
-#define HM_VIP_PROBE_MS 30u  /* for the answer of a stranger that has the address of a new VIP */
-#define HM_VIP_NEXT_MS  500u /* how long the next host waits for the one before it to take a VIP */
+#define HM_VIP_PROBE_MS 30u  /* wait for a reply to the probe for a new VIP */
+#define HM_VIP_NEXT_MS  500u /* head start of each higher-ranked host */
 
-/* Bits of the fitness of an nginx for the VIP of all sites; the higher sum is the better one. */
+/* Fitness bits of an nginx for the VIP of virtual hosts. A higher sum is better. */
 enum { HM_VIP_AT_PORT_80 = 1, HM_VIP_IS_MEMBER = 2 };
 
 struct hm_vip_standing {
     struct hm_module_ctx *ctx;
-    uint64_t seed; /* of the VIP, so that each has an order of its own (rendezvous hashing) */
+    uint64_t seed; /* gives each VIP a separate ranking (rendezvous hashing) */
     const struct hm_name *host;
-    bool passes;          /* `host` can have the VIP, */
-    bool is_suspect;      /* and its machine may be gone, or keep the VIP without the role */
-    bool is_outside;      /* `host` is left out, as its nginx is no member */
-    unsigned before;      /* hosts that can, and come before it */
-    uint64_t below;       /* a rank: suspected hosts have the lower ones, and `host` the lowest */
-    struct hm_name first; /* of those that can and have a lower rank; empty: there is none */
-    uint64_t rank;        /* of `first` */
-    struct hm_name last;  /* seen */
-    unsigned fitness;     /* of the best nginx: the others are left out; 0: none are */
+    bool passes;          /* `host` is eligible to hold the VIP */
+    bool is_suspect;      /* `host` is suspected, or lacks the vip role */
+    bool is_outside;      /* `host` is excluded because its nginx is not a member */
+    unsigned before;      /* eligible hosts that precede `host` */
+    uint64_t below;       /* rank limit; suspected hosts rank low, and `host` lowest */
+    struct hm_name first; /* best eligible host under `below`; empty if none */
+    uint64_t rank;        /* rank of `first` */
+    struct hm_name last;  /* the previous host in the iteration */
+    unsigned fitness;     /* best nginx fitness; lower ones are excluded */
 };
 
 struct hm_vip_standing hm_vip_stand(struct hm_module_ctx *ctx, const struct hm_addr *vip,
                                     const struct hm_name *service, const struct hm_name *host,
                                     uint64_t below);
-/* Takes the VIP when its holder does not pass any more. Returns when to look again. */
+/* Takes over the VIP if its holder is no longer eligible and this node is. Returns the time of
+ * the next check. */
 hm_ms hm_vip_stand_by(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now);
 
 /* ---- hold_and_announce.c ---- */
 
-/* Renews the address. Returns when to look again. */
+/* Assigns, renews and announces a VIP that this node holds. Returns the time of the next check. */
 hm_ms hm_vip_hold(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now);
-/* Has the last run of the command failed? */
+/* Returns true if the last run of the command failed. */
 bool hm_vip_command_failed(const struct hm_vip *vip);
-/* Another host has the VIP, but this one's command may still run. Returns when to look again. */
+/* Waits for a command that is still running after the VIP has moved to another host. Returns the
+ * time of the next check. */
 hm_ms hm_vip_await_command(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now);
-/* This node ends. The address stays for the time of a restart if its service goes on. Else, or when
- * this host is drained and another one can have the address, the others are told to take it. */
+/* Handles a VIP at shutdown. If the service is still listening, the address stays for the
+ * restart grace period. Otherwise, or if this host is drained and another is eligible, removes
+ * the address and notifies the other hosts. */
 void hm_vip_let_go(struct hm_module_ctx *ctx, struct hm_vip *vip);
-/* The control plane has said whether this node still holds the VIP, or did not answer. */
+/* Handles the result of checking with the control plane that this node still holds the VIP. */
 void hm_vip_settle_doubt(struct hm_module_ctx *ctx, struct hm_vip *vip, enum hm_status status);
-/* Other machines have said that they have an address. */
+/* Processes pending address claims and shutdown notices from the network. */
 void hm_vip_on_claims(void *user, int events);
 
 /* ---- requests.c ---- */
 
 void hm_vip_on_asked(struct hm_module_ctx *ctx, const struct hm_question *question);
 void hm_vip_on_answered(struct hm_module_ctx *ctx, uint64_t ask, const struct hm_reply *reply);
-/* Answers `vip add` or `vip move` when this node knows the outcome, so that the next command finds
- * it; after a second also without that. Returns when to call again. */
+/* Replies to `vip add` or `vip move` once this node has applied the change, so that the next
+ * command sees it, or after one second. Returns the time of the next check. */
 hm_ms hm_vip_tell_taken(struct hm_module_ctx *ctx, hm_ms now);

@@ -1,10 +1,10 @@
-/* The VIPs as the cluster has committed them: each has a record. */
+/* Reads and writes the committed records of VIPs, one record per VIP. */
 #include "core/base/words.h"
 #include "core/roles/records.h"
 #include "modules/vip/vip.h"
 
 #define WRITE_MS   4000u
-#define CONFIRM_MS 1000u /* for the control plane, when another machine claims the address */
+#define CONFIRM_MS 1000u /* timeout for confirming a record */
 
 void hm_vip_tell(struct hm_module_ctx *ctx, uint64_t *token, enum hm_status status,
                  const char *json, const char *format, ...)
@@ -80,8 +80,8 @@ static void read_record(struct hm_module_ctx *ctx, const struct hm_module_record
     struct hm_vip *vip = hm_vip_find_or_add(vips, &addr);
     vip->is_there = true;
     if (vip->index != record->index) {
-        /* When another change comes before that of a request, the request goes on: the write that
-         * removes the VIP is under way, and this node writes again that it takes it. */
+        /* A pending request survives a concurrent change: a removal is already in flight, and a
+         * takeover is written again. */
         bool removes = vip->token && vip->index && vip->take_at == HM_NEVER;
         bool takes = vip->token && vip->index && !removes;
         vip->index = record->index;

@@ -1,6 +1,6 @@
-/* Role vip: addresses that one healthy host of a service has, and another one when that host fails.
- * Whoever the record of an address names sets it; whoever takes it over writes itself into the
- * record, on condition that nobody has changed it. See docs/explanation/virtual-ips.md. */
+/* The vip role: virtual IP addresses that fail over between the healthy hosts of a service. The
+ * host in a VIP's record assigns the address. A host takes over with a conditional write of that
+ * record. See docs/explanation/virtual-ips.md. */
 #include "core/roles/records.h"
 #include "modules/modules.h"
 #include "modules/vip/vip.h"
@@ -9,11 +9,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#define CLAIM_MS 10000u /* for so long status tells that another machine has claimed a VIP */
-#define KEEP_MS  5000u  /* after a start; by then an address is gone that a killed node had */
+#define CLAIM_MS 10000u /* how long the status reports a conflicting claim */
+#define KEEP_MS  5000u  /* wait at startup until a killed node's addresses expire */
 
-/* A node that was restarted without a quorum goes on with the VIPs that its machine has still, or
- * the kernel would take them away, and no other host would get them. */
+/* Keeps holding the VIPs that the machine still has after a restart without a quorum. Otherwise
+ * they would expire, and no other host could take them over. */
 static hm_ms hold_kept(struct hm_module_ctx *ctx, struct hm_vip *vip, hm_ms now)
 {
     const struct hm_vips *vips = hm_module_state(ctx);
@@ -38,9 +38,9 @@ static void on_tick(struct hm_module_ctx *ctx, hm_ms now)
 {
     struct hm_vips *vips = hm_module_state(ctx);
     hm_ms next = HM_NEVER;
-    hm_vip_on_claims(ctx, 0); /* first: what came while this process had to wait counts, too */
+    hm_vip_on_claims(ctx, 0); /* first process claims that arrived during a stall */
     bool has_state =
-        hm_module_has_state(ctx) && !hm_module_state_as_of(ctx); /* an old copy names old holders */
+        hm_module_has_state(ctx) && !hm_module_state_as_of(ctx); /* saved state may be stale */
     if (has_state) {
         hm_vip_follow_records(ctx);
     }
@@ -69,7 +69,7 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
                         : hm_status_text(result->status));
     }
     for (struct hm_vip *vip = vips->items; vip < vips->items + vips->count; vip++) {
-        if (vip->write == write && !result->index) { /* otherwise the record changes now */
+        if (vip->write == write && !result->index) { /* otherwise the record is about to change */
             vip->write = 0;
             if (vip->link.index) {
                 hm_vip_settle_doubt(ctx, vip, result->status);
@@ -77,7 +77,7 @@ static void on_written(struct hm_module_ctx *ctx, uint64_t write, const struct h
                 vip->silent_at = result->status == HM_OK ? hm_module_now(ctx) : HM_NEVER;
             }
             if (result->status == HM_CONFLICT && vip->token && vip->index) {
-                vip->take_at = hm_module_now(ctx) + HM_VIP_NEXT_MS; /* or when the record is here */
+                vip->take_at = hm_module_now(ctx) + HM_VIP_NEXT_MS; /* or once the record arrives */
             } else if (result->status != HM_OK) {
                 hm_module_reply(ctx, vip->token, result);
                 vip->token = 0;
@@ -97,7 +97,7 @@ static void on_change(struct hm_module_ctx *ctx, const struct hm_change_note *no
     if (matters ||
         (note->kind == HM_CHANGE_SERVICE &&
          HM_FIND(vips->items, vips->count, vip, hm_name_equal(&vip->service, &note->name)))) {
-        hm_module_wake(ctx, hm_module_now(ctx)); /* one look for all changes of this moment */
+        hm_module_wake(ctx, hm_module_now(ctx)); /* coalesces simultaneous changes */
     }
 }
 
@@ -129,7 +129,7 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
     for (size_t at = 0; at + sizeof addr <= held.size; at += sizeof addr) {
         memcpy(&addr, held.data + at, sizeof addr);
         struct hm_vip *vip = hm_vip_find_or_add(vips, &addr);
-        vip->index = HM_VIP_KEPT; /* it goes if its record is gone */
+        vip->index = HM_VIP_KEPT; /* released if its record is gone */
         vip->renew_at = hm_module_now(ctx) + KEEP_MS;
     }
     for (size_t i = 0; i < 2; i++) {
@@ -141,7 +141,7 @@ static enum hm_status on_start(struct hm_module_ctx *ctx, struct hm_buf *)
     return HM_OK;
 }
 
-/* The address stays until a node that was stopped is back. */
+/* Releases the VIPs, or leaves them assigned for a restart (hm_vip_let_go). */
 static void on_fini(struct hm_module_ctx *ctx)
 {
     struct hm_vips *vips = hm_module_state(ctx);
@@ -188,10 +188,10 @@ static void on_status(struct hm_module_ctx *ctx)
                 vip->holder.text, vip->text);
         }
     }
-    if (vips->command && access(vips->command, X_OK) != 0) { /* before a VIP comes here */
+    if (vips->command && access(vips->command, X_OK) != 0) { /* report this before a failover */
         hm_module_fact(ctx, "failing role vip", "this node cannot run %s: %s; ls -l %s",
                        vips->command, strerror(errno), vips->command);
-    } else if (vips->is_barred) { /* with the command that `hivemind doctor` prints */
+    } else if (vips->is_barred) { /* includes the fix that `hivemind doctor` prints */
         hm_module_fact(
             ctx, "failing role vip",
             "the node's process lacks CAP_NET_ADMIN or CAP_NET_RAW; "
