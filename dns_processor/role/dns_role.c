@@ -123,8 +123,8 @@ static void read_settings(struct hm_dns *dns, const struct hm_conf_node *section
     dns->section = left_out.count ? NULL : section;
 }
 
-/* Applies the settings of a section that on_check has accepted. If a file that it names has changed
- * since and is invalid, adds an error to `errors` and keeps the previous state. */
+/* Applies a section that on_check has accepted. If a referenced file has since become invalid,
+ * adds an error to `errors` and keeps the previous state. */
 static void configure(struct hm_dns *dns, const struct hm_conf_node *section, bool reload,
                       struct hm_conf_errors *errors)
 {

@@ -24,7 +24,7 @@ struct refused {
 };
 
 struct hm_dns_listen_addresses {
-    /* The configuration lists the addresses; otherwise those of the machine are used. */
+    /* Set if the configuration lists the addresses. Otherwise the machine's addresses are used. */
     bool configured;
     struct refused *refused; /* addresses that could not be opened */
     size_t refused_count;
@@ -136,8 +136,8 @@ static void tell_silence(struct hm_module_ctx *ctx, const struct hm_buf *error)
     hm_module_log(ctx, HM_LOG_ERROR, "dns server cannot start", "reason=\"%.*s\"", HM_TEXT(*error));
 }
 
-/* Opens and closes sockets to match the wanted addresses. An address that another process uses, or
- * that IPv6 still checks, does not affect the others. Fails, after logging the reason, if no
+/* Opens and closes sockets to match the wanted addresses. An address that is in use, or still in
+ * IPv6 duplicate address detection, does not affect the others. Logs the reason and fails if no
  * address can be opened or no thread can be started. */
 static enum hm_status follow_addresses(struct hm_dns *dns, struct hm_buf *error)
 {
@@ -216,8 +216,8 @@ static bool is_within(const struct hm_addr *list, size_t count, const struct hm_
     return !HM_FIND(list, count, one, !is_among(other, other_count, one));
 }
 
-/* Updates the addresses in the records. A new address is added at once; a missing one is removed
- * after FEWER_MS, because otherwise each short failure of a link would change every zone. */
+/* Updates the published addresses. A new address is added immediately. A missing address is
+ * removed after FEWER_MS, so that a brief link failure does not change every zone. */
 static bool update_reached(struct hm_dns *dns)
 {
     struct hm_dns_listen_addresses *listening = dns->listen_addresses;

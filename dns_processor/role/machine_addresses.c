@@ -48,8 +48,8 @@ bool hm_dns_machine_has(const struct hm_addr *addr)
 
 /* --- Addresses at which other machines reach a server ----------------------------------------- */
 
-/* True for a bridge to virtual machines or containers on this machine. A bridge that has the node's
- * own address is a network interface like others. */
+/* Returns true for a bridge to local virtual machines or containers. A bridge that has the
+ * node's address is treated as a regular interface. */
 static bool leads_inward(const struct hm_link_addr *links, size_t count, const char *interface,
                          const struct hm_addr *own)
 {
@@ -99,7 +99,7 @@ size_t hm_dns_reached(const struct hm_addr *listen, size_t count, bool configure
     size_t kept = 0;
     for (size_t i = 0; i < count; i++) {
         bool wildcard = hm_addr_reach(&listen[i]) == HM_REACH_NONE;
-        if (wildcard && own->family == listen[i].family) { /* also a loopback address */
+        if (wildcard && own->family == listen[i].family) { /* even if `own` is a loopback address */
             struct hm_addr addr = *own;
             addr.port = listen[i].port;
             add_reached(&reached, &addr, own);

@@ -88,8 +88,8 @@ struct hm_dns_part {
     /* Called when `deadline` has passed, and also directly after a hook that has set it to 0. */
     void (*tick)(struct hm_dns *dns, hm_ms now);
     hm_ms (*deadline)(const struct hm_dns *dns); /* HM_NEVER: no tick is needed */
-    /* True if the part needs the committed images of the zone (committed_zones.h). Called again,
-     * after `changed`, when settings of zones have changed. */
+    /* Returns true if the part needs the committed images of the zone (committed_zones.h).
+     * Called again, after `changed`, when settings of zones have changed. */
     bool (*needs_image)(const struct hm_dns *dns, const struct hm_dns_named *zone);
     /* Called when a committed zone has a new image: its records changed, its serial was raised
      * by command, or the zone is new. Not called if only the serial changed because of other

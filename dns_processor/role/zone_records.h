@@ -27,11 +27,11 @@ static inline bool hm_dns_is_about(const struct hm_change_note *note, const char
     return note->kind == HM_CHANGE_ALL || hm_name_is(&note->scope, scope);
 }
 
-/* Finds a record; NULL: there is none. */
+/* Finds a record. Returns NULL if there is none. */
 const struct hm_module_record *hm_dns_record_find(const struct hm_records *records,
                                                   const char *scope, struct hm_bytes key);
-/* Finds the committed value of a zone's option (zone_options.h), which is valid until the records
- * change. False: none is committed, so the option has its default. */
+/* Finds the committed value of a zone's option (zone_options.h), which is valid until the
+ * records change. Returns false if none is committed, so the option has its default. */
 bool hm_dns_zone_option(const struct hm_records *records, const char *zone, const char *option,
                         struct hm_bytes *value);
 
@@ -47,8 +47,7 @@ struct hm_dns_walk hm_dns_walk(const struct hm_records *records, const char *sco
 /* Returns the next record, or NULL at the end. If `tail` is not NULL, it receives the key's
  * tail, or the whole key when iterating over all zones. */
 const struct hm_module_record *hm_dns_walk_next(struct hm_dns_walk *walk, struct hm_bytes *tail);
-/* The number of records that a zone has in a scope. With `zone` NULL it counts those of all zones.
- */
+/* Returns the number of a zone's records in a scope, or of all records if `zone` is NULL. */
 size_t hm_dns_record_count(const struct hm_records *records, const char *scope, const char *zone);
 
 /* ---- writes ---- */

@@ -112,7 +112,7 @@ static void add_vips(const struct hm_module_ctx *ctx, const struct hm_name *serv
     }
 }
 
-/* Excludes an nginx that is drained or unhealthy. */
+/* Excludes an nginx instance that is drained or unhealthy. */
 static void see_nginx(void *context, const struct hm_module_instance *instance)
 {
     struct hm_gip_addrs *addrs = context;

@@ -203,8 +203,8 @@ static void follow_record(struct hm_module_ctx *ctx, struct hm_store_dataset *da
     if (dataset->is_ready) {
         dataset->returns_ms = 0;
     }
-    /* After a restore the backup's dead machines are members for a while. A node that has just
-     * started cannot tell whether there was one. */
+    /* After a restore, the dead machines in the backup remain members for a while. A node that
+     * has just started cannot detect whether a restore happened. */
     if (record->index < dataset->index || !dataset->index) {
         dataset->returns_ms = hm_wall_ms() + SETTLE_MS;
     }
@@ -261,7 +261,7 @@ void hm_store_follow_records(struct hm_module_ctx *ctx, bool is_anew)
         struct hm_name name;
         if (!hm_name_set(&name, (const char *)record->key.data, record->key.size) ||
             !hm_name_is_label(&name)) {
-            continue; /* forged: the name becomes part of paths and of commands */
+            continue; /* forged; the name is used in paths and commands */
         }
         struct hm_store_dataset *dataset = find_dataset(store, &name);
         if (!dataset) {

@@ -1,4 +1,4 @@
-# Role store. What is below its module glue is one static library, for its tests, too.
+# The store role. Everything below the module glue is a static library, which the tests also link.
 sqlite = dependency('sqlite3')
 store_deps = [sqlite, jansson, sodium, threads]
 store_sources = files('sqlite_file.c', 'read_rows.c', 'order_in_list.c', 'replica.c', 'save_before_copy.c', 'merge_rows.c', 'read_client_row.c', 'version_vector.c')

@@ -9,7 +9,7 @@
  * hosts race, because most of them may not be in the VIP's network. */
 #define FIRST_HOSTS 2u
 
-/* Rates an nginx for serving virtual hosts, whose clients connect to port 80. */
+/* Rates an nginx instance for serving virtual hosts, whose clients connect to port 80. */
 static unsigned fitness_of(const struct hm_module_ctx *ctx, const struct hm_addr *nginx)
 {
     return (hm_nginx_is_member_at(ctx, nginx) ? HM_VIP_IS_MEMBER : 0u) |
@@ -17,7 +17,7 @@ static unsigned fitness_of(const struct hm_module_ctx *ctx, const struct hm_addr
 }
 
 /* Finds the best fitness. A drained nginx member yields its VIP to any other member, but not to
- * an nginx that is not a member. */
+ * an nginx instance that is not a member. */
 static void see_fitness(void *context, const struct hm_module_instance *instance)
 {
     struct hm_vip_standing *standing = context;

@@ -153,8 +153,8 @@ __attribute__((format(printf, 5, 6))) void hm_vip_tell(struct hm_module_ctx *ctx
 struct hm_vip *hm_vip_find(const struct hm_vips *vips, const struct hm_addr *addr);
 struct hm_vip *hm_vip_find_or_add(struct hm_vips *vips, const struct hm_addr *addr);
 /* Returns true if the address may become a VIP, by request or through a record. Rejects
- * addresses beyond HM_VIPS_MAX, and a control node's address, because its holder could never be
- * told to release it. */
+ * addresses beyond HM_VIPS_MAX, and a control node's address, because its holder could then
+ * never receive the change that releases it. */
 bool hm_vip_may_add(struct hm_module_ctx *ctx, const struct hm_addr *addr);
 /* Sets the holder on condition that the record is unchanged. A NULL `holder` only checks the
  * condition. An empty `holder` deletes the record unconditionally. */
@@ -166,7 +166,7 @@ void hm_vip_follow_records(struct hm_module_ctx *ctx);
 #define HM_VIP_PROBE_MS 30u  /* wait for a reply to the probe for a new VIP */
 #define HM_VIP_NEXT_MS  500u /* head start of each higher-ranked host */
 
-/* Fitness bits of an nginx for the VIP of virtual hosts. A higher sum is better. */
+/* Fitness bits of an nginx instance for the VIP of virtual hosts. A higher sum is better. */
 enum { HM_VIP_AT_PORT_80 = 1, HM_VIP_IS_MEMBER = 2 };
 
 struct hm_vip_standing {

@@ -191,9 +191,9 @@ static void add_site_vips(const struct hm_module_ctx *ctx, const struct hm_dns_v
     }
 }
 
-/* Returns true if the nginx at this address is drained or unhealthy, or, if `suspect` is set, if
- * its host is suspected. Returns false if no host announces that nginx. Any host can announce an
- * nginx at another host's address, so all announcements must agree. */
+/* Returns true if the nginx instance at this address is drained or unhealthy, or, if `suspect`
+ * is set, if its host is suspected. Returns false if no host announces that instance. Any host
+ * can announce nginx at another host's address, so all announcements must agree. */
 static bool is_out(const struct hm_dns_targets *nginx, const struct hm_addr *addr, bool suspect)
 {
     bool is_there = false;
@@ -233,7 +233,7 @@ bool hm_dns_cluster_vhost(struct hm_module_ctx *ctx, const struct hm_dns_view *v
     leave_out_other_ports(&nginx);
     add_site_vips(ctx, view, hm_bytes_of_text(name), proxies, &nginx, out);
     /* Without a quorum, the VIP of a failed machine does not fail over, and a VIP of the other
-     * address family is no substitute. An IPv4-only VIP also replaces nginx's IPv6 addresses,
+     * address family cannot replace it. An IPv4-only VIP also replaces nginx's IPv6 addresses,
      * because browsers would prefer them. */
     size_t vips = out->address_count;
     bool needs_ipv4 = !HM_FIND(out->addresses, vips, one, !one->suspect && one->addr.family == 4);

@@ -104,7 +104,8 @@ struct trace {
     json_t *instances;
 };
 
-/* True if the answer has a record of this instance: its address, or its port and host (SRV). */
+/* Returns true if the answer has a record of this instance: its address, or its port and host
+ * (SRV). */
 static bool is_answered(struct trace *trace, const struct hm_module_instance *instance)
 {
     size_t ip_size = hm_addr_ip_bytes(instance->addr);

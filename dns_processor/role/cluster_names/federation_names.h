@@ -1,5 +1,6 @@
-/* Global names (docs/explanation/federation.md). Role dc commits their addresses, which needs a
- * quorum. Without one, a DNS server itself detects that no local instance is healthy. */
+/* GIPs (docs/explanation/federation.md). The dc role commits their addresses, which requires a
+ * quorum. So that failover also works without a quorum, the DNS server checks local health
+ * itself. */
 #pragma once
 
 #include "dns_processor/answers/compose_queue.h"

@@ -1,11 +1,13 @@
-/* Committed secrets that only dns nodes can decrypt: TSIG keys, and the keys that sign zones.
+/* Committed secrets that only DNS nodes can decrypt: TSIG keys and DNSSEC signing keys.
  *
- * They are records of scope dns_keys, with the keys "KIND NAME". Every control node and nginx has
- * all records, so the values are encrypted with a random secret that only dns nodes have. The first
- * dns node that needs the secret creates it, and stores its fingerprint in the record "secret" of
- * the same scope; if two nodes do so at the same time, the record decides. Other dns nodes ask for
- * the secret, and each stores it in its data directory. If no node has the secret any more, the
- * keys are lost. */
+ * They are records in scope dns_keys, with the key "KIND NAME". Every control node and nginx
+ * instance has all records, so the values are encrypted with a random secret that only DNS nodes
+ * have. The first DNS node that needs the secret generates it, and commits its fingerprint in
+ * the
+ * record "secret" of the same scope; if two nodes race, the committed fingerprint wins. The
+ * other
+ * DNS nodes fetch the secret and store it in their data directories. If all copies of the secret
+ * are lost, so are the keys. */
 #pragma once
 
 #include "core/base/arena.h"

@@ -18,7 +18,7 @@ struct hm_dns_tsig_key_requests {
 
 /* ---- the table ---- */
 
-/* Decrypts and parses a key. False: this node cannot read it. */
+/* Decrypts and parses a key. Returns false if this node cannot read it. */
 static bool read_key(const struct hm_dns *dns, const struct hm_module_record *record,
                      struct hm_bytes name, struct hm_dns_tsig_key *out)
 {

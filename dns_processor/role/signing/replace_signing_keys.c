@@ -22,9 +22,9 @@
 #define CLOCK_MS         100u  /* interval during a clock comparison */
 
 struct hm_dns_signing_keys {
-    struct hm_dnssec_signer *signers; /* signers of the present zones */
+    struct hm_dnssec_signer *signers; /* one per configured zone */
     size_t signer_count;
-    uint64_t write;                /* number of the present write of a zone's state; 0: none */
+    uint64_t write;                /* the pending write of a zone's state; 0: none */
     struct hm_dnssec_state writes; /* the state that is being written */
     struct hm_buf new_key;         /* log fields for the key being committed, if any */
     uint64_t token;                /* token of the request that caused the write; 0: none */
@@ -55,7 +55,7 @@ static struct hm_bytes name_key(struct hm_arena *arena, const char *zone, struct
     return hm_dns_zone_key(arena, zone, hm_bytes_of_text(hex));
 }
 
-/* Reads a key with its secret. False: this node cannot decrypt it (yet). */
+/* Reads a key with its secret. Returns false if this node cannot decrypt it (yet). */
 static bool read_key(const struct hm_dns *dns, const char *zone, struct hm_bytes public_key,
                      struct hm_dnssec_key *out)
 {
@@ -107,8 +107,8 @@ static bool lacks_library(enum hm_dnssec_algorithm algorithm)
     return algorithm == HM_DNSSEC_ECDSAP256SHA256 && !hm_p256_is_there();
 }
 
-/* Reads the state of a zone's keys. HM_NOT_FOUND: it has no keys yet. HM_BAD_BYTES: a later release
- * has written it; leave it alone. */
+/* Reads the state of a zone's keys. Returns HM_NOT_FOUND if there are no keys yet, or
+ * HM_BAD_BYTES if the state is unreadable, for example because a later release wrote it. */
 static enum hm_status find_state(const struct hm_dns *dns, const char *zone,
                                  struct hm_dnssec_state *out)
 {
@@ -227,7 +227,7 @@ static void write_state(struct hm_dns *dns, const char *zone, const struct hm_dn
     dns->signing_keys->write = hm_module_write(dns->ctx, &write, until);
 }
 
-/* True if the state of a zone has this key, "ZONE KEY". */
+/* Returns true if the state of a zone has this key, "ZONE KEY". */
 static bool is_used(const struct hm_dns *dns, struct hm_bytes name)
 {
     HM_LOCAL(hm_arena, arena);
@@ -266,8 +266,8 @@ static void note_new_key(struct hm_dns *dns, const char *zone, const struct hm_d
     hm_buf_printf(&dns->signing_keys->new_key, "zone=%s key=%u", zone, key->tag);
 }
 
-/* Creates the first key of a zone, or starts a rollover if there is a state. False: a rollover is
- * in progress, or this machine cannot create such a key. */
+/* Creates the first key of a zone, or starts a rollover if there is a state. Returns false if a
+ * rollover is in progress, or this machine cannot create such a key. */
 static bool add_key(struct hm_dns *dns, const char *zone, const struct hm_dnssec_state *before)
 {
     uint8_t secret[HM_DNSSEC_SECRET_BYTES_MAX];
@@ -291,7 +291,8 @@ static bool add_key(struct hm_dns *dns, const char *zone, const struct hm_dnssec
     return adds;
 }
 
-/* True if the parent zone is signed by this cluster, which then adds the DS record itself. */
+/* Returns true if the parent zone is signed by this cluster, which then adds the DS record
+ * itself. */
 static bool has_own_parent(const struct hm_dns *dns, const char *zone)
 {
     bool found = false;
@@ -301,7 +302,7 @@ static bool has_own_parent(const struct hm_dns *dns, const char *zone)
     return found;
 }
 
-/* True if the key has reached its maximum age. */
+/* Returns true if the key has reached its maximum age. */
 static bool is_old(const struct hm_dns *dns, const char *zone, const struct hm_dnssec_state *state,
                    uint32_t now)
 {
@@ -395,8 +396,8 @@ static void write_due(struct hm_dns *dns, const char *zone)
     write_state(dns, zone, &state, NULL, (struct hm_bytes){0});
 }
 
-/* Writes due steps, if this node's clock agrees with others: committed times apply to all dns
- * nodes. */
+/* Commits the steps that are due, unless this node's clock is skewed: the committed times apply
+ * to all DNS nodes. */
 static void write_what_is_due(struct hm_dns *dns, hm_ms now)
 {
     bool agrees = hm_clock_compare(&dns->clock, dns->ctx) == HM_CLOCK_AGREES;

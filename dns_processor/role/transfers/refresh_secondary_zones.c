@@ -1,9 +1,10 @@
-/* Keeps secondary zones up to date: checks each zone for a newer version at the intervals of its
- * SOA record (RFC 1034, section 4.3.5), and after notifications. A new version is a new image.
+/* Keeps secondary zones up to date. Checks each zone for a newer version at the intervals in its
+ * SOA record (RFC 1034, section 4.3.5), and after a NOTIFY. Each version is a new image.
  *
- * Zones are stored on disk, so that they are answered right after a restart, with the time at which
- * a primary has last confirmed them. Only this time uses the wall clock: if the clock is wrong, a
- * zone expires too early, or stays valid for one more expiry time. */
+ * Zones are saved to disk with the time of the last successful refresh, so that they can be
+ * served
+ * immediately after a restart. Only that time uses the wall clock: with a wrong clock, a zone
+ * expires too early, or stays valid for one more expiry period. */
 #include "dns_processor/role/transfers/refresh_secondary_zones.h"
 
 #include "core/base/assert.h"
@@ -31,7 +32,7 @@
 #include <unistd.h>
 
 #define STATES_TOLD_MAX    1500u    /* zone states per reply */
-#define REFRESHES_MAX      8u       /* limit for refreshes at the same time; each has a thread */
+#define REFRESHES_MAX      8u       /* concurrent refreshes, with one thread each */
 #define SILENT_RETRY_MAX_S 60u      /* longest delay between tries while there is no image */
 #define NOTIFIED_MS        1000u    /* shortest interval between checks because of notifications */
 #define TIME_MAX_S         2419200u /* four weeks: limit for the intervals `refresh` and `retry` */
@@ -49,7 +50,7 @@ struct running {
 };
 
 struct zone {
-    /* The lock protects these for the threads that receive notifications: */
+    /* Protected by the lock, because server threads access these fields on NOTIFY: */
     char *name;
     struct hm_buf value; /* last valid value of the setting: its primaries */
     bool told;           /* a NOTIFY is waiting for the node's thread */
@@ -205,7 +206,7 @@ static struct zone *add_zone(struct hm_dns *dns, const char *name, struct hm_byt
     return zone;
 }
 
-/* Reads a zone from the disk after a restart, unless it has expired. */
+/* Loads a zone from disk at startup. An expired zone is loaded but not served. */
 static void load_zone(struct hm_dns *dns, const char *name)
 {
     struct hm_dns_primaries primaries;
@@ -259,8 +260,8 @@ static void end_zone(struct hm_dns_refresh_secondary_zones *secondary, struct zo
     *zone = secondary->zones[--secondary->count];
 }
 
-/* True if the zone is a secondary. Before the settings are known, the presence of a stored zone
- * decides. */
+/* Returns true if the zone is a secondary. Before the settings are known, the presence of a
+ * stored zone decides. */
 static bool is_secondary(const struct hm_dns *dns, const char *name)
 {
     const struct hm_dns_named *zone = hm_dns_zones_find(&dns->zones, hm_bytes_of_text(name));
@@ -481,8 +482,8 @@ static void *run_refresh(void *argument)
     return NULL;
 }
 
-/* Finds the TSIG key for the primaries. False: it does not exist, or this node cannot read it
- * yet. */
+/* Finds the TSIG key for the primaries. Returns false if it does not exist, or this node cannot
+ * read it yet. */
 static bool find_key(const struct hm_dns *dns, const struct hm_dns_name *name,
                      struct hm_dns_tsig_key *out)
 {
@@ -525,7 +526,7 @@ static void start_refresh(struct hm_dns *dns, struct zone *zone, struct running 
     hm_free(running);
 }
 
-/* Finds a free slot for a refresh; NULL: all are in use. */
+/* Finds a free slot for a refresh. Returns NULL if all are in use. */
 static struct running **free_slot(struct hm_dns_refresh_secondary_zones *secondary)
 {
     return HM_FIND(secondary->running, REFRESHES_MAX, slot, !*slot);

@@ -11,8 +11,8 @@
 
 #include <string.h>
 
-/* Limit for transfers over TCP at the same time, because each may hold an old image in memory. One
- * client gets only a part of them, so that others can transfer zones while it reads slowly. */
+/* Limits on concurrent TCP transfers, each of which may hold an old image in memory. The
+ * per-client limit keeps a slow reader from blocking the other clients. */
 #define RUNNING_MAX        16u
 #define RUNNING_CLIENT_MAX 4u
 /* Limit on recorded (secondary, zone) pairs, to bound memory under a flood of spoofed addresses.
@@ -77,8 +77,8 @@ struct hm_dns_transfers_to_secondaries {
     size_t owned_count;
     struct hm_index by_apex; /* index into `owned` */
     struct hm_index by_name; /* index into `zones` */
-    /* Checks are due: a zone has the setting `transfer`, or a refusal is to be logged. Only for the
-     * node's thread. */
+    /* Set if periodic checks are needed: a zone has the `transfer` setting, or a refusal must be
+     * logged. Used only by the node's thread. */
     bool is_watched;
     struct taken *taken;
     size_t taken_count;
@@ -187,7 +187,7 @@ static struct owned *find_owned(const struct hm_dns_transfers_to_secondaries *tr
     return at == HM_INDEX_END ? NULL : &transfers->owned[at];
 }
 
-/* The zone with the setting `transfer` that has this name or reverse zone; NULL: there is none. */
+/* Returns the zone that owns `apex` if it has the `transfer` setting, or else NULL. */
 static const struct zone *find_open(const struct hm_dns_transfers_to_secondaries *transfers,
                                     const struct hm_dns_name *apex)
 {
@@ -196,7 +196,7 @@ static const struct zone *find_open(const struct hm_dns_transfers_to_secondaries
     return zone && zone->is_open ? zone : NULL;
 }
 
-/* True if the client may transfer the zone, with the key that has signed its query. */
+/* Returns true if the client may transfer the zone, with the key that has signed its query. */
 static bool has_access(struct hm_dns_transferrer *transferrer, const struct hm_dns_client *client,
                        const struct hm_dns_query *query)
 {
@@ -217,8 +217,8 @@ struct asking {
     size_t limit;
 };
 
-/* Chooses the versions to send, for hm_dns_transfer_new. False: this node does not have the zone
- * (yet). */
+/* Chooses the versions to send, for hm_dns_transfer_new. Returns false if this node does not
+ * have the zone (yet). */
 static bool find_versions(const struct hm_dns_transfers_to_secondaries *transfers,
                           const struct hm_dns_query *query, struct hm_dns_versions *out,
                           enum result *result)
@@ -483,9 +483,8 @@ static bool is_transferred(const struct hm_dns *dns, const struct hm_dns_named *
     return found && found->is_open;
 }
 
-/* Remembers which zone has the name of a zone or reverse zone; also without the setting `transfer`,
- * which may be added later. A reverse zone may move: the secondaries of the zone that had it must
- * not get it any more. */
+/* Records which configured zone owns an apex, even without the `transfer` setting, which may be
+ * added later. If a reverse zone moves, the previous owner's secondaries must lose access. */
 static void add_apex(struct hm_dns *dns, const char *name, const struct hm_dns_image *image)
 {
     struct hm_dns_transfers_to_secondaries *transfers = dns->transfers_to_secondaries;
@@ -518,8 +517,8 @@ const struct hm_dns_secondaries *hm_dns_transfers_secondaries(const struct hm_dn
 
 /* ---- status and warnings ---- */
 
-/* True if the secondary has a higher serial than the zone (`*own`): it ignores all changes until
- * the zone's serial is higher. Not for secondary zones, whose serials come from their primary. */
+/* Returns true if the secondary has a higher serial than the zone (`*own`), and therefore
+ * ignores changes. Always false for secondary zones, whose serials come from their primary. */
 static bool is_ahead(struct hm_dns *dns, const struct taken *taken, uint32_t *own)
 {
     struct hm_bytes name = hm_bytes_of_text(hm_dns_transfers_zone(dns, &taken->zone));

@@ -101,7 +101,8 @@ static struct hm_dns_batch_name *find_name(const struct hm_dns_update_batch *bat
     return found ? *found : NULL;
 }
 
-/* Finds a name in the batch, or adds it. NULL: the update does not fit into this batch. */
+/* Finds a name in the batch, or adds it. Returns NULL if the update does not fit into this
+ * batch. */
 static struct hm_dns_batch_name *take_name(struct judged *judged, const struct hm_dns_name *name)
 {
     struct hm_dns_update_batch *batch = judged->batch;
@@ -180,7 +181,8 @@ static void restore_names(struct judged *judged, size_t name_count)
 
 /* ---- prerequisites (section 3.2) ---- */
 
-/* True if the name has records of this type. The SOA record is not part of an image's sets. */
+/* Returns true if the name has records of this type. The SOA record is not part of an image's
+ * sets. */
 static bool has_set(const struct judged *judged, const struct hm_dns_batch_name *name,
                     uint16_t type)
 {
@@ -286,8 +288,8 @@ static bool refuse_others(struct judged *judged, const struct hm_dns_batch_name 
     return refuse(judged, HM_DNS_REFUSED, NULL);
 }
 
-/* True if an added record must be ignored (section 3.4.2.2): a CNAME beside other records and vice
- * versa, and an SOA record that is not newer or not at the apex. */
+/* Returns true if an added record must be ignored (section 3.4.2.2): a CNAME beside other
+ * records and vice versa, and an SOA record that is not newer or not at the apex. */
 static bool is_passed_over(const struct judged *judged, struct hm_dns_batch_name *name,
                            const struct hm_dns_update_record *record)
 {
@@ -368,8 +370,8 @@ static bool remove_records(struct judged *judged, struct hm_dns_batch_name *name
     return true;
 }
 
-/* True if the key may change these types; when all records are removed, all types that the name
- * has. */
+/* Returns true if the key may change the record's type or, when all records are removed, every
+ * type at the name. */
 static bool is_granted(const struct judged *judged, struct hm_dns_own *own,
                        const struct hm_dns_update_record *record)
 {
@@ -439,7 +441,7 @@ static bool check_room(struct judged *judged)
     return true;
 }
 
-/* True if the update changes or reads a contested name. */
+/* Returns true if the update changes or reads a contested name. */
 static bool concerns(const struct hm_dns_contested *contested,
                      const struct hm_dns_update_record *records, size_t count)
 {

@@ -1,7 +1,7 @@
-/* Handles DNS updates. The answering threads verify the signature, and post the update to the
- * node's thread. There all waiting updates are checked and committed in one write. They are
- * answered when it is committed and applied here. Updates that arrive meanwhile share the next
- * write. */
+/* Handles dynamic updates (RFC 2136). Server threads verify the signature and post the update to
+ * the node's thread, which validates all waiting updates and commits them in one write.
+ * Responses are sent once the write is committed and applied locally. Updates that arrive
+ * meanwhile share the next write. */
 #include "core/base/assert.h"
 #include "core/base/hold.h"
 #include "core/base/memory.h"
@@ -20,7 +20,7 @@
 /* Deadline of an update; clients repeat it, or ask another server, after about 5 s. */
 #define WAIT_MS      4000u
 #define WRITE_MS     3000u
-#define BUSY_MS      5u /* interval of checks whether a zone is composed */
+#define BUSY_MS      5u /* polling interval while a zone is being built */
 #define ANSWER_BYTES (HM_DNS_UDP_MIN + HM_DNS_TSIG_BYTES_MAX)
 
 struct update {
@@ -29,7 +29,7 @@ struct update {
     struct hm_dns_tsig tsig;
     hm_ms until;             /* deadline; 0: the update was not processed yet */
     enum hm_dns_rcode rcode; /* the answer once the write is committed */
-    uint16_t question_size;  /* for the answer, like `edns` */
+    uint16_t question_size;  /* for building the response, like `edns` */
     bool edns;
     size_t size;
     uint8_t message[];
@@ -60,7 +60,7 @@ struct hm_dns_updates {
 
     pthread_mutex_t lock; /* protects the fields below, up to `refused` */
     struct list inbox;
-    size_t pending; /* number of updates that were not answered yet, and their size */
+    size_t pending; /* number and total size of unfinished updates */
     size_t pending_bytes;
     /* Number of updates that were refused before they reached the node's thread. */
     uint64_t refused;
@@ -116,7 +116,7 @@ static void free_update(struct update *update)
 
 static void look_at_updates(struct hm_module_ctx *ctx, void *argument);
 
-/* Posts an update to the node's thread. False: too many are waiting. */
+/* Posts an update to the node's thread. Returns false if too many are waiting. */
 static bool post_update(struct hm_dns_updates *updates, struct update *update)
 {
     pthread_mutex_lock(&updates->lock);
@@ -512,7 +512,7 @@ static hm_ms updates_deadline(const struct hm_dns *dns)
     return dns->updates->look_at;
 }
 
-/* Zones with grants need an image, because updates are checked with the present records. */
+/* Zones with grants need an image, because updates are checked with the current records. */
 static bool needs_image(const struct hm_dns *dns, const struct hm_dns_named *zone)
 {
     struct hm_bytes value;

@@ -1,7 +1,7 @@
-/* Updates the images of committed zones. The changes of one event are reported one after the other,
- * when all of its records are there. A new serial, which counts events, shows that the next event
- * has begun. The images are made after the end of an event, so each event is a separate step of the
- * history. */
+/* Maintains the images of committed zones. The changes of one event (log entry) are reported one
+ * by one, after all of its records are applied. The serial counts events, so a new serial marks
+ * the start of the next event. Images are created at the end of each event, so each event is a
+ * separate step of the history. */
 #include "dns_processor/role/zone_images/committed_zones.h"
 
 #include "core/base/assert.h"
@@ -23,7 +23,7 @@
 /* A zone that is published for other threads. */
 struct published {
     struct hm_dns_name apex;
-    char *zone; /* its name in the settings; of a reverse zone, the name of the zone that has it */
+    char *zone; /* the configured zone; for a reverse zone, its owner */
     /* The last job submitted to the publisher: */
     struct hm_dns_image *plain; /* image without signatures */
     uint64_t signer;            /* hash of the signer; 0: none */
@@ -97,7 +97,7 @@ bool hm_dns_committed_since(struct hm_dns_committed_zones *committed,
 
 /* --- Publishing ------------------------------------------------------------------------------- */
 
-/* True if two images differ in more than the serial. */
+/* Returns true if two images differ in more than the serial. */
 static bool has_changed(const struct hm_dns_image *before, const struct hm_dns_image *after)
 {
     struct hm_dns_image_walk walk;
@@ -145,7 +145,7 @@ struct publication {
     struct hm_dns_committed_zones *committed;
     struct published *published;
     struct hm_dns_image *plain;
-    struct hm_dns_image *answered;  /* signed image that queries are answered from; NULL: none */
+    struct hm_dns_image *answered;  /* the signed image being served, or NULL */
     struct hm_dnssec_signer signer; /* only if `signed_by` is not 0 */
     uint64_t signed_by;
     bool is_new; /* drop the history */
@@ -205,7 +205,7 @@ static struct published *add_published(struct hm_dns_committed_zones *committed,
     return published;
 }
 
-/* Finds the signed image that queries are answered from; NULL: none. */
+/* Returns a reference to the signed image being served, or NULL. */
 static struct hm_dns_image *find_answered(const struct hm_dns *dns, const struct hm_dns_name *apex)
 {
     const struct hm_dns_zone *zone = hm_dns_map_zone_of(dns->map, apex);
@@ -264,8 +264,8 @@ static void hand_over(struct hm_dns *dns, const char *zone, const struct hm_dns_
     hm_dns_writer_run(committed->publisher, publish_image, order);
 }
 
-/* True if a zone that was never signed for publication should wait until queries are answered from
- * the new map. Then its signatures can be copied from there. */
+/* Returns true if the first signed publication of a zone should wait until the new map is
+ * active, so that its signatures can be copied from that map. */
 static bool waits_for_answers(const struct hm_dns *dns, const struct hm_dns_committed_zone *zone,
                               const struct hm_dnssec_signer *signer)
 {
@@ -342,7 +342,7 @@ bool hm_dns_committed_is_needed(const struct hm_dns *dns, const struct hm_dns_na
     return needed;
 }
 
-/* Index of the zone with this name; zone_count: it is not there. */
+/* Returns the index of the zone with this name, or zone_count if there is none. */
 static size_t find_zone(const struct hm_dns *dns, const char *name)
 {
     const struct hm_dns_committed_zones *committed = dns->committed_zones;
@@ -390,7 +390,7 @@ static void free_published(void *argument)
     hm_free(published);
 }
 
-/* Finds the zone whose image `*index` has this apex; NULL: there is none. */
+/* Finds the zone whose image `*index` has this apex. Returns NULL if there is none. */
 static struct hm_dns_committed_zone *find_composed(const struct hm_dns_committed_zones *committed,
                                                    const struct hm_dns_name *apex, size_t *index)
 {

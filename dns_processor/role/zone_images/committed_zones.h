@@ -25,7 +25,7 @@ HM_MUST_USE enum hm_status hm_dns_committed_now(struct hm_dns *dns, const struct
  * milliseconds. Must not be called from the `changed` hook. */
 bool hm_dns_committed_shows(struct hm_dns *dns);
 
-/* True if a part of the role needs images of this zone. */
+/* Returns true if a part of the role needs images of this zone. */
 bool hm_dns_committed_is_needed(const struct hm_dns *dns, const struct hm_dns_named *zone);
 /* Publishes the current image of a secondary zone, so that other servers can transfer it from
  * this node. A NULL `image` withdraws the zone. */
@@ -35,7 +35,7 @@ void hm_dns_committed_receive(struct hm_dns *dns, const char *zone, const struct
 /* ---- from any thread, while the role runs ---- */
 
 /* Gets the image of a zone that a part needs, with signatures if the zone is signed. The caller
- * owns one reference. NULL: there is none (yet). */
+ * owns one reference. Returns NULL if there is none (yet). */
 struct hm_dns_image *hm_dns_committed_get(struct hm_dns_committed_zones *committed,
                                           const struct hm_dns_name *apex);
 

@@ -11,7 +11,7 @@ struct hm_dns_step {
     size_t bytes; /* size of the names that differ from the previous step, in both versions */
 };
 
-/* All zero is valid and empty. */
+/* A zeroed struct is valid and empty. */
 struct hm_dns_history {
     struct hm_dns_step *steps; /* in ascending order of serials */
     size_t count;

@@ -1,4 +1,4 @@
-/* Handles `hivemind dns commit` in a dns node: commits its settings of a zone, even if they have
+/* Handles `hivemind dns commit` in a DNS node: commits its settings of a zone, even if they have
  * not changed since they were read. A reload commits only what was changed, because another node
  * may have committed something newer. */
 #include "core/base/words.h"

@@ -11,7 +11,7 @@
 #define ITEMS_PER_REST_MS 100u  /* pause 1 ms per this many scanned items */
 
 struct hm_dns_commit_zone_settings {
-    uint64_t write;         /* number of the present write; 0: none */
+    uint64_t write;         /* the pending write; 0: none */
     uint64_t written_index; /* index of the event of the last write */
     hm_ms names_at;         /* earliest time to write which node serves which zone */
     hm_ms rests_until;      /* earliest time to look again whether something has to be written */
@@ -144,7 +144,7 @@ static bool take_zone(struct hm_dns *dns, struct hm_dns_named *zone, const struc
     return again;
 }
 
-/* HM_CONFLICT: another node has changed the settings, and its change will arrive soon. */
+/* Handles the result of a write. On HM_CONFLICT, another node's change will arrive soon. */
 static bool take_answer(struct hm_dns *dns, uint64_t write, const struct hm_reply *answer)
 {
     struct hm_module_ctx *ctx = dns->ctx;

@@ -101,8 +101,8 @@ static void note_parts(struct hm_dns_file_edits *edits, const struct hm_dns_reco
     }
 }
 
-/* Replaces the settings from the configuration, and notes what a reload has changed in them. True:
- * something has changed. */
+/* Replaces the settings from the configuration, and notes what a reload has changed in them.
+ * Returns true if something has changed. */
 static bool edit_file(struct hm_dns_named *zone, const struct hm_dns_record *file)
 {
     struct hm_dns_file_edits *edits = &zone->edits;
@@ -205,8 +205,8 @@ static void read_committed(struct hm_dns_named *zone, struct hm_bytes value)
     zone->agreement = HM_DNS_ZONE_DIFFERS;
 }
 
-/* True for records that this release may have written from a configuration. Others are left
- * alone. */
+/* Returns true for records that this release may have written from a configuration. Others are
+ * left alone. */
 static bool is_part(const char *scope, struct hm_bytes tail)
 {
     bool file;
@@ -218,7 +218,7 @@ static bool is_part(const char *scope, struct hm_bytes tail)
     return option && option->read;
 }
 
-/* Finds the next such record; NULL: there are no more. */
+/* Finds the next such record. Returns NULL if there are no more. */
 static const struct hm_module_record *next_part(struct hm_dns_walk *walk)
 {
     struct hm_bytes tail;
@@ -500,8 +500,8 @@ static bool allows(const struct hm_zone_settings *settings, struct hm_bytes suff
                    hm_bytes_equal(*one, suffix)) != NULL;
 }
 
-/* Adds the changes of a zone's records in scope vhosts_allow. Their keys are "ZONE SUFFIX", so each
- * zone has its own ones, which change together with its settings. */
+/* Adds the changes to a zone's records in scope vhosts_allow. Their keys are "ZONE SUFFIX", so
+ * each zone has separate records, which change together with its settings. */
 static void change_allowed(const struct hm_dns_named *zone, const struct hm_records *records,
                            struct hm_arena *arena, struct hm_module_write *write)
 {

@@ -62,7 +62,7 @@ struct hm_dns_named {
     hm_ms exported_until; /* its images are kept until then, for an export (committed_zones.h) */
 };
 
-/* All zero is valid and empty. */
+/* A zeroed struct is valid and empty. */
 struct hm_dns_zones {
     struct hm_dns_named *items; /* in the order of the configuration */
     size_t count;
@@ -83,19 +83,20 @@ bool hm_dns_zones_look(struct hm_dns_zones *zones, const struct hm_records *reco
 /* Returns true if any zone publishes only selected services (`show`). Its virtual hosts then
  * depend on their services. */
 bool hm_dns_zones_show_some(const struct hm_dns_zones *zones);
-/* Finds a zone by its name in lower case; NULL: it is not in the configuration. */
+/* Finds a zone by its name in lower case. Returns NULL if it is not in the configuration. */
 struct hm_dns_named *hm_dns_zones_find(const struct hm_dns_zones *zones, struct hm_bytes name);
-/* Finds the zone with this apex, or with a reverse zone that has it; NULL: there is none. */
+/* Finds the zone with this apex, or with a reverse zone that has it. Returns NULL if there is
+ * none. */
 struct hm_dns_named *hm_dns_zones_owner(const struct hm_dns_zones *zones,
                                         const struct hm_dns_name *apex);
 /* Returns the index of a zone, or 0 if it is not configured. Parts that have a zone list in a
  * similar order use the index as a search hint. */
 size_t hm_dns_zones_place(const struct hm_dns_zones *zones, const char *name);
-/* The committed base of a zone's serial (serials.c); 0: there is none. */
+/* Returns the committed base of a zone's serial (serials.c), or 0 if there is none. */
 uint32_t hm_dns_serial_base(const struct hm_records *records, const char *zone);
 /* Returns true while any zone is waiting for its first commit, and therefore returns SERVFAIL. */
 bool hm_dns_zones_wait(const struct hm_dns_zones *zones);
-/* True if there are committed settings, so that the zone is served. */
+/* Returns true if there are committed settings, so that the zone is served. */
 bool hm_dns_zone_is_served(const struct hm_dns_named *zone);
 /* Returns true if `apex` is one of the reverse zones in `settings`. */
 bool hm_dns_zone_has_reverse(const struct hm_zone_settings *settings,
@@ -104,10 +105,10 @@ bool hm_dns_zone_has_reverse(const struct hm_zone_settings *settings,
 struct hm_dns_zone_config *hm_dns_zones_configs(struct hm_dns_zones *zones, struct hm_arena *arena);
 /* Returns the builder config of one zone. Call after hm_dns_zones_configs. */
 struct hm_dns_zone_config hm_dns_zone_config_of(const struct hm_dns_named *zone);
-/* Makes the next write of zones' settings, in `arena`: for new zones, and after a reload. It also
- * records that this node (`self`) serves them. Sets `in_write` of these zones. False: nothing has
- * to be written now. Sets `write_at`, to HM_NEVER if this is to be called after hm_dns_zones_look
- * or hm_dns_zones_set only. */
+/* Builds, in `arena`, the next write of settings for new or reloaded zones, and sets their
+ * `in_write`. The write also records that this node (`self`) serves them. Returns false if
+ * nothing is due. Sets `write_at` to the time of the next call, or to HM_NEVER if a call is
+ * needed only after hm_dns_zones_look or hm_dns_zones_set. */
 bool hm_dns_zones_write(struct hm_dns_zones *zones, hm_ms now, const struct hm_records *records,
                         const struct hm_dns_self *self, struct hm_arena *arena,
                         struct hm_module_write *out);

@@ -8,7 +8,8 @@
 
 #include <string.h>
 
-/* True for one of our zones; with `reverse`, for the reverse zones of the first one, too. */
+/* Returns true for one of our zones and, if `reverse` is set, for the first zone's reverse
+ * zones. */
 static bool is_ours(const struct hm_dns_zones *own, struct hm_bytes name, bool reverse)
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
@@ -21,7 +22,7 @@ static bool is_ours(const struct hm_dns_zones *own, struct hm_bytes name, bool r
            hm_dns_zone_has_reverse(&own->items[0].committed.settings, &parsed);
 }
 
-/* True if a zone is below one of our zones, and is not one of them. */
+/* Returns true if a zone is below one of our zones, and is not one of them. */
 static bool is_candidate(const struct hm_dns_zones *own, struct hm_bytes name, bool reverse)
 {
     bool below = false;
@@ -34,7 +35,7 @@ static bool is_candidate(const struct hm_dns_zones *own, struct hm_bytes name, b
     return below && !is_ours(own, name, reverse);
 }
 
-/* True if reverse zones of others may be below ours. */
+/* Returns true if reverse zones of others may be below ours. */
 static bool has_reverse_zones(const struct hm_dns_delegations *delegations,
                               const struct hm_dns_zones *own)
 {
@@ -47,7 +48,7 @@ bool hm_dns_delegations_concern(const struct hm_dns_delegations *delegations,
     return has_reverse_zones(delegations, own) || is_candidate(own, zone, false);
 }
 
-/* True if the zone has servers, to which clients can be referred. */
+/* Returns true if the zone has servers, to which clients can be referred. */
 static bool has_servers(const struct hm_records *records, const struct hm_dns_record *zone)
 {
     HM_LOCAL(hm_arena, arena);
@@ -67,8 +68,8 @@ static bool is_same(const struct hm_dns_delegations *a, const struct hm_dns_dele
     return same;
 }
 
-/* Makes the full name from a key "ZONE NAME", in `arena`. NULL: the name cannot be delegated, such
- * as "@" and "*". */
+/* Makes the full name from a key "ZONE NAME", in `arena`. Returns NULL if the name cannot be
+ * delegated, such as "@" and "*". */
 static const char *full_name(struct hm_arena *arena, struct hm_bytes key)
 {
     bool file;
@@ -105,7 +106,7 @@ static void add_delegation(struct hm_dns_delegations *delegations,
     HM_APPEND(delegations->items, delegations->count) = *item;
 }
 
-/* True if these records delegate a name of the zone. */
+/* Returns true if these records delegate a name of the zone. */
 static bool has_cut(const struct hm_dns_delegations *delegations, const struct hm_dns_named *zone,
                     struct hm_module_ctx *ctx, struct hm_bytes within, struct hm_bytes records)
 {
@@ -128,15 +129,15 @@ bool hm_dns_delegations_differ(const struct hm_dns_delegations *delegations,
            (has_name(delegations, name) || (record && hm_dns_own_has(record->value, HM_DNS_NS)));
 }
 
-/* True if any records were added to a zone. Most zones have none, so changes of services cannot
- * affect their delegations. */
+/* Returns true if any records were added to a zone. Most zones have none, so changes of services
+ * cannot affect their delegations. */
 static bool has_own(const struct hm_records *records, const char *zone)
 {
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_RECORDS, zone);
     return hm_dns_walk_next(&walk, NULL) != NULL;
 }
 
-/* True if `name`, or one above it in the zone, has NS records. */
+/* Returns true if `name`, or one above it in the zone, has NS records. */
 static bool is_near_cut(struct hm_module_ctx *ctx, const char *zone, struct hm_dns_name name)
 {
     struct hm_dns_view view = hm_dns_cluster_view(ctx);

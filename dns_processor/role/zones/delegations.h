@@ -18,7 +18,7 @@ struct hm_dns_delegation {
     bool copied;               /* it is a secondary zone */
 };
 
-/* All zero is valid and empty. */
+/* A zeroed struct is valid and empty. */
 struct hm_dns_delegations {
     struct hm_dns_delegation *items;
     size_t count;
@@ -29,13 +29,14 @@ struct hm_dns_delegations {
     const struct hm_dns_view *view;
 };
 
-/* Reads the committed zones and their servers again. True if the delegations have changed. */
+/* Reads the committed zones and their servers again. Returns true if the delegations have
+ * changed. */
 bool hm_dns_delegations_look(struct hm_dns_delegations *delegations, const struct hm_dns_zones *own,
                              struct hm_module_ctx *ctx);
 /* Returns true if the zones in `own` may contain a delegation to `zone` or to its reverse zones. */
 bool hm_dns_delegations_concern(const struct hm_dns_delegations *delegations,
                                 const struct hm_dns_zones *own, struct hm_bytes zone);
-/* True if the change of a record of scope zone_records may change the delegations. */
+/* Returns true if the change of a record of scope zone_records may change the delegations. */
 bool hm_dns_delegations_differ(const struct hm_dns_delegations *delegations,
                                const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
                                struct hm_bytes key);
@@ -45,7 +46,7 @@ bool hm_dns_delegations_differ_by_service(const struct hm_dns_zones *own, struct
                                           const struct hm_name *service);
 bool hm_dns_delegations_differ_by_vhost(const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
                                         struct hm_bytes vhost);
-/* True if one of the delegated zones has its settings from the zone `name`. */
+/* Returns true if one of the delegated zones has its settings from the zone `name`. */
 bool hm_dns_delegations_has(const struct hm_dns_delegations *delegations, struct hm_bytes name);
 /* Appends the delegations to the configs of our own zones; the result is in `arena`, or `own`. */
 struct hm_dns_zone_config *hm_dns_delegations_configs(const struct hm_dns_delegations *delegations,

@@ -51,7 +51,7 @@ struct hm_dns_file_sources {
     size_t count;
     struct hm_index by_zone; /* index into `items` */
     hm_ms read_at;           /* time to read the next file, or HM_NEVER */
-    uint64_t write;          /* number of the present write; 0: none */
+    uint64_t write;          /* the pending write; 0: none */
     hm_ms look_at;
     size_t next; /* the file to look at next */
 };
@@ -73,7 +73,7 @@ static void free_sources(struct hm_dns_file_sources *sources)
 
 /* ---- reading the configuration ---- */
 
-/* Finds the source `file` of a zone; NULL: there is none. */
+/* Finds the source `file` of a zone. Returns NULL if there is none. */
 static const struct hm_conf_node *find_file(const struct hm_conf_node *zone,
                                             enum hm_dns_file_order *order,
                                             struct hm_conf_errors *errors)

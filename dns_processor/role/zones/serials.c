@@ -10,7 +10,7 @@
 #include <time.h>
 
 struct hm_dns_serials {
-    uint64_t write; /* number of the present write of a zone's base; 0: none */
+    uint64_t write; /* the pending write of a zone's base; 0: none */
     hm_ms look_at;  /* next time to check whether a zone needs a base */
 };
 

@@ -133,7 +133,7 @@ static const struct hm_module_record *block_at(const struct hm_records *records,
     return is_ours ? at : NULL;
 }
 
-/* Reads the next name with its records. False: there are no more. */
+/* Reads the next name with its records. Returns false if there are no more. */
 static bool get_name(struct hm_reader *names, struct hm_bytes *name, struct hm_bytes *value)
 {
     *name = hm_wire_get_sized(names, HM_DNS_NAME_TEXT_BYTES);

@@ -29,12 +29,12 @@ void hm_dns_blocks_fini(struct hm_dns_blocks *blocks);
 struct hm_bytes hm_dns_block_key(struct hm_arena *arena, const char *zone, const char *generation,
                                  struct hm_bytes name);
 
-/* Precedence of the file and of added records. */
+/* Precedence of the zone file relative to static records. */
 enum hm_dns_file_order {
     HM_DNS_FILE_NONE, /* the zone has no file */
     HM_DNS_FILE_LAST,
     HM_DNS_FILE_FIRST,
-    HM_DNS_FILE_ALONE, /* added records are not used */
+    HM_DNS_FILE_ALONE, /* static records are not used */
 };
 
 /* The value of the option `file`: "GENERATION ORDER". */
@@ -47,8 +47,8 @@ void hm_dns_file_option_write(const struct hm_dns_file_option *option, struct hm
  * invalid. */
 struct hm_dns_file_option hm_dns_file_option_of(const struct hm_records *records, const char *zone);
 
-/* Finds the records at a name, which is relative to the zone, for hm_dns_own_read. False: there are
- * none. */
+/* Finds the records at a name, which is relative to the zone, for hm_dns_own_read. Returns false
+ * if there are none. */
 bool hm_dns_blocks_find(const struct hm_records *records, const char *zone, struct hm_bytes name,
                         struct hm_bytes *value);
 

@@ -1,4 +1,4 @@
-/* Handles `hivemind dns zones` and `hivemind dns forget` in a dns node. */
+/* Handles `hivemind dns zones` and `hivemind dns forget` in a DNS node. */
 #include "core/wire/role_ask.h"
 #include "dns_processor/records/added_records.h"
 #include "dns_processor/role/parts.h"
@@ -237,8 +237,8 @@ static const char *const leaving_scopes[] = {HM_DNS_SCOPE_NAMED, HM_DNS_SCOPE_RE
                                              HM_DNS_SCOPE_FILES, HM_DNS_SCOPE_OPTIONS,
                                              HM_SCOPE_VHOSTS_ALLOW};
 
-/* Lists all records to delete, in their order: the records of its servers, added records, records
- * from its configuration, and the zone itself. The caller frees the list. */
+/* Lists all records to delete, in order: server records, static records, configured records, and
+ * the zone itself. The caller frees the list. */
 static struct leaving *list_leaving(const struct hm_records *records, struct hm_bytes zone,
                                     struct hm_arena *arena, size_t *count)
 {
@@ -258,10 +258,10 @@ static struct leaving *list_leaving(const struct hm_records *records, struct hm_
     return all;
 }
 
-/* Number of records in the next write. A large zone needs several writes: first the records of its
- * servers, because a node that still serves the zone would write its record again; then added
- * records; and the last write has the zone itself with the records from its configuration. So a
- * zone that is only partly deleted still works. */
+/* Returns the number of records to delete in the next write. A large zone needs several writes.
+ * Its server records go first, because a node that still serves the zone would write its record
+ * again. Static records follow, and the last write has the zone and its configured records. A
+ * partly deleted zone therefore still works. */
 static size_t of_next_write(size_t count)
 {
     size_t before = count > HM_DNS_CHANGES_MAX ? count - HM_DNS_CHANGES_MAX : 0;

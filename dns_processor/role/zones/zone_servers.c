@@ -10,8 +10,8 @@
 #define ROLE        "dns"
 #define ROLE_HOST   "host"
 #define CHANGES_MAX 128u
-/* As many as the root zone has: the answer with their addresses fits into one datagram. Beyond this
- * number, a further dns node does not change every zone. */
+/* Same as for the root zone, so that the NS response with glue fits into one datagram.
+ * Additional DNS nodes do not change the zones. */
 #define NAMESERVERS_MAX 13
 
 /* ---- servers of a zone ---- */
@@ -91,9 +91,10 @@ static void add_nameserver(struct nameservers *servers, struct hm_bytes name, co
     HM_APPEND(servers->list, servers->count) = (struct hm_dns_nameserver){text, addresses, count};
 }
 
-/* Adds a dns node as name server. Its name is below host.ZONE, where virtual hosts are not allowed,
- * because the name of the host itself has the addresses of its services. Addresses with a smaller
- * scope than the node's own one are left out, because they would mean another machine elsewhere. */
+/* Adds a DNS node as a name server. Its name is below host.ZONE, where virtual hosts are not
+ * allowed, and differs from the host's name, which has the addresses of its services. Addresses
+ * with a narrower scope than the node's address are omitted, because elsewhere they would refer
+ * to another machine. */
 static void add_zone_server(const struct hm_dns_zone_server *zone_server, const char *zone,
                             struct nameservers *servers)
 {
@@ -112,8 +113,8 @@ static void add_zone_server(const struct hm_dns_zone_server *zone_server, const 
     add_nameserver(servers, zone_server->node, tail, zone, addresses, count);
 }
 
-/* Adds the dns nodes that serve the zone, ordered by name. Failed ones are only used if there is no
- * live one, because they may not return. */
+/* Adds the DNS nodes that serve the zone, ordered by name. Failed ones are only used if there is
+ * no live one, because they may not return. */
 static void add_namers(const struct hm_dns *dns, const char *zone, struct nameservers *servers)
 {
     HM_LOCAL(hm_arena, arena);

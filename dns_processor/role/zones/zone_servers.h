@@ -1,9 +1,8 @@
-/* The servers of each zone. Every dns node commits a record for each zone in its configuration,
- * with the addresses at which it answers. So the cluster knows the name servers of a zone, and when
- * no node serves it any more.
- * The record is in scope zones_named, and has the key "ZONE NODE", in lower case; the value has the
- * form of struct hm_zone_listen, and may be empty. It is valid while the node is a consumer with
- * role dns; after that the other nodes remove it. */
+/* The servers of each zone. Every DNS node commits a record for each zone in its configuration,
+ * with the addresses at which it answers. So the cluster knows the name servers of a zone, and
+ * when no node serves it any more. The record is in scope zones_named, and has the key "ZONE
+ * NODE", in lower case; the value has the form of struct hm_zone_listen, and may be empty. It is
+ * valid while the node is a consumer with role dns; after that the other nodes remove it. */
 #pragma once
 
 #include "core/base/memory.h"
@@ -40,13 +39,15 @@ struct hm_dns_self {
 const struct hm_dns_zone_server *hm_dns_zone_servers(const struct hm_records *records,
                                                      const char *zone, struct hm_arena *arena,
                                                      size_t *count);
-/* The names of all live dns nodes, whichever zones they have. The caller frees the array. */
+/* Returns the names of all live DNS nodes, regardless of their zones. The caller frees the
+ * array. */
 struct hm_bytes *hm_dns_live_servers(const struct hm_records *records, size_t *count);
-/* Sets the name servers of zone `index`: those of its settings, or the dns nodes that serve the
+/* Sets the name servers of zone `index`: those of its settings, or the DNS nodes that serve the
  * zone. */
 void hm_dns_set_nameservers(const struct hm_dns *dns, struct hm_dns_build *build, size_t index,
                             const struct hm_dns_record *zone);
-/* Adds the change that makes this node a server of a zone. False: it is recorded already. */
+/* Adds the change that makes this node a server of a zone. Returns false if it is recorded
+ * already. */
 bool hm_dns_zone_servers_add(const struct hm_records *records, const char *zone,
                              const struct hm_dns_self *self, struct hm_arena *arena,
                              struct hm_module_write *out);
