@@ -3,7 +3,7 @@
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 
-#define PARCEL_BYTES (HM_WIRE_DATAGRAM_BYTES_MAX - 128u) /* fits a datagram with its envelope */
+#define PARCEL_BYTES (HM_WIRE_DATAGRAM_BYTES_MAX - 128u) /* leaves space for the envelope */
 
 static struct hm_parcel *parcel_for(struct hm_parcels *parcels, const struct hm_peer *to)
 {

@@ -1,18 +1,18 @@
-/* Packs the messages that one turn of the node sends to the same neighbour into as few datagrams as
- * possible. When many nodes join at once there are many such messages, and sealing, sending and
- * receiving a datagram cost more than its bytes. */
+/* Batches the messages that one event loop iteration sends to the same neighbour into as few
+ * datagrams as possible. A mass join produces many such messages, and the fixed cost of
+ * encrypting, sending and receiving a datagram exceeds the cost of its payload. */
 #pragma once
 
 #include "core/engine/effect.h"
 
-/* Messages for one neighbour, one behind the other: as many as fit a datagram, or a single longer
- * one. */
+/* Concatenated messages for one neighbour: as many as fit in a datagram, or one oversized
+ * message. */
 struct hm_parcel {
     struct hm_peer to;
     struct hm_buf messages;
 };
 
-/* All zero but `post`, which sends a parcel, is a valid empty value. */
+/* To initialize, zero the struct and set `post`, the callback that sends a batch. */
 struct hm_parcels {
     void (*post)(void *context, const struct hm_peer *to, struct hm_bytes messages);
     void *context;
@@ -20,7 +20,7 @@ struct hm_parcels {
     size_t count;
 };
 
-/* Adds the message of a SEND effect. A message that goes by stream is posted at once, alone. */
+/* Adds the message of a SEND effect. Stream messages are posted immediately, without batching. */
 void hm_parcels_add(struct hm_parcels *parcels, const struct hm_effect *effect);
-/* Ends the turn: posts what is left, and frees the memory. */
+/* Posts the remaining batches and frees the memory. */
 void hm_parcels_close(struct hm_parcels *parcels);

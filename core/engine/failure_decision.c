@@ -4,35 +4,35 @@
 #include "core/base/hash.h"
 #include "core/base/memory.h"
 
-/* A member is gone when H of its K observers say so, and likely gone from L on (Rapid). The times
- * bound how long the leader waits for their answers, and for other members that fail at the same
- * time. For one that dies alone:
+/* A member is gone when H of its K observers report it, and likely gone from L reports on
+ * (Rapid). The timeouts bound how long the leader waits for responses, and for concurrent
+ * failures. Timeline of a single failure:
  *
  *        0 ms  the first suspicion reaches the leader, which asks all 8 observers to probe
- *      400     WORD_MS: who has not said by now that it probes is looked into itself
- *    ~1000     the sixth observer reports the member gone: it is decided, and named at once
- *     1200     ANSWER_MS: who has not answered by now is silent, and another takes its place
- *     4800     after ROUNDS_MAX such rounds without any report the inquiry ends
+ *      400     WORD_MS: observers that have not confirmed the probe are investigated
+ *    ~1000     the sixth observer reports the member as gone, which decides the inquiry
+ *     1200     ANSWER_MS: observers that have not responded are replaced
+ *     4800     the inquiry closes after ROUNDS_MAX rounds without a report
  *
- * If others are suspected meanwhile, as in a power cut, the decision waits for theirs, at most
- * TOGETHER_MS: 50 members that die together are one or two batches, not 50. If an observer has
- * found the member alive, it waits for other disputed ones, at most UNSETTLED_MS. */
+ * If other members are suspected meanwhile, as in a power outage, the decision waits up to
+ * TOGETHER_MS for them, so that 50 simultaneous failures take one or two batches. If an observer
+ * found the member alive, the decision waits up to UNSETTLED_MS for other disputed inquiries. */
 #define OBSERVERS_FULL   8u    /* K */
 #define OBSERVERS_NEEDED 6u    /* H, where there are K observers or more */
 #define LOW_WATERMARK    3u    /* L */
-#define WORD_MS          400u  /* an observer confirms within this time that it probes */
-#define FOUND_MS         200u  /* an observer of a live node finds it alive within this time */
-#define ANSWER_MS        1200u /* an observer that has not answered by then counts as silent */
-#define VOICE_MS         5000u /* an answer counts for so long; reports are repeated every second */
+#define WORD_MS          400u  /* time for an observer to confirm that it is probing */
+#define FOUND_MS         200u  /* time for an observer to find a live node alive */
+#define ANSWER_MS        1200u /* time after which an observer is unresponsive */
+#define VOICE_MS         5000u /* validity of a response; reports repeat every second */
 #define VOICES_MAX       32u   /* observers of an inquiry */
-#define ROUNDS_MAX       4u    /* an inquiry without a report ends after so many rounds */
-#define TOGETHER_MS      1600u /* a decision waits at most so long for others to share its batch */
+#define ROUNDS_MAX       4u    /* rounds before an inquiry without reports closes */
+#define TOGETHER_MS      1600u /* maximum wait for other decisions to share a batch */
 #define APART_MS         100u  /* between two batches */
-#define UNSETTLED_MS     4000u /* the same for a disputed decision and other disputed inquiries, */
-#define UNSETTLED_ROUNDS 8u    /* which are waited for during their first rounds */
+#define UNSETTLED_MS     4000u /* maximum wait of a disputed decision for others */
+#define UNSETTLED_ROUNDS 8u    /* rounds during which a disputed inquiry is awaited */
 #define TELL_AGAIN_MS    1000u
 #define LOOK_MS          50u /* between two ticks */
-/* Suspicions passed on to an observer: more shorten its own no further. */
+/* Maximum suspicions relayed per inquiry. More would not shorten the observers' timeouts. */
 #define RELAYED_MAX 4u
 
 /* What an observer has answered about the target. */
@@ -107,7 +107,7 @@ bool hm_failure_decision_was_heard(const struct hm_failure_decision *decision,
     return inquiry && inquiry->incarnation != 0;
 }
 
-/* ---- voices ---- */
+/* ---- observer responses ---- */
 
 static size_t count_voices(const struct hm_failure_decision_inquiry *inquiry, uint8_t says)
 {
@@ -120,8 +120,8 @@ static struct hm_failure_decision_voice *voice_of(const struct hm_failure_decisi
     return HM_FIND(inquiry->voices, inquiry->voice_count, voice, hm_id_equal(&voice->peer.id, id));
 }
 
-/* Are the observers that report the target gone of one family? `or_may`: with those that have not
- * answered yet. */
+/* Returns true if all observers that report the target as gone belong to one family. `or_may`
+ * includes the observers that have not reported yet. */
 static bool is_one_family(const struct hm_failure_decision_inquiry *inquiry, bool or_may)
 {
     const struct hm_id *first = NULL;
@@ -150,8 +150,8 @@ static void send_suspect(struct hm_failure_decision *decision, const struct hm_p
                            .suspected = suspected, .by = *by));
 }
 
-/* A place for one more observer; where VOICES_MAX are there, that of a silent one. NULL: none is
- * silent. */
+/* Returns a slot for another observer. At VOICES_MAX, reuses the slot of an unresponsive
+ * observer, or returns NULL if there is none. */
 static struct hm_failure_decision_voice *make_room(struct hm_failure_decision_inquiry *inquiry)
 {
     if (inquiry->voice_count < VOICES_MAX) {
@@ -183,8 +183,8 @@ static void ask_observer(struct hm_failure_decision *decision, hm_ms now,
     }
 }
 
-/* A node that is itself reported by LOW_WATERMARK observers, or that nobody found alive in a round,
- * does not count as an observer. */
+/* A node is not a valid observer if LOW_WATERMARK observers report it as gone, or if no observer
+ * found it alive within a round. */
 static bool is_live(const struct hm_failure_decision *decision, const struct hm_id *id)
 {
     const struct hm_failure_decision_inquiry *inquiry = find_inquiry(decision, id);
@@ -198,7 +198,8 @@ struct search {
     hm_ms now;
 };
 
-/* Is this node likely to answer? A suspected one is only if somebody found it alive. */
+/* Returns true if the node is likely to respond. A suspected node qualifies only if the inquiry
+ * is new or an observer found the node alive. */
 static bool may_answer(void *context, const struct hm_id *id)
 {
     const struct search *search = context;
@@ -213,7 +214,7 @@ static bool everyone_is_live(void *, const struct hm_id *)
     return true;
 }
 
-/* How many observers probe the target, have probed it, or are likely to. */
+/* Counts the observers that are probing the target, have probed it, or are likely to. */
 static size_t count_witnesses(const struct hm_failure_decision_inquiry *inquiry,
                               struct search *search)
 {
@@ -253,7 +254,7 @@ static struct hm_failure_decision_inquiry *open_inquiry(struct hm_failure_decisi
                                                         const struct hm_id *by)
 {
     struct hm_peer peer;
-    /* This node leads, so it hears a quorum: it has not failed, whatever a few observers say. */
+    /* The leader is in contact with a quorum, so it ignores reports about itself. */
     if (hm_id_equal(target, &decision->config.self) ||
         !decision->config.member(decision->config.context, target, &peer)) {
         return NULL;
@@ -271,22 +272,23 @@ static struct hm_failure_decision_inquiry *open_inquiry(struct hm_failure_decisi
 
 /* ---- counting ---- */
 
-/* Has an observer reported that this node does not answer, while none found it alive? */
+/* Returns true if an observer suspects the node and no observer has found it alive. */
 static bool is_doubted(const struct hm_failure_decision *decision, const struct hm_id *id)
 {
     const struct hm_failure_decision_inquiry *inquiry = find_inquiry(decision, id);
     return inquiry && inquiry->doubted && count_voices(inquiry, ALIVE) == 0;
 }
 
-/* An observer that was removed since its answer does not count: it may have been cut off. */
+/* Ignores observers that were removed after they responded, because they may have been
+ * partitioned. */
 static bool counts_as_observer(const struct hm_failure_decision *decision, const struct hm_id *id)
 {
     struct hm_peer known;
     return decision->config.member(decision->config.context, id, &known) && is_live(decision, id);
 }
 
-/* Do enough observers report the target gone? `d` is how many count: those that have answered, and
- * those that still may. */
+/* Returns true if enough observers report the target as gone. `d` counts the valid observers
+ * that have responded or may still respond. */
 static bool is_gone(struct hm_failure_decision *decision,
                     const struct hm_failure_decision_inquiry *inquiry)
 {
@@ -382,7 +384,7 @@ static void take_report(struct hm_failure_decision *decision, hm_ms now, const s
     if (!inquiry) {
         return;
     }
-    /* A stand-in may have taken the place of this observer. */
+    /* A substitute may have taken this observer's slot. */
     ask_observer(decision, now, inquiry, from, &from->id);
     struct hm_failure_decision_voice *voice = voice_of(inquiry, &from->id);
     if (!voice) {
@@ -439,8 +441,8 @@ void hm_failure_decision_input(struct hm_failure_decision *decision, hm_ms now,
 
 /* ---- time ---- */
 
-/* Other observers report the target gone, and this one found it alive long ago. It may have stopped
- * to observe the target, which it does not tell, so it is asked again. */
+/* Queries an observer again whose old ALIVE response conflicts with newer reports. The observer
+ * may have stopped monitoring the target, which it does not announce. */
 static void ask_again(struct hm_failure_decision *decision, hm_ms now,
                       struct hm_failure_decision_inquiry *inquiry,
                       struct hm_failure_decision_voice *voice)
@@ -451,9 +453,9 @@ static void ask_again(struct hm_failure_decision *decision, hm_ms now,
     send_suspect(decision, &voice->peer, inquiry, &none, false);
 }
 
-/* Opens inquiries about observers that do not answer: after WORD_MS if the target was suspected,
- * and after ANSWER_MS in any case. An observer that suspected the target and hears it again says
- * nothing more, so it is not taken for silent once another found the target alive. */
+/* Opens inquiries about unresponsive observers: after WORD_MS if the target was suspected, and
+ * after ANSWER_MS in any case. An observer sends nothing when its suspicion clears, so it is not
+ * considered unresponsive once another observer has found the target alive. */
 static void review_voices(struct hm_failure_decision *decision, hm_ms now, size_t at)
 {
     uint8_t count = decision->inquiries[at].voice_count;
@@ -477,7 +479,7 @@ static void review_voices(struct hm_failure_decision *decision, hm_ms now, size_
         voice->says = silent ? SILENT : ASKED;
         struct hm_id id = voice->peer.id;
         if (!find_inquiry(decision, &id)) {
-            open_inquiry(decision, now, &id, 0, &none); /* moves the inquiries */
+            open_inquiry(decision, now, &id, 0, &none); /* may reallocate `inquiries` */
         }
     }
 }
@@ -518,16 +520,16 @@ void hm_failure_decision_tick(struct hm_failure_decision *decision, hm_ms now)
     check_inquiries(decision, now);
 }
 
-/* Suspected in this round, and not found alive by anybody? */
+/* Returns true if the target was suspected in this round and has not been found alive. */
 static bool is_new_doubt(const struct hm_failure_decision_inquiry *inquiry)
 {
     return inquiry->doubted && !inquiry->decided && inquiry->rounds == 0 &&
            count_voices(inquiry, ALIVE) == 0;
 }
 
-/* Is a decision about this one likely? While a member is between the watermarks the others wait for
- * it (Rapid, section 4.2). One observer that suspects it is not enough: it may be cut off itself,
- * and then suspects all its subjects. */
+/* Returns true if a decision is likely. Other decisions wait while a member is between the
+ * watermarks (Rapid, section 4.2). One suspicion is not enough, because a partitioned observer
+ * suspects all its subjects. */
 static bool is_between_watermarks(const struct hm_failure_decision_inquiry *inquiry)
 {
     size_t least = inquiry->voice_count < OBSERVERS_FULL ? 1 : LOW_WATERMARK;
@@ -535,10 +537,9 @@ static bool is_between_watermarks(const struct hm_failure_decision_inquiry *inqu
            count_voices(inquiry, LOOKING) + count_voices(inquiry, GONE) >= least;
 }
 
-/* Do the decisions wait for others to share their batch? When many nodes fail at once, the first
- * suspicions of them are spread over a probe interval. With LOW_WATERMARK decisions a single
- * suspicion is reason enough to wait. A full batch does not wait: so many failed that the rings
- * need repair. */
+/* Returns true if the pending decisions should wait for more. In a mass failure, the first
+ * suspicions are spread over a probe interval, so with LOW_WATERMARK decisions a single
+ * suspicion justifies waiting. A full batch does not wait, because the rings need repair. */
 static bool awaits_more(const struct hm_failure_decision *decision)
 {
     uint32_t untold = 0;
@@ -554,7 +555,7 @@ static bool awaits_more(const struct hm_failure_decision *decision)
     return more && untold < decision->config.gone_max;
 }
 
-/* Is there an undecided inquiry whose observers contradict each other? Those take longer. */
+/* Returns true if an undecided inquiry has conflicting reports. Such inquiries take longer. */
 static bool is_unsettled(const struct hm_failure_decision *decision)
 {
     return HM_FIND(decision->inquiries, decision->count, inquiry,
@@ -562,7 +563,7 @@ static bool is_unsettled(const struct hm_failure_decision *decision)
                        count_voices(inquiry, GONE) > 0) != NULL;
 }
 
-/* When the next batch of decisions is due. */
+/* Returns when the next batch of decisions is due. */
 static hm_ms removal_due(const struct hm_failure_decision *decision)
 {
     hm_ms apart = decision->told_at ? decision->told_at + APART_MS : 0;

@@ -5,18 +5,18 @@
 #include "core/engine/gossip_feed_links.h"
 #include "core/wire/signatures.h"
 
-#define EARLY_MAX        64u          /* events kept that arrived before their predecessor */
+#define EARLY_MAX        64u          /* out-of-order events buffered */
 #define EARLY_BYTES_MAX  (64u << 10)  /* size limit of one early event */
 #define RANGE_EVENTS_MAX 256u         /* limit of a feed_range in the message table */
 #define RANGE_BYTES_MAX  (256u << 10) /* of a range, unless a single event is larger */
 #define PULL_TIMEOUT_MS  300u
-/* Before a pull: the event may be on its way, or have been overtaken. */
+/* Delay before a pull, because the event may be in flight or reordered. */
 #define PULL_PATIENCE_MS 10u
-#define TELL_MS          20u /* before a feed_news: a push may bring the event meanwhile */
-/* A feed_news that is due so soon goes out at once: one wake-up less. */
+#define TELL_MS          20u /* delay before a feed_news, to let a push arrive first */
+/* A feed_news due within this time is sent early, to save a wake-up. */
 #define TELL_EARLY_MS     10u
 #define RING_FIRST        8u  /* events held before the ring grows */
-#define FORWARD_RANGE_MAX 16u /* events; longer ranges are not pushed on: neighbours pull them */
+#define FORWARD_RANGE_MAX 16u /* events; neighbours must pull longer ranges */
 
 /* ---- setting up ---- */
 
@@ -32,7 +32,7 @@ void hm_feed_init(struct hm_feed *feed, const struct hm_feed_config *config, uin
 
 static void free_held(struct hm_feed_held *held)
 {
-    if (held->bytes.data) { /* an unused entry is not written to, so its page takes no memory */
+    if (held->bytes.data) { /* do not touch unused entries, so their pages stay unmapped */
         hm_bytes_free(held->bytes);
         *held = (struct hm_feed_held){0};
     }
@@ -74,10 +74,10 @@ static void forget_tries(struct hm_feed *feed)
 void hm_feed_start(struct hm_feed *feed, struct hm_place place)
 {
     drop_all(feed);
-    hm_outbox_drop(&feed->outbox, HM_EFFECT_APPLY); /* events before this place */
+    hm_outbox_drop(&feed->outbox, HM_EFFECT_APPLY); /* they precede the new position */
     feed->started = true;
     feed->gave_up = false;
-    /* A borrowed place may be false. No true one is near the end of the numbers. */
+    /* An unverified position may be bogus. Clamp it to prevent overflow. */
     place.position = hm_min(place.position, (uint64_t)INT64_MAX);
     feed->place = place;
     feed->first_held = place.position + 1;
@@ -94,7 +94,7 @@ void hm_feed_set_history(struct hm_feed *feed, const struct hm_id *history)
     feed->history = *history;
 }
 
-/* ---- places ---- */
+/* ---- positions ---- */
 
 bool hm_feed_is_ahead(struct hm_place a, struct hm_place b)
 {
@@ -123,7 +123,8 @@ static void give_up(struct hm_feed *feed)
     }
 }
 
-/* Is this node so far behind that a new start costs less than pulling? Then it tells the node. */
+/* Returns true, and notifies HM_FEED_BEHIND, if a resync is cheaper than pulling the missing
+ * events. */
 static bool is_too_far_behind(struct hm_feed *feed, struct hm_place place)
 {
     bool far = feed->config.leap && place.position > feed->place.position + feed->config.leap;
@@ -133,7 +134,7 @@ static bool is_too_far_behind(struct hm_feed *feed, struct hm_place place)
     return far;
 }
 
-/* The epoch_raised in an event that begins its epoch; NULL: the event is another. */
+/* Returns the event's epoch_raised body if the event begins its epoch, or NULL. */
 static const struct hm_epoch_raised *
 epoch_raised_by(struct hm_feed *feed, const struct hm_event *event, struct hm_message *body)
 {
@@ -145,8 +146,9 @@ epoch_raised_by(struct hm_feed *feed, const struct hm_event *event, struct hm_me
     return &body->epoch_raised;
 }
 
-/* Does this event, which has the next position, continue this node's history? A new epoch is
- * entered only by the event that raises it, and only from the history that this event names. */
+/* Returns true if the event at the next position continues this node's history. A new epoch is
+ * entered only through its epoch_raised event, and only from the history that the event
+ * specifies. */
 static bool follows(struct hm_feed *feed, const struct hm_event *event)
 {
     struct hm_message body;
@@ -165,8 +167,8 @@ static bool is_accepted(const struct hm_feed *feed, const struct hm_event *event
            config->accepts(config->context, config->feed, event, place_of(feed, event).position);
 }
 
-/* May this event, which has the next position, be delivered? A true one of another history makes
- * the feed give up. */
+/* Returns true if the event at the next position may be delivered. An authentic event from a
+ * different history triggers HM_FEED_BEHIND. */
 static bool may_take(struct hm_feed *feed, const struct hm_event *event)
 {
     if (follows(feed, event)) {
@@ -178,7 +180,7 @@ static bool may_take(struct hm_feed *feed, const struct hm_event *event)
     return false;
 }
 
-/* ---- events held ---- */
+/* ---- retained events ---- */
 
 static struct hm_feed_held *held_at(const struct hm_feed *feed, uint64_t position)
 {
@@ -222,8 +224,8 @@ static void make_room(struct hm_feed *feed, uint64_t position)
     feed->held_capacity = more;
 }
 
-/* Held are the events up to the feed's place without a gap, as many and as large as the config
- * allows. */
+/* The retained events are contiguous, end at the feed's position, and respect the configured
+ * limits. */
 static void check_held(const struct hm_feed *feed)
 {
     uint64_t held = feed->place.position + 1 - feed->first_held;
@@ -283,7 +285,7 @@ static void forward_event(struct hm_feed *feed, hm_ms now, struct hm_place place
     }
 }
 
-/* An event that was kept because it came early has come in its turn by another way. */
+/* Drops a buffered out-of-order event that has since been delivered by another path. */
 static void drop_early(struct hm_feed *feed, uint64_t position)
 {
     struct hm_feed_held *early = feed->early ? &feed->early[position % EARLY_MAX] : NULL;
@@ -293,7 +295,8 @@ static void drop_early(struct hm_feed *feed, uint64_t position)
     }
 }
 
-/* Delivers the next event, holds it, and pushes it on if `forward`, but not to `except`. */
+/* Delivers and retains the next event. If `forward`, pushes it to the neighbours except
+ * `except`. */
 static void take_next(struct hm_feed *feed, hm_ms now, const struct hm_event *event,
                       const struct hm_id *except, bool forward)
 {
@@ -348,8 +351,7 @@ static void plan_pull(struct hm_feed *feed, hm_ms at)
     }
 }
 
-/* A link to pull from, drawn at random: it is ahead and has not failed since the last success.
- * NULL: there is none. */
+/* Picks a random link that is ahead and has not failed since the last successful pull, or NULL. */
 static struct hm_feed_link *choose_link(struct hm_feed *feed)
 {
     struct hm_feed_link *chosen = NULL;
@@ -370,8 +372,8 @@ static bool is_behind(const struct hm_feed *feed)
                    hm_feed_is_ahead(link->place, feed->place)) != NULL;
 }
 
-/* All links that are ahead have been tried. If one of them answered that the events are gone, this
- * node has to bootstrap again; else all are tried again. */
+/* Called when all links that are ahead have been tried. If one of them no longer has the events,
+ * this node must resync. Otherwise all links are retried. */
 static void retry_links(struct hm_feed *feed, hm_ms now)
 {
     for (size_t i = 0; i <= feed->count; i++) {
@@ -419,8 +421,8 @@ static bool pull_is_answered(struct hm_feed *feed, const struct hm_peer *by)
     return true;
 }
 
-/* Sends this node's place to the links that asked to be told and are behind; `all`: also to those
- * that it pushes to. */
+/* Announces this node's position to the lagging links that requested announcements. If `all`,
+ * includes the links that receive pushes. */
 static void send_news(struct hm_feed *feed, bool all)
 {
     struct hm_message message = HM_MSG(feed_news, .feed = feed->config.feed, .place = feed->place);
@@ -493,7 +495,7 @@ static void send_range_start(const struct hm_feed *feed, struct hm_message *mess
     message->feed_range.latest = feed->place;
 }
 
-/* Sends an empty range, which only says how far this node is. */
+/* Sends an empty range, which only reports this node's position. */
 static void send_place(struct hm_feed *feed, const struct hm_peer *to)
 {
     struct hm_message message;
@@ -547,7 +549,7 @@ static enum hm_status answer_pull(struct hm_feed *feed, const struct hm_peer *fr
     return HM_OK;
 }
 
-/* Delivers the events that came early and are next now. */
+/* Delivers the buffered out-of-order events that are now next in sequence. */
 static void take_early(struct hm_feed *feed, hm_ms now)
 {
     while (feed->early_count) {
@@ -570,7 +572,7 @@ static void take_early(struct hm_feed *feed, hm_ms now)
     }
 }
 
-/* Keeps an event that came before its predecessor; false: it is kept already. */
+/* Buffers an out-of-order event. Returns false if the event is already buffered. */
 static bool keep_early(struct hm_feed *feed, const struct hm_event *event, struct hm_place place)
 {
     if (!feed->early) {
@@ -578,7 +580,7 @@ static bool keep_early(struct hm_feed *feed, const struct hm_event *event, struc
     }
     struct hm_feed_held *early = &feed->early[place.position % EARLY_MAX];
     if (place.position - feed->place.position >= EARLY_MAX || event->body.size > EARLY_BYTES_MAX) {
-        return true; /* no room: it is pulled later */
+        return true; /* too large or too far ahead: pull it later */
     }
     if (early->bytes.data && early->position == place.position && early->epoch == place.epoch) {
         return false;
@@ -602,12 +604,12 @@ static enum hm_status take_push(struct hm_feed *feed, hm_ms now, const struct hm
     }
     raise_link_place(link, place);
     if (place.epoch < feed->place.epoch && place.position > feed->place.position) {
-        send_place(feed, from); /* the sender's epoch has ended: tells it the later one */
+        send_place(feed, from); /* the sender's epoch has ended: send the new one */
         return HM_STALE;
     }
     if (place.position <= feed->place.position) {
         if (place.epoch > feed->place.epoch) {
-            plan_pull(feed, now); /* the answer tells whether the histories are the same */
+            plan_pull(feed, now); /* the response shows whether the histories match */
         }
         hm_feed_link_repeated(feed, now, link);
         return HM_STALE;
@@ -643,7 +645,7 @@ static enum hm_status take_range(struct hm_feed *feed, hm_ms now, const struct h
     bool answer = pull_is_answered(feed, from);
     bool forward = range->events_count <= FORWARD_RANGE_MAX;
     bool is_refused = false;
-    link->place = range->latest; /* also if that is less than was noted */
+    link->place = range->latest; /* even if lower than the recorded position */
     if (feed->config.source) {
         return HM_STALE;
     }

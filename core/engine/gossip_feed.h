@@ -1,52 +1,53 @@
-/* A feed: the events of a log, spread to all members by gossip (after Leitao, Pereira, Rodrigues,
- * Epidemic Broadcast Trees, SRDS 2007). Each node has one neighbour that pushes events to it, and
- * another that only tells it a little later that there are new ones; it pulls what it misses. Every
- * event is delivered once, in order, without gaps, so a place (epoch and position) says all that a
- * node knows.
+/* A feed is a stream of log events that gossip broadcasts to all members (based on Leitao,
+ * Pereira, Rodrigues, Epidemic Broadcast Trees, SRDS 2007). For each node, one neighbour pushes
+ * events eagerly and a second neighbour announces them after a short delay. The node pulls any
+ * events that it missed. Events are delivered exactly once, in order and without gaps, so a feed
+ * position (struct hm_place: epoch and position) fully describes a node's progress.
  *
  *     control node ==> A ==> C      ==> pushes each event
- *           \\                        --> tells 20 ms later that there are events up to 18
+ *           \\                        --> announces, 20 ms later, the events up to 18
  *            ==> B --------> C
  *
- * C gets event 18 from A. If A is dead, C hears of it from B, pulls it there, and from then on B is
- * the one that pushes. So each event travels once over each link of a tree, and a broken link costs
- * the nodes behind it some 30 ms.
+ * C receives event 18 from A. If A has failed, C receives the announcement from B and pulls the
+ * event from B, which becomes C's eager neighbour. Each event thus crosses each link of a tree
+ * once, and a broken link delays the downstream nodes by about 30 ms.
  *
- * SEND: neighbours are named by their ids alone. APPLY: `number` is the position, `message` a
- * feed_event. A source, a control node that takes events from Raft, gets no APPLY and only passes
- * them on. NOTIFY: enum hm_feed_notice. */
+ * SEND: neighbours are identified by id only. APPLY: `number` is the position and `message` is a
+ * feed_event. A source (a control node, which takes events from Raft) only forwards events and
+ * gets no APPLY. NOTIFY: enum hm_feed_notice. */
 #pragma once
 
 #include "core/engine/effect.h"
 
 struct hm_feed_config {
     uint8_t feed;         /* number of the feed in messages: 0 members, 1 state */
-    uint32_t ring_events; /* events kept for neighbours that pull; 0: 4,096 */
-    uint32_t ring_bytes;  /* size of all kept events, except the newest; 0: 4 MiB */
+    uint32_t ring_events; /* events retained for pulls; 0: 4,096 */
+    uint32_t ring_bytes;  /* size limit of retained events, except the newest; 0: 4 MiB */
     bool source;          /* a control node: its events come from Raft, and it never pulls */
-    uint32_t leap;        /* more than so many events behind: HM_FEED_BEHIND at once; 0: never */
-    /* May this event be delivered and passed on? Asked within hm_feed_input, of each event that is
-     * new. NULL: all may. */
+    uint32_t leap;        /* a larger lag, in events, triggers HM_FEED_BEHIND; 0: no limit */
+    /* Returns true if the event may be delivered and forwarded. hm_feed_input calls this for
+     * each new event. NULL accepts all events. */
     bool (*accepts)(void *context, uint8_t feed, const struct hm_event *event, uint64_t position);
     void *context;
 };
 
 enum hm_feed_notice {
-    /* No neighbour holds what this node misses, or their history is another one: bootstrap from a
-     * control node, then call hm_feed_start. `number` is this node's position. Once per start. */
+    /* No neighbour retains the missing events, or the histories have diverged. The caller must
+     * resync from a control node and call hm_feed_start. `number` is this node's position.
+     * Notified at most once per hm_feed_start. */
     HM_FEED_BEHIND = 1,
 };
 
-/* How one end of a link announces new events; the other end has asked for it. */
+/* How one end of a link propagates new events, as requested by the other end. */
 enum hm_feed_voice {
     HM_FEED_PUSHES, /* sends each new event; the default */
-    HM_FEED_TELLS,  /* sends only a feed_news: that there are new events */
+    HM_FEED_TELLS,  /* only announces new events, with feed_news */
     HM_FEED_SILENT,
 };
 
 /* A neighbour in this feed. */
 struct hm_feed_link {
-    struct hm_place place; /* the neighbour has all events up to here, or more */
+    struct hm_place place; /* the neighbour has at least the events up to here */
     struct hm_id id;
     hm_ms asked_at; /* when this node last asked the neighbour to change `theirs` */
     uint8_t theirs; /* how the neighbour announces events; at most one link has HM_FEED_TELLS */
@@ -68,65 +69,66 @@ struct hm_feed {
     uint32_t held_capacity; /* grows to ring_events */
     uint32_t early_count;
     bool started;
-    bool gave_up;            /* HM_FEED_BEHIND was notified */
-    uint32_t rounds_in_vain; /* so often in turn no neighbour that is ahead has answered a pull */
+    bool gave_up;            /* HM_FEED_BEHIND has been notified */
+    uint32_t rounds_in_vain; /* consecutive rounds of pulls that made no progress */
     struct hm_random random;
     struct hm_outbox outbox;
     struct hm_arena arena;
     struct hm_buf scratch;
     struct hm_place place;     /* all events up to here are delivered */
-    struct hm_id history;      /* history id of place.epoch; none: not known */
+    struct hm_id history;      /* history id of place.epoch; zero if unknown */
     struct hm_feed_held *held; /* at position % held_capacity: first_held .. place.position */
     uint64_t first_held;       /* place.position + 1 when no event is held */
     uint64_t base_epoch;       /* epoch of the event at first_held - 1 */
     size_t held_bytes;
-    struct hm_feed_held *early; /* a ring by position; NULL: none */
-    struct hm_feed_link *links; /* of `count` neighbours, then of the last sender that is none */
+    struct hm_feed_held *early; /* out-of-order events, a ring indexed by position; may be NULL */
+    struct hm_feed_link *links; /* `count` neighbours, then the latest non-neighbour sender */
     size_t count;
-    struct hm_addr stranger; /* address of the last sender that is no neighbour */
-    struct hm_id puller;     /* the node that was last sent a pull */
+    struct hm_addr stranger; /* address of the latest non-neighbour sender */
+    struct hm_id puller;     /* recipient of the latest pull */
     hm_ms pull_at;           /* next pull; HM_NEVER while a pull is unanswered, or none is needed */
-    hm_ms pull_until;        /* a pull is unanswered until then; HM_NEVER: none is */
+    hm_ms pull_until;        /* timeout of the pending pull, or HM_NEVER */
     hm_ms tell_at;           /* next feed_news; HM_NEVER: none is due */
 };
 
 void hm_feed_init(struct hm_feed *feed, const struct hm_feed_config *config, uint64_t seed);
 void hm_feed_fini(struct hm_feed *feed);
 
-/* Starts behind `place`, up to which the node knows everything (from a digest, a snapshot or the
- * journal). Also to start again after HM_FEED_BEHIND. Before the first start all input is refused,
- * but the places of other nodes are noted. */
+/* Starts delivery after `place`. The node must already have all earlier events, from a digest, a
+ * snapshot or the journal. Also restarts the feed after HM_FEED_BEHIND. Before the first call,
+ * all input is rejected, but the positions of other nodes are recorded. */
 void hm_feed_start(struct hm_feed *feed, struct hm_place place);
 
-/* The history id of the epoch in which the feed was started, if it is known. The feed then does not
- * enter an epoch that names another predecessor. It is kept up to date when the feed enters a new
- * epoch. */
+/* Sets the history id of the epoch in which the feed was started. The feed then refuses to enter
+ * an epoch with a different predecessor. The id is updated whenever the feed enters a new epoch. */
 void hm_feed_set_history(struct hm_feed *feed, const struct hm_id *history);
 
-/* On a source: the next event of Raft, to be held and pushed. An event that is known already is
- * ignored; after a gap, where Raft installed a snapshot, the feed restarts before this event. */
+/* Stores and pushes the next event from Raft. Sources only. Duplicates are ignored. After a gap,
+ * which means that Raft installed a snapshot, the feed restarts just before this event. */
 void hm_feed_publish(struct hm_feed *feed, hm_ms now, const struct hm_event *event);
 
-/* Replaces the neighbours; those that stay keep their links. Each once. Copied. */
+/* Replaces the neighbours, preserving the link state of those that remain. `peers` must not
+ * contain duplicates, and is copied. */
 void hm_feed_set_neighbours(struct hm_feed *feed, const struct hm_peer *peers, size_t count);
 
-/* Takes a feed_event, feed_pull, feed_range, feed_quiet, feed_news or feed_behind. HM_NOT_STARTED;
- * HM_BAD_ARGUMENT: not for this feed; HM_STALE: nothing new. Callers may ignore the status. */
+/* Handles a feed_event, feed_pull, feed_range, feed_quiet, feed_news or feed_behind. Returns
+ * HM_NOT_STARTED, HM_BAD_ARGUMENT (not for this feed) or HM_STALE (nothing new). Callers may
+ * ignore the status. */
 enum hm_status hm_feed_input(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
                              const struct hm_message *message);
-/* Are these events, as far as this node holds them, the same as those that it was told, whoever has
- * signed them? */
+/* Returns true if the events in `range` match this node's retained events at the same positions.
+ * Signatures are not compared. */
 HM_MUST_USE bool hm_feed_agrees(struct hm_feed *feed, const struct hm_feed_range *range);
-/* A ping or ack says how far `from` knows this feed. */
+/* Records the feed position that `from` reported in a ping or ack. */
 void hm_feed_peer_place(struct hm_feed *feed, hm_ms now, const struct hm_peer *from,
                         struct hm_place place);
 
-/* Is `a` behind `b` in the feed? Any place of a later epoch is. */
+/* Returns true if `a` is later in the feed than `b`. Epochs are compared first. */
 bool hm_feed_is_ahead(struct hm_place a, struct hm_place b);
 
-/* How far this node knows the feed; zero before the start. */
+/* Returns this node's feed position, which is zero before hm_feed_start. */
 struct hm_place hm_feed_place(const struct hm_feed *feed);
-/* The place at an earlier position: how far a consumer is that has applied the feed up to there. */
+/* Returns the epoch and position of a consumer that has applied the feed up to `position`. */
 struct hm_place hm_feed_place_at(const struct hm_feed *feed, uint64_t position);
 
 void hm_feed_tick(struct hm_feed *feed, hm_ms now);

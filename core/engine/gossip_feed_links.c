@@ -1,13 +1,13 @@
-/* Builds the broadcast tree of a feed. At first all neighbours push. The one whose event arrives
- * first goes on; of the others, whose events are duplicates, one is asked to tell of new events
- * instead, and the rest to be silent. A pull asks its neighbour to push again, which repairs the
- * tree. */
+/* Builds the broadcast tree of a feed. Initially all neighbours push. The neighbour whose event
+ * arrives first keeps pushing. Of the neighbours that send duplicates, one is switched to
+ * announcements and the rest are muted. A pull switches a neighbour back to pushing, which
+ * repairs the tree. */
 #include "core/engine/gossip_feed_links.h"
 
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 
-#define QUIET_AGAIN_MS 100u /* a link that was asked to be silent and is not is asked again */
+#define QUIET_AGAIN_MS 100u /* minimum interval between mute requests on a link */
 
 struct hm_feed_link *hm_feed_link_of(const struct hm_feed *feed, const struct hm_id *id)
 {
@@ -89,7 +89,8 @@ static void set_voice(struct hm_feed *feed, hm_ms now, struct hm_feed_link *link
     hm_outbox_send(&feed->outbox, &peer, &message);
 }
 
-/* Asks a silent link to tell if none does: the one before may push now, or have left. */
+/* Asks a muted link to send announcements if no link does. The previous announcer may have left
+ * or switched to pushing. */
 static void find_teller(struct hm_feed *feed, hm_ms now)
 {
     struct hm_feed_link *chosen = NULL;
@@ -108,12 +109,12 @@ static void find_teller(struct hm_feed *feed, hm_ms now)
     }
 }
 
-/* The link becomes the one that pushes. The last one is asked to be silent at its next copy. */
+/* Makes this link the eager link. The previous eager link is muted on its next duplicate. */
 static void make_first(struct hm_feed *feed, struct hm_feed_link *link)
 {
     struct hm_feed_link *before = first_link(feed);
     if (hm_feed_is_stranger(feed, link)) {
-        return; /* the sender is no neighbour, so it cannot become the first link */
+        return; /* only a neighbour can be the eager link */
     }
     if (before) {
         before->first = false;
@@ -126,7 +127,7 @@ void hm_feed_link_repeated(struct hm_feed *feed, hm_ms now, struct hm_feed_link 
 {
     bool quiet = link->theirs != HM_FEED_PUSHES;
     if (link->first || (quiet && now < link->asked_at + QUIET_AGAIN_MS)) {
-        return; /* a silent link may have sent this duplicate before it was asked to be silent */
+        return; /* the duplicate may predate the mute request */
     }
     if (quiet) {
         set_voice(feed, now, link, (enum hm_feed_voice)link->theirs);

@@ -2,8 +2,8 @@
 
 #include "core/base/assert.h"
 
-#define HALF_MS      4000u /* the count of recent joins is halved so often */
-#define EACH_MS      2u    /* a join waits so long for each recent one: few commits take a rush */
+#define HALF_MS      4000u /* half-life of the count of recent joins */
+#define EACH_MS      2u    /* delay added per recent join */
 #define WAIT_MOST_MS 400u
 #define COUNT_MOST   10000u
 

@@ -14,7 +14,7 @@
 /* Capacity that the record buffer keeps; a large batch may have made it larger. */
 #define RECORD_KEEP_BYTES (256u << 10)
 
-/* ---- what both halves use ---- */
+/* ---- shared by writing and recovery ---- */
 
 struct journal_log *journal_log_of(struct hm_journal *journal, uint32_t log)
 {
@@ -33,7 +33,7 @@ static void cut_runs(struct journal_log *log, uint64_t first_index)
     while (log->run_count && log->runs[log->run_count - 1].first_index >= first_index) {
         log->run_count--;
     }
-    /* Cutting behind the end changes nothing. */
+    /* Truncating past the end has no effect. */
     log->next_index = hm_min(first_index, log->next_index);
 }
 
@@ -46,8 +46,8 @@ void journal_run(struct journal_log *log, uint64_t first_index, uint64_t term)
     log->next_index = first_index + 1;
 }
 
-/* Applies a snapshot to the terms of a log (Raft, section 7, step 6). Returns whether its entries
- * stay. */
+/* Applies a snapshot to the term runs of a log (Raft paper, section 7). Returns true if the
+ * entries are retained. */
 static bool keeps_entries(struct journal_log *log, uint64_t last_index, uint64_t last_term)
 {
     size_t at = log->run_count;
@@ -110,7 +110,7 @@ uint32_t journal_record_crc(uint32_t salt, uint64_t segment, struct hm_bytes beh
     return hm_crc32c(hm_crc32c(start, (struct hm_bytes){number, sizeof number}), behind_crc);
 }
 
-/* ---- life ---- */
+/* ---- lifecycle ---- */
 
 struct hm_journal *hm_journal_new(const struct hm_journal_config *config)
 {
@@ -218,8 +218,7 @@ struct journal_pending *journal_queue_mark(struct hm_journal *journal, uint32_t 
     return mark;
 }
 
-/* Drops the snapshots of a log that wait to be written beside the journal, but not one that is
- * being written. */
+/* Drops a log's queued background snapshots, except a snapshot that is being written. */
 static void drop_sides(struct hm_journal *journal, uint32_t log)
 {
     for (size_t i = journal->side_count; i > (journal->upkeep == JOURNAL_SNAPSHOT ? 1 : 0); i--) {
@@ -241,7 +240,7 @@ static void add_side(struct hm_journal *journal, const struct hm_message *persis
     encode_snapshot_file(journal, encoded, &side->content);
 }
 
-/* The record has only the index and term of the snapshot; the content is in a file of its own. */
+/* The record holds only the snapshot's index and term. The content goes into a separate file. */
 static void write_snapshot(struct hm_journal *journal, const struct hm_message *persist,
                            struct hm_bytes encoded, bool keeps)
 {
@@ -398,7 +397,7 @@ static void roll(struct hm_journal *journal, struct hm_buf *body, size_t first_m
         bytes = journal->spare_bytes;
         salt |= journal->spare_reused ? JOURNAL_REUSED : 0;
     } else {
-        /* A file of that name may be left from an attempt that failed: it has no records. */
+        /* A failed attempt may have left a file with this name, which contains no records. */
         add_op(journal, HM_DISK_REMOVE, number);
         add_op(journal, HM_DISK_ALLOCATE, number)->size = bytes;
     }
@@ -428,7 +427,7 @@ static void note_move(struct hm_journal *journal, struct journal_log *log,
     log->moved |= (pending->move & JOURNAL_MOVE_LAST) != 0;
 }
 
-/* Notes what a record changes: it is repeated at the start of the next segment. */
+/* Tracks the state that a record changes, which is repeated at the start of the next segment. */
 static void note_pending(struct hm_journal *journal, const struct journal_pending *pending)
 {
     struct journal_log *log = journal_log_of(journal, pending->log);
@@ -449,8 +448,9 @@ static void note_pending(struct hm_journal *journal, const struct journal_pendin
     }
 }
 
-/* Must this message be the first of its batch? A snapshot must, and all that touches a snapshot
- * file: what was queued before has to be durable when the file is replaced. */
+/* Returns true if the message must start a new batch. This applies to every message that touches
+ * a snapshot file, because earlier writes must be durable before the file is replaced or
+ * removed. */
 static bool starts_batch(const struct journal_pending *pending)
 {
     return pending->snapshot.size || pending->kind == HM_MSG_log_forget;
@@ -463,7 +463,7 @@ static bool needs_segment(struct hm_journal *journal)
     return !segment || journal->offset + JOURNAL_RECORD_BYTES + first > segment->bytes;
 }
 
-/* Does the next batch need a file that the second batch is working on? */
+/* Returns true if the next batch needs a file that the background batch is using. */
 static bool waits_for_upkeep(struct hm_journal *journal)
 {
     const struct journal_pending *first = &journal->pending[0];
@@ -508,8 +508,8 @@ static void take_messages(struct hm_journal *journal, uint64_t segment_bytes)
     HM_TAKE_OUT(journal->pending, journal->pending_count, 0, taken);
 }
 
-/* In a reused segment: zeros behind the record tell that no other follows, as older bytes may look
- * like one. */
+/* Writes an end marker of zeros after the record, because stale bytes in a recycled segment
+ * could resemble a record. */
 static void mark_end(struct hm_journal *journal, const struct journal_segment *segment)
 {
     struct hm_buf *record = &journal->record;
@@ -559,7 +559,7 @@ static void form_record(struct hm_journal *journal)
     journal->offset += size;
 }
 
-/* ---- upkeep ---- */
+/* ---- maintenance ---- */
 
 static bool wants_spare(struct hm_journal *journal)
 {
@@ -567,7 +567,8 @@ static bool wants_spare(struct hm_journal *journal)
     if (!segment || journal->spare || journal->spare_refused) {
         return false;
     }
-    /* Allocated from half of a segment on if that delays no record, else from three quarters on. */
+    /* Preallocate when the segment is half full, or three quarters full if it would delay a
+     * record. */
     uint64_t quarters = journal->pending_count && !journal->config.sides ? 3 : 2;
     return journal->offset > segment->bytes / 4 * quarters;
 }
@@ -612,9 +613,9 @@ static void form_snapshot(struct hm_journal *journal)
     journal_snapshot_name(op->file, side->log);
 }
 
-/* Chooses the next upkeep. Only durable records tell which segments are needed. While a record is
- * in flight it may be the first of its segment: if that is lost, the segments before it are still
- * needed, and no segment may follow it. Segments in reserve may be removed at any time. */
+/* Chooses the next maintenance task. Only durable records determine which segments are needed. A
+ * record in flight may be the first of its segment; if it is lost, the earlier segments are
+ * still needed and no later segment may exist. Reserve segments can be removed at any time. */
 static bool form_upkeep(struct hm_journal *journal)
 {
     bool settled = journal->flight == JOURNAL_IDLE;
@@ -638,14 +639,14 @@ static bool form_upkeep(struct hm_journal *journal)
     return journal->upkeep != JOURNAL_NOTHING;
 }
 
-/* Does a newer snapshot of the same log wait? */
+/* Returns true if a newer snapshot of the same log is queued. */
 static bool is_overtaken(const struct hm_journal *journal)
 {
     return HM_FIND(journal->sides + 1, journal->side_count - 1, side,
                    side->log == journal->sides[0].log) != NULL;
 }
 
-/* Was a message queued meanwhile that replaces or removes the snapshot of this log? */
+/* Returns true if a queued message replaces or removes the snapshot of this log. */
 static bool is_void(const struct hm_journal *journal, uint32_t log)
 {
     return HM_FIND(journal->pending, journal->pending_count, pending,
@@ -662,8 +663,7 @@ static void snapshot_done(struct hm_journal *journal, enum hm_status status)
     HM_TAKE_OUT(journal->sides, journal->side_count, 0, 1);
     hm_buf_fini(&side.content);
     if (is_useless) {
-        /* The message that replaces it is in the queue. When that is durable, so is all that was
-         * written. */
+        /* The replacing message is queued. Once the queue is durable, so is every earlier write. */
         journal->pending[journal->pending_count - 1].number = journal->number;
     } else if (status == HM_OK) {
         journal_queue_mark(journal, side.log, side.last_index, side.last_term, false);
@@ -692,9 +692,9 @@ static bool upkeep_done(struct hm_journal *journal, enum hm_status status)
     case JOURNAL_REMOVE:
         if (status == HM_OK) {
             journal_drop_segments(journal, journal->upkeep_count);
-            journal->spare_refused = false; /* there is room again */
+            journal->spare_refused = false; /* disk space was freed */
         }
-        journal->no_reserve = status != HM_OK; /* some may be gone */
+        journal->no_reserve = status != HM_OK; /* the removal may be partial */
         return status != HM_OK;
     case JOURNAL_SNAPSHOT:
         snapshot_done(journal, status);
@@ -724,9 +724,9 @@ bool hm_journal_side_done(struct hm_journal *journal, enum hm_status status)
     return failed;
 }
 
-/* ---- turns ---- */
+/* ---- scheduling ---- */
 
-/* Without config.sides, upkeep takes turns with the records. */
+/* Without config.sides, maintenance batches alternate with record batches. */
 static bool upkeep_is_out(const struct hm_journal *journal)
 {
     return !journal->config.sides && journal->upkeep != JOURNAL_NOTHING;

@@ -1,5 +1,5 @@
-/* The invariants of the journal, asserted after every write and every batch. What a file could
- * violate is refused when it is recovered, and never asserted here. */
+/* Invariants of the journal, asserted after every write and every batch. File contents are
+ * validated during recovery and never asserted here. */
 #include "core/base/assert.h"
 #include "core/engine/journal_format.h"
 
@@ -17,7 +17,7 @@ static void check_segments(const struct hm_journal *journal)
     HM_ASSERT(journal->offset <= last->bytes);
 }
 
-/* What is queued was written after what is in flight, and that after what is durable. */
+/* Write numbers are ordered: durable <= in flight <= queued. */
 static void check_numbers(const struct hm_journal *journal)
 {
     HM_ASSERT(journal->durable <= journal->flight_number);

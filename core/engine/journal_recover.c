@@ -28,7 +28,7 @@ struct recovery {
     size_t first; /* the oldest segment that is read; those before it are in reserve */
     struct journal_replay *replays;
     size_t replay_count;
-    uint64_t offset; /* behind the last good record of the last segment */
+    uint64_t offset; /* end of the last valid record in the last segment */
     struct hm_buf *error;
     struct hm_buf *report;
 };
@@ -58,7 +58,7 @@ static struct journal_replay *replay_of(struct recovery *recovery, uint32_t log)
 
 /* ---- files ---- */
 
-/* `name` is `prefix` and then exactly `digits` lower-case hex digits. */
+/* Parses a name that consists of `prefix` and exactly `digits` lowercase hex digits. */
 static bool parse_name(const char *name, const char *prefix, size_t digits, uint64_t *out)
 {
     size_t start = strlen(prefix);
@@ -85,7 +85,7 @@ static int by_number(const void *a, const void *b)
     return left < right ? -1 : left > right;
 }
 
-/* The first `size` bytes of a file; for free_content. */
+/* Reads the first `size` bytes of a file. Release the result with free_content. */
 static enum hm_status read_content(struct recovery *recovery, const struct hm_disk_file *file,
                                    size_t size, struct hm_bytes *out)
 {
@@ -135,10 +135,10 @@ struct header {
     uint64_t number;
     uint64_t first_sequence;
     uint64_t bytes;    /* of the file when it was allocated */
-    uint32_t counting; /* how many segments before it were needed; 0: not known */
+    uint32_t counting; /* number of earlier segments still needed; 0 if unknown */
 };
 
-/* False: there is no good one. */
+/* Returns false if there is no valid header. */
 static bool get_header(struct hm_bytes all, struct header *out)
 {
     struct hm_reader in = hm_reader_of(all);
@@ -252,9 +252,9 @@ enum hm_status hm_journal_read_snapshot(const struct hm_disk_source *source, uin
     return HM_OK;
 }
 
-/* Finds the oldest segment that has to be read: the last good header says how many before it are
- * needed. That header was written when all that makes older segments useless was durable, so it is
- * right even if no record followed it. */
+/* Finds the oldest segment to read, from the count of needed segments in the last valid header.
+ * That header was written only after the records that made older segments obsolete were durable,
+ * so the count is correct even if no record follows the header. */
 static enum hm_status find_first(struct recovery *recovery)
 {
     const struct found *last = &recovery->segments[recovery->segment_count - 1];
@@ -283,8 +283,8 @@ static enum hm_status find_first(struct recovery *recovery)
     return HM_OK;
 }
 
-/* Finds the files of the journal. Afterwards the segments are in order, without a gap, and it is
- * known whether the last one is spare. */
+/* Finds the journal's files, sorts the segments, checks for gaps, and determines whether the
+ * last segment is a spare. */
 static enum hm_status find_files(struct recovery *recovery, const struct hm_disk_file *files,
                                  size_t count)
 {
@@ -354,10 +354,12 @@ static bool read_record(const struct found *segment, uint64_t offset, struct rec
     return true;
 }
 
-/* How many times the size of a segment is checksummed in search of a later record, at most. */
+/* Limit on the bytes checksummed in the search for a later record, as a multiple of the segment
+ * size. */
 #define SEARCH_TIMES 8u
 
-/* As hm_get_u64, but compiled to one load: a start does this for every place of a segment. */
+/* Like hm_get_u64, but compiles to a single load. Recovery calls it at every offset of a
+ * segment. */
 static uint64_t number_at(const uint8_t *at)
 {
     return (uint64_t)at[0] | (uint64_t)at[1] << 8 | (uint64_t)at[2] << 16 | (uint64_t)at[3] << 24 |
@@ -365,14 +367,14 @@ static uint64_t number_at(const uint8_t *at)
            (uint64_t)at[7] << 56;
 }
 
-/* Is there a good record behind `offset` that was written after the one with `sequence`? The search
- * has a bound, as a client may have written data to a log that looks like records. */
+/* Returns true if a valid record with a sequence number above `sequence` exists after `offset`.
+ * The search is bounded, because a client may have written log data that resembles records. */
 static bool has_later_record(const struct found *segment, uint64_t offset, uint64_t sequence,
                              uint64_t *where)
 {
     struct record record;
     struct hm_bytes all = segment->content;
-    uint64_t most = all.size / JOURNAL_RECORD_BYTES; /* records that have room there */
+    uint64_t most = all.size / JOURNAL_RECORD_BYTES; /* records that fit in the segment */
     uint64_t budget = SEARCH_TIMES * all.size;
     for (uint64_t at = offset; at + JOURNAL_RECORD_BYTES < all.size; at += 8) {
         uint64_t length = number_at(all.data + at) >> 32;
@@ -392,7 +394,7 @@ static bool has_later_record(const struct found *segment, uint64_t offset, uint6
     return false;
 }
 
-/* The same for a whole segment whose header is bad, so that its salt is not known. */
+/* Like has_later_record, for a segment with an invalid header and therefore a guessed salt. */
 static bool has_record(const struct recovery *recovery, const struct found *segment, uint32_t salt)
 {
     uint64_t where;
@@ -448,7 +450,7 @@ static enum hm_status replay_record(struct recovery *recovery, const struct foun
 
 /* ---- segments ---- */
 
-/* HM_NOT_FOUND: no good header. */
+/* Returns HM_NOT_FOUND if there is no valid header. */
 static enum hm_status read_header(struct recovery *recovery, struct found *segment,
                                   struct header *header)
 {
@@ -475,15 +477,15 @@ static bool is_spare(const struct found *segment)
     return segment->blank || segment->renamed;
 }
 
-/* Is this the last segment that was written to? A spare one may follow. */
+/* Returns true for the last segment that was written to. A spare segment may follow it. */
 static bool is_last(const struct recovery *recovery, size_t at)
 {
     size_t behind = recovery->segment_count - at - 1;
     return behind == 0 || (behind == 1 && is_spare(&recovery->segments[at + 1]));
 }
 
-/* Is the tail the rest of a torn record? In a reused segment any bytes may lie behind the last
- * record, but they begin with zeros. */
+/* Returns true if the tail is the remainder of a torn record. In a recycled segment, only the
+ * end marker after the last record is expected to be zero. */
 static bool is_torn(const struct found *segment, struct hm_bytes tail)
 {
     if (segment->salt & JOURNAL_REUSED) {
@@ -529,7 +531,7 @@ static enum hm_status read_records(struct recovery *recovery, size_t at)
     return HM_OK;
 }
 
-/* The last segment without a good header: the first batch in it was torn, or it is damaged. */
+/* Handles a segment without a valid header: either its first batch was torn, or it is corrupt. */
 static enum hm_status headless(struct recovery *recovery, size_t at)
 {
     const struct found *segment = &recovery->segments[at];
@@ -544,9 +546,8 @@ static enum hm_status headless(struct recovery *recovery, size_t at)
     return HM_OK;
 }
 
-/* A segment that was renamed to be the next. Its first record may have been torn together with its
- * header, but no record was written behind that. A record without the salt is data that a client
- * wrote to a log. */
+/* Checks a segment that was renamed for recycling. Its header and first record may be torn, but
+ * no later record may exist. An apparent record without the salt is stale client data. */
 static enum hm_status renamed(struct recovery *recovery, const struct found *segment)
 {
     if (has_record(recovery, segment, recovery->journal->salt | JOURNAL_REUSED)) {
@@ -605,7 +606,7 @@ static enum hm_status read_segment(struct recovery *recovery, size_t at)
     journal_add_segment(journal, segment->number, size)->salt = header.salt;
     status = read_records(recovery, at);
     if (status != HM_OK || !is_last(recovery, at)) {
-        return status; /* the next segment's first sequence tells whether this one is whole */
+        return status; /* the next segment's first sequence number reveals missing records */
     }
     if (size < header.bytes) {
         hm_buf_printf(recovery->report, "%s: truncated at byte %" PRIu64 " of %" PRIu64 "; ",
@@ -617,7 +618,7 @@ static enum hm_status read_segment(struct recovery *recovery, size_t at)
                : status;
 }
 
-/* Segments in reserve are only counted: they may have any content. */
+/* Reserve segments may have any content, so they are counted but not read. */
 static enum hm_status read_segments(struct recovery *recovery)
 {
     struct hm_journal *journal = recovery->journal;
@@ -636,9 +637,9 @@ static enum hm_status read_segments(struct recovery *recovery)
     return status;
 }
 
-/* ---- the outcome ---- */
+/* ---- results ---- */
 
-/* The snapshot file of a forgotten log may be left: another log_forget removes it. */
+/* If a deleted log still has a snapshot file, another log_forget removes the file. */
 static void forget_log(struct hm_journal *journal, struct journal_log *log, bool has_file)
 {
     log->forgotten = true;
@@ -658,8 +659,8 @@ static void adopt(struct recovery *recovery)
         }
         log->has_hard_state = replay->has_hard_state;
         log->hard_state = replay->hard_state;
-        /* A segment may not be removed for a snapshot that no record names yet. It has the entry at
-         * which the snapshot ends, which shows that the entries behind it follow. */
+        /* A snapshot that no record references yet must not release a segment. The segment holds
+         * the snapshot's last entry, which proves that the later entries follow it. */
         log->snapshot_index = log->durable_snapshot_index = replay->mark;
         log->snapshot_term = replay->mark_term;
         uint64_t covered = replay->has_snapshot ? replay->snapshot.last_index : 0;

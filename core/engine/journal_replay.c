@@ -75,9 +75,9 @@ enum hm_status journal_replay_append(struct journal_replay *replay,
     return HM_OK;
 }
 
-/* Entries that the log has already stay, and so do those behind them: a crash may have come before
- * the rest of the move. The first piece of a move follows the snapshot, so nothing is missing
- * before it, even if the older segments were removed. */
+/* Matching entries do not truncate the log, because a crash may have interrupted the move. The
+ * first piece of a move directly follows the snapshot, so there is no gap even if the older
+ * segments were removed. */
 enum hm_status journal_replay_moved(struct journal_replay *replay,
                                     const struct journal_position *place,
                                     const struct hm_log_moved *moved)

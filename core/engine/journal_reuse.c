@@ -1,17 +1,16 @@
-/* Finds the segments of a journal that are not needed any more: the reserve, from which the next
- * ones are taken. */
+/* Segment recycling. Finds the obsolete segments, which form the reserve for future segments. */
 #include "core/base/memory.h"
 #include "core/engine/journal.h"
 #include "core/engine/journal_format.h"
 
-/* Are entries of the log up to `last_index` needed from this segment? */
+/* Returns true if the log still needs its entries up to `last_index` from this segment. */
 static bool holds(const struct journal_log *log, const struct journal_segment *segment,
                   uint64_t snapshot_index, uint64_t last_index)
 {
     return !log->forgotten && snapshot_index < last_index && segment->number >= log->held_from;
 }
 
-/* Is nothing in this segment needed? */
+/* Returns true if the segment is obsolete. */
 static bool is_covered(const struct hm_journal *journal, const struct journal_segment *segment)
 {
     HM_EACH(segment->covers, segment->cover_count, cover) {
@@ -25,8 +24,8 @@ static bool is_covered(const struct hm_journal *journal, const struct journal_se
     return true;
 }
 
-/* Segments join the reserve oldest first. Else a record that cut entries could be removed before
- * the entries. They stay in the reserve. */
+/* Segments enter the reserve oldest first, and never return to use. Otherwise a truncation
+ * record could be removed before the entries that it truncated. */
 void journal_count_covered(struct hm_journal *journal)
 {
     while (journal->covered + 1 < journal->segment_count &&
@@ -35,8 +34,8 @@ void journal_count_covered(struct hm_journal *journal)
     }
 }
 
-/* Has the segment about the configured size? Others were made for a large message, or with other
- * settings. */
+/* Returns true if the segment has roughly the configured size. Other segments were created for a
+ * large message or with different settings. */
 static bool is_suitable(const struct hm_journal *journal, const struct journal_segment *segment)
 {
     return segment->bytes >= journal->config.segment_bytes &&
@@ -74,8 +73,7 @@ void journal_drop_segments(struct hm_journal *journal, size_t count)
     journal->covered -= hm_min(count, journal->covered);
 }
 
-/* Is something on its way to the disk after which these entries are not needed: a snapshot that
- * covers them, a move, or the end of the log? */
+/* Returns true if a pending snapshot, move or log deletion will make these entries obsolete. */
 static bool is_snapshot_coming(const struct hm_journal *journal, const struct journal_cover *cover)
 {
     return HM_FIND(journal->sides, journal->side_count, side,

@@ -1,27 +1,29 @@
-/* Checks the keepalive of a lite host, by itself and against its lease, which may be NULL. */
+/* Validates a lite client's keepalive, on its own and against the client's lease, which may be
+ * NULL. */
 #pragma once
 
 #include "core/engine/lite_keeper.h"
 
-/* What is wrong with a keepalive, as a sentence for the lite host; NULL: nothing. Its config,
- * completed with an address if it has none, is appended to `config`. `from`: the address at which
- * others reach the sender. */
+/* Validates a keepalive. Returns an error message for the lite client, or NULL on success.
+ * Appends the client's config to `config`, filling in the address if it is missing. `from` is
+ * the address at which other nodes reach the sender. */
 const char *hm_lite_keepalive_read(const struct hm_keepalive *alive, const struct hm_addr *from,
                                    struct hm_buf *config);
 
-/* Must the lite host send a newer version? It must if consumers already have this one and its
- * content may have changed: they would ignore it. Its address may have changed, which only the
- * keeper sees, so without a lease here the host has to send a new version; also if its calls start
- * again from a lower number. The answer to a keepalive that the network repeated is ignored by the
- * host. */
+/* Returns true if the lite client must send a newer version. This is the case if consumers
+ * already have this version but its content may have changed, because they would ignore the
+ * update. Only the keeper sees an address change, so a new version is required if there is no
+ * local lease, or if the call number went backwards. The client ignores the reply to a
+ * duplicated keepalive. */
 bool hm_lite_keepalive_is_stale(const struct hm_lease *lease, const struct hm_version *newest,
                                 const struct hm_keepalive *alive, struct hm_bytes config);
 
-/* Does another process with the same id hold the lease? Two hivemind-lite of one device have the
- * same id. Each sends the latest version that it knows, so a keepalive of a host that was kept
- * before and is behind the lease is from a second process. A host that has just started may only
- * have a clock that was set back. */
+/* Returns true if another process with the same id holds the lease. Two hivemind-lite processes
+ * on one device share an id. Each sends the latest version it has seen, so a keepalive that is
+ * older than the lease, from a client that has held a lease before, comes from a second process.
+ * A newly started client may just have a clock that went backwards. */
 bool hm_lite_keepalive_is_second(const struct hm_lease *lease, const struct hm_keepalive *alive);
 
-/* Was this keepalive, or a later one, heard before? Anybody could send it again from elsewhere. */
+/* Returns true if this keepalive or a later one was already received, so that it may be a
+ * replay. */
 bool hm_lite_keepalive_is_repeated(const struct hm_lease *lease, const struct hm_keepalive *alive);

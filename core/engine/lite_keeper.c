@@ -21,10 +21,10 @@
 #define LAPSED_TOGETHER_MS 10000u
 #define KEEPERS_TOLD       3u
 #define CLAIMS_MAX         1024u
-#define CHECKS_MS          100u /* the period in which checks of signatures are counted */
-#define CHECKS_MAX         400u /* in a period: some 25 ms of work */
-#define CHECKS_ANYBODY_MAX 100u /* so many of these are for anybody, */
-#define CHECK_AGAIN_MS     300u /* the others for hosts in the log, one each in this time */
+#define CHECKS_MS          100u /* rate limit period for signature checks */
+#define CHECKS_MAX         400u /* per period; about 25 ms of CPU time */
+#define CHECKS_ANYBODY_MAX 100u /* share available to any sender */
+#define CHECK_AGAIN_MS     300u /* interval between a recorded client's priority checks */
 
 void hm_lite_keeper_init(struct hm_lite_keeper *keeper, const struct hm_id *self, uint64_t seed,
                          hm_lite_keeper_version *version_of, void *context)
@@ -65,8 +65,8 @@ static struct hm_version end_of(const struct hm_version *version)
     return (struct hm_version){version->boot, version->seq | 1};
 }
 
-/* The newest version that anybody may have. It may be one that this node pushed and consumers have
- * not received yet. */
+/* Returns the newest version in circulation, including a push that consumers have not received
+ * yet. */
 static struct hm_version newest_of(const struct hm_lite_keeper *keeper,
                                    const struct hm_lite_keeper_entry *entry)
 {
@@ -89,9 +89,9 @@ static uint32_t *forgotten_of(struct hm_lite_keeper *keeper, const struct hm_id 
     return &keeper->forgotten[hm_hash_id(0, id) % HM_KEEPER_CROWDS];
 }
 
-/* The challenge that a keepalive from this address has to repeat, and that nobody hears elsewhere.
- * It changes when a lite host is forgotten, and once in each lease: whoever answers a device can
- * have it sign keepalives in advance. `age`: 0 for the present challenge, 1 for the one before. */
+/* Returns the challenge that a keepalive from this address must echo. It is sent only to that
+ * address. It changes when an entry is deleted, and once per lease period, because a rogue
+ * keeper could make a client sign keepalives in advance. `age` is 0 (current) or 1 (previous). */
 static uint64_t challenge_of(struct hm_lite_keeper *keeper, const struct hm_id *id,
                              const struct hm_addr *at, uint32_t age)
 {
@@ -177,7 +177,7 @@ void hm_lite_keeper_set_candidates(struct hm_lite_keeper *keeper, hm_ms,
                hm_addr_equal(&peers[i].addr, &keeper->candidates[i].peer.addr);
     }
     if (same) {
-        return; /* most changes of the members concern no candidate */
+        return; /* most membership changes do not affect the candidates */
     }
     struct hm_lite_keeper_candidate *fresh = hm_alloc(count + 1, sizeof *fresh);
     for (size_t i = 0; i < count; i++) {
@@ -202,7 +202,7 @@ void hm_lite_keeper_set_doubts(struct hm_lite_keeper *keeper, const struct hm_id
     }
 }
 
-/* ---- what lite hosts are told ---- */
+/* ---- replies to lite clients ---- */
 
 struct told {
     uint64_t call;
@@ -218,7 +218,7 @@ static void tell_lite_host(struct hm_lite_keeper *keeper, const struct hm_id *id
     struct hm_peer best[KEEPERS_TOLD];
     struct hm_address keepers[KEEPERS_TOLD];
     size_t count = hm_lite_keeper_rank(keeper, id, best, KEEPERS_TOLD);
-    /* Only the recorded keeper takes a lite host at another address, and it may rank lower. */
+    /* Only the recorded keeper accepts a client from a new address, so always list that keeper. */
     const struct hm_lite_keeper_entry *entry =
         told->status == HM_OK ? NULL : find_entry(keeper, id);
     const struct hm_lite_keeper_candidate *recorded =
@@ -243,7 +243,7 @@ static void tell_lease(struct hm_lite_keeper *keeper, const struct hm_lite_keepe
     const struct hm_lease *lease = entry->lease;
     struct hm_version newest = newest_of(keeper, entry);
     if (!lease->call) {
-        return; /* the lite host has not sent a keepalive here, and may not know this node */
+        return; /* the client has never contacted this node */
     }
     tell_lite_host(
         keeper, &entry->id, &lease->lite.addr,
@@ -254,7 +254,7 @@ static void tell_lease(struct hm_lite_keeper *keeper, const struct hm_lite_keepe
                        .committed = !hm_version_is_newer(&lease->version, &lease->committed)});
 }
 
-/* ---- what consumers and the log are told ---- */
+/* ---- pushes and log requests ---- */
 
 static void push_lease(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry)
 {
@@ -303,7 +303,7 @@ static void submit_at(struct hm_lite_keeper *keeper, struct hm_lease *lease, hm_
     }
 }
 
-/* Ends a lease. Consumers are told by a push, so that it ends without a quorum, too. */
+/* Ends a lease. The removal is pushed to the consumers, so it also works without a quorum. */
 static void end_lease(struct hm_lite_keeper *keeper, hm_ms now, struct hm_lite_keeper_entry *entry,
                       bool withdrawn)
 {
@@ -336,7 +336,7 @@ static void check_lease(const struct hm_lite_keeper *keeper,
     HM_ASSERT(ends || keeper->next_at <= lease->expires_at);
 }
 
-/* Asserted after every input, of a few entries. */
+/* Asserts the invariants on a sample of the entries, after every input. */
 static void check_entries(const struct hm_lite_keeper *keeper, hm_ms now)
 {
     HM_ASSERT(keeper->leases <= keeper->count && keeper->count <= LITES_MAX);
@@ -345,7 +345,7 @@ static void check_entries(const struct hm_lite_keeper *keeper, hm_ms now)
         const struct hm_lite_keeper_entry *entry =
             &keeper->entries[hm_check_at(keeper->count, now, i)];
         HM_ASSERT(find_entry(keeper, &entry->id) == entry);
-        HM_ASSERT(entry->recorded || entry->lease); /* others are forgotten */
+        HM_ASSERT(entry->recorded || entry->lease); /* unused entries are deleted */
         HM_ASSERT(!entry->wanted || (entry->recorded && !entry->lease));
         if (entry->lease) {
             check_lease(keeper, entry);
@@ -355,8 +355,8 @@ static void check_entries(const struct hm_lite_keeper *keeper, hm_ms now)
 
 /* ---- keepalives ---- */
 
-/* The address at which others reach a lite host. One that is seen over loopback is on this machine,
- * which others reach at this node's address. */
+/* Returns the address at which other nodes reach a lite client. A client that connects over
+ * loopback runs on this machine, so it is reachable at this node's address. */
 static struct hm_addr seen_at(const struct hm_lite_keeper *keeper, const struct hm_addr *from)
 {
     const struct hm_lite_keeper_candidate *self =
@@ -367,7 +367,7 @@ static struct hm_addr seen_at(const struct hm_lite_keeper *keeper, const struct 
     return self ? self->peer.addr : *from;
 }
 
-/* Takes over what a keepalive says; true: consumers have to be told. */
+/* Updates the lease from a keepalive. Returns true if the consumers must be notified. */
 static bool take_keepalive(struct hm_lite_keeper *keeper, hm_ms now,
                            struct hm_lite_keeper_entry *entry, const struct hm_peer *from,
                            const struct hm_keepalive *alive, struct hm_bytes config)
@@ -419,9 +419,9 @@ static void refuse_second(struct hm_lite_keeper *keeper, const struct hm_peer *s
         &(struct told){.call = call, .status = HM_NAME_TAKEN, .reason = hm_bytes_of_text(reason)});
 }
 
-/* Tells the former holder of the lease that another process of the device has it now. The former
- * one is most likely dead; if not, it answers with a later version, and the other process is
- * refused as the second. */
+/* Notifies the previous holder that another process on the device has taken the lease. If the
+ * previous holder is still running, it responds with a later version, and the other process is
+ * rejected as a duplicate. */
 static void tell_former(struct hm_lite_keeper *keeper, const struct hm_lease *lease,
                         const struct hm_peer *from, const struct hm_keepalive *alive)
 {
@@ -440,7 +440,7 @@ static void tell_former(struct hm_lite_keeper *keeper, const struct hm_lease *le
     }
 }
 
-/* A lite host that is still not recorded in the log at its second keepalive is told the reason. */
+/* Returns an explanation for a client that is still not in the log at its second keepalive. */
 static const char *what_it_lacks(const struct hm_lite_keeper_entry *entry,
                                  const struct hm_keepalive *alive)
 {
@@ -491,8 +491,8 @@ static enum hm_status keep_lite_host(struct hm_lite_keeper *keeper, hm_ms now,
     return HM_OK;
 }
 
-/* Where a lite host is, by its lease or by the log; none: nowhere, or its lease has ended, also if
- * the removal brake has brought it back. */
+/* Returns a lite client's address from its lease or log record. Returns an unset address if the
+ * client is unknown or its lease has ended, even if the removal brake retains it. */
 static struct hm_addr address_of(const struct hm_lite_keeper *keeper,
                                  const struct hm_lite_keeper_entry *entry)
 {
@@ -504,8 +504,8 @@ static struct hm_addr address_of(const struct hm_lite_keeper *keeper,
     return has_ended ? (struct hm_addr){0} : lease ? lease->lite.addr : entry->record.addr;
 }
 
-/* HM_DENIED: the key that the id is made of has not signed this keepalive. HM_BUSY: there is no
- * time to check that. A flood thus starves neither the node nor the lite hosts that it has. */
+/* Returns HM_DENIED if the client's key did not sign the keepalive, or HM_BUSY if the rate limit
+ * is reached. The limit keeps a flood from starving the node or its existing clients. */
 static enum hm_status check_signature(struct hm_lite_keeper *keeper, hm_ms now,
                                       const struct hm_id *id, const struct hm_message *message,
                                       const struct hm_letter *letter)
@@ -530,9 +530,9 @@ static enum hm_status check_signature(struct hm_lite_keeper *keeper, hm_ms now,
     return hm_id_fits(id, &signer) && hm_letter_is_signed(&wanted) ? HM_OK : HM_DENIED;
 }
 
-/* The address and length of an adopted lease are the word of another keeper. A signed keepalive
- * outweighs them when nobody has been heard there for as long as its own lease, and HEARSAY_MS: it
- * may be of a copy, whose original has a longer interval. */
+/* The address and duration of an adopted lease come from another keeper. A signed keepalive
+ * overrides them once the old address has been inactive for the keepalive's lease duration and
+ * at least HEARSAY_MS. The wait guards against a clone whose original has a longer interval. */
 static bool is_outweighed(const struct hm_lite_keeper_entry *entry, hm_ms now,
                           const struct hm_keepalive *alive)
 {
@@ -554,8 +554,8 @@ enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
     struct hm_addr seen = seen_at(keeper, &from->addr);
     const char *problem = hm_lite_keepalive_read(alive, &seen, &config);
     const struct hm_lite_keeper_entry *entry = find_entry(keeper, &from->id);
-    /* A device whose address has changed repeats what it was told at the old one, by its keeper.
-     * Others wait for the end of its lease: each host has the key, and can learn its id. */
+    /* A client that changed its address proves this by echoing the challenge sent to the old
+     * address. Other senders must wait for the lease to end, because any host can learn the id. */
     struct hm_addr at = address_of(keeper, entry);
     bool is_elsewhere = !hm_addr_is_none(&at) && !hm_addr_same_ip(&at, &from->addr) &&
                         !is_outweighed(entry, now, alive);
@@ -575,9 +575,9 @@ enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
     } else if (is_elsewhere && !entry->lease &&
                (hm_lite_candidate(keeper, &entry->record.keeper) ||
                 !hm_lite_is_ours(keeper, entry))) {
-        told.status = HM_NOT_READY; /* it asks the next one, until that is its keeper */
+        told.status = HM_NOT_READY; /* the client tries other nodes to find its keeper */
     } else if (has_moved && hm_lite_keepalive_is_repeated(entry->lease, alive)) {
-        return HM_REPLAYED; /* without an answer the device itself goes on to its next call */
+        return HM_REPLAYED; /* no reply: the real client sends its next keepalive */
     } else if (!has_moved && !has_challenge(keeper, &from->id, &from->addr, alive)) {
         told.status = HM_REPLAYED;
     } else if (is_elsewhere && !has_moved) {
@@ -597,7 +597,7 @@ enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
     return status;
 }
 
-/* ---- what others say ---- */
+/* ---- updates from the log and other keepers ---- */
 
 void hm_lite_keeper_recorded(struct hm_lite_keeper *keeper, hm_ms now, const struct hm_lite *lite,
                              const struct hm_version *version)
@@ -611,7 +611,7 @@ void hm_lite_keeper_recorded(struct hm_lite_keeper *keeper, hm_ms now, const str
     entry->recorded = true;
     entry->record = *lite;
     if (lease && lease->is_borrowed && !lease->call && !hm_version_is_end(&lease->version)) {
-        free_lease(keeper, entry); /* it is adopted anew */
+        free_lease(keeper, entry); /* adopt it again from the verified record */
     } else if (lease && hm_id_equal(&lite->keeper, &keeper->self)) {
         bool news = hm_version_is_newer(version, &lease->committed);
         lease->committed = hm_version_newer(&lease->committed, version);
@@ -650,21 +650,21 @@ void hm_lite_keeper_gone(struct hm_lite_keeper *keeper, hm_ms now, const struct 
         free_lease(keeper, entry);
     } else if (lease && withdrew && hm_version_is_same(&lease->version, &lease->committed)) {
         free_lease(keeper, entry);     /* the lite host withdrew the version that this lease has */
-    } else if (lease && lease->call) { /* the lite host sends keepalives here, so it lives */
+    } else if (lease && lease->call) { /* the client is still sending keepalives */
         lease->committed = (struct hm_version){0};
         push_lease(keeper, entry); /* consumers dropped the config together with the record */
         submit_at(keeper, lease, now);
     } else {
-        /* No keepalive has come here since this node took over the lease: the log is right. */
+        /* No keepalive has arrived since the adoption, so accept the log's decision. */
         free_lease(keeper, entry);
     }
     forget_if_unused(keeper, entry);
     check_entries(keeper, now);
 }
 
-/* Does this node keep the lease after another one pushed a version of the lite host? If that node
- * is the keeper now, the log will say so. It may have failed before it told the log, and then
- * nobody else would end the lease. */
+/* Returns true if this node keeps the lease after another node pushed a newer version. If that
+ * node is the new keeper, the log will record it. If it failed before that, no other node would
+ * expire the lease. */
 static bool stays_ours(const struct hm_lite_keeper *keeper,
                        const struct hm_lite_keeper_entry *entry)
 {
@@ -681,8 +681,8 @@ void hm_lite_keeper_pushed(struct hm_lite_keeper *keeper, hm_ms now,
         return; /* another node keeps it, or this node pushed that itself */
     }
     if (hm_version_is_end(&state->version)) {
-        /* The former keeper pushed that it is gone, and does not know of this one: the lite host
-         * has to send a new version. */
+        /* The previous keeper, unaware of this lease, pushed a removal. The client must send a
+         * new version. */
         tell_lease(keeper, entry, HM_STALE, (struct hm_bytes){0});
     } else if (!lease->submitted && !stays_ours(keeper, entry)) {
         free_lease(keeper, entry);
@@ -715,8 +715,8 @@ void hm_lite_keeper_adopt(struct hm_lite_keeper *keeper, hm_ms now,
     check_entries(keeper, now);
 }
 
-/* The log refused the lite host: tells it, and drops the lease. Nothing is told of a lease that had
- * ended here: that another node keeps the host is no error then. */
+/* Drops a lease that the log rejected, and notifies the client. If the lease had already ended,
+ * the client is not notified, because it may have moved to another keeper. */
 static void refuse_lite_host(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry,
                              enum hm_status status, struct hm_bytes reason)
 {
@@ -758,7 +758,7 @@ void hm_lite_keeper_submitted(struct hm_lite_keeper *keeper, hm_ms now, const st
     case HM_DENIED:
     case HM_BAD_ARGUMENT:
         if (status != HM_STALE && !lease->call && stays_ours(keeper, entry)) {
-            submit_at(keeper, lease, now + RETRY_MS); /* adopted anew, it would never expire */
+            submit_at(keeper, lease, now + RETRY_MS); /* re-adoption would reset the expiry */
         } else {
             refuse_lite_host(keeper, entry, status, reason);
         }
@@ -772,8 +772,8 @@ void hm_lite_keeper_submitted(struct hm_lite_keeper *keeper, hm_ms now, const st
 
 /* ---- time ---- */
 
-/* Has more than half of the lite hosts that are kept here fallen silent, and at least LAPSED_MIN?
- * They are a fair sample of all, so the network is the likely reason. */
+/* Returns true if more than half of the local leases, and at least LAPSED_MIN, expired recently.
+ * They are a random sample of all clients, so a network failure is the likely cause. */
 static bool too_many_lapse(const struct hm_lite_keeper *keeper, hm_ms now)
 {
     size_t lapsed = 0;

@@ -1,26 +1,26 @@
-/* Leases of lite hosts: devices and containers that are no members, but send a keepalive to one
- * member, their keeper, from time to time. The keeper of a lite host is chosen by rendezvous
- * hashing over the candidates (Thaler, Ravishankar 1998): the load is even, and when a keeper is
- * lost only its lite hosts move.
+/* Leases of lite clients. A lite client is a device or container that is not a member, but sends
+ * periodic keepalives to one member, its keeper. The keeper is chosen among the candidates by
+ * rendezvous hashing (Thaler, Ravishankar 1998), so the load is even and only the clients of a
+ * failed keeper move.
  *
- * A keeper owns the lease. It pushes the config of the lite host to the consumers, and asks the log
- * to record the host with itself as keeper. Versions of a lite host have an even seq. The odd seq
- * above it says that the host is gone; a keepalive with a higher version takes that back, with or
- * without a quorum.
+ * The keeper owns the lease. It pushes the client's config to the consumers, and submits a log
+ * entry that records the client and its keeper. The versions of a live client have an even seq.
+ * The next odd seq marks the client as gone. A keepalive with a higher version revives the
+ * client, with or without a quorum.
  *
- * A lite host that withdraws is gone at once. When one has fallen silent the log is asked first, as
- * the removal brake may keep it for a while if too many fall silent together. Without an answer the
- * host is gone after a second; but if at least three, and more than half of those kept here, are
- * silent, after half a minute.
+ * A client that deregisters is removed immediately. When a lease expires, the keeper submits the
+ * expiry to the log first, because the removal brake may retain the client if many leases expire
+ * together. If the log does not respond, the client is removed after 1 second. That timeout is
+ * 30 seconds if at least three, and more than half, of this keeper's leases have expired.
  *
- * The log's record tells all members who the keeper is. When that node is no candidate any more,
- * the next in rank takes over the lease, for its full time.
+ * All members learn the keeper from the log. When the keeper is no longer a candidate, the
+ * next-ranked candidate adopts the lease for its full duration.
  *
- * A lite host whose id is made of a key (hm_lite_id_of) signs its keepalives, and with them the
- * challenge, which is good for one keeper and one address.
+ * A client whose id is derived from a key (hm_lite_id_of) signs its keepalives, including the
+ * challenge, which is valid for one keeper and one address.
  *
- * SEND: kept. APPLY: `message` is a push (for the other consumers), or a request_keep or
- * request_lapse (for the log, answered by hm_lite_keeper_submitted). NOTIFY: enum
+ * SEND: keepalive_reply. APPLY: `message` is a push for the other consumers, or a request_keep
+ * or request_lapse for the log, whose result goes to hm_lite_keeper_submitted. NOTIFY: enum
  * hm_lite_keeper_notice. */
 #pragma once
 
@@ -28,56 +28,57 @@
 #include "core/engine/effect.h"
 
 #define HM_KEEPER_RANKED_MAX 8u
-/* Lite hosts are grouped by their id; each group counts how many of its hosts were forgotten. */
+/* Number of hash buckets for client ids. Each bucket counts its deleted entries. */
 #define HM_KEEPER_CROWDS 64u
 
 enum hm_lite_keeper_notice {
-    /* The lite host peer.id has no keeper, and this node is now responsible: call
+    /* The lite client peer.id has no keeper and this node is now responsible. Call
      * hm_lite_keeper_adopt. */
     HM_KEEPER_ADOPT = 1,
-    HM_KEEPER_EXPIRED, /* the lite host peer.id was silent for its whole lease */
+    HM_KEEPER_EXPIRED, /* the lease of the lite client peer.id expired */
 };
 
 struct hm_lite_keeper_candidate {
     struct hm_peer peer;
-    bool doubtful; /* the member is suspect, so it ranks behind all others */
+    bool doubtful; /* the member is suspect, so it ranks last */
 };
 
-/* A lease that this node keeps. */
+/* A lease held by this node. */
 struct hm_lease {
-    struct hm_lite lite;         /* as the log is to record it, with this node as keeper */
-    struct hm_version version;   /* an even seq: alive; odd: the lease ends */
-    struct hm_bytes config;      /* message host_config; owned */
-    uint64_t call;               /* number of its last keepalive; 0: none has come here. A keepalive
-                                    with this number or a lower one was repeated by the network, and
-                                    prolongs nothing */
-    hm_ms expires_at;            /* end of the lease while the lite host is alive */
-    bool is_borrowed;            /* it was adopted from records that may be false */
-    bool withdrawn;              /* the lite host has ended the lease itself */
-    bool held;                   /* too many leases ended together: the end is pushed later */
-    hm_ms push_at;               /* when its end is pushed, unless the log answers before; HM_NEVER:
-                                    it is alive, or was pushed */
-    struct hm_version pushed;    /* the newest version that this node pushed, or took over */
+    struct hm_lite lite;       /* the record to commit, with this node as keeper */
+    struct hm_version version; /* even seq: alive; odd seq: the lease has ended */
+    struct hm_bytes config;    /* message host_config; owned */
+    /* Number of the last keepalive, or 0 if none was received. A keepalive with this number or a
+     * lower one is a duplicate and does not extend the lease. */
+    uint64_t call;
+    hm_ms expires_at; /* expiry time of a live lease */
+    bool is_borrowed; /* adopted from unverified records */
+    bool withdrawn;   /* the client deregistered */
+    bool held;        /* mass expiry: pushing the removal is delayed */
+    /* When to push the removal, unless the log responds first. HM_NEVER if the lease is live or
+     * the removal was pushed. */
+    hm_ms push_at;
+    struct hm_version pushed;    /* newest version that this node pushed or adopted */
     struct hm_version committed; /* version in the log with this node as keeper; zero: none */
-    bool submitted;              /* a request for the log is on its way */
+    bool submitted;              /* a log request is in flight */
     hm_ms submit_at;             /* next request; HM_NEVER: none is needed */
 };
 
 struct hm_lite_keeper_entry {
     struct hm_id id;
-    uint32_t forgotten;    /* count of its group when the entry was made: part of its challenge */
-    uint32_t round;        /* part of its challenge, too */
-    hm_ms round_until;     /* the first keepalive from then on begins the next round */
-    bool recorded;         /* the lite host is in the log */
-    struct hm_lite record; /* the lite host as the log has it */
-    /* The removal brake holds the silent host; tell the log when it is heard. */
+    uint32_t forgotten;    /* bucket's deletion count at creation; input to the challenge */
+    uint32_t round;        /* input to the challenge */
+    hm_ms round_until;     /* the first keepalive after this time increments `round` */
+    bool recorded;         /* the client is recorded in the log */
+    struct hm_lite record; /* the committed record */
+    /* The removal brake retains this expired client. Its next keepalive is submitted to the log. */
     bool braked;
-    struct hm_lease *lease; /* NULL: this node does not keep the lite host */
+    struct hm_lease *lease; /* NULL if this node is not the keeper */
     bool wanted;            /* HM_KEEPER_ADOPT was notified */
-    hm_ms check_at;         /* from then on its signature is checked before those of strangers */
+    hm_ms check_at;         /* from this time, its signature check has priority */
 };
 
-/* The newest version that consumers have of a host, committed or pushed; zero: none. */
+/* Returns the newest version of a host that consumers have, committed or pushed, or zero. */
 typedef struct hm_version hm_lite_keeper_version(void *context, const struct hm_id *id);
 
 struct hm_lite_keeper {
@@ -95,54 +96,57 @@ struct hm_lite_keeper {
     struct hm_index by_id; /* hm_hash_id(0, id) -> slot in `entries` */
     size_t leases;
     size_t records;     /* entries that are `recorded` */
-    hm_ms checks_until; /* end of the period in which `checks` signatures were checked */
+    hm_ms checks_until; /* end of the rate limit period for signature `checks` */
     uint32_t checks;
-    hm_ms next_at; /* next tick that is useful; <= all times of all leases */
+    hm_ms next_at; /* next deadline; <= every timer of every lease */
 };
 
-/* `seed` has to differ at every start. A keepalive counts only if it repeats the challenge that is
- * made of it, so a recorded one from before a restart brings no lite host back. Nor does one of a
- * lite host that was forgotten here: that changes the challenge, for all unknown hosts of its
- * group. */
+/* Initializes the keeper. `seed` must differ on every start. A keepalive is valid only if it
+ * echoes a challenge derived from the seed, so a keepalive recorded before a restart cannot be
+ * replayed. Deleting a client's entry likewise changes the challenge for all unknown clients in
+ * its bucket. */
 void hm_lite_keeper_init(struct hm_lite_keeper *keeper, const struct hm_id *self, uint64_t seed,
                          hm_lite_keeper_version *version_of, void *context);
 void hm_lite_keeper_fini(struct hm_lite_keeper *keeper);
-/* The cluster's id, which lite hosts are told; 0: there is none yet. */
+/* Sets the cluster id that is sent to lite clients. 0 means that there is no id yet. */
 void hm_lite_keeper_set_cluster(struct hm_lite_keeper *keeper, uint64_t cluster);
 
-/* Replaces the candidates: the members that may be keepers, this node included if it may. Those
- * that stay keep their doubts. Copied. */
+/* Replaces the candidates, which are the members eligible as keepers, including this node if
+ * eligible. Remaining candidates keep their suspect flag. `peers` is copied. */
 void hm_lite_keeper_set_candidates(struct hm_lite_keeper *keeper, hm_ms now,
                                    const struct hm_peer *peers, size_t count);
 /* Marks these candidates as suspect, and all others as not. */
 void hm_lite_keeper_set_doubts(struct hm_lite_keeper *keeper, const struct hm_id *ids,
                                size_t count);
 
-/* Takes a keepalive, with the letter behind it or NULL. HM_OK: this node keeps the lite host.
- * HM_BUSY: dropped, as too many signatures came. Else the lite host was told the reason.
- * HM_BAD_ARGUMENT: another message, or an invalid one. */
+/* Handles a keepalive. `letter` is the signature that follows it, or NULL. Returns HM_OK if this
+ * node now holds the lease, HM_BUSY if the signature rate limit dropped the keepalive, and
+ * HM_BAD_ARGUMENT for an invalid or unexpected message. Other errors are also sent to the
+ * client. */
 enum hm_status hm_lite_keeper_input(struct hm_lite_keeper *keeper, hm_ms now,
                                     const struct hm_peer *from, const struct hm_message *message,
                                     const struct hm_letter *letter);
 
-/* The log has recorded a lite host. `version_of` tells the version already. */
+/* Reports that the log committed a lite client's record. `version_of` must already return the
+ * new version. */
 void hm_lite_keeper_recorded(struct hm_lite_keeper *keeper, hm_ms now, const struct hm_lite *lite,
                              const struct hm_version *version);
-/* The removal brake of the log keeps a silent lite host; or does so no more. */
+/* Sets whether the removal brake currently retains an expired lite client. */
 void hm_lite_keeper_braked(struct hm_lite_keeper *keeper, const struct hm_id *id, bool braked);
-/* The log has removed a lite host. `withdrew`: the host ended its lease itself, here or at another
- * keeper; otherwise a keeper found it silent. */
+/* Reports that the log removed a lite client. `withdrew` is true if the client deregistered, at
+ * any keeper, and false if its lease expired. */
 void hm_lite_keeper_gone(struct hm_lite_keeper *keeper, hm_ms now, const struct hm_id *id,
                          bool withdrew);
-/* Another node pushed a newer config of a lite host. `version_of` tells the version already. */
+/* Reports that another node pushed a newer config of a lite client. `version_of` must already
+ * return the new version. */
 void hm_lite_keeper_pushed(struct hm_lite_keeper *keeper, hm_ms now,
                            const struct hm_host_state *state);
-/* After HM_KEEPER_ADOPT: takes over a lease that nobody keeps. `state`: the highest version that is
- * known; `committed`: that of the log; NULL: the records are borrowed, so nothing of them is
- * submitted. Copied. */
+/* Adopts an orphaned lease after HM_KEEPER_ADOPT. `state` is the highest known version and is
+ * copied. `committed` is the version in the log, or NULL if the records are unverified, in which
+ * case they are not submitted. */
 void hm_lite_keeper_adopt(struct hm_lite_keeper *keeper, hm_ms now,
                           const struct hm_host_state *state, const struct hm_version *committed);
-/* The log has answered the request for this version. */
+/* Reports the result of the log request for this version. */
 void hm_lite_keeper_submitted(struct hm_lite_keeper *keeper, hm_ms now, const struct hm_id *id,
                               const struct hm_version *version, enum hm_status status,
                               struct hm_bytes reason);
@@ -150,7 +154,7 @@ void hm_lite_keeper_submitted(struct hm_lite_keeper *keeper, hm_ms now, const st
 void hm_lite_keeper_tick(struct hm_lite_keeper *keeper, hm_ms now);
 hm_ms hm_lite_keeper_deadline(const struct hm_lite_keeper *keeper);
 
-/* Writes up to `most` candidates for a lite host, best first; suspect ones are behind all others.
- * Returns how many. `most` <= HM_KEEPER_RANKED_MAX. */
+/* Writes up to `most` candidates for a lite client, best first and suspect candidates last.
+ * Returns the count. `most` <= HM_KEEPER_RANKED_MAX. */
 size_t hm_lite_keeper_rank(const struct hm_lite_keeper *keeper, const struct hm_id *lite,
                            struct hm_peer *out, size_t most);

@@ -1,11 +1,12 @@
-/* Which of the candidates is to keep a lite host, by rendezvous hashing (see lite_keeper.h). */
+/* Selects the keeper of a lite client by rendezvous hashing (see lite_keeper.h). */
 #pragma once
 
 #include "core/engine/lite_keeper.h"
 
-/* The candidate with this id, valid until the candidates change; NULL: there is none. */
+/* Returns the candidate with this id, or NULL. The pointer is valid until the candidates change. */
 const struct hm_lite_keeper_candidate *hm_lite_candidate(const struct hm_lite_keeper *keeper,
                                                          const struct hm_id *id);
-/* Is this node responsible for the lite host, by what all members know? The recorded keeper is
- * while it is a candidate; else the candidate that ranks first. */
+/* Returns true if this node is responsible for the lite client according to the replicated
+ * state. The recorded keeper is responsible while it is a candidate; otherwise the top-ranked
+ * candidate is. */
 bool hm_lite_is_ours(const struct hm_lite_keeper *keeper, const struct hm_lite_keeper_entry *entry);

@@ -10,8 +10,8 @@
 #define TRIES        4u    /* requests before HM_SLICE_LOST */
 #define LOST_MS      1000u /* between requests after that */
 #define TOLD_MAX     32u
-#define EXTENT_SHIFT 56u  /* of a distance, to the 256th of a ring */
-#define PEERS_FULL   192u /* more than all sides hold: some are on none, and are dropped */
+#define EXTENT_SHIFT 56u  /* converts a distance to 1/256 of the ring */
+#define PEERS_FULL   192u /* above the capacity of all sides: drop unused peers */
 
 void hm_slice_init(struct hm_slice *slice, const struct hm_slice_config *config, uint64_t seed)
 {
@@ -112,8 +112,8 @@ static uint64_t wanted(const struct hm_slice *slice)
     return hm_min(slice->others, HM_RINGS_DEPTH);
 }
 
-/* Is it farther away than the HM_RINGS_DEPTH members that are known of a side? Most members of a
- * large cluster are, and `extent` tells that without a hash of the last known one. */
+/* Returns true if the node is farther away than all HM_RINGS_DEPTH members of a full side. This
+ * is the common case in a large cluster, and `extent` usually decides it without another hash. */
 static bool is_beyond(const struct hm_slice *slice, uint32_t number, const struct hm_id *id,
                       uint64_t hash)
 {
@@ -123,8 +123,9 @@ static bool is_beyond(const struct hm_slice *slice, uint32_t number, const struc
             !is_nearer(slice, number, id, hash, &slice->peers[side->peers[HM_RINGS_DEPTH - 1]]));
 }
 
-/* Inserts a peer into one side, if it is near enough; returns whether it was. `closed`: there is no
- * unknown member between the last known one and this one, so it may be appended behind the last. */
+/* Inserts a peer into one side if it is near enough, and returns true if so. `closed` means that
+ * no unknown member lies between the last known member and the peer, so the peer may be
+ * appended. */
 static bool place_on_ring(struct hm_slice *slice, uint32_t number, const struct hm_peer *peer,
                           uint64_t hash, bool closed)
 {
@@ -169,7 +170,7 @@ static void plan_request(struct hm_slice *slice, hm_ms now)
 
 /* ---- invariants ---- */
 
-/* What is known of a side stands in order, nearest first. */
+/* The members of a side are sorted by distance, nearest first. */
 static void check_side(const struct hm_slice *slice, uint32_t number)
 {
     const struct hm_slice_side *side = &slice->sides[number];
@@ -187,7 +188,7 @@ static void check_side(const struct hm_slice *slice, uint32_t number)
 static void check_slice(const struct hm_slice *slice)
 {
     uint32_t stands = (uint32_t)HM_SUM(slice->sides, side_count(slice), one, one->known);
-    HM_ASSERT(slice->count <= stands); /* each peer stands on some side */
+    HM_ASSERT(slice->count <= stands); /* each peer is on at least one side */
     HM_ASSERT(slice->told_count <= TOLD_MAX);
     HM_ASSERT(hm_slice_is_whole(slice) == (slice->ask_at == HM_NEVER));
     for (size_t i = 0; i < hm_check_count(side_count(slice)); i++) {
@@ -283,10 +284,10 @@ bool hm_slice_move(struct hm_slice *slice, const struct hm_peer *peer)
     return true;
 }
 
-/* ---- requests for what is missing ---- */
+/* ---- requests for missing members ---- */
 
-/* Appends the members that an answer names to its side. They count if the answer is from the last
- * known member there, and in the order of the ring. */
+/* Appends the members in a response to their side, provided that the response comes from the
+ * farthest known member and is in ring order. */
 static bool add_followers(struct hm_slice *slice, const struct hm_slice_told *told)
 {
     struct hm_slice_side *side = &slice->sides[told->side];
@@ -312,7 +313,7 @@ bool hm_slice_reach(struct hm_slice *slice, hm_ms now, uint64_t position)
 {
     bool changed = false;
     if (position < slice->position) {
-        return false; /* the event came by the other feed, too, and later */
+        return false; /* a late duplicate from the other feed */
     }
     slice->position = position;
     for (uint8_t i = slice->told_count; i > 0; i--) {
@@ -339,7 +340,7 @@ bool hm_slice_input(struct hm_slice *slice, hm_ms now, const struct hm_peer *fro
     const struct hm_slice_tell *tell = &message->slice_tell;
     if (message->kind != HM_MSG_slice_tell || !slice->started ||
         tell->ring >= slice->config.rings || tell->position < slice->position) {
-        return false; /* an answer from an earlier position is out of date: asked again */
+        return false; /* a stale response; the request will be retried */
     }
     struct hm_slice_told told = {.position = tell->position,
                                  .side = (uint8_t)(2 * tell->ring + !tell->forward),

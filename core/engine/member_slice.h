@@ -1,20 +1,20 @@
-/* The slice of a node: the few members that it knows, on each of K rings the nearest HM_RINGS_DEPTH
- * in both directions. It observes its successors, and its predecessors observe it (Rapid, ATC'18,
- * section 4.1).
+/* A slice is a node's partial view of the membership: the nearest HM_RINGS_DEPTH members in both
+ * directions on each of K rings. A node observes its successors and is observed by its
+ * predecessors (Rapid, ATC'18, section 4.1).
  *
- * The events of feed `members` keep the slice up to date. A member that joins is inserted by its
- * place on each ring. When one leaves, the next on that side takes its place, and the last known
- * one there is asked who follows. At every position of the feed, what is known of a side is the
- * beginning of what the full list of members would give.
+ * Events from the `members` feed keep the slice up to date. A joining member is inserted at its
+ * position on each ring. When a member leaves, the node asks the farthest known member on that
+ * side for its successor. At every feed position, each side is a prefix of what the full member
+ * list would give.
  *
- * On one ring, with places from 0 to 99 and HM_RINGS_DEPTH 2:
+ * Example with one ring, positions 0 to 99, and HM_RINGS_DEPTH 2:
  *
- *     place    10  20  35  60  90
- *     member   A   B   C   D   E     A knows B and C on one side, E and D on the other
+ *     position 10  20  35  60  90
+ *     member   A   B   C   D   E     A tracks B and C on one side, E and D on the other
  *
- * F joins at 30: A knows B and F now, and forgets C. B leaves: A knows F alone, and asks F who
- * follows: C. One that joins at 40 is farther than the second on both sides, and is ignored. So a
- * node keeps 4 members for each ring, however many there are.
+ * When F joins at 30, A tracks B and F and drops C. When B leaves, A asks F for its successor,
+ * C. A ignores a member that joins at 40, which is too far away on both sides. A node thus
+ * stores 4 members per ring, regardless of the cluster size.
  *
  * SEND: slice_ask. NOTIFY: enum hm_slice_notice. */
 #pragma once
@@ -28,19 +28,19 @@ struct hm_slice_config {
 };
 
 enum hm_slice_notice {
-    /* No neighbour knows what is missing: ask a control node, and call hm_slice_start. Repeated
-     * every second or so until then. */
+    /* No neighbour can supply the missing members. The caller must query a control node and call
+     * hm_slice_start. Repeated about once a second until then. */
     HM_SLICE_LOST = 1,
 };
 
 /* One direction on one ring. */
 struct hm_slice_side {
-    uint8_t known; /* members known, from this node on without a gap; <= HM_RINGS_DEPTH */
-    uint8_t peers[HM_RINGS_DEPTH]; /* places in hm_slice.peers, nearest first */
-    uint8_t extent;                /* distance of the last known one, in 256ths of the ring */
+    uint8_t known;                 /* consecutive members known; <= HM_RINGS_DEPTH */
+    uint8_t peers[HM_RINGS_DEPTH]; /* indexes into hm_slice.peers, nearest first */
+    uint8_t extent;                /* distance to the farthest peer, in 1/256 of the ring */
 };
 
-/* A slice_tell from a later position of the feed: it is used when this node has reached that. */
+/* A slice_tell from a later feed position, deferred until this node reaches that position. */
 struct hm_slice_told {
     uint64_t position;
     uint8_t side;
@@ -55,7 +55,7 @@ struct hm_slice {
     struct hm_outbox outbox;
     uint64_t self_hash;
     uint64_t position;     /* of feed `members`: all events up to it are applied */
-    uint64_t others;       /* members besides this node */
+    uint64_t others;       /* number of members other than this node */
     struct hm_peer *peers; /* each is on at least one side */
     uint8_t count;
     uint8_t capacity;
@@ -70,40 +70,42 @@ struct hm_slice {
 void hm_slice_init(struct hm_slice *slice, const struct hm_slice_config *config, uint64_t seed);
 void hm_slice_fini(struct hm_slice *slice);
 
-/* Starts at a position of feed `members` from a list that has at least all neighbours of this node;
- * the node itself is skipped. `others`: how many members there are besides this node. `whole`
- * false: some neighbours may lack, so the list is ignored, and the slice asks. */
+/* Initializes the slice at a position of the `members` feed. `peers` must include all neighbours
+ * of this node; the node itself is skipped. `others` is the number of members other than this
+ * node. If `whole` is false, the list may be incomplete, so the slice ignores it and requests
+ * its neighbours. */
 void hm_slice_start(struct hm_slice *slice, hm_ms now, uint64_t position, uint64_t others,
                     const struct hm_peer *peers, size_t count, bool whole);
 
-/* A member joined, left, or has a new address; in the order of the feed. True: the slice has
- * changed. Events about this node itself change nothing. */
+/* Apply a join, a leave or an address change, in feed order. Return true if the slice changed.
+ * Events about this node are ignored. */
 bool hm_slice_join(struct hm_slice *slice, hm_ms now, const struct hm_peer *peer);
 bool hm_slice_leave(struct hm_slice *slice, hm_ms now, const struct hm_id *id);
 bool hm_slice_move(struct hm_slice *slice, const struct hm_peer *peer);
-/* The event at this position was applied: uses the answers that waited for it. True as above. */
+/* Advances to `position` after its event was applied, and processes the responses deferred until
+ * then. Returns true if the slice changed. */
 bool hm_slice_reach(struct hm_slice *slice, hm_ms now, uint64_t position);
 
-/* slice_tell. True: the slice has changed. An answer that does not continue what is known is
- * ignored. */
+/* Handles a slice_tell. Returns true if the slice changed. A response that does not extend the
+ * known members is ignored. */
 bool hm_slice_input(struct hm_slice *slice, hm_ms now, const struct hm_peer *from,
                     const struct hm_message *message);
 
 void hm_slice_tick(struct hm_slice *slice, hm_ms now);
 hm_ms hm_slice_deadline(const struct hm_slice *slice);
 
-/* Write, by ring and each once: the nodes that this one observes (successors); those that observe
- * it (predecessors); both, successors first. `out` has room for HM_RINGS_MAX, for the neighbours
- * twice that. Return how many. */
+/* Write the distinct subjects (successors), observers (predecessors), or both (successors
+ * first), in ring order, and return the count. `out` must hold HM_RINGS_MAX entries, or twice
+ * that for hm_slice_neighbours. */
 size_t hm_slice_subjects(const struct hm_slice *slice, struct hm_peer *out);
 size_t hm_slice_observers(const struct hm_slice *slice, struct hm_peer *out);
 size_t hm_slice_neighbours(const struct hm_slice *slice, struct hm_peer *out);
-/* Writes what is known of one side, nearest first; `out` has room for HM_RINGS_DEPTH. Returns how
- * many. */
+/* Writes the known members of one side, nearest first, and returns the count. `out` must hold
+ * HM_RINGS_DEPTH entries. */
 size_t hm_slice_beside(const struct hm_slice *slice, uint32_t ring, bool forward,
                        struct hm_peer *out);
 
-/* Is this node in the slice, or in an answer that waits for its position? */
+/* Returns true if `id` is in the slice or in a deferred response. */
 bool hm_slice_holds(const struct hm_slice *slice, const struct hm_id *id);
-/* Are HM_RINGS_DEPTH members known on every side, or all that there are? */
+/* Returns true if every side has HM_RINGS_DEPTH members, or all members of a smaller cluster. */
 bool hm_slice_is_whole(const struct hm_slice *slice);

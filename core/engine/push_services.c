@@ -10,7 +10,7 @@
 #define FANOUT         2u
 #define RETRY_MS       300u
 #define RETRY_MAX_MS   5000u
-#define TRIES_TO_WIDEN 2u /* after more pushes without an answer one more consumer gets it */
+#define TRIES_TO_WIDEN 2u /* unacknowledged pushes before another consumer is added */
 
 void hm_push_init(struct hm_pusher *push, const struct hm_push_config *config, uint64_t seed)
 {
@@ -49,7 +49,7 @@ static void send_to(struct hm_pusher *push, const struct hm_peer *peer)
     hm_outbox_send(&push->outbox, peer, &message);
 }
 
-/* Pushes to a consumer in reach if it is due. */
+/* Pushes to a selected consumer if a push is due. */
 static void try_target(struct hm_pusher *push, hm_ms now, struct hm_push_target *target)
 {
     if (has_it(push, target)) {
@@ -64,14 +64,15 @@ static void try_target(struct hm_pusher *push, hm_ms now, struct hm_push_target 
     push->next_at = hm_min(push->next_at, target->retry_at);
 }
 
-/* Is the target one of those that are to have the config, and not silent? */
+/* Returns true if the target counts toward the fanout: it is a remote node and is not
+ * unresponsive. */
 static bool counts(const struct hm_pusher *push, const struct hm_push_target *target)
 {
     return !is_self(target) && (has_it(push, target) || target->tries <= TRIES_TO_WIDEN);
 }
 
-/* Reaches more consumers of a role (a bit), until config.fanout of them count; and this node, if it
- * is one. */
+/* Selects more consumers of a role (a single bit) until config.fanout of them are responsive.
+ * Always selects this node if it has the role. */
 static void widen_reach(struct hm_pusher *push, hm_ms now, uint32_t role)
 {
     size_t fine = 0;
@@ -104,7 +105,7 @@ static void push_config(struct hm_pusher *push, hm_ms now)
     }
 }
 
-/* ---- what the node says ---- */
+/* ---- input ---- */
 
 static int by_score(const void *a, const void *b)
 {
@@ -130,7 +131,7 @@ void hm_push_set_consumers(struct hm_pusher *push, hm_ms now, size_t role_number
     push->roles |= role;
     for (size_t i = 0; i < push->count; i++) {
         push->targets[i].roles &= ~role;
-        push->targets[i].reached = false; /* others may come first now */
+        push->targets[i].reached = false; /* the ranking may change */
     }
     for (size_t i = 0; i < count; i++) {
         struct hm_push_target *target = target_of(push, &peers[i].id);
@@ -197,7 +198,7 @@ enum hm_status hm_push_input(struct hm_pusher *push, hm_ms now, const struct hm_
         !hm_version_is_newer(&pushed->version, &target->acked)) {
         return HM_STALE;
     }
-    /* A higher version is false, and would keep later ones from being pushed. */
+    /* Clamp a bogus higher version, which would suppress later pushes. */
     bool is_false = hm_version_is_newer(&pushed->version, &push->version);
     target->acked = is_false ? push->version : pushed->version;
     push_config(push, now);

@@ -3,8 +3,9 @@
 #include "core/base/memory.h"
 #include "core/engine/raft_internal.h"
 
-/* A term that is so far above this node's own is refused as forged: one message with the
- * highest term would end the log. Elections take longer than 100 years to count so far. */
+/* A term this far above the current term is rejected as forged, because a single message with
+ * the maximum term would disable the log. Real elections would need over 100 years to get this
+ * far. */
 #define TERM_STEP (UINT64_C(1) << 32)
 
 static uint32_t clamp(uint32_t value, uint32_t preset, uint32_t most)
@@ -64,8 +65,8 @@ static void found(struct hm_raft *raft, const struct hm_voter *voters, uint32_t 
     hm_raft_tick(raft, raft->now);
 }
 
-/* Nobody votes or leads in term 1, so a founding that a power cut interrupted may be repeated.
- * Promises to another generation do not bind this one. */
+/* Term 1 has no elections, so a bootstrap interrupted by a power failure can be repeated.
+ * Promises made in an older generation are not binding. */
 bool hm_raft_may_found(const struct hm_raft *raft, uint64_t generation)
 {
     bool promised = raft->term > 1 && generation >> 32 <= raft->generation >> 32;
@@ -85,8 +86,8 @@ enum hm_status hm_raft_found(struct hm_raft *raft, hm_ms now)
     return HM_OK;
 }
 
-/* Term 1 has no leader, as every campaign is for a later term. So all founders have the same entry,
- * which is committed like any entry of an older term. */
+/* Term 1 has no leader, because every campaign is for a later term. All initial voters therefore
+ * have the same entry, which is committed like any entry from an earlier term. */
 enum hm_status hm_raft_found_with(struct hm_raft *raft, hm_ms now, uint64_t generation,
                                   const struct hm_voter *voters, size_t count)
 {
@@ -102,7 +103,7 @@ enum hm_status hm_raft_found_with(struct hm_raft *raft, hm_ms now, uint64_t gene
     raft->generation = generation;
     found(raft, voters, (uint32_t)count);
     if (count > 1 && hm_id_equal(&voters[0].id, &raft->config.self.id)) {
-        /* There is no leader to wait for: campaign when the others have founded the log, too. */
+        /* There is no leader yet, so campaign as soon as the others have bootstrapped too. */
         raft->election_at = raft->now + raft->config.heartbeat_ms;
     }
     return HM_OK;
@@ -135,8 +136,8 @@ void raft_voters_applied(struct hm_raft *raft, uint64_t index)
     raft_tell_removed(raft);
 }
 
-/* Without the commit index on disk a restart would find the entry, not know that it is committed,
- * and ask for votes again. */
+/* The commit index must be durable first. Otherwise a restarted node would consider its removal
+ * uncommitted and campaign again. */
 void raft_tell_removed(struct hm_raft *raft)
 {
     uint64_t index = raft->removed_index;
@@ -207,8 +208,9 @@ uint64_t hm_raft_generation_of(const struct hm_message *message)
     }
 }
 
-/* Is this message of our generation? A node without a log adopts any later generation that it hears
- * of, even if nodes of an older one have asked for its vote before. */
+/* Returns true if the message belongs to this node's generation. A node without a log or a
+ * generation adopts the sender's, even if it has received vote requests from an older
+ * generation. */
 static bool is_of_generation(struct hm_raft *raft, const struct hm_peer *from,
                              const struct hm_message *message)
 {
@@ -247,7 +249,7 @@ enum hm_status hm_raft_recover(struct hm_raft *raft, hm_ms now, uint64_t generat
     hm_message_encode(&voters, &HM_MSG(log_voters, .voters = &self, .voters_count = 1));
     raft_step_down(raft, raft->term + 1);
     raft->generation = generation;
-    raft->forgot = false; /* what this node has is the log now, and no leader will bring more */
+    raft->forgot = false; /* this node's log is now authoritative */
     raft->vote = self.id;
     raft->hard_dirty = true;
     raft_save_hard(raft);
@@ -268,8 +270,7 @@ uint64_t hm_raft_generation(const struct hm_raft *raft)
 
 /* ---- input, time, output ---- */
 
-/* All messages between participants begin with the log and the term. A node without a log may meet
- * any term. */
+/* All Raft messages begin with the log id and the term. A node without a log accepts any term. */
 static bool is_term_possible(const struct hm_raft *raft, const struct hm_message *message)
 {
     bool has_log = raft->voters_count || raft_log_last(&raft->log);
@@ -401,7 +402,7 @@ bool hm_raft_output(struct hm_raft *raft, struct hm_effect *out)
     }
     if (hm_outbox_is_empty(&raft->outbox)) {
         raft_snapshot_told(raft);
-        raft_replicate(raft); /* first, so that all nodes write to their disks at the same time */
+        raft_replicate(raft); /* send first, so that all disks write in parallel */
         raft_save_log(raft);
     }
     return hm_outbox_pop(&raft->outbox, out);
@@ -440,7 +441,7 @@ void hm_raft_peer_reset(struct hm_raft *raft, hm_ms now, const struct hm_id *pee
     }
 }
 
-/* ---- asked ---- */
+/* ---- queries ---- */
 
 enum hm_raft_role hm_raft_role(const struct hm_raft *raft)
 {

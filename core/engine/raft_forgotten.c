@@ -1,25 +1,24 @@
-/* Protects the log from a node whose disk was set back to an older copy, such as a restored
- * snapshot of its machine or a copied directory. The node has lost votes, and entries that it had
- * acknowledged and that may be committed for that reason. Raft is safe only as long as no disk
- * loses what was durable.
+/* Rollback protection. A node whose disk was rolled back, for example from a VM snapshot or a
+ * copied directory, has lost votes and acknowledged entries that may be committed. Raft's safety
+ * assumes that durable data is never lost.
  *
- * The leader notices when a follower refuses an entry that it has acknowledged to this leader. It
- * then sends what is missing, and tells the follower, which neither votes nor leads until it has
- * caught up.
+ * The leader detects a rollback when a follower rejects an entry that it acknowledged to the
+ * same leader. The leader resends the entries and notifies the follower, which does not vote or
+ * campaign until it has caught up.
  *
- * Nobody remembers what a node has acknowledged to an earlier leader. So every node that restarts
- * is suspected until it has all that was committed before (`current`). With a live leader that
- * takes a few messages, and no vote is needed. Without one the restarted nodes have to elect a
- * leader, as all of them may have lost power. A node that was set back may then help to elect one
- * that lacks entries. That takes two faults at once: a disk that was set back, and the loss of all
- * other nodes that had the entry. */
+ * Acknowledgements to earlier leaders are not tracked, so every restarted node is treated as
+ * suspect until it has all previously committed entries (`current`). With a live leader, this
+ * takes a few messages and no vote. Without a leader, the restarted nodes must vote, because all
+ * of them may have lost power. A rolled-back node can then help elect a leader that lacks
+ * entries. This requires two simultaneous faults: a rollback, and the loss of every other node
+ * that had the entry. */
 #include "core/engine/raft_internal.h"
 
 /* ---- the leader's side ---- */
 
-/* A follower that refuses names the last place where the logs may agree. That is never below what
- * it has acknowledged, unless it has lost entries. A refusal of an earlier round than the
- * acknowledgement was only late. */
+/* A rejection carries the last index at which the logs may match. That index is below the
+ * follower's acknowledged index only if the follower lost entries. A rejection from an earlier
+ * round than the acknowledgement is merely delayed. */
 void raft_check_refusal(struct hm_raft *raft, struct raft_peer *peer,
                         const struct hm_append_reply *reply)
 {
@@ -33,9 +32,10 @@ void raft_check_refusal(struct hm_raft *raft, struct raft_peer *peer,
     peer->match_round = raft->round;
 }
 
-/* ---- the node that forgot ---- */
+/* ---- the rolled-back node ---- */
 
-/* A lost vote could be given twice in its term. No candidate goes on with one term for so long. */
+/* A lost vote could be cast twice in one term, so wait longer than any candidate stays in a
+ * term. */
 #define VOTE_ELECTIONS  10u
 #define DEFER_ELECTIONS 3u
 
@@ -63,8 +63,7 @@ void raft_restored(struct hm_raft *raft)
 {
     raft->current = false;
     raft->wants_all_until = raft->now + DEFER_ELECTIONS * raft->config.election_ms;
-    /* Does not vote at first, as if a leader had just been heard: a live one sends a heartbeat
-     * sooner. */
+    /* Withhold votes for one election timeout, within which a live leader sends a heartbeat. */
     raft->votes_at = hm_raft_is_sole_voter(raft) ? 0 : raft->now + raft->config.election_ms;
 }
 
@@ -82,8 +81,8 @@ void hm_raft_note_current(struct hm_raft *raft)
     raft->votes_at = 0;
 }
 
-/* An entry of the leader's own term is committed, and with it all before it (paper, 5.4.2 and 8). A
- * node that has the log up to there lacks nothing that was committed before. */
+/* Committing an entry of the leader's term commits all earlier entries (paper, 5.4.2 and 8). A
+ * node whose log reaches that entry therefore has every previously committed entry. */
 void raft_note_commit(struct hm_raft *raft, uint64_t commit)
 {
     uint64_t term;

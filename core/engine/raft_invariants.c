@@ -1,11 +1,11 @@
-/* The invariants of the Raft engine, asserted after every input: a bug of the engine ends the
- * process before its consequences leave it. What a message or a committed entry could violate is
- * refused where it is read, and never asserted here: all voters would end at it together. */
+/* Invariants of the Raft engine, asserted after every input so that a bug aborts the process
+ * before it affects other nodes. Conditions that a message or a committed entry could violate
+ * are validated on input instead, because an assertion would crash all voters at once. */
 #include "core/base/assert.h"
 #include "core/engine/raft_internal.h"
 
-/* base <= applied <= commit <= last. While a snapshot of the leader is written, the log begins
- * behind it already, and nothing of it is applied. */
+/* base <= applied <= commit <= last. While the leader's snapshot is being written, the log
+ * already starts after the snapshot, which is not applied yet. */
 static void check_log(const struct hm_raft *raft)
 {
     uint64_t last = raft_log_last(&raft->log);
@@ -18,7 +18,7 @@ static void check_log(const struct hm_raft *raft)
     HM_ASSERT(raft->queued_bytes <= raft->config.queue_bytes_max);
 }
 
-/* What is durable was written, what was written is in the log. */
+/* Durable entries are a prefix of the written entries, which are a prefix of the log. */
 static void check_disk(const struct hm_raft *raft)
 {
     HM_ASSERT(raft->durable_number <= raft->number);

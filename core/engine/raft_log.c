@@ -1,4 +1,4 @@
-/* Raft's log in memory: its entries by index, behind the last snapshot. */
+/* The in-memory Raft log: the entries after the last snapshot, by index. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/engine/raft_internal.h"

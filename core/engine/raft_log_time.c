@@ -1,7 +1,8 @@
-/* The time that the leader puts into entries, from the wall clocks of the voters. */
+/* Derives the timestamps of log entries from the wall clocks of the voters. */
 #include "core/engine/raft_internal.h"
 
-/* The leader uses its own clock unless that differs more from the voters': so time runs evenly. */
+/* The leader uses its own clock while it is within this distance of the voters' clocks, so that
+ * time advances smoothly. */
 #define CLOCK_TRUST_MS 10000u
 
 void hm_raft_set_wall(struct hm_raft *raft, hm_ms now, uint64_t wall_ms)
@@ -22,9 +23,9 @@ void raft_clock_note(const struct hm_raft *raft, struct raft_clock *clock, uint6
     }
 }
 
-/* The latest time that the clocks of a majority of the voters have reached, counted as commits are;
- * their median if all are known. While a majority of the clocks is right, this time is not ahead of
- * all right clocks, because every majority has one of them. An unknown clock counts as 0. */
+/* Returns the latest time that a majority of the voters' clocks have reached, which is the
+ * median if all are known. If a majority of clocks is correct, the result never exceeds every
+ * correct clock, because any majority includes a correct clock. An unknown clock counts as 0. */
 static uint64_t reached(const struct hm_raft *raft)
 {
     uint64_t clocks[HM_RAFT_VOTERS_MAX];

@@ -1,8 +1,8 @@
-/* What a leader knows of each other node of its log, and when a quorum was heard last. */
+/* The leader's per-peer replication state, and the time of the last contact with a quorum. */
 #include "core/base/memory.h"
 #include "core/engine/raft_internal.h"
 
-/* How long a removed node is still told about its removal, in election times. */
+/* How long the leader keeps notifying a removed node, in election timeouts. */
 #define LEAVING_ELECTIONS 10u
 
 struct raft_peer *raft_peer_find(const struct hm_raft *raft, const struct hm_id *id)

@@ -1,13 +1,13 @@
-/* What Raft has written to disk before it sends or counts anything: term, vote, entries,
- * snapshots. */
+/* Persists and restores the term, vote, entries and snapshots, which must be durable before Raft
+ * acts on them. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/engine/raft_internal.h"
 
-/* The journal's list of entries is as long as a message may be. */
+/* Maximum number of entries in one log_append message. */
 #define WRITE_ENTRIES_MAX 4096u
 
-/* `message` NULL: our own snapshot, whose bytes are lent to the effect. */
+/* If `message` is NULL, persists the engine's snapshot without copying it. */
 static void persist(struct hm_raft *raft, const struct hm_message *message,
                     const struct raft_write *write)
 {
@@ -85,8 +85,9 @@ void raft_save_log(struct hm_raft *raft)
     }
 }
 
-/* Persists a snapshot of the leader that replaces our log. The entries behind it conflict with it,
- * and are cut first: a crash between the two leaves a shorter log, never a mixed one. */
+/* Persists the engine's snapshot. If the snapshot came from the leader, any later entries
+ * conflict with it and are truncated first. A crash between the two writes leaves a shorter log,
+ * never an inconsistent one. */
 void raft_save_snapshot(struct hm_raft *raft)
 {
     uint64_t covers = 0;
@@ -188,7 +189,7 @@ void hm_raft_persist_recovered(struct hm_raft *raft, hm_ms now)
     raft_restart_timer(raft);
 }
 
-/* ---- what the journal recovered ---- */
+/* ---- restore from the journal ---- */
 
 static enum hm_status restore_append(struct hm_raft *raft, const struct hm_log_append *append)
 {
@@ -262,7 +263,7 @@ enum hm_status hm_raft_restore(struct hm_raft *raft, const struct hm_message *me
     return status;
 }
 
-/* ---- what another engine goes on from ---- */
+/* ---- export to another engine ---- */
 
 static void hand_on_snapshot(const struct raft_snapshot *snapshot, hm_raft_take *take,
                              void *context)

@@ -1,5 +1,4 @@
-/* Linearizable reads: a leader confirms that it still leads before it answers (thesis, section
- * 6.4). */
+/* Linearizable reads: the leader confirms its leadership before it responds (dissertation, 6.4). */
 #include "core/base/memory.h"
 #include "core/engine/raft_internal.h"
 
@@ -12,7 +11,7 @@ static void demand_heartbeats(struct hm_raft *raft)
     }
 }
 
-/* The latest round that a majority has answered, this leader included. */
+/* Returns the latest round acknowledged by a majority, including the leader. */
 static uint64_t confirmed_round(const struct hm_raft *raft)
 {
     uint64_t rounds[HM_RAFT_VOTERS_MAX];
@@ -23,8 +22,8 @@ static uint64_t confirmed_round(const struct hm_raft *raft)
     return raft_voters_quorum(raft->voters, raft->voters_count, rounds);
 }
 
-/* Reads wait for a round of messages that is sent after them and answered by a majority
- * (dissertation, 6.4). Reads that arrive while a round is on its way share the next one. */
+/* A read waits until a majority acknowledges a round of messages sent after the read arrived
+ * (dissertation, 6.4). Reads that arrive while a round is in flight share the next round. */
 static void start_round(struct hm_raft *raft)
 {
     for (size_t i = 0; i < raft->reads_count; i++) {

@@ -1,16 +1,14 @@
-/* Sends entries and heartbeats to followers, takes them there, and counts what is committed. */
+/* Log replication: sends and receives entries and heartbeats, and advances the commit index. */
 #include "core/base/assert.h"
 #include "core/engine/raft_internal.h"
 
-#define COMMIT_REST_MS 2u /* between messages that tell a follower of a commit and nothing else */
-#define SILENT_ELECTIONS                                                     \
-    8u /* longer than a leader lasts without a quorum, with all its patience \
-        */
+#define COMMIT_REST_MS   2u /* minimum interval between commit-only messages */
+#define SILENT_ELECTIONS 8u /* longer than a leader survives without a quorum */
 
 /* ---- the leader's side ---- */
 
-/* What one call of raft_replicate has sent. All its messages are of one round, so followers at the
- * same place, as they normally are, share one encoded append. */
+/* Tracks what one call of raft_replicate has sent. All its messages belong to one round, so
+ * followers at the same index, which is the normal case, share one encoded append. */
 struct sent {
     bool has_round;
     bool has_append; /* the last thing sent was an append of `count` entries after `prev` */
@@ -52,7 +50,7 @@ static void send_append(struct hm_raft *raft, struct raft_peer *peer, uint64_t p
                    &(struct hm_message){.kind = HM_MSG_append, .append = append});
 }
 
-/* Index 0 matches everywhere: a heartbeat that says nothing about logs. */
+/* Sends a heartbeat with prev_index 0, which matches every log. */
 static void send_bare_heartbeat(struct hm_raft *raft, struct raft_peer *peer, struct sent *sent)
 {
     take_round(raft, sent);
@@ -64,8 +62,8 @@ static void send_bare_heartbeat(struct hm_raft *raft, struct raft_peer *peer, st
     hm_outbox_send(&raft->outbox, &peer->peer, &message);
 }
 
-/* A follower is told of a commit at once, but of those within COMMIT_REST_MS after it together: a
- * message and an answer for each commit would double the traffic. */
+/* The first commit is sent immediately, and further commits within COMMIT_REST_MS are coalesced.
+ * A message and a reply for every commit would double the traffic. */
 hm_ms raft_peer_commit_due(const struct hm_raft *raft, const struct raft_peer *peer)
 {
     uint64_t known = raft->commit < peer->next - 1 ? raft->commit : peer->next - 1;
@@ -86,7 +84,7 @@ static void replicate_to(struct hm_raft *raft, struct raft_peer *peer, struct se
             send_bare_heartbeat(raft, peer, sent);
         }
         if (peer->chunk_at == HM_NEVER) {
-            sent->has_append = false; /* neither a chunk nor asking for one can be shared */
+            sent->has_append = false; /* the next effect is not a shareable append */
             if (raft_peer_has_snapshot(raft, peer)) {
                 take_round(raft, sent);
                 raft_peer_send_snapshot(raft, peer);
@@ -139,8 +137,9 @@ void raft_peer_reprobe(const struct hm_raft *raft, struct raft_peer *peer, uint6
     peer->snapshot = NULL;
 }
 
-/* Only an entry of the leader's own term is committed by counting, those before it with it (paper,
- * 5.4.2 and figure 8). What counts is what is durable, the leader's own disk included. */
+/* Only entries of the leader's current term are committed by counting replicas; earlier entries
+ * are committed indirectly (paper, 5.4.2 and figure 8). Only durable entries count, also on the
+ * leader. */
 void raft_count_commit(struct hm_raft *raft)
 {
     if (raft->role != HM_RAFT_LEADER) {
@@ -178,18 +177,17 @@ static void accepted(struct hm_raft *raft, struct raft_peer *peer,
     }
 }
 
-/* A follower takes entries only behind one that it has with the same index and term (paper, 5.3).
- * Where it refuses, the leader looks for the last entry that both have, and skips whole terms: each
- * side passes over its entries of terms that the other cannot have there.
+/* Handles a failed consistency check (paper, 5.3). The leader searches for the last common
+ * entry, and each side skips the terms that the other side cannot have at that index.
  *
  *     index      1 2 3 4 5 6 7
- *     leader     1 1 1 3 3 3 3    sends what follows 7, which is of term 3
- *     follower   1 1 1 2 2        refuses: it has nothing at 7. Its last entry of a term up to 3
- *                                 is 5, of term 2: it answers match 5, hint_term 2
- *     leader           ^          its last entry up to 5 of a term up to 2 is 3: it probes there,
- *                                 and the follower drops 4 and 5 for the leader's
+ *     leader     1 1 1 3 3 3 3    sends prev_index 7, prev_term 3
+ *     follower   1 1 1 2 2        rejects; its last entry with term <= 3 is index 5,
+ *                                 so it replies with match 5, hint_term 2
+ *     leader         ^            its last entry with index <= 5 and term <= 2 is index 3;
+ *                                 it probes there, and the follower replaces 4 and 5
  *
- * So a probe costs one round for each term in which the logs differ, not one for each entry. */
+ * The search takes one round trip per divergent term instead of one per entry. */
 static void refused(struct hm_raft *raft, struct raft_peer *peer,
                     const struct hm_append_reply *reply)
 {
@@ -205,13 +203,13 @@ static void refused(struct hm_raft *raft, struct raft_peer *peer,
     }
     if (prev == raft->log.base_index &&
         (reply->match < prev || reply->hint_term < raft->log.base_term)) {
-        prev = prev ? prev - 1 : 0; /* the logs differ before the base: it needs a snapshot */
+        prev = prev ? prev - 1 : 0; /* the logs diverge before the base: send a snapshot */
     }
     raft_peer_reprobe(raft, peer, prev + 1);
 }
 
-/* Sends the committed entries after `index` to a follower whose disk has failed, if they are still
- * in memory. Nothing is noted of that follower: it counts for no quorum, no commit and no read. */
+/* Sends the committed entries after `index`, if still in memory, to a follower whose disk has
+ * failed. The follower's progress is not updated, so it counts toward no quorum, commit or read. */
 static void send_committed(struct hm_raft *raft, const struct raft_peer *peer, uint64_t index)
 {
     if (index >= raft->log.base_index && index < raft->commit) {
@@ -332,8 +330,8 @@ static bool is_sound(struct hm_raft *raft, const struct hm_append *append)
     return true;
 }
 
-/* The first index at which the append differs from what this node has committed; 0: none. Of the
- * entries in a snapshot it only knows that they have no later term than the last one. */
+/* Returns the first index at which the append conflicts with a committed entry, or 0. For
+ * compacted entries, the only possible check is that the term does not exceed the base term. */
 static uint64_t find_contradiction(const struct hm_raft *raft, const struct hm_append *append)
 {
     for (uint32_t i = 0; i <= append->entries_count && append->prev_index + i <= raft->commit;
@@ -348,10 +346,10 @@ static uint64_t find_contradiction(const struct hm_raft *raft, const struct hm_a
     return 0;
 }
 
-/* Committed entries differ after a majority of the disks were set back (raft_forgotten.c). The
- * history of the majority has to win, so a follower does not answer such a leader for a while. One
- * that needs this node for its quorum steps down meanwhile. If it still leads afterwards, and
- * contradicts again, a person has to choose. True: the append is to be dropped. */
+/* Returns true if the append must be dropped. Committed entries can conflict after a majority of
+ * disks was rolled back (see raft_forgotten.c). The majority's history must win, so the follower
+ * ignores a conflicting leader for a while. A leader that needs this node for its quorum steps
+ * down during that time. If the leader survives and conflicts again, an operator must intervene. */
 static bool is_contradicted(struct hm_raft *raft, const struct hm_append *append)
 {
     uint64_t index = find_contradiction(raft, append);
@@ -367,8 +365,8 @@ static bool is_contradicted(struct hm_raft *raft, const struct hm_append *append
     return index || raft->now < raft->silent_until;
 }
 
-/* Appends the new entries. Those that are in the log already stay, with all that follows: the
- * message may be old (paper, figure 2). */
+/* Appends the new entries. Matching entries do not truncate the log, because the message may be
+ * stale (paper, figure 2). */
 static enum hm_status take_entries(struct hm_raft *raft, const struct hm_append *append)
 {
     for (uint32_t i = 0; i < append->entries_count; i++) {
@@ -387,7 +385,7 @@ static enum hm_status take_entries(struct hm_raft *raft, const struct hm_append 
         }
         if (index != raft_log_last(&raft->log) + 1 ||
             entry->term < raft_log_term_at(&raft->log, index - 1)) {
-            return HM_BAD_BYTES; /* terms never fall along a log */
+            return HM_BAD_BYTES; /* terms never decrease along a log */
         }
         raft_log_append(&raft->log, entry);
         if (entry->kind == HM_RAFT_VOTERS) {
@@ -404,8 +402,8 @@ enum hm_status raft_on_append(struct hm_raft *raft, const struct hm_peer *from,
         return HM_BAD_BYTES;
     }
     if (append->term < raft->term) {
-        /* Tells the old leader our term. Its round is not echoed: the leader of our term could take
-         * it for a confirmation of its own reads. */
+        /* Send the current term to the stale leader. Do not echo the round, which the leader of
+         * the current term could mistake for a confirmation of its reads. */
         struct hm_append_reply no = {
             .log = raft->config.log, .generation = raft->generation, .term = raft->term};
         hm_outbox_send(&raft->outbox, from,
@@ -451,10 +449,10 @@ enum hm_status raft_on_append(struct hm_raft *raft, const struct hm_peer *from,
     return HM_OK;
 }
 
-/* A follower whose disk has failed goes on applying what is committed, from memory, so that its
- * node does not serve an old state. It promises nothing: it answers each heartbeat with round 0 and
- * its commit index, which asks for the committed entries after that. The term and the entries are
- * written when the disk works again. */
+/* A follower whose disk has failed keeps applying committed entries from memory, so that the
+ * node does not serve stale state. It acknowledges nothing: it replies to each heartbeat with
+ * round 0 and its commit index, which requests the next committed entries. The term and the
+ * entries are persisted when the disk recovers. */
 void raft_on_append_without_disk(struct hm_raft *raft, const struct hm_peer *from,
                                  const struct hm_append *append)
 {

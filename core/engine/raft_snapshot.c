@@ -1,26 +1,25 @@
-/* When Raft's log is compacted, and how a follower that is too far behind gets the snapshot. */
+/* Log compaction, and snapshot transfer to followers that are too far behind. */
 #include "core/base/assert.h"
 #include "core/base/memory.h"
 #include "core/engine/raft_internal.h"
 
 #include <string.h>
 
-/* Entries behind a snapshot that stay in memory for followers that lag a little, unless
- * trailing_entries says otherwise. */
+/* Default for trailing_entries: applied entries kept in memory for slightly lagging followers. */
 #define TRAILING_ENTRIES 2048u
 #define TRAILING_BYTES   (512u << 10)
-/* The most that stays for followers that lag, but answer. */
+/* Maximum size of the entries kept for lagging but responsive followers. */
 #define LAGGING_BYTES (16u << 20)
-/* A follower that was silent for so many election times is not waited for. */
+/* Entries are not retained for a follower that is unresponsive for this many election timeouts. */
 #define ANSWERS_ELECTIONS 3u
 
 #define CHUNK_BYTES (64u << 10) /* of a snapshot, in one message */
 
-/* Room for the fields of a log_snapshot besides the state. */
+/* Space for the metadata of a log_snapshot. */
 #define ENVELOPE_BYTES  8192u
 #define STATE_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX - ENVELOPE_BYTES)
 
-/* A snapshot is asked for when so much was applied since the last one, or the last request. */
+/* A snapshot is requested when this much was applied since the last snapshot or request. */
 #define WANTED_ENTRIES 8192u
 #define WANTED_BYTES   (4u << 20)
 
@@ -31,7 +30,7 @@ void raft_snapshot_count(struct hm_raft *raft, size_t bytes)
     if (raft->wanted_entries >= WANTED_ENTRIES || raft->wanted_bytes >= WANTED_BYTES) {
         raft->wanted_entries = raft->wanted_bytes = 0;
         if (!raft->failed) {
-            raft_save_commit(raft); /* so that a restarted node knows it without a leader */
+            raft_save_commit(raft); /* lets a restarted node apply without a leader */
         }
         hm_outbox_notify(&raft->outbox, HM_RAFT_SNAPSHOT_WANTED, NULL, raft->applied);
     }
@@ -122,9 +121,9 @@ enum hm_status hm_raft_may_snapshot(const struct hm_raft *raft, uint64_t index)
     return index < raft->log.base_index ? HM_STALE : HM_OK;
 }
 
-/* ---- what leaves the memory ---- */
+/* ---- eviction from memory ---- */
 
-/* The lowest index that a follower which answers has acknowledged. */
+/* Returns the lowest match index among the responsive followers. */
 static uint64_t least_match(const struct hm_raft *raft)
 {
     uint64_t least = raft->applied;
@@ -188,7 +187,7 @@ void hm_raft_forget(struct hm_raft *raft, uint64_t index)
     drop_up_to(raft, index);
 }
 
-/* ---- snapshots of our own ---- */
+/* ---- local snapshots ---- */
 
 static void compact_with(struct hm_raft *raft, struct raft_snapshot *snapshot)
 {
@@ -264,7 +263,7 @@ enum hm_status hm_raft_end_snapshot(const struct hm_buf *begun, struct hm_buf *s
     return HM_OK;
 }
 
-/* ---- the leader's side: one chunk on its way, heartbeats pass beside it ---- */
+/* ---- leader: one chunk in flight at a time, interleaved with heartbeats ---- */
 
 enum hm_status hm_raft_serve(struct hm_raft *raft, struct hm_buf *snapshot)
 {
@@ -373,7 +372,7 @@ static bool is_sound(const struct hm_snapshot_chunk *chunk)
 
 static enum hm_status install(struct hm_raft *raft)
 {
-    HM_LOCAL(hm_arena, arena); /* cutting the log uses the engine's */
+    HM_LOCAL(hm_arena, arena); /* raft_cut uses the engine's arena */
     struct hm_message message;
     enum hm_status status =
         hm_message_decode_only(hm_buf_view(&raft->incoming), HM_MSG_log_snapshot, &arena, &message);
@@ -438,7 +437,7 @@ enum hm_status raft_on_snapshot_chunk(struct hm_raft *raft, const struct hm_peer
         return HM_BAD_BYTES;
     }
     if (chunk->term < raft->term) {
-        return HM_OK; /* the heartbeat beside it is answered */
+        return HM_OK; /* the reply to the heartbeat carries the term */
     }
     if (chunk->term == raft->term &&
         (raft->role == HM_RAFT_LEADER ||

@@ -1,13 +1,14 @@
-/* Elections: patience with a silent leader, pre-votes, votes. Who may campaign: raft_voters.c. */
+/* Leader election: timeouts, pre-votes and votes. raft_voters.c determines which nodes may
+ * campaign. */
 #include "core/engine/raft_internal.h"
 
-#define PATIENCE_MS        10000u /* how long a late sign of life is remembered */
-#define PATIENCE_ELECTIONS 4u     /* the most that it adds, in election times */
+#define PATIENCE_MS        10000u /* duration of an election timeout extension */
+#define PATIENCE_ELECTIONS 4u     /* maximum extension, in election timeouts */
 #define DEPOSE_ELECTIONS   10u
 #define HOLD_ELECTIONS     3u
 #define RANDOM_TERMS_MAX   1000u
-#define TERMS_AHEAD_MAX    10u         /* of a right clock, by elections in quick succession */
-#define CLOCK_TERM_MAX     0xf0000000u /* a later time is a wrong clock; see TERM_STEP in raft.c */
+#define TERMS_AHEAD_MAX    10u /* lead of the term over a correct clock after rapid elections */
+#define CLOCK_TERM_MAX     0xf0000000u /* a later time means a wrong clock; see TERM_STEP */
 
 void raft_default_times(struct hm_raft_config *config)
 {
@@ -15,9 +16,9 @@ void raft_default_times(struct hm_raft_config *config)
     config->heartbeat_ms = config->heartbeat_ms ? config->heartbeat_ms : 50;
 }
 
-/* A message that is due every heartbeat came after `after` ms. If that is more than usual a machine
- * is overloaded, perhaps this one, and a new leader would not help. For PATIENCE_MS the election
- * timeout is longer by twice that delay. This only delays elections: safety does not change. */
+/* An unusually long gap between heartbeats means that some machine, possibly this one, is
+ * overloaded, and a new leader would not help. Extend the election timeout by twice the gap for
+ * PATIENCE_MS. This only delays elections and does not affect safety. */
 void raft_note_gap(struct hm_raft *raft, hm_ms after)
 {
     hm_ms most = PATIENCE_ELECTIONS * raft->config.election_ms;
@@ -95,7 +96,7 @@ void raft_step_down(struct hm_raft *raft, uint64_t term)
     if (role != HM_RAFT_FOLLOWER || raft->election_at == HM_NEVER) {
         raft_restart_timer(raft);
     }
-    if (is_deposed) { /* its next term would take the voters of a true leader away */
+    if (is_deposed) { /* avoid disrupting the real leader with a higher term */
         hm_raft_defer_sole_voter(raft, raft->now);
     }
     if (!told) {
@@ -117,8 +118,8 @@ void raft_follow(struct hm_raft *raft, uint64_t term, const struct hm_peer *lead
     raft_restart_timer(raft);
 }
 
-/* A node that hears a leader votes for nobody else. So a node that was removed, or cut off for a
- * while, cannot depose it (dissertation, 4.2.3 and 6.4.1). */
+/* A node that is in contact with a leader ignores vote requests, so that a removed or
+ * partitioned node cannot depose the leader (dissertation, 4.2.3). */
 bool raft_lease_holds(const struct hm_raft *raft)
 {
     if (raft->role == HM_RAFT_LEADER) {
@@ -127,7 +128,7 @@ bool raft_lease_holds(const struct hm_raft *raft)
     return raft->hears_leader && raft->now < raft->leader_heard + raft->config.election_ms;
 }
 
-/* ---- asking ---- */
+/* ---- candidate ---- */
 
 static void ask_for_votes(struct hm_raft *raft, bool prevote)
 {
@@ -148,7 +149,7 @@ static void ask_for_votes(struct hm_raft *raft, bool prevote)
     }
 }
 
-/* The votes carry the wall clocks of a majority: the new leader knows the time at once. */
+/* Votes carry the voters' wall clocks, so the new leader can timestamp entries immediately. */
 static void take_clocks(const struct hm_raft *raft)
 {
     for (uint32_t i = 0; i < raft->voters_count; i++) {
@@ -168,15 +169,15 @@ static void lead(struct hm_raft *raft)
     raft->queued_bytes = 0;
     raft_peers_sync(raft);
     raft->quorum_heard = raft->now;
-    /* The first answers take as long as the votes did, which is long where voters are far away. */
+    /* The first replies take as long as the votes did, which matters on high-latency links. */
     raft_note_gap(raft, raft->now - raft->campaigned_at);
     take_clocks(raft);
     raft->first_of_term = raft_append(raft, HM_RAFT_NOOP, (struct hm_bytes){0});
     tell_role(raft);
 }
 
-/* Just after a restart a candidate wants the pre-votes of all voters. So the longest log wins among
- * nodes that start together, even if most of their disks were set back. */
+/* Shortly after a restart, a candidate waits for pre-votes from all voters. The most up-to-date
+ * log then wins among nodes that start together, even if most of their disks were rolled back. */
 static bool awaits_prevotes(const struct hm_raft *raft)
 {
     return raft->config.doubts_disks && !raft->current && raft->now < raft->wants_all_until &&
@@ -184,11 +185,11 @@ static bool awaits_prevotes(const struct hm_raft *raft)
                    voter->voting && !(raft->granted[1] >> (voter - raft->voters) & 1));
 }
 
-/* Voters that were set back have forgotten terms, and would give other entries the same index and
- * term, which no follower could tell apart. So a campaign after a restart takes the Unix time in
- * seconds as its term, and the history that began later wins all elections. The only voter does
- * not: its disk may be an image from before others voted, whom it would depose. Where a clock is or
- * was wrong, a random step makes the terms differ. */
+/* Rolled-back voters have forgotten terms and could reuse an index and term for a different
+ * entry, which followers cannot detect. A campaign after a restart therefore uses the Unix time
+ * in seconds as its term, so the more recent history wins every election. A sole voter is
+ * exempt: its disk may predate the addition of other voters, whose leader it would depose. If a
+ * clock is or was wrong, a random increment makes the terms differ. */
 static uint64_t next_term(struct hm_raft *raft)
 {
     uint64_t seconds = raft_clock_read(raft, &raft->clock) / 1000;
@@ -246,8 +247,8 @@ void raft_campaign(struct hm_raft *raft, bool prevote)
     raft_campaign_durable(raft);
 }
 
-/* Asks for votes once the candidate's vote for itself is on disk. Else it could campaign twice in
- * one term if it crashed between. */
+/* Requests votes once the candidate's own vote is durable. Otherwise a crash could make it
+ * campaign twice in one term. */
 void raft_campaign_durable(struct hm_raft *raft)
 {
     if (raft->role == HM_RAFT_CANDIDATE && !raft->asked && (raft_hard_is_durable(raft))) {
@@ -258,10 +259,10 @@ void raft_campaign_durable(struct hm_raft *raft)
     }
 }
 
-/* The election timer has run off. No election begins while the disk writes this node's term or
- * vote: with a disk that is slower than the timer, none would ever end. A candidate meanwhile
- * repeats its pre-vote, which restarts the timers of the other voters. It does so for
- * HOLD_ELECTIONS at most, as its disk may hang. */
+/* Handles an election timeout. No election starts while the term or vote is being written,
+ * because with a disk slower than the timeout no election would ever finish. Meanwhile a
+ * candidate repeats its pre-vote to reset the other voters' timers, for at most HOLD_ELECTIONS
+ * in case its disk hangs. */
 void raft_election_due(struct hm_raft *raft)
 {
     if (raft_hard_is_durable(raft) || may_lead_at_once(raft)) {
@@ -297,7 +298,7 @@ enum hm_status raft_on_vote_reply(struct hm_raft *raft, const struct hm_peer *fr
     return HM_OK;
 }
 
-/* ---- answering ---- */
+/* ---- voter ---- */
 
 static void answer_candidate(struct hm_raft *raft, const struct hm_peer *to, uint64_t term,
                              bool prevote, bool granted)
@@ -345,8 +346,9 @@ static void vote(struct hm_raft *raft, const struct hm_peer *from,
     raft_vote_durable(raft);
 }
 
-/* A learner votes, too. A candidate asks it only if it was promoted by an entry that has not
- * reached it yet; without its vote that configuration might never elect a leader. */
+/* Learners also grant votes. A candidate asks a learner only if the learner was promoted by an
+ * entry that it has not received yet. Without its vote, that configuration might never elect a
+ * leader. */
 enum hm_status raft_on_vote_request(struct hm_raft *raft, const struct hm_peer *from,
                                     const struct hm_vote_request *request)
 {
@@ -379,7 +381,7 @@ enum hm_status raft_on_vote_request(struct hm_raft *raft, const struct hm_peer *
     return HM_OK;
 }
 
-/* ---- handing over ---- */
+/* ---- leadership transfer ---- */
 
 const struct raft_peer *raft_peer_best(const struct hm_raft *raft)
 {
@@ -414,10 +416,10 @@ enum hm_status raft_on_timeout_now(struct hm_raft *raft, const struct hm_peer *f
     return HM_OK;
 }
 
-/* The leader contradicts a committed entry, so it was elected by a false vote: from a disk that was
- * set back, or with a forged sender. This node campaigns, which makes the leader step down. It does
- * so seldom: if a majority accepts the leader's entry all the same, that entry is committed, and
- * this node is left behind. */
+/* A leader that conflicts with a committed entry was elected with an invalid vote, from a
+ * rolled-back disk or a forged sender. Campaigning forces the leader to step down. This is
+ * rate-limited: if a majority accepts the leader's entry anyway, that entry is committed and
+ * this node has diverged. */
 void raft_depose(struct hm_raft *raft)
 {
     if (raft->now >= raft->depose_at) {

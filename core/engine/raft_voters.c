@@ -1,4 +1,4 @@
-/* Who votes, who may campaign for leadership, and how the set of voters changes, one at a time. */
+/* Cluster configuration: voters, eligibility to campaign, and single-server membership changes. */
 #include "core/engine/raft_internal.h"
 
 #include <string.h>
@@ -29,7 +29,7 @@ uint32_t raft_voters_find(const struct hm_voter *voters, uint32_t count, const s
 
 uint64_t raft_voters_quorum(const struct hm_voter *voters, uint32_t count, const uint64_t *values)
 {
-    uint64_t sorted[HM_RAFT_VOTERS_MAX]; /* of those that vote, highest first */
+    uint64_t sorted[HM_RAFT_VOTERS_MAX]; /* the voters' values, descending */
     uint32_t voting = 0;
     for (uint32_t i = 0; i < count; i++) {
         if (!voters[i].voting) {
@@ -151,9 +151,9 @@ void raft_voters_at(struct hm_raft *raft, uint64_t index, struct hm_voter *out, 
     memcpy(out, raft->base_voters, *count * sizeof *out);
 }
 
-/* A node that is being removed still campaigns, without a vote of its own, until the entry that
- * removes it is committed: it may be the only one whose log is complete enough to lead
- * (dissertation, 4.2.2). */
+/* A node that is being removed still campaigns, without counting its own vote, until the removal
+ * is committed. It may be the only node whose log is up to date enough to win (dissertation,
+ * 4.2.2). */
 static bool may_campaign(struct hm_raft *raft)
 {
     if (raft_is_voter(raft) || raft->voters_index <= raft->commit) {
@@ -189,8 +189,8 @@ static enum hm_status may_change(const struct hm_raft *raft)
     if (raft->role != HM_RAFT_LEADER) {
         return HM_NOT_LEADER;
     }
-    /* A leader has to commit an entry of its own term first. Else two leaders could each change the
-     * configuration, with different majorities (dissertation, 4.1, the bug found in 2015). */
+    /* The leader must first commit an entry of its own term. Otherwise two leaders could commit
+     * different configurations with disjoint majorities (the 2015 erratum to dissertation, 4.1). */
     if (raft->commit < raft->first_of_term) {
         return HM_NOT_READY;
     }

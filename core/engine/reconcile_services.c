@@ -9,12 +9,12 @@
 #include <string.h>
 
 #define ROUND_MS         1000u      /* between two summaries */
-#define HOLD_MS          10000u     /* a config waits so long for its host to be a member */
-#define HELD_MAX         1000u      /* configs that wait for it */
-#define HELD_BYTES_MAX   (4u << 20) /* their size */
+#define HOLD_MS          10000u     /* how long a config is buffered for an unknown host */
+#define HELD_MAX         1000u      /* buffered configs */
+#define HELD_BYTES_MAX   (4u << 20) /* total size of the buffered configs */
 #define CONFIG_BYTES_MAX (1u << 20)
 #define DELTAS_BYTES_MAX (256u << 10) /* of a message, unless one config is larger */
-#define SOON_MS          20u          /* after a change a summary waits so long for others */
+#define SOON_MS          20u          /* delay that coalesces changes into one summary */
 #define VERSIONS_MAX     65536u
 #define DELTAS_MAX       1024u
 
@@ -70,7 +70,7 @@ static enum hm_status take_config(struct hm_reconcile *reconcile, hm_ms now,
     return status;
 }
 
-/* ---- configs whose hosts are no members yet ---- */
+/* ---- buffered configs of hosts that are not members yet ---- */
 
 static struct hm_reconcile_held *find_held(const struct hm_reconcile *reconcile,
                                            const struct hm_id *id)
@@ -170,8 +170,8 @@ static void send_summary(struct hm_reconcile *reconcile, const struct hm_peer *t
     hm_outbox_send(&reconcile->outbox, to, &message);
 }
 
-/* Chooses those of `parts` (bits) that fit one message together. It begins at a random one, so that
- * each has its turn. */
+/* Chooses the buckets in the mask `parts` that fit in one message. Starts at a random bucket for
+ * fairness. */
 static unsigned choose_parts(struct hm_reconcile *reconcile, unsigned parts, uint32_t *count)
 {
     unsigned start = (unsigned)hm_random_below(&reconcile->random, HM_RECONCILE_PARTS);
@@ -208,7 +208,7 @@ static void send_versions(struct hm_reconcile *reconcile, const struct hm_peer *
     hm_free(out->versions);
 }
 
-/* Does the peer have a newer config than this node, or one that this node does not share? */
+/* Returns true if the peer has a newer config, or a config that this node does not share. */
 static bool lacks_any(const struct hm_reconcile *reconcile,
                       const struct hm_reconcile_versions *versions)
 {
@@ -228,7 +228,7 @@ static int compare_hosts(const void *a, const void *b)
                          &((const struct hm_host_state *)b)->host);
 }
 
-/* `theirs`: the versions that the peer told, by rising id. */
+/* `theirs` holds the peer's versions, sorted by id. */
 static bool peer_lacks(const struct hm_host_state *theirs, size_t count,
                        const struct hm_reconcile_host *host)
 {
@@ -238,8 +238,8 @@ static bool peer_lacks(const struct hm_host_state *theirs, size_t count,
     return !found || hm_version_is_newer(&host->version, &found->version);
 }
 
-/* Sends the configs of these parts that the peer lacks, as many as one message may carry. A peer
- * that took some of them compares again. */
+/* Sends the configs in these buckets that the peer lacks, up to the message size limit. A peer
+ * that accepts any of them starts another comparison. */
 static void send_deltas(struct hm_reconcile *reconcile, const struct hm_peer *to,
                         const struct hm_reconcile_versions *versions)
 {
@@ -250,7 +250,7 @@ static void send_deltas(struct hm_reconcile *reconcile, const struct hm_peer *to
         HM_SORT(theirs, told, compare_hosts);
     }
     struct hm_host_state *deltas = hm_alloc(DELTAS_MAX, sizeof *deltas);
-    HM_LOCAL(hm_buf, configs); /* one behind the other */
+    HM_LOCAL(hm_buf, configs); /* concatenated */
     struct hm_reconcile_host host;
     uint32_t count = 0;
     for (size_t cursor = 0; count < DELTAS_MAX && next_host(reconcile, &cursor, &host);) {
@@ -285,7 +285,7 @@ static enum hm_status take_push(struct hm_reconcile *reconcile, hm_ms now,
 {
     enum hm_status status = hm_reconcile_offer(reconcile, now, state);
     if (status != HM_OK && status != HM_STALE) {
-        return status; /* a held config is acknowledged later: its host pushes it again */
+        return status; /* a buffered config is acknowledged when its host retries */
     }
     struct hm_reconcile_host host;
     if (reconcile->hosts.find(reconcile->hosts.context, &state->host, &host)) {
@@ -331,7 +331,8 @@ static enum hm_status take_deltas(struct hm_reconcile *reconcile, hm_ms now,
 {
     bool progress = false;
     enum hm_status status = HM_OK;
-    /* No true peer has a bad one, and it may have cost the check of a signature. */
+    /* Stop at the first invalid config. Honest peers send none, and each may cost a signature
+     * check. */
     for (uint32_t i = 0; i < deltas->deltas_count && status != HM_BAD_BYTES; i++) {
         status = hm_reconcile_offer(reconcile, now, &deltas->deltas[i]);
         progress |= status == HM_OK;

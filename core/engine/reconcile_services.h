@@ -1,41 +1,41 @@
-/* Anti-entropy among the consumers of host configs: peers compare the versions that they have, and
- * exchange what differs, until all have the newest config of each host (van Renesse et al.,
- * Scuttlebutt, LADIS 2008).
+/* Anti-entropy for host configs. Consumers compare versions and exchange the differences until
+ * all have the newest config of each host (van Renesse et al., Scuttlebutt, LADIS 2008).
  *
- * The hosts, their versions and configs are in a table of the caller (struct hm_reconcile_hosts).
- * This engine keeps only configs that come before their host is a member: they are held for a
- * while, until hm_reconcile_admit. */
+ * The caller stores the hosts, versions and configs (struct hm_reconcile_hosts). This engine
+ * only buffers configs that arrive before their host is a member, until hm_reconcile_admit or a
+ * timeout. */
 #pragma once
 
 #include "core/engine/effect.h"
 
-#define HM_RECONCILE_PARTS 16u /* of a summary; as in the message table */
+#define HM_RECONCILE_PARTS 16u /* buckets per summary; must match the message table */
 
 /* A host that is a member. */
 struct hm_reconcile_host {
     struct hm_id id;
     struct hm_version version; /* of its newest config; zero: there is none */
-    bool shared;               /* it was pushed: peers are told of it */
+    bool shared;               /* the config was pushed, so it is replicated to peers */
 };
 
-/* The table of hosts. */
+/* Callbacks into the caller's host table. */
 struct hm_reconcile_hosts {
     void *context;
-    /* A pushed config, to be copied. HM_OK: it is newer, or peers are told of the host from now on;
-     * HM_STALE: it changes nothing; HM_NOT_FOUND: the host is no member; HM_DENIED: its host has
-     * not signed it; HM_BAD_BYTES. */
+    /* Stores a copy of a pushed config. Returns HM_OK if the config is newer or the host becomes
+     * shared, HM_STALE if nothing changes, HM_NOT_FOUND if the host is not a member, HM_DENIED
+     * if the host did not sign the config, or HM_BAD_BYTES. */
     enum hm_status (*take)(void *context, const struct hm_host_state *state);
-    /* Finds a host; false: it is no member. */
+    /* Looks up a host. Returns false if it is not a member. */
     bool (*find)(void *context, const struct hm_id *id, struct hm_reconcile_host *out);
-    /* Walks those that are shared: start with 0; false at the end. */
+    /* Iterates over the shared hosts. Start with a cursor of 0. Returns false at the end. */
     bool (*next)(void *context, size_t *cursor, struct hm_reconcile_host *out);
-    /* Appends the config of a shared host, as it came. */
+    /* Appends the config of a shared host, exactly as received. */
     void (*config)(void *context, const struct hm_id *id, struct hm_buf *out);
-    /* HM_RECONCILE_PARTS sums over those that are shared, kept with hm_reconcile_count. */
+    /* Returns HM_RECONCILE_PARTS checksums of the shared hosts, maintained with
+     * hm_reconcile_count. */
     const struct hm_reconcile_part *(*parts)(void *context);
 };
 
-/* A config whose host is no member yet. */
+/* A buffered config whose host is not a member yet. */
 struct hm_reconcile_held {
     struct hm_host_state state; /* its config is owned */
     hm_ms until;
@@ -52,7 +52,7 @@ struct hm_reconcile {
     size_t peer_count;
     size_t turn;    /* next in `peers` */
     hm_ms round_at; /* next summary */
-    hm_ms soon_at;  /* the same after a change; HM_NEVER: none */
+    hm_ms soon_at;  /* extra summary after a change, or HM_NEVER */
 };
 
 /* `hosts` is copied. */
@@ -60,21 +60,21 @@ void hm_reconcile_init(struct hm_reconcile *reconcile, const struct hm_reconcile
                        uint64_t seed);
 void hm_reconcile_fini(struct hm_reconcile *reconcile);
 
-/* Adds a shared host to the sums, or removes it: called before and after each change of its
- * version. */
+/* Adds a shared host to the checksums, or removes it. Call before and after each version change. */
 void hm_reconcile_count(struct hm_reconcile_part parts[HM_RECONCILE_PARTS],
                         const struct hm_id *host, const struct hm_version *version, bool in);
 
-/* A config, pushed or from a peer. As `take` of the table; HM_NOT_READY: held until its host is a
- * member; HM_FULL: too much is held; HM_TOO_LARGE; HM_BAD_ARGUMENT: without config or version. */
+/* Offers a config from a push or a peer. Returns the status of the `take` callback, HM_NOT_READY
+ * (buffered until the host is a member), HM_FULL (buffer full), HM_TOO_LARGE, or HM_BAD_ARGUMENT
+ * (no config or no version). */
 enum hm_status hm_reconcile_offer(struct hm_reconcile *reconcile, hm_ms now,
                                   const struct hm_host_state *state);
 
-/* Tells that the table has this host now; NULL: it may have any host whose config is held. The held
- * configs of such hosts are taken at once. */
+/* Applies the buffered config of a host that was just added to the table. If `id` is NULL,
+ * retries all buffered configs. */
 void hm_reconcile_admit(struct hm_reconcile *reconcile, hm_ms now, const struct hm_id *id);
-/* Drops what is held of this host from other starts. The versions of a lite host may begin anew
- * with a lease, and a higher one of the last lease would hide them. */
+/* Drops this host's buffered configs from other boots. A lite client's versions may restart with
+ * a new lease, and a higher version from the previous lease would shadow them. */
 void hm_reconcile_drop_other_boots(struct hm_reconcile *reconcile,
                                    const struct hm_host_state *state);
 
@@ -82,8 +82,8 @@ void hm_reconcile_drop_other_boots(struct hm_reconcile *reconcile,
 void hm_reconcile_set_peers(struct hm_reconcile *reconcile, const struct hm_peer *peers,
                             size_t count);
 
-/* push, reconcile_summary, reconcile_versions, reconcile_deltas. As hm_reconcile_offer, or
- * HM_BAD_ARGUMENT for another message. Callers may ignore the status. */
+/* Handles a push, reconcile_summary, reconcile_versions or reconcile_deltas. Returns as
+ * hm_reconcile_offer does, or HM_BAD_ARGUMENT for other messages. Callers may ignore the status. */
 enum hm_status hm_reconcile_input(struct hm_reconcile *reconcile, hm_ms now,
                                   const struct hm_peer *from, const struct hm_message *message);
 

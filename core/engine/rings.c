@@ -9,13 +9,13 @@
 
 #define BLOCK_MAX 256u /* members of a block */
 
-/* The place of a member in the blocks of a ring, or the place where it is to be inserted. */
+/* The position of a member in the blocks of a ring, or its insertion point. */
 struct spot {
     size_t block;
     size_t at;
 };
 
-/* An id and its place on a ring. */
+/* An id and its position on a ring. */
 struct key {
     const struct hm_id *id;
     uint64_t place;
@@ -66,7 +66,7 @@ static bool is_before(const struct hm_rings *rings, uint32_t ring, uint32_t memb
                                      : hm_id_compare(other.id, key->id) < 0;
 }
 
-/* The first member that is not before the key; behind the last block when there is none. */
+/* Finds the first member that is not before the key, or the end of the ring. */
 static struct spot find_spot(const struct hm_rings *rings, uint32_t number, const struct key *key)
 {
     const struct hm_rings_ring *ring = &rings->rings[number];
@@ -175,9 +175,9 @@ void hm_rings_remove(struct hm_rings *rings, uint32_t member)
     rings->count -= rings->config.rings > 0;
 }
 
-/* ---- walking round ---- */
+/* ---- traversal ---- */
 
-/* The next member; `spot` may stand behind the last one. */
+/* Returns the member at `spot` and advances, wrapping around at the end. */
 static uint32_t step_on(const struct hm_rings_ring *ring, struct spot *spot)
 {
     if (spot->block >= ring->count) {

@@ -1,25 +1,27 @@
-/* The rings: K pseudo-random orders of all members, by a hash of ring and node id (Malkhi et al.,
- * Rapid, ATC'18, section 4.1). Control nodes keep them whole; other nodes know only their
- * neighbours (see member_slice.h). A member is a small number, whose id the caller knows. */
+/* The rings are K pseudo-random orderings of all members, by a hash of the ring number and node
+ * id (Rapid, ATC'18, section 4.1). Control nodes store the complete rings; other nodes store
+ * only their neighbours (see member_slice.h). Members are small integers that the caller maps to
+ * ids. */
 #pragma once
 
 #include "core/base/ids.h"
 
 #define HM_RINGS_MAX     32u
 #define HM_RINGS_DEFAULT 8u
-/* Members known in each direction: the nearest is observer or subject, the second replaces it. */
+/* Members tracked per direction. The nearest is the observer or subject; the second is its
+ * backup. */
 #define HM_RINGS_DEPTH     2u
 #define HM_RINGS_SLICE_MAX (2u * HM_RINGS_DEPTH * HM_RINGS_MAX)
 
-/* The place of a node on a ring is a hash, which all nodes of a cluster compute alike: first the
- * hash of its id, which hm_ring_place takes. */
+/* Returns the hash of an id for hm_ring_place. All nodes compute the same value. */
 uint64_t hm_ring_hash(const struct hm_id *id);
-/* The place on ring number `ring`, from 0. A ring is sorted by place, then by id. */
+/* Returns a node's position on ring `ring`, counted from 0. Rings are sorted by position, then
+ * id. */
 uint64_t hm_ring_place(uint32_t ring, uint64_t hash);
 
 struct hm_rings_config {
     uint32_t rings; /* 1..HM_RINGS_MAX; 0: HM_RINGS_DEFAULT */
-    /* The id of a member; it does not change while the member is on the rings. */
+    /* Returns the id of a member, which must not change while the member is on the rings. */
     const struct hm_id *(*id_of)(const void *context, uint32_t member);
     const void *context;
 };
@@ -36,7 +38,7 @@ struct hm_rings_ring {
     size_t count;
 };
 
-/* All zero is a valid value without rings: adding to it does nothing. */
+/* A zeroed struct is valid and has no rings; adding a member to it has no effect. */
 struct hm_rings {
     struct hm_rings_config config;
     struct hm_rings_ring rings[HM_RINGS_MAX];
@@ -46,21 +48,19 @@ struct hm_rings {
 void hm_rings_init(struct hm_rings *rings, const struct hm_rings_config *config);
 void hm_rings_fini(struct hm_rings *rings);
 
-/* Adds a member that is not on the rings; removes one that is. Both take O(log members) comparisons
- * a ring. */
+/* Add a new member or remove an existing member, in O(log members) comparisons per ring. */
 void hm_rings_add(struct hm_rings *rings, uint32_t member);
 void hm_rings_remove(struct hm_rings *rings, uint32_t member);
 
-/* Writes up to `most` members next to `id` on a ring, nearest first: those that follow it, or, if
- * `forward` is false, precede it. Each once, and never `id` itself, which need not be on the rings.
- * Returns how many. */
+/* Writes up to `most` distinct successors of `id` on a ring, or predecessors if `forward` is
+ * false, nearest first. Excludes `id`, which need not be on the rings. Returns the count. */
 size_t hm_rings_beside(const struct hm_rings *rings, uint32_t ring, const struct hm_id *id,
                        bool forward, uint32_t *out, size_t most);
-/* Writes up to `most` observers of `id`, each once: on each ring the nearest predecessor for which
- * `is_live` is true (NULL: all are). `id` need not be on the rings. Returns how many. */
+/* Writes up to `most` distinct observers of `id`: on each ring, the nearest predecessor for
+ * which `is_live` is true (NULL accepts all). `id` need not be on the rings. Returns the count. */
 size_t hm_rings_observers(const struct hm_rings *rings, const struct hm_id *id,
                           bool (*is_live)(void *context, const struct hm_id *id), void *context,
                           uint32_t *out, size_t most);
-/* Writes the members in the slice of `id`, each once; `out` has room for HM_RINGS_SLICE_MAX.
- * Returns how many. */
+/* Writes the distinct members in the slice of `id` and returns the count. `out` must hold
+ * HM_RINGS_SLICE_MAX entries. */
 size_t hm_rings_slice(const struct hm_rings *rings, const struct hm_id *id, uint32_t *out);

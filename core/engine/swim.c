@@ -4,28 +4,28 @@
 #include "core/base/memory.h"
 #include "core/engine/swim_internal.h"
 
-#define INDIRECT_EACH     4u /* probes for one asker at a time */
-#define TIMEOUT_MS        150u /* for a direct answer, on top of line_ms(); as long again for helpers */
+#define INDIRECT_EACH     4u   /* concurrent indirect probes per requester */
+#define TIMEOUT_MS        150u /* per probe phase, in addition to line_ms() */
 #define LINE_MOST_MS      1000u
 #define NONCE_TIME        0xfffull
 #define HELPERS           3u   /* asked when a direct probe fails */
-#define REFUSAL_WINDOW_MS 300u /* HM_SWIM_REFUSALS within it are a crash */
-#define TRIES             5u /* pings of one direct probe, so that a few lost datagrams fail none */
-#define REFUSED_TRY_MS    30u /* between pings once one was refused */
+#define REFUSAL_WINDOW_MS 300u /* HM_SWIM_REFUSALS within this time mean a crash */
+#define TRIES             5u   /* pings per direct probe, to tolerate packet loss */
+#define REFUSED_TRY_MS    30u  /* between pings once one was refused */
 #define STOPPING_PROBE_MS 500u
 #define GRACE_MOST_S      3600u
-#define STOP_MOST_MS      10000u /* who answers later than that did not stop, whoever said so */
-#define STALLED_MS        100u   /* a tick that is later: this process was stalled */
-#define COPIES            3u /* pings of one probe within TOGETHER_MS: they waited in our queue */
+#define STOP_MOST_MS      10000u /* a stopping member that acks after this is alive */
+#define STALLED_MS        100u   /* a tick delayed by more indicates a local stall */
+#define COPIES            3u     /* pings of one probe within TOGETHER_MS mean a stall */
 #define TOGETHER_MS       10u
-#define STALL_TOLD_MS     10000u /* for so long after a stall acks tell of it */
-#define SLOWED_MOST       10u    /* intervals between probes of a slow node */
-#define TURN_MOST         32u    /* intervals; an ack that asks for a later probe is not followed */
+#define STALL_TOLD_MS     10000u /* how long acks report a stall */
+#define SLOWED_MOST       10u    /* maximum probe delay in poor health, in intervals */
+#define TURN_MOST         32u    /* maximum probe delay an ack may request, in intervals */
 #define NEWCOMERS_FEW     2u
-#define NEWCOMER_PATIENCE 4u    /* the first answer of a new member may take so many times longer */
+#define NEWCOMER_PATIENCE 4u    /* timeout multiplier for a new member's first ack */
 #define ROUND             8u    /* intervals in which each observer of a subject probes it once */
-#define REFUTED_AHEAD     1024u /* the most by which a refutation raises the incarnation */
-#define ANSWERS           4u    /* usual answer times that refusals have to last */
+#define REFUTED_AHEAD     1024u /* maximum incarnation increase per refutation */
+#define ANSWERS           4u    /* round-trip times that refusals must span */
 
 /* ---- setting up ---- */
 
@@ -51,10 +51,10 @@ void hm_swim_set_places(struct hm_swim *swim, struct hm_place members, struct hm
     swim->state_place = state;
 }
 
-/* ---- how far away a member is ---- */
+/* ---- round-trip times ---- */
 
-/* How long a member usually needs for an answer, which is long where it is far away; for one that
- * this node has not measured, as long as for the slowest that it has. `member` may be NULL. */
+/* Returns the member's smoothed round-trip time. If `member` is NULL or not yet measured,
+ * returns the highest round-trip time of any member. */
 static hm_ms answer_time(const struct hm_swim *swim, const struct hm_swim_member *member)
 {
     hm_ms slowest = 0;
@@ -67,7 +67,7 @@ static hm_ms answer_time(const struct hm_swim *swim, const struct hm_swim_member
     return slowest;
 }
 
-/* Its low bits tell when it was made, so that an answer shows how long it took, however late. */
+/* The low bits of a nonce hold the send time, so that even a late ack gives a round-trip time. */
 static uint32_t new_nonce(struct hm_swim *swim, hm_ms now)
 {
     return (uint32_t)((hm_random_u64(&swim->random) & ~NONCE_TIME) | (now & NONCE_TIME));
@@ -79,8 +79,7 @@ static void note_answer_time(struct hm_swim_member *member, hm_ms took)
     member->answer_ms = (uint16_t)hm_min(usual, LINE_MOST_MS);
 }
 
-/* How much longer than for a member nearby a probe waits: long enough for a second ping, in case
- * the first one is lost. */
+/* Returns the extra probe timeout for a distant member: enough time to retry one lost ping. */
 static uint32_t line_ms(const struct hm_swim *swim, const struct hm_swim_member *member)
 {
     hm_ms twice = 2 * answer_time(swim, member);
@@ -112,33 +111,32 @@ static void report_gone(struct hm_swim *swim, struct hm_swim_member *member)
     }
 }
 
-/* After a failed probe the next one comes within an interval. */
+/* Schedules the next probe within one interval after a failed probe. */
 static void probe_sooner(hm_ms now, struct hm_swim_member *member)
 {
     hm_ms soon = now + HM_SWIM_INTERVAL_MS;
-    bool later = member->regular_at > soon && !member->temporary; /* temporary members have none */
+    bool later = member->regular_at > soon && !member->temporary; /* not for temporary members */
     member->regular_at = later ? soon : member->regular_at;
 }
 
 static void suspect(struct hm_swim *swim, hm_ms now, struct hm_swim_member *member)
 {
     member->state = HM_SWIM_STATE_SUSPECT;
-    member->since = now + line_ms(swim, member); /* by then it may have refuted that */
+    member->since = now + line_ms(swim, member); /* allow time for a refutation */
     member->urgent_at = now + TIMEOUT_MS;
     probe_sooner(now, member);
-    hm_swim_send_suspect(swim, &member->peer, member); /* it alone can refute */
+    hm_swim_send_suspect(swim, &member->peer, member); /* only the member can refute */
     hm_swim_notify(swim, HM_SWIM_SUSPECT, member);
 }
 
-/* The number of the start of a process, which is in the upper half of its incarnations. */
+/* Returns the boot counter, which is the upper half of an incarnation. */
 static uint64_t boot_of(uint64_t incarnation)
 {
     return incarnation >> 32;
 }
 
-/* A member's incarnation, as told by itself or on its behalf. A higher one refutes all that was
- * found of a lower one, but for a stop that the member has announced: only its next start ends
- * that. */
+/* Records an incarnation reported by or for a member. A higher incarnation refutes all findings
+ * about a lower one, except an announced stop, which only a restart ends. */
 static void note_incarnation(struct hm_swim *swim, struct hm_swim_member *member,
                              uint64_t incarnation)
 {
@@ -162,7 +160,7 @@ static void note_incarnation(struct hm_swim *swim, struct hm_swim_member *member
         member->failures = 0;
         member->lossy = false;
     }
-    if (member->lossy) { /* not refuted by an answer: reported again for the new incarnation */
+    if (member->lossy) { /* an ack does not refute one-way loss: report it again */
         hm_swim_notify(swim, HM_SWIM_GONE, member);
     } else if (was_gone || was_lossy) {
         hm_swim_notify(swim, HM_SWIM_BACK, member);
@@ -172,7 +170,8 @@ static void note_incarnation(struct hm_swim *swim, struct hm_swim_member *member
     hm_swim_plan(swim);
 }
 
-/* Reports one-way loss, or its end, as the outcomes of regular direct probes say. */
+/* Reports the start or end of one-way packet loss, based on the history of regular direct
+ * probes. */
 static void review_loss(struct hm_swim *swim, struct hm_swim_member *member)
 {
     uint32_t count = (uint32_t)__builtin_popcount(member->failures);
@@ -195,7 +194,7 @@ static void note_regular_probe(struct hm_swim *swim, hm_ms now, struct hm_swim_m
     review_loss(swim, member);
 }
 
-/* The member says that it was stalled lately: probes that failed then are no sign of loss. */
+/* If the member reports a recent stall, its failed probes do not indicate packet loss. */
 static void forget_failures_of_stall(struct hm_swim *swim, struct hm_swim_member *member,
                                      bool stalled)
 {
@@ -205,8 +204,7 @@ static void forget_failures_of_stall(struct hm_swim *swim, struct hm_swim_member
     }
 }
 
-/* The answer to the last probe that failed has come after all: the line is slow, as while something
- * large fills it, and loses nothing. */
+/* Handles a late ack for the last failed probe: the link is slow or congested, but not lossy. */
 static void forget_late_failure(struct hm_swim *swim, struct hm_swim_member *member)
 {
     member->failed_nonce = 0;
@@ -230,9 +228,9 @@ static void send_probe_ping(struct hm_swim *swim, hm_ms now, struct hm_swim_memb
         probe->try_at = HM_NEVER; /* one ping is enough to notice that the member is back */
     }
     member->refusable = true;
-    /* After a failure this node probes once an interval, and leaves the turns to other observers:
-     * theirs would come later and later. A brief frame is for a member that answered the last ping.
-     * Else it may have restarted, and could not open one. */
+    /* After a failure, probe once per interval without requesting a turn, which would keep
+     * delaying the other observers. Use a brief frame only if the member acked the last ping;
+     * otherwise it may have restarted and be unable to decrypt the frame. */
     unsigned wants = (probe->regular && !member->failures ? HM_SWIM_WANTS_TURN : 0u) |
                      (member->knows ? 0u : HM_SWIM_WANTS_FULL);
     member->knows = false;
@@ -242,9 +240,9 @@ static void send_probe_ping(struct hm_swim *swim, hm_ms now, struct hm_swim_memb
     hm_swim_send_ping(swim, &member->peer, probe->nonce, wants);
 }
 
-/* How long a direct probe waits for its answer. No longer than usual when the control plane asked:
- * then others do not hear the member either. Longer for a new member, which answers nobody until it
- * has heard itself that it was admitted. */
+/* Returns the timeout of a direct probe. Local health does not extend it if the control plane
+ * asked, because other observers cannot reach the member either. A new member gets longer,
+ * because it does not respond until it learns of its admission. */
 static uint32_t patience_ms(const struct hm_swim *swim, const struct hm_swim_member *member)
 {
     bool fresh = member->incarnation == 0 && !member->inherited && !member->temporary;
@@ -259,8 +257,8 @@ static void begin_probe(struct hm_swim *swim, hm_ms now, struct hm_swim_member *
                         bool regular)
 {
     hm_ms interval = HM_SWIM_INTERVAL_MS;
-    if (regular) { /* until the answer names another time */
-        /* Not later in bad health after a failure: only nine good probes end one-way loss. */
+    if (regular) { /* the ack may reschedule it */
+        /* After a failure, do not back off: ending one-way loss takes nine good probes. */
         member->regular_at =
             now + (member->failures ? interval : swim->count * interval * (swim->health + 1));
     }
@@ -280,9 +278,9 @@ static bool is_newly_inherited(hm_ms now, const struct hm_swim_member *member)
            now < member->since + ROUND * HM_SWIM_INTERVAL_MS;
 }
 
-/* Probe an inherited subject once an interval for the first ROUND? Its former observer may have
- * been lost when it was due to probe next, and no other observer knows of that gap. Not when many
- * subjects are new: many nodes failed then, and all the others would probe at this rate. */
+/* Returns true if an inherited subject should be probed every interval during the first ROUND,
+ * to cover the turns of its failed observer. Not done if many subjects are new: after a mass
+ * failure, all surviving nodes would probe at this rate. */
 static bool fills_gap(const struct hm_swim *swim, hm_ms now, const struct hm_swim_member *member)
 {
     hm_ms interval = HM_SWIM_INTERVAL_MS;
@@ -327,7 +325,7 @@ static void probe_answered(struct hm_swim *swim, hm_ms now, struct hm_swim_membe
     member->sign_at = now;
     member->asked = false;
     if (member->state == HM_SWIM_STATE_ALIVE) {
-        member->confirmed = 0; /* those suspicions are older than this answer */
+        member->confirmed = 0; /* those suspicions predate this ack */
     }
     if (regular) {
         note_regular_probe(swim, now, member, !directly);
@@ -342,7 +340,7 @@ static void probe_failed(struct hm_swim *swim, hm_ms now, struct hm_swim_member 
     struct hm_swim_probe probe = member->probe;
     end_probe(swim, now, member);
     if (member->state == HM_SWIM_STATE_ALIVE) {
-        /* Helpers that do not even answer "not heard" hint that this node is cut off or slow. */
+        /* Missing nacks suggest that this node is partitioned or slow (Lifeguard). */
         adjust_health(swim, probe.asked ? probe.asked - probe.nacked : 1);
         suspect(swim, now, member);
     }
@@ -351,7 +349,7 @@ static void probe_failed(struct hm_swim *swim, hm_ms now, struct hm_swim_member 
     }
 }
 
-/* Asks HELPERS nodes, drawn at random among the live subjects and the helpers. */
+/* Requests indirect probes from HELPERS nodes, chosen at random among live subjects and helpers. */
 static void ask_helpers(struct hm_swim *swim, struct hm_swim_member *member)
 {
     struct hm_swim_probe *probe = &member->probe;
@@ -418,8 +416,8 @@ static void tick_member(struct hm_swim *swim, hm_ms now, struct hm_swim_member *
     }
 }
 
-/* This process was stalled for `late` ms (stopped, or swapped out). Answers may wait in its queue,
- * so all timers are put off by that time, and its own health counts as worse. */
+/* Handles a local stall of `late` ms, such as a suspension or swapping. Acks may still be
+ * queued, so all timers are postponed by that time and the local health score gets worse. */
 static void shift_clocks(struct hm_swim *swim, hm_ms now, hm_ms late)
 {
     HM_EACH(swim->members, swim->count, member) {
@@ -435,7 +433,7 @@ static void shift_clocks(struct hm_swim *swim, hm_ms now, hm_ms late)
     adjust_health(swim, 1);
 }
 
-/* ---- indirect probes: for others ---- */
+/* ---- indirect probes on behalf of other nodes ---- */
 
 static enum hm_status begin_indirect(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
                                      const struct hm_probe_request *request)
@@ -460,7 +458,7 @@ static enum hm_status begin_indirect(struct hm_swim *swim, hm_ms now, const stru
         .until = now + TIMEOUT_MS + answer_time(swim, hm_swim_find(swim, &request->target)),
     };
     hm_swim_send_ping(swim, &indirect->target, indirect->nonce, HM_SWIM_WANTS_FULL);
-    /* At once, so that the asker hears in time that this node is there, however far the target. */
+    /* Send the nack immediately, so that it arrives in time however distant the target is. */
     hm_swim_send_result(swim, from, request->nonce, &request->target, false, 0);
     hm_swim_plan(swim);
     return HM_OK;
@@ -490,13 +488,12 @@ static void tick_indirect_probes(struct hm_swim *swim, hm_ms now)
 
 /* ---- messages ---- */
 
-/* In how many ms the sender of this ping is to probe this node again: one interval after the last
- * of its other observers. A repeated ping gets the same time. */
+/* Returns the delay in ms until the sender's next probe of this node: one interval after the
+ * last scheduled observer. A retransmitted ping gets the same time. */
 static hm_ms give_turn(struct hm_swim *swim, hm_ms now, uint32_t nonce)
 {
     if (swim->turn_at > now + TURN_MOST / 2 * HM_SWIM_INTERVAL_MS) {
-        swim->turn_at =
-            now; /* many pings came at once from a queue: no probe would come for long */
+        swim->turn_at = now; /* a burst of pings pushed the schedule too far out */
     }
     if (nonce != swim->turn_nonce || now > swim->given_at + HM_SWIM_INTERVAL_MS) {
         swim->turn_at = hm_max(swim->turn_at, now) + HM_SWIM_INTERVAL_MS;
@@ -506,8 +503,8 @@ static hm_ms give_turn(struct hm_swim *swim, hm_ms now, uint32_t nonce)
     return swim->turn_at - now;
 }
 
-/* The pings of one probe are sent far apart. When they arrive together, they waited in our queue:
- * this process was stalled. */
+/* Detects a local stall: the pings of one probe are sent apart, so they arrive together only if
+ * they were queued locally. */
 static void note_queued_pings(struct hm_swim *swim, hm_ms now, uint32_t nonce)
 {
     bool copy = nonce == swim->seen_nonce && now - swim->seen_at <= TOGETHER_MS;
@@ -532,8 +529,8 @@ static enum hm_status take_ping(struct hm_swim *swim, hm_ms now, const struct hm
     return HM_OK;
 }
 
-/* A node in bad health probes less often, but at least every `most` ms: if it was removed meanwhile
- * nobody probes it, and only the answers to its own probes tell it so. */
+/* A node in poor health probes less often, but at least every `most` ms. If it has been removed,
+ * no node probes it, and only the replies to its own probes reveal the removal. */
 static hm_ms slow_down(hm_ms again, uint32_t health, hm_ms most)
 {
     hm_ms later = again * (health + 1);
@@ -557,8 +554,7 @@ static enum hm_status take_ack(struct hm_swim *swim, hm_ms now, const struct hm_
     struct hm_swim_member *member = hm_swim_find(swim, &from->id);
     bool repeats = member && !member->probe.active && member->probe.nonce == ack->nonce &&
                    member->failed_nonce != ack->nonce;
-    if (member && !repeats &&
-        now >= swim->stalled_until) { /* else it may have waited in our queue */
+    if (member && !repeats && now >= swim->stalled_until) { /* a stall distorts the sample */
         note_answer_time(member, (now - ack->nonce) & NONCE_TIME);
     }
     if (member && member->probe.active && member->probe.nonce == ack->nonce) {
@@ -570,7 +566,7 @@ static enum hm_status take_ack(struct hm_swim *swim, hm_ms now, const struct hm_
         }
         member->knows = true;
         if (member->incarnation > ack->incarnation + REFUTED_AHEAD) {
-            /* Another node has told a false one, which the member cannot refute. */
+            /* Another node reported a false incarnation, which the member cannot refute. */
             member->incarnation = 0;
         }
         note_incarnation(swim, member, ack->incarnation);
@@ -603,12 +599,12 @@ static enum hm_status take_result(struct hm_swim *swim, hm_ms now,
     return HM_OK;
 }
 
-/* This node is suspected: answers that it is alive, with an incarnation above the suspected one. */
+/* Refutes a suspicion of this node by sending `alive` with a higher incarnation. */
 static enum hm_status refute(struct hm_swim *swim, hm_ms now, const struct hm_peer *from,
                              uint64_t doubted)
 {
     if (doubted > swim->incarnation + REFUTED_AHEAD) {
-        return HM_STALE; /* this node has not had that one, and must not count into the next boot */
+        return HM_STALE; /* bogus incarnation; refuting it could overflow into the next boot */
     }
     if (doubted >= swim->incarnation) {
         swim->incarnation = doubted + 1;
@@ -646,7 +642,7 @@ static enum hm_status take_stopping(struct hm_swim *swim, hm_ms now, const struc
     if (!member) {
         return HM_NOT_FOUND;
     }
-    /* The member may have refuted suspicions since it made the incarnation that it tells here. */
+    /* The member may have refuted suspicions since it created this message. */
     bool same = boot_of(incarnation) == boot_of(member->incarnation);
     if (incarnation < member->incarnation && !same) {
         return HM_STALE;
@@ -655,7 +651,7 @@ static enum hm_status take_stopping(struct hm_swim *swim, hm_ms now, const struc
     if (member->state == HM_SWIM_STATE_STOPPING && same) {
         member->grace_s = (uint16_t)hm_max(grace_s, member->grace_s);
         hm_swim_keep_stopping(member);
-        return HM_OK; /* repeated: the grace does not start again */
+        return HM_OK; /* a duplicate does not restart the grace period */
     }
     bool was_gone = member->state == HM_SWIM_STATE_GONE;
     member->incarnation = hm_max(incarnation, member->incarnation);
@@ -705,7 +701,7 @@ enum hm_status hm_swim_input(struct hm_swim *swim, hm_ms now, const struct hm_pe
     return status;
 }
 
-/* Is a probe under way that may still be answered? A new one would make that answer void. */
+/* Returns true if a probe is in flight and may still be acked. A new probe would void that ack. */
 static bool awaits_answer(const struct hm_swim *swim, hm_ms now,
                           const struct hm_swim_member *member)
 {
@@ -726,7 +722,7 @@ void hm_swim_look(struct hm_swim *swim, hm_ms now, const struct hm_id *id)
     }
 }
 
-/* Counts the refusal of a ping. True: it is the last of those that are a crash. */
+/* Counts a refused ping. Returns true if the refusals now indicate a crash. */
 static bool is_crash(const struct hm_swim *swim, hm_ms now, struct hm_swim_member *member)
 {
     hm_ms least = ANSWERS * answer_time(swim, member);
@@ -781,7 +777,7 @@ void hm_swim_inquire(struct hm_swim *swim, hm_ms now, const struct hm_suspect *s
         return;
     }
     if (member->state == HM_SWIM_STATE_GONE || member->lossy) {
-        hm_swim_notify(swim, HM_SWIM_GONE, member); /* again, because the control plane asks */
+        hm_swim_notify(swim, HM_SWIM_GONE, member); /* repeat the report on request */
         return;
     }
     hm_ms due = hm_swim_state_due(member);
@@ -789,21 +785,21 @@ void hm_swim_inquire(struct hm_swim *swim, hm_ms now, const struct hm_suspect *s
         known = known || member->confirmers[i] == by;
     }
     if (suspicion->incarnation != 0 && suspicion->incarnation < member->incarnation) {
-        /* The member has refuted this suspicion since, so it confirms nothing; but it is to be
-         * probed. Incarnation 0 is from an observer that never heard the member: it counts. */
+        /* A refuted suspicion is not a confirmation, but the member is still probed. Incarnation
+         * 0 comes from an observer that never reached the member, and does count. */
     } else if (hm_id_is_none(&suspicion->by)) {
-        member->confirmed = HM_SWIM_CONFIRMERS_MAX; /* the control plane asks by itself */
+        member->confirmed = HM_SWIM_CONFIRMERS_MAX; /* raised by the control plane */
     } else if (!known && member->confirmed < HM_SWIM_CONFIRMERS_MAX && suspicion->suspected &&
                !hm_id_equal(&suspicion->by, &swim->config.self.id)) {
         member->confirmers[member->confirmed++] = by;
     }
-    /* A shorter suspicion ends now at the earliest: the next tick would take an end in the past for
-     * a stall of this process. */
+    /* Do not move the deadline into the past, which the next tick would mistake for a local
+     * stall. */
     hm_ms earliest = hm_min(due, now);
     due = hm_swim_state_due(member);
     member->since += due < earliest ? earliest - due : 0;
     if (member->state == HM_SWIM_STATE_SUSPECT && !member->asked) {
-        /* Tells the control plane that it is being probed: a silent observer is suspected. */
+        /* Confirm the probe, because the control plane suspects unresponsive observers. */
         hm_swim_notify(swim, HM_SWIM_DOUBT, member);
     }
     member->asked = true;

@@ -1,46 +1,43 @@
-/* What the files of SWIM share. For swim*.c alone. */
+/* Internal declarations shared by swim*.c. */
 #pragma once
 
 #include "core/engine/swim.h"
 
 /* ---- swim_suspicion.c ---- */
 
-/* Fills in the times that are 0. */
-
-/* When a suspicion becomes a report, or the grace of a stopping member ends; HM_NEVER in other
+/* Returns when the member's suspicion timeout or grace period expires, or HM_NEVER in other
  * states. */
 hm_ms hm_swim_state_due(const struct hm_swim_member *member);
 
-/* When a tick is next useful for this member. */
+/* Returns the member's earliest deadline. */
 hm_ms hm_swim_member_due(const struct hm_swim_member *member);
 
-/* Sets `due` to the earliest time at which a tick is useful. To be called after each change of an
- * indirect probe or of a member's timers. */
+/* Recomputes `due`. Call after every change to an indirect probe or to a member's timers. */
 void hm_swim_plan(struct hm_swim *swim);
 
 /* ---- swim_watched.c: the table of members that a node watches ---- */
 
-/* Valid until a member is added or removed; NULL: the node is not watched. */
+/* Returns a monitored member, or NULL. The pointer is valid until a member is added or removed. */
 struct hm_swim_member *hm_swim_find(const struct hm_swim *swim, const struct hm_id *id);
-/* Adds a temporary member, for HM_SWIM_TEMPORARY_MS. NULL: too many members are watched,
- * or its address is not known. */
+/* Adds a temporary member for HM_SWIM_TEMPORARY_MS. Returns NULL if the table is full or the
+ * address is unknown. */
 struct hm_swim_member *hm_swim_add_temporary(struct hm_swim *swim, hm_ms now,
                                              const struct hm_suspect *about);
-/* A temporary member that is stopping is watched until its grace is over. */
+/* Extends the lifetime of a temporary member that is stopping, to cover its grace period. */
 void hm_swim_keep_stopping(struct hm_swim_member *member);
-/* Removes the temporary members whose time is over. */
+/* Removes expired temporary members. */
 void hm_swim_forget_temporary(struct hm_swim *swim, hm_ms now);
 
 /* ---- swim_send.c: messages, and notices to the node ---- */
 
-/* Bits of `wants` in a ping: when the sender is to probe next; an ack in a full frame, which a node
- * can open that has never heard of this one. */
+/* Flags for a ping's `wants`. TURN requests the time of the next probe. FULL requests an ack in
+ * a full frame, which a node can decrypt without prior contact. */
 enum hm_swim_wants { HM_SWIM_WANTS_TURN = 1, HM_SWIM_WANTS_FULL = 2 };
 
-/* A ping without HM_SWIM_WANTS_FULL goes in a brief frame itself. */
+/* Sends a ping, in a brief frame unless HM_SWIM_WANTS_FULL is set. */
 void hm_swim_send_ping(struct hm_swim *swim, const struct hm_peer *to, uint32_t nonce,
                        unsigned wants);
-/* `again_ms`: when the sender of the ping is to probe next, from now; 0: it did not ask. */
+/* Sends an ack. `again_ms` is the delay until the observer's next probe, or 0 if not requested. */
 void hm_swim_send_ack(struct hm_swim *swim, hm_ms now, const struct hm_peer *to,
                       const struct hm_ping *ping, hm_ms again_ms);
 void hm_swim_send_suspect(struct hm_swim *swim, const struct hm_peer *to,
@@ -53,6 +50,6 @@ void hm_swim_notify(struct hm_swim *swim, enum hm_swim_notice notice,
 
 /* ---- swim_invariants.c ---- */
 
-/* Ends the process if an invariant is broken. Called after each input; of many members it looks at
- * a few, other ones at another `now`. */
+/* Asserts the invariants after each input. Checks a sample of the members that varies with
+ * `now`. */
 void hm_swim_check(const struct hm_swim *swim, hm_ms now);

@@ -1,11 +1,10 @@
-/* The invariants of SWIM, asserted after every input. What a message says is bounded where it is
- * read, and never asserted here. */
+/* Invariants of the SWIM engine, asserted after every input. Message contents are validated on
+ * input and never asserted here. */
 #include "core/engine/swim_internal.h"
 
 #include "core/base/assert.h"
 
-/* One-way loss is reported when it begins and taken back when it ends, so it follows from the
- * history. */
+/* The `lossy` flag must be consistent with the probe history. */
 static void check_history(const struct hm_swim_member *member)
 {
     uint32_t failed = (uint32_t)__builtin_popcount(member->failures);
@@ -19,7 +18,7 @@ static void check_member(const struct hm_swim *swim, size_t at)
     HM_ASSERT(!hm_id_equal(&member->peer.id, &swim->config.self.id));
     HM_ASSERT(member->state >= HM_SWIM_STATE_ALIVE && member->state <= HM_SWIM_STATE_GONE);
     HM_ASSERT(member->confirmed <= HM_SWIM_CONFIRMERS_MAX);
-    HM_ASSERT(member->refusals < HM_SWIM_REFUSALS); /* that many make it GONE, and are forgotten */
+    HM_ASSERT(member->refusals < HM_SWIM_REFUSALS); /* reset when the member becomes GONE */
     HM_ASSERT(member->probe.nacked <= member->probe.asked);
     HM_ASSERT(member->temporary || at == 0 || !member[-1].temporary); /* subjects come first */
     HM_ASSERT(swim->due <= hm_swim_member_due(member));               /* no timer is missed */

@@ -1,4 +1,4 @@
-/* The messages of SWIM, and its notices to the node. */
+/* Queues SWIM messages and notifications. */
 #include "core/engine/swim_internal.h"
 
 static void send_message(struct hm_swim *swim, const struct hm_peer *to, bool full,

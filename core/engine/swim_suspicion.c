@@ -1,14 +1,15 @@
-/* How long a suspected or stopping node has, and when SWIM's next timer is due. The node asks after
- * every message that it gets, and a control node watches a thousand members: so the time is kept,
- * and looked for only when a timer changes. */
+/* Suspicion timeouts, grace periods and the engine's next deadline. The node queries the
+ * deadline after every message, and a control node can monitor a thousand members, so the
+ * deadline is cached and recomputed only when a timer changes. */
 #include "core/engine/swim_internal.h"
 
 #define SUSPICION_MIN_MS 550u  /* from suspect to gone, with all confirmations */
 #define SUSPICION_MAX_MS 3000u /* the same without confirmations */
-#define SILENCE_MS       2000u /* a stopping node that is silent for so long is suspect */
+#define SILENCE_MS       2000u /* a stopping node becomes suspect if unresponsive this long */
 
-/* How long a suspicion lasts (Lifeguard's LHA-Suspicion): from max down to min with the logarithm
- * of the confirmations. `shrunk`: thousandths of log(c + 1) / log(3 + 1). */
+/* Returns the suspicion timeout (Lifeguard's LHA-Suspicion), which falls logarithmically from
+ * max to min with the number of confirmations c. `shrunk` is log(c + 1) / log(3 + 1) in
+ * thousandths. */
 static hm_ms suspicion_ms(const struct hm_swim_member *member)
 {
     static const uint32_t shrunk[HM_SWIM_CONFIRMERS_MAX + 1] = {0, 500, 792, 1000};

@@ -1,18 +1,18 @@
-/* The members that a node watches: first the subjects of its slice, then the temporary ones, about
- * which somebody asked. */
+/* The table of monitored members: first the subjects from the slice, then the temporary members,
+ * which are monitored on request. */
 #include "core/engine/swim_internal.h"
 
 #include "core/base/memory.h"
 
-#define WATCHED_MAX    1024u /* with that many no temporary member is added */
-#define HELPERS_ENOUGH 7u    /* for indirect probes, with the subjects */
+#define WATCHED_MAX    1024u /* no temporary members are added beyond this */
+#define HELPERS_ENOUGH 7u    /* helpers for indirect probes, including the subjects */
 
 struct hm_swim_member *hm_swim_find(const struct hm_swim *swim, const struct hm_id *id)
 {
     return HM_FIND(swim->members, swim->count, member, hm_id_equal(&member->peer.id, id));
 }
 
-/* A new subject is probed within an interval; its answer says when to probe next. */
+/* A new subject is probed within one interval, and its ack schedules the next probe. */
 static hm_ms first_turn(struct hm_swim *swim, hm_ms now)
 {
     return now + 1 + hm_random_below(&swim->random, HM_SWIM_INTERVAL_MS);
@@ -43,8 +43,8 @@ void hm_swim_keep_stopping(struct hm_swim_member *member)
     }
 }
 
-/* A stopping subject keeps its grace when others begin to watch it: it becomes a temporary member,
- * until it is found among the subjects again. Returns how many temporary members there are. */
+/* Converts stopping subjects into temporary members, so that they keep their grace period if
+ * they cease to be subjects. Returns the number of temporary members. */
 static size_t keep_stopping_members(struct hm_swim *swim)
 {
     size_t temporary = 0;
@@ -58,7 +58,8 @@ static size_t keep_stopping_members(struct hm_swim *swim)
     return temporary;
 }
 
-/* Does a subject that is not alive leave the list? Then the new subjects are those it watched. */
+/* Returns true if an unhealthy subject is leaving the list. The new subjects are then inherited
+ * from that member. */
 static bool has_lost_subject(const struct hm_swim *swim, const struct hm_peer *subjects,
                              size_t count)
 {
@@ -85,7 +86,7 @@ void hm_swim_watch(struct hm_swim *swim, hm_ms now, const struct hm_peer *subjec
             continue;
         }
         struct hm_swim_member *old = hm_swim_find(swim, &subjects[i].id);
-        /* What was found at one address says nothing of another. */
+        /* State observed at the old address does not apply to a new address. */
         bool keeps_state = old && (old->state == HM_SWIM_STATE_STOPPING ||
                                    hm_addr_equal(&old->peer.addr, &subjects[i].addr));
         members[kept] = keeps_state ? *old : newcomer(swim, now, &subjects[i]);
@@ -157,7 +158,7 @@ struct hm_swim_member *hm_swim_add_temporary(struct hm_swim *swim, hm_ms now,
     struct hm_swim_member *member = &HM_APPEND(swim->members, swim->count);
     *member = newcomer(swim, now, &peer);
     member->temporary = true;
-    member->regular_at = now + HM_SWIM_TEMPORARY_MS; /* then it is forgotten */
+    member->regular_at = now + HM_SWIM_TEMPORARY_MS; /* expiry */
     member->incarnation = about->incarnation;
     return member;
 }
