@@ -7,17 +7,17 @@
 #include <string.h>
 
 #define FORMAT          2u
-#define FORMAT_OBSOLETE 1u /* of releases 0.x */
+#define FORMAT_OBSOLETE 1u /* written by 0.x releases */
 
-/* What a block's message may have; the header with the names of all logs is far below. */
+/* Maximum size of a block's message. The header, which lists all logs, is much smaller. */
 #define BLOCK_BYTES_MAX (HM_BACKUP_DATA_BYTES_MAX + 64u)
 
-/* Larger indexes and terms are refused as damage, so that sums cannot overflow. */
+/* Larger indexes and terms are rejected as corrupt, so that sums cannot overflow. */
 #define NUMBER_MAX (UINT64_MAX >> 3)
 
 static const char magic[8] = {'H', 'I', 'M', 'B', 'A', 'C', 'K', 'F'};
 
-/* The checksum of a block: over the previous checksum, if there is one, and the block's bytes. */
+/* Computes a block's chained checksum over the previous checksum, if any, and the block's bytes. */
 static void add_up(const uint8_t *before, struct hm_bytes bytes, uint8_t out[HM_BACKUP_SUM_BYTES])
 {
     crypto_generichash_state state;
@@ -29,8 +29,7 @@ static void add_up(const uint8_t *before, struct hm_bytes bytes, uint8_t out[HM_
     crypto_generichash_final(&state, out, HM_BACKUP_SUM_BYTES);
 }
 
-/* All pieces but the last must have the full size: so a snapshot ends after a limited number of
- * them. */
+/* Every piece except the last must be full, which bounds the number of pieces per snapshot. */
 bool hm_backup_is_next(const struct hm_backup_query *query, uint64_t bytes,
                        const struct hm_backup_piece *piece)
 {
@@ -42,7 +41,7 @@ bool hm_backup_is_next(const struct hm_backup_query *query, uint64_t bytes,
            piece->data.size == (left < HM_BACKUP_DATA_BYTES_MAX ? left : HM_BACKUP_DATA_BYTES_MAX);
 }
 
-/* ---- written ---- */
+/* ---- writing ---- */
 
 static void put_block(struct hm_backup_writer *writer, const struct hm_message *message,
                       struct hm_buf *out)
@@ -110,9 +109,10 @@ enum hm_status hm_backup_write(struct hm_backup_writer *writer, const struct hm_
     return HM_OK;
 }
 
-/* ---- read ---- */
+/* ---- reading ---- */
 
-/* Appends the place in the file for people, as "section 2 (log audit)". */
+/* Appends the current location in the file to the error, for example "in section 2 of 3 (log
+ * audit)". */
 static void put_place(const struct hm_backup_reader *reader)
 {
     if (reader->head.logs_count == 0) {
@@ -219,7 +219,7 @@ static enum hm_status read_start(struct hm_backup_reader *reader)
     return HM_OK;
 }
 
-/* The event log comes first, the others by rising id, so none comes twice. */
+/* The event log comes first, followed by the other logs in strictly ascending id order. */
 static bool is_in_order(const struct hm_backup_head *head)
 {
     return head->logs_count > 0 && head->cluster != 0 && head->logs[0].log == 0 &&

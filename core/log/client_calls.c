@@ -6,7 +6,7 @@
 
 #include <string.h>
 
-/* The place of the call `id`, or the place where it belongs. */
+/* Returns the index of the call `id`, or its insertion point. */
 static size_t place_of(const struct hm_calls *calls, uint64_t id)
 {
     return HM_SEARCH(calls->count, at, hm_calls_at(calls, at)->id < id);
@@ -106,7 +106,7 @@ struct hm_call *hm_calls_output(struct hm_calls *calls, hm_ms now)
         calls->due = HM_NEVER;
     }
     HM_ASSERT(!calls->given || calls->cursor < calls->count);
-    if (calls->given) { /* its owner has set its times by now */
+    if (calls->given) { /* the owner has updated its timers by now */
         calls->given = false;
         note_due(calls, hm_calls_at(calls, calls->cursor++));
     }

@@ -1,17 +1,16 @@
-/* The client of a replicated log: keeps the calls that are on their way to the log's leader, and
- * says when to try them again. No I/O and no messages: the owner knows addresses, picks a node to
- * ask, and sends.
+/* Tracks a client's in-flight calls to the leader of a replicated log, and schedules retries.
+ * The owner chooses the node and sends the messages; this file does no I/O.
  *
- * A call is repeated until it is answered or its deadline comes, with the same session and seq each
- * time. Nobody knows what became of a try without an answer, and a request that arrives twice is
- * applied once.
+ * A call is retried with the same session and seq until it is answered or its deadline passes.
+ * The outcome of an unanswered attempt is unknown, but the log applies a duplicate request only
+ * once.
  *
- * The life of a call:
- * - hm_calls_add: the owner fills it in; hm_calls_try_at says when it is tried first.
- * - hm_calls_output gives each call that is due. The owner ends it if its deadline has come; else
- *   it asks a node, and says with hm_calls_try_at when to ask again.
- * - An answer: if hm_call_is_untaken says so, the call is tried again soon; else it is over.
- * - hm_calls_remove or hm_calls_take ends it. */
+ * Lifecycle of a call:
+ * 1. The owner calls hm_calls_add, fills in the call, and schedules it with hm_calls_try_at.
+ * 2. hm_calls_output returns each call that is due. If the deadline has passed, the owner ends
+ *    the call. Otherwise it sends the request and schedules a retry with hm_calls_try_at.
+ * 3. When a response arrives, the owner retries soon if hm_call_is_untaken returns true.
+ * 4. Otherwise, the owner ends the call with hm_calls_remove or hm_calls_take. */
 #pragma once
 
 #include "core/base/bytes.h"
@@ -20,40 +19,39 @@
 
 /* A call. Its address does not change until it is removed. */
 struct hm_call {
-    uint64_t id;   /* the number of the call in messages; later calls have higher ones */
-    unsigned kind; /* for the owner, as is `user` */
+    uint64_t id;   /* identifies the call in messages; increasing */
+    unsigned kind; /* `kind` and `user` are defined by the owner */
     uint64_t user;
     struct hm_buf message; /* the request; owned */
-    struct hm_peer peer;   /* the node that was asked last */
-    uint32_t attempt;      /* number of tries; another node is asked at each */
-    /* Session and seq of a request that goes into the log; none: it has not got them yet, or needs
-     * none. */
+    struct hm_peer peer;   /* recipient of the last attempt */
+    uint32_t attempt;      /* number of attempts, each to a different node */
+    /* Session and seq of a log request. Zero if not assigned yet or not needed. */
     struct hm_request_id request_id;
-    hm_ms retry_at; /* set by hm_calls_try_at; HM_NEVER: the call only ends at its deadline */
-    hm_ms deadline; /* HM_NEVER: it waits for ever */
+    hm_ms retry_at; /* set by hm_calls_try_at; HM_NEVER: no retry */
+    hm_ms deadline; /* HM_NEVER: no timeout */
 };
 
-/* The calls of one client. All zero is a valid empty value. */
+/* The calls of one client. A zeroed struct is valid and empty. */
 struct hm_calls {
-    size_t call_bytes; /* size of the owner's struct, whose first member is the call; 0: there is
-                          none */
-    uint64_t last_id;  /* may be raised, so that ids differ from those of an earlier start */
+    /* Size of the owner's struct, whose first member is the hm_call. 0 for a plain hm_call. */
+    size_t call_bytes;
+    uint64_t last_id; /* may be raised to avoid the ids of an earlier run */
 
-    struct hm_call **items; /* first .. first + count, by rising id */
+    struct hm_call **items; /* first .. first + count, by ascending id */
     size_t first;
     size_t count;
-    hm_ms due;     /* no call is due before; meaningless without calls */
-    size_t cursor; /* of the round that hm_calls_output is in: < count while `given` */
+    hm_ms due;     /* no call is due earlier; invalid if there are no calls */
+    size_t cursor; /* position of hm_calls_output in its round; < count while `given` */
     bool in_round;
-    bool given;  /* the call at `cursor` was given last, and is still there */
+    bool given;  /* the call at `cursor` was returned last and still exists */
     bool paused; /* hm_calls_pause was called, and no round has begun since */
 };
 
-/* Adds a call. All other fields are zero. It is not tried before hm_calls_try_at. */
+/* Adds a call with all other fields zeroed. The call is not attempted until hm_calls_try_at. */
 struct hm_call *hm_calls_add(struct hm_calls *calls, unsigned kind, uint64_t user, hm_ms deadline);
-/* NULL: the call is over. */
+/* Returns the call with this id, or NULL if it has ended. */
 struct hm_call *hm_calls_find(const struct hm_calls *calls, uint64_t id);
-/* Walks the calls in their order: `i` < calls->count. */
+/* Returns the call at index `i`, in id order. `i` < calls->count. */
 static inline struct hm_call *hm_calls_at(const struct hm_calls *calls, size_t i)
 {
     return calls->items[calls->first + i];
@@ -65,20 +63,21 @@ void hm_call_free(struct hm_call *call);
 void hm_calls_remove(struct hm_calls *calls, uint64_t id);
 
 void hm_calls_try_at(struct hm_calls *calls, struct hm_call *call, hm_ms at);
-/* The same, unless the call is due before `at`. */
+/* Like hm_calls_try_at, but never postpones the call. */
 void hm_calls_try_sooner(struct hm_calls *calls, struct hm_call *call, hm_ms at);
-/* Does this answer say that the request is not in the log, so that another node, or the same one
- * later, may take it? */
+/* Returns true if the status means that the request was not accepted, so that it can be retried
+ * on another node or later. */
 bool hm_call_is_untaken(enum hm_status status);
 
-/* The next call that is due: to be tried again, or its deadline has come. Gives each once a round,
- * in their order; NULL ends the round. Calls may be added and removed meanwhile. */
+/* Returns the next call that is due for an attempt or has reached its deadline. Each call is
+ * returned once per round, in id order, and NULL ends the round. Calls may be added and removed
+ * during a round. */
 struct hm_call *hm_calls_output(struct hm_calls *calls, hm_ms now);
-/* Ends the round at the call that was given last, because it cannot be tried now. The calls behind
- * it wait, too, as requests go out in order. The next round is at `at`, when another call is due,
- * or after hm_calls_resume. */
+/* Ends the round because the call returned last cannot be sent now. Later calls also wait, to
+ * preserve the order. The next round starts at `at`, when another call is due, or after
+ * hm_calls_resume. */
 void hm_calls_pause(struct hm_calls *calls, hm_ms at);
 void hm_calls_resume(struct hm_calls *calls);
-/* When hm_calls_output is next useful. */
+/* Returns when hm_calls_output should be called next. */
 hm_ms hm_calls_deadline(const struct hm_calls *calls);
 void hm_calls_fini(struct hm_calls *calls);

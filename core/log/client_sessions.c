@@ -27,8 +27,8 @@ static void take_place(struct hm_client_sessions *sessions, struct hm_client_ses
                                   .place = (uint32_t)(session - sessions->items) + 1};
 }
 
-/* Finds a place for a new session. It replaces an old session without open requests, or is
- * appended; in a full table it replaces any session without open requests. NULL: all have some. */
+/* Finds a slot for a new session. Reuses an old session without open requests, or appends. In a
+ * full table, reuses any session without open requests. Returns NULL if there is none. */
 static struct hm_client_session *find_place(struct hm_client_sessions *sessions, hm_ms now)
 {
     for (size_t i = 0; i < sessions->count; i++) {
@@ -83,7 +83,7 @@ void hm_client_sessions_release(struct hm_client_sessions *sessions, hm_ms now,
         HM_ASSERT(request->place <= sessions->count);
         struct hm_client_session *session = &sessions->items[request->place - 1];
         uint64_t back = session->next_seq - 1 - request->seq;
-        /* A session stays in its place as long as a request of it is on its way. */
+        /* A session keeps its slot while it has an open request. */
         HM_ASSERT(hm_id_equal(&session->id, &request->session));
         HM_ASSERT(back < HM_SESSION_WINDOW && (session->open >> back & 1));
         session->open &= ~(UINT64_C(1) << back);

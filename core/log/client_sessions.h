@@ -1,22 +1,22 @@
-/* The sessions of a client of replicated logs. A request carries a session and a seq, so that the
- * log applies it once however often it is sent.
+/* Client-side sessions for replicated logs. Each request carries a session and a sequence number
+ * (seq), so that the log applies it exactly once despite retries.
  *
- * A log that takes sessions from anybody (hm_list_machine) accepts a new session only if it was
- * made lately, by the log's time. The leader tells that time: this machine's clock may be wrong, or
- * the log ahead of all clocks since one of them was wrong.
+ * A log that is open to any client (hm_list_machine) accepts a new session only if it was
+ * created recently in log time. The client obtains the log time from the leader, because the
+ * local clock may be wrong, or log time may be ahead of all clocks after a clock error.
  *
- * A log remembers the last HM_SESSION_WINDOW seqs of a session, but the whole answer only to the
- * last one. So a client has several sessions in a log, each with few open requests. */
+ * A log remembers the last HM_SESSION_WINDOW seqs of a session, but the full response only for
+ * the latest. A client therefore uses several sessions per log, each with few open requests. */
 #pragma once
 
 #include "core/base/random.h"
 #include "core/log/sessions.h"
 
-/* The session and seq of a request, from its first try to its end. */
+/* The session and seq of a request, which are the same for all attempts. */
 struct hm_request_id {
     struct hm_id session;
-    uint64_t seq;   /* counts from 1; 0: it has none */
-    uint32_t place; /* of the session in the table, from 1; 0: it is not from this table */
+    uint64_t seq;   /* starts at 1; 0: not assigned */
+    uint32_t place; /* 1-based slot of the session; 0: not from this table */
 };
 
 struct hm_client_session {
@@ -25,30 +25,30 @@ struct hm_client_session {
     uint64_t next_seq;
     uint64_t open; /* bit i: request next_seq - 1 - i is open */
     hm_ms made_at;
-    uint64_t log_ms; /* the log's time as it was told, and when */
+    uint64_t log_ms; /* log time as reported at `told_at` */
     hm_ms told_at;
 };
 
-/* The sessions of one client. All zero is a valid empty value. */
+/* The sessions of one client. A zeroed struct is valid and empty. */
 struct hm_client_sessions {
-    uint32_t window; /* how far the seqs of open requests may be apart; 0: HM_SESSION_WINDOW */
+    uint32_t window; /* maximum spread of the open seqs; 0: HM_SESSION_WINDOW */
     struct hm_client_session *items;
     size_t count;
 };
 
-/* The id of a new session for a log whose time is `log_ms`: a UUID of version 7 (RFC 9562). */
+/* Returns a new session id: a version 7 UUID (RFC 9562) with the log time `log_ms`. */
 struct hm_id hm_session_at(struct hm_id random, uint64_t log_ms);
 
-/* Gives a request a session that has room, or a new one, and its seq. `log_ms`: the log's time now;
- * HM_NEVER: not known, then a time that was told lately is used. `now`: any steady clock. False,
- * `out` untouched: the leader has to be asked for the log's time; or, if that is given, there is no
- * room for another session. */
+/* Assigns a session and a seq to a request, creating a session if necessary. `log_ms` is the
+ * current log time, or HM_NEVER to use a recently reported time. `now` is from any monotonic
+ * clock. Returns false and leaves `out` unchanged if the caller must first get the log time from
+ * the leader or, if `log_ms` was given, if the session table is full. */
 HM_MUST_USE bool hm_client_sessions_take(struct hm_client_sessions *sessions,
                                          struct hm_random *random, hm_ms now,
                                          const struct hm_name *log, uint64_t log_ms,
                                          struct hm_request_id *out);
-/* The request was answered with `status`, or given up. If the log does not know the session any
- * more, it is not used again, and the log's time is asked for anew. */
+/* Releases a request that completed with `status` or was abandoned. After HM_SESSION_EXPIRED,
+ * the session and its cached log time are not used again. */
 void hm_client_sessions_release(struct hm_client_sessions *sessions, hm_ms now,
                                 const struct hm_request_id *request, enum hm_status status);
 void hm_client_sessions_fini(struct hm_client_sessions *sessions);

@@ -74,7 +74,7 @@ void hm_idle_move(const struct hm_idle_log *idle, struct hm_journal *journal)
         hm_journal_move(journal, idle->moved, idle->moved_count);
         return;
     }
-    /* The log has no entries behind its snapshot: says so with an empty log_moved. */
+    /* An empty log_moved records that the log has no entries after its snapshot. */
     struct hm_bytes none =
         encode(&HM_MSG(log_moved, .log = idle->id, .first_index = idle->snapshot_index + 1));
     hm_journal_move(journal, &none, 1);

@@ -1,22 +1,22 @@
-/* The kept entries of a log: the newest ones, which can be read. An entry that Raft's log still has
- * is looked up there; the others are packed here. */
+/* The retained entries of a log: the newest entries, which clients can read. Entries still in
+ * the Raft log are looked up there. Older entries are stored here in packed form. */
 #pragma once
 
 #include "core/log/packed_entries.h"
 #include "core/log/state_machine.h"
 
-/* Limits with which a snapshot fits one message. */
-#define HM_KEEP_ENTRIES     65536u /* of a log that says nothing else */
+/* The limits ensure that a snapshot fits in one message. */
+#define HM_KEEP_ENTRIES     65536u /* default */
 #define HM_KEEP_ENTRIES_MAX 131072u
 #define HM_KEEP_BYTES_MAX   (8u << 20)
 
-/* How many entries of a log are kept; zeros: none. */
+/* Retention limits of a log. Zero retains nothing. */
 struct hm_keep {
     uint32_t entries; /* <= HM_KEEP_ENTRIES_MAX */
-    uint32_t bytes;   /* <= HM_KEEP_BYTES_MAX; the newest entry is kept whatever its size */
+    uint32_t bytes;   /* <= HM_KEEP_BYTES_MAX; the newest entry is always retained */
 };
 
-/* A kept entry that is in Raft's log. */
+/* A retained entry that is still in the Raft log. */
 struct hm_kept_in_raft {
     uint64_t raft_index;
     uint64_t time_ms;
@@ -24,17 +24,16 @@ struct hm_kept_in_raft {
     uint32_t mark;  /* hm_packed_mark */
 };
 
-/* Gives the encoded log_request at a Raft index. False: a snapshot has replaced that part of the
- * log. */
+/* Gets the encoded log_request at a Raft index. Returns false if the entry was compacted. */
 typedef bool hm_kept_body(void *context, uint64_t raft_index, struct hm_bytes *out);
 
-/* Kept entries, by rising index without a gap: first `packed`, then `places`. All zero is a valid
- * empty value that keeps nothing. */
+/* Retained entries with contiguous ascending indexes: first `packed`, then `places`. A zeroed
+ * struct is valid and retains nothing. */
 struct hm_kept {
     struct hm_keep keep;
     hm_kept_body *body; /* NULL: all are packed */
-    void *context;      /* of `body` */
-    uint64_t last;      /* index of the newest */
+    void *context;      /* passed to `body` */
+    uint64_t last;      /* index of the newest entry */
     struct hm_packed packed;
     struct hm_kept_in_raft *places; /* at place_first .. place_first + place_count */
     size_t place_first;
@@ -42,19 +41,19 @@ struct hm_kept {
     uint64_t bytes;
 };
 
-/* Changes the limits, and drops the oldest entries at once if there are too many. */
+/* Changes the limits, and immediately drops the oldest entries that exceed them. */
 void hm_kept_limit(struct hm_kept *kept, struct hm_keep keep);
-/* Adds the entry behind the newest. `raft_index`: where `body` finds it. */
+/* Appends the next entry. `raft_index` is the index at which `body` finds the entry. */
 void hm_kept_add(struct hm_kept *kept, const struct hm_log_entry *entry, uint64_t raft_index);
 size_t hm_kept_count(const struct hm_kept *kept);
-/* False: the entry is not kept. What `out` points to is valid until the next change. */
+/* Gets an entry, whose data is valid until the next change. Returns false if it is not retained. */
 bool hm_kept_find(const struct hm_kept *kept, uint64_t index, struct hm_log_item *out);
-/* The index of the newest entry with this session and seq; 0: none is kept. */
+/* Returns the index of the newest retained entry with this session and seq, or 0. */
 uint64_t hm_kept_written(const struct hm_kept *kept, const struct hm_id *session, uint64_t seq);
-/* Copies the entries up to this index of Raft's log, which is about to drop them. */
+/* Copies the entries up to `raft_index` out of the Raft log. Call before Raft drops them. */
 void hm_kept_pack(struct hm_kept *kept, uint64_t raft_index);
-/* Replaces the kept entries. HM_BAD_BYTES: their indexes have gaps or do not end at `last`, and
- * nothing has changed. */
+/* Replaces the retained entries. Returns HM_BAD_BYTES, and changes nothing, if the indexes have
+ * gaps or do not end at `last`. */
 HM_MUST_USE enum hm_status hm_kept_load(struct hm_kept *kept, struct hm_keep keep,
                                         const struct hm_log_item *items, size_t count,
                                         uint64_t last);

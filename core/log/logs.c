@@ -5,13 +5,13 @@
 #include "core/log/idle_log.h"
 
 #define REVIEW_MS        60000u
-#define KEPT_ENTRY_BYTES 64u /* size of an entry in the journal besides its data, rounded up */
+#define KEPT_ENTRY_BYTES 64u /* journal overhead per entry, rounded up */
 
-/* A write on its way to the disk. The journal numbers the writes of all logs in one sequence. */
+/* A write that is not durable yet. The journal numbers the writes of all logs in one sequence. */
 struct write {
     uint64_t number; /* number in the journal */
     uint32_t log;
-    uint64_t log_number; /* number of its Raft engine */
+    uint64_t log_number; /* number in the log's Raft engine */
 };
 
 struct open_log {
@@ -23,7 +23,7 @@ struct hm_logs {
     struct hm_logs_config config;
     struct hm_random random;
     struct hm_journal *journal; /* NULL: not durable */
-    struct open_log *items;     /* by rising id */
+    struct open_log *items;     /* by ascending id */
     size_t count;
     struct hm_idle_log *idle;
     size_t idle_count;
@@ -33,7 +33,7 @@ struct hm_logs {
     uint64_t number;      /* of the last write */
     struct write *writes; /* oldest first */
     size_t write_count;
-    bool failed;     /* the disk failed, and the logs know */
+    bool failed;     /* the disk failed, and the logs have been notified */
     hm_ms review_at; /* next hm_journal_review; 0: not set yet */
 };
 
@@ -70,7 +70,7 @@ void hm_logs_free(struct hm_logs *logs)
     hm_free(logs);
 }
 
-/* The invariants, asserted after every batch: logs by rising id, writes by rising number. */
+/* Asserts after every batch that logs are sorted by id and writes by number. */
 static void check_logs(const struct hm_logs *logs)
 {
     for (size_t i = 1; i < logs->count; i++) {
@@ -83,7 +83,7 @@ static void check_logs(const struct hm_logs *logs)
     }
 }
 
-/* ---- which are open ---- */
+/* ---- open logs ---- */
 
 struct hm_participant *hm_logs_find(const struct hm_logs *logs, uint32_t log)
 {
@@ -138,7 +138,7 @@ enum hm_status hm_logs_begin(struct hm_logs *logs, hm_ms, uint32_t log,
     if (hm_raft_term(raft) || hm_raft_last_index(raft)) {
         return HM_EXISTS;
     }
-    /* What this participant promises a leader is written after these two, so it is never durable
+    /* Any promise to a leader is written after these two records, so it cannot become durable
      * without them. */
     struct hm_message hard =
         HM_MSG(log_hard_state, .log = log, .term = snapshot->log_snapshot.last_term);
@@ -162,8 +162,8 @@ struct hm_participant *hm_logs_next(const struct hm_logs *logs, size_t *cursor, 
     return logs->items[(*cursor)++].participant;
 }
 
-/* Ends the participant of an open log. Its writes still reach the disk, but are not reported: the
- * next participant of the log numbers its writes from 1 again. */
+/* Frees the participant of an open log. Its pending writes still reach the disk but are not
+ * reported, because the log's next participant numbers its writes from 1 again. */
 static void end_participant(struct hm_logs *logs, uint32_t log)
 {
     size_t at = 0;
@@ -234,7 +234,7 @@ bool hm_logs_is_idle(const struct hm_logs *logs, uint32_t log)
     return find_idle(logs, log) != NULL;
 }
 
-/* Adds a message to an idle log, from the recovered journal or from a Raft engine that ends. */
+/* Adds a message to an idle log, from journal recovery or from a Raft engine that is closing. */
 static void keep_idle(void *context, const struct hm_message *message)
 {
     struct hm_logs *logs = context;
@@ -301,7 +301,7 @@ enum hm_status hm_logs_recover(struct hm_logs *logs, hm_ms now, const struct hm_
     return status;
 }
 
-/* ---- fed ---- */
+/* ---- input ---- */
 
 enum hm_status hm_logs_input(struct hm_logs *logs, hm_ms now, const struct hm_peer *from,
                              const struct hm_message *message)
@@ -380,10 +380,10 @@ bool hm_logs_output(struct hm_logs *logs, hm_ms now, struct hm_log_effect *out)
     return false;
 }
 
-/* ---- closed, and opened again ---- */
+/* ---- closing and resuming ---- */
 
-/* Takes the last effects of a Raft engine that ends: its writes go to the journal. `snapshot` is
- * replaced by one that was not applied yet. */
+/* Drains the effects of a closing Raft engine and sends its writes to the journal. A snapshot
+ * that was not applied yet replaces `snapshot`. */
 static void take_rest(struct hm_logs *logs, hm_ms now, struct hm_participant *participant,
                       uint32_t log, struct hm_buf *snapshot)
 {
@@ -404,8 +404,8 @@ static void take_rest(struct hm_logs *logs, hm_ms now, struct hm_participant *pa
     }
 }
 
-/* Keeps the snapshot for the next participant, and writes it to the journal if that has an older
- * one. */
+/* Retains the snapshot for the next participant, and writes it if the journal's snapshot is
+ * older. */
 static void keep_snapshot(struct hm_logs *logs, struct hm_bytes encoded, uint64_t stored_index)
 {
     HM_LOCAL(hm_arena, arena);
@@ -466,9 +466,9 @@ enum hm_status hm_logs_resume(struct hm_logs *logs, hm_ms now,
     hm_idle_fini(idle);
     *idle = logs->idle[--logs->idle_count];
     hm_raft_note_current(raft);
-    /* Writes of the former participant may still be on their way to the disk. As after a disk
-     * failure, Raft writes its vote again and promises nothing before that is durable; then the
-     * earlier writes are, too. */
+    /* Writes of the previous participant may still be in flight. Simulate a disk failure, so
+     * that Raft rewrites its vote and promises nothing until that write, and thus all earlier
+     * writes, are durable. */
     if (!logs->failed) {
         hm_raft_persist_failed(raft, now);
         hm_raft_persist_recovered(raft, now);
@@ -483,7 +483,7 @@ bool hm_logs_disk_output(struct hm_logs *logs, struct hm_journal_batch *out)
     return logs->journal && hm_journal_output(logs->journal, out);
 }
 
-/* Tells every log how far it is durable. */
+/* Reports each log's highest durable write to its Raft engine. */
 static void tell_durable(struct hm_logs *logs, hm_ms now, uint64_t number)
 {
     size_t done = 0;
@@ -504,7 +504,8 @@ static void tell_durable(struct hm_logs *logs, hm_ms now, uint64_t number)
     HM_TAKE_OUT(logs->writes, logs->write_count, 0, done);
 }
 
-/* The size above which the journal is made smaller: the kept entries of all logs have to fit. */
+/* Returns the journal size that triggers compaction, allowing for the retained entries of all
+ * logs. */
 static uint64_t journal_bytes_most(const struct hm_logs *logs)
 {
     uint64_t bytes = HM_LOGS_JOURNAL_BYTES;
@@ -518,8 +519,8 @@ static uint64_t journal_bytes_most(const struct hm_logs *logs)
     return bytes + 2 * HM_SUM(logs->idle, logs->idle_count, idle, idle->bytes);
 }
 
-/* If the journal is too large, frees its oldest segment. A log to which little is written may need
- * it, and would keep all later ones, too. */
+/* If the journal is too large, releases its oldest segment. A rarely written log can pin that
+ * segment, and with it all later segments. */
 static void let_go(struct hm_logs *logs)
 {
     uint32_t log;

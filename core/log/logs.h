@@ -5,9 +5,9 @@
 #include "core/engine/journal.h"
 #include "core/log/participant.h"
 
-#define HM_LOGS_MAX 65u /* log 0 and the named ones */
-/* A larger journal is made smaller, by a snapshot of the log that needs the oldest segment. Twice
- * the size of the kept entries is not counted. */
+#define HM_LOGS_MAX 65u /* log 0 and the named logs */
+/* Above this size, the log that pins the oldest segment is compacted. Twice the size of the
+ * retained entries is added to the limit. */
 #define HM_LOGS_JOURNAL_BYTES (16u * HM_JOURNAL_SEGMENT_BYTES)
 
 struct hm_logs;
@@ -15,87 +15,90 @@ struct hm_logs;
 struct hm_logs_config {
     struct hm_peer self;
     uint64_t seed;
-    uint64_t secret;        /* the journal's seed: numbers that are drawn from `seed` are sent */
-    bool durable;           /* there is a directory; else writes count as durable at once */
+    uint64_t secret;        /* seeds the journal's salt; values from `seed` are visible to peers */
+    bool durable;           /* there is a data directory; otherwise writes complete immediately */
     uint64_t segment_bytes; /* of the journal; 0: its default */
-    bool sides;             /* hm_logs_side_output is called, too */
-    bool resumes; /* idle logs can be opened again, and are in memory; not together with `sides` */
-    /* With `resumes`: where their snapshots are read again, so that they leave the memory once they
-     * are on the disk. NULL: they stay in memory. */
+    bool sides;             /* the caller also calls hm_logs_side_output */
+    bool resumes;           /* idle logs stay in memory and can be reopened; excludes `sides` */
+    /* With `resumes`: reads the snapshots of idle logs back from disk, so that they need not
+     * stay in memory. If NULL, the snapshots stay in memory. */
     const struct hm_disk_source *source;
 };
 
-/* Gives the configuration for a log that was found in the journal. False: this process does not
- * open it now; it stays in the journal, idle. */
+/* Supplies the configuration for a log found in the journal. Returns false to leave the log
+ * idle. */
 typedef bool hm_logs_open_hook(void *context, uint32_t log, struct hm_participant_config *out);
 
 struct hm_logs *hm_logs_new(const struct hm_logs_config *config);
 void hm_logs_free(struct hm_logs *logs);
 
-/* Recovers the logs from the files of the directory, once and before any log is opened. Errors and
- * report are those of hm_journal_recover. */
+/* Recovers the logs from the files of the data directory. Call once, before opening any log.
+ * `error`, `report` and the status are as for hm_journal_recover. */
 HM_MUST_USE enum hm_status hm_logs_recover(struct hm_logs *logs, hm_ms now,
                                            const struct hm_disk_file *files, size_t count,
                                            hm_logs_open_hook *open, void *context,
                                            struct hm_buf *error, struct hm_buf *report);
 
-/* Opens an empty participant of a log that is not open; it is valid until hm_logs_forget. Of
- * `config->raft` only the log's id is used. NULL: HM_LOGS_MAX logs are open. */
+/* Opens an empty participant for a log that is not open. The participant is valid until
+ * hm_logs_forget or hm_logs_close. config->raft.self and config->raft.seed are overridden.
+ * Returns NULL if HM_LOGS_MAX logs are open. */
 struct hm_participant *hm_logs_open(struct hm_logs *logs, hm_ms now,
                                     const struct hm_participant_config *config);
-/* Starts an open, empty log from a snapshot that another participant took, as if its leader had
- * sent it. HM_BAD_BYTES: the snapshot is of another log; HM_EXISTS: the log is not empty. */
+/* Seeds an open, empty log with another participant's snapshot, as if the leader had sent it.
+ * Returns HM_BAD_BYTES if the snapshot belongs to another log, and HM_EXISTS if the log is not
+ * empty. */
 HM_MUST_USE enum hm_status hm_logs_begin(struct hm_logs *logs, hm_ms now, uint32_t log,
                                          const struct hm_message *snapshot);
-/* With config.resumes: ends the participant of an open log, which is idle then. For the other
- * participants it has crashed: it keeps all promises, and loses what it heard since its last write.
- * Its machine is asked for a last snapshot. HM_TOO_LARGE; HM_DAMAGED: the participant is broken. */
+/* Takes a final snapshot and closes an open log, which becomes idle. Requires config.resumes. To
+ * other participants this looks like a crash: all promises are preserved, and unpersisted state
+ * is lost. Errors: HM_TOO_LARGE, HM_DAMAGED (the participant is broken). */
 HM_MUST_USE enum hm_status hm_logs_close(struct hm_logs *logs, hm_ms now, uint32_t log);
-/* With config.resumes: opens the participant of an idle log again, and installs its state into its
- * machine. It promises nothing before all earlier writes are durable. HM_NOT_FOUND: the log is not
- * idle; HM_FULL: HM_LOGS_MAX logs are open; HM_IO: its snapshot cannot be read; HM_DAMAGED: the
- * snapshot or the entries are damaged. After a failure the log is idle as before. */
+/* Reopens an idle log and installs its state in the state machine. Requires config.resumes. The
+ * participant promises nothing until all earlier writes are durable. Errors: HM_NOT_FOUND (the
+ * log is not idle), HM_FULL (HM_LOGS_MAX logs are open), HM_IO (the snapshot cannot be read),
+ * HM_DAMAGED (the snapshot or entries are corrupt). After a failure, the log remains idle. */
 HM_MUST_USE enum hm_status hm_logs_resume(struct hm_logs *logs, hm_ms now,
                                           const struct hm_participant_config *config);
 bool hm_logs_is_idle(const struct hm_logs *logs, uint32_t log);
-/* Ends the participant of a log for good, and drops what is stored of it. The log may not be opened
- * again while hm_logs_is_forgotten. */
+/* Frees the participant of a log and deletes its stored data. The log must not be reopened while
+ * hm_logs_is_forgotten returns true. */
 void hm_logs_forget(struct hm_logs *logs, uint32_t log);
-/* The journal still has records of a forgotten log, so it may not be opened. */
+/* Returns true if the journal still has records of this deleted log, which therefore cannot be
+ * opened. */
 HM_MUST_USE bool hm_logs_is_forgotten(const struct hm_logs *logs, uint32_t log);
-/* NULL: the log is not open. */
+/* Returns the participant of a log, or NULL if the log is not open. */
 struct hm_participant *hm_logs_find(const struct hm_logs *logs, uint32_t log);
 
-/* Gives a message of another participant to its log. HM_NOT_FOUND: the log is not open here;
- * otherwise as hm_raft_input. */
+/* Dispatches a Raft message to its log. Returns HM_NOT_FOUND if the log is not open, and
+ * otherwise the status of hm_raft_input. */
 HM_MUST_USE enum hm_status hm_logs_input(struct hm_logs *logs, hm_ms now,
                                          const struct hm_peer *from,
                                          const struct hm_message *message);
 void hm_logs_tick(struct hm_logs *logs, hm_ms now);
 hm_ms hm_logs_deadline(const struct hm_logs *logs);
-/* Walks the open logs by rising id: start with cursor 0, stop at NULL. */
+/* Iterates over the open logs by ascending id. Start with a cursor of 0. Returns NULL at the
+ * end. */
 struct hm_participant *hm_logs_next(const struct hm_logs *logs, size_t *cursor, uint32_t *log);
-/* As hm_raft_peer_reset, for all logs. */
+/* Calls hm_raft_peer_reset for all logs. */
 void hm_logs_peer_reset(struct hm_logs *logs, hm_ms now, const struct hm_id *peer);
 
-/* As hm_raft_set_wall, for all open logs and those that are opened later. */
+/* Calls hm_raft_set_wall for all open logs, and for logs that are opened later. */
 void hm_logs_set_wall(struct hm_logs *logs, hm_ms now, uint64_t wall_ms);
 
-/* The next effect of any log, but no HM_LOG_PERSIST, which goes to the journal. `out` is valid
- * until the next call. */
+/* Pops the next effect of any log. HM_LOG_PERSIST effects go to the journal and are not
+ * returned. `out` is valid until the next call. */
 bool hm_logs_output(struct hm_logs *logs, hm_ms now, struct hm_log_effect *out);
 
-/* The next batch for the disk, as hm_journal_output. To be called when hm_logs_output has nothing
- * more. */
+/* Produces the next disk batch, like hm_journal_output. Call after draining hm_logs_output. */
 HM_MUST_USE bool hm_logs_disk_output(struct hm_logs *logs, struct hm_journal_batch *out);
-/* The batch is done or failed. */
+/* Reports the result of the disk batch. */
 void hm_logs_disk_done(struct hm_logs *logs, hm_ms now, enum hm_status status);
-/* A second batch, to be done at the same time; as hm_journal_side_output. */
+/* Produces a concurrent background batch, like hm_journal_side_output. */
 HM_MUST_USE bool hm_logs_side_output(struct hm_logs *logs, struct hm_journal_batch *out);
 bool hm_logs_side_done(struct hm_logs *logs, enum hm_status status);
-/* The disk failed: no log votes, acknowledges or leads before a batch succeeds after
- * hm_logs_disk_retry. */
+/* Returns true if the disk has failed. No log votes, acknowledges or acts as leader until a
+ * batch succeeds after hm_logs_disk_retry. */
 bool hm_logs_disk_failed(const struct hm_logs *logs);
 void hm_logs_disk_retry(struct hm_logs *logs);
-/* Of the journal, as hm_journal_bytes; 0 without one. */
+/* Returns hm_journal_bytes, or 0 if there is no journal. */
 uint64_t hm_logs_journal_bytes(const struct hm_logs *logs);

@@ -7,25 +7,29 @@
 
 #include <string.h>
 
-/* A block is closed when it has so many entries, or so many bytes. */
+/* A block is closed when it reaches either limit. */
 #define BLOCK_ENTRIES 32u
 #define BLOCK_BYTES   (16u << 10)
 
-/* Encoding of an entry: twice the size of its data, plus one if its session differs from that of
- * the entry before (varint); then that session; seq (varint); log time since the entry before
- * (varint); the data. Before the first entry of a block: no session, time 0. */
+/* An entry is encoded as:
+ * - varint: twice the data size, plus one if the session differs from the previous entry's
+ * - the session, only if it differs
+ * - varint: seq
+ * - varint: log time since the previous entry
+ * - the data
+ * At the start of a block, the previous session and time are zero. */
 struct hm_packed_block {
     uint64_t first;       /* index of its oldest entry */
     uint32_t count;       /* number of its entries, > 0 */
     size_t at;            /* offset of its oldest entry */
-    struct hm_id session; /* of the one before that */
+    struct hm_id session; /* session and time of the entry before the oldest */
     uint64_t time_ms;
-    struct hm_bytes bytes;         /* owned; of the newest block they are in `open` instead */
-    uint32_t marks[BLOCK_ENTRIES]; /* of its entries, also of those that were dropped */
+    struct hm_bytes bytes;         /* owned; the newest block uses `open` instead */
+    uint32_t marks[BLOCK_ENTRIES]; /* one per entry, including dropped entries */
 };
 
-/* The seed is an address, which writers do not know: they could choose sessions with equal marks.
- * Only the time of a search depends on it. */
+/* The seed is a function address, which clients do not know, so they cannot choose sessions with
+ * colliding marks. The seed affects only the speed of a search. */
 uint32_t hm_packed_mark(const struct hm_id *session, uint64_t seq)
 {
     return (uint32_t)hm_hash_id(hm_hash_id((uintptr_t)hm_packed_add, session) + seq, session);
@@ -33,7 +37,7 @@ uint32_t hm_packed_mark(const struct hm_id *session, uint64_t seq)
 
 struct cursor {
     struct hm_reader in;
-    struct hm_log_item item; /* read last */
+    struct hm_log_item item; /* the last entry read */
 };
 
 static struct hm_packed_block *block_at(const struct hm_packed *packed, size_t at)
@@ -64,7 +68,7 @@ static void next_item(struct cursor *cursor)
     HM_ASSERT(!cursor->in.bad);
 }
 
-/* ---- added ---- */
+/* ---- adding ---- */
 
 /* Copies the newest block into memory of its exact size. */
 static void close_newest(struct hm_packed *packed)
@@ -103,7 +107,7 @@ void hm_packed_add(struct hm_packed *packed, const struct hm_log_item *item)
     block->count++;
 }
 
-/* ---- dropped ---- */
+/* ---- dropping ---- */
 
 size_t hm_packed_drop_oldest(struct hm_packed *packed)
 {
@@ -128,7 +132,7 @@ size_t hm_packed_drop_oldest(struct hm_packed *packed)
     return cursor.item.data.size;
 }
 
-/* ---- found ---- */
+/* ---- lookup ---- */
 
 void hm_packed_find(const struct hm_packed *packed, uint64_t index, struct hm_log_item *out)
 {

@@ -1,12 +1,12 @@
-/* A compact queue of log entries: blocks, in which an entry stores only what differs from the one
- * before it. Entries are added at one end and dropped at the other. */
+/* A compact FIFO queue of log entries. Entries are stored in blocks and delta-encoded against
+ * the previous entry. */
 #pragma once
 
 #include "core/wire/message.h"
 
 struct hm_packed_block;
 
-/* All zero is a valid empty queue. */
+/* A zeroed struct is a valid empty queue. */
 struct hm_packed {
     struct hm_packed_block *blocks; /* oldest first, at first .. first + count; none is empty */
     size_t first;
@@ -18,15 +18,15 @@ struct hm_packed {
     uint64_t time_ms;
 };
 
-/* Adds an entry, whose index is one above that of the newest. */
+/* Appends an entry, whose index must directly follow the newest entry's. */
 void hm_packed_add(struct hm_packed *packed, const struct hm_log_item *item);
-/* Drops the oldest entry, of which there must be one. Returns the size of its data. */
+/* Drops the oldest entry and returns the size of its data. The queue must not be empty. */
 size_t hm_packed_drop_oldest(struct hm_packed *packed);
-/* The entry at `index`, which must exist. What `out` points to is valid until the next change. */
+/* Gets the entry at `index`, which must exist. Its data is valid until the next change. */
 void hm_packed_find(const struct hm_packed *packed, uint64_t index, struct hm_log_item *out);
-/* The index of the newest with this session and seq; 0: none has. */
+/* Returns the index of the newest entry with this session and seq, or 0. */
 uint64_t hm_packed_written(const struct hm_packed *packed, const struct hm_id *session,
                            uint64_t seq);
-/* A hash of a session and a seq, so that a search need not decode the other entries. */
+/* Returns a hash of a session and a seq, which lets a search skip entries without decoding them. */
 uint32_t hm_packed_mark(const struct hm_id *session, uint64_t seq);
 void hm_packed_fini(struct hm_packed *packed);

@@ -7,21 +7,22 @@
 
 #include <string.h>
 
-/* The most callers that wait for one request; others are told HM_BUSY. */
+/* Maximum number of callers waiting for one request. Further callers get HM_BUSY. */
 #define ASKERS_MAX 8u
-/* Applied entries are dropped from Raft's memory in steps of so many. */
+/* Applied entries are evicted from Raft's memory in steps of this size. */
 #define FORGET_EVERY 512u
-/* A broken participant that leads hands over so often: the next leader may be broken, too. */
+/* Minimum interval between a broken leader's transfers, because the next leader may be broken
+ * too. */
 #define HAND_OVER_MS 1000u
-/* The log is compacted after so much `work`, which takes 0.2 s: a start repeats the work of all
- * entries behind the snapshot. */
+/* The log is compacted after this much `work` (about 0.2 s), because a restart replays all
+ * entries after the snapshot. */
 #define WORK_MAX (1u << 27)
-/* Slots of `by_seq` are places in the queue, counted modulo SLOT_MASK + 1. */
+/* Slots of `by_seq` are queue positions modulo SLOT_MASK + 1. */
 #define SLOT_MASK 0x7fffffffu
 
 /* A request that is in the log and waits for its commit. */
 struct pending {
-    uint64_t index; /* Raft's */
+    uint64_t index; /* Raft index */
     uint64_t term;
     struct hm_id session;
     uint64_t seq;
@@ -29,24 +30,23 @@ struct pending {
     size_t token_count;
 };
 
-/* A snapshot without the kept entries. It can replace Raft's log up to `index` once no entry before
- * it is kept any more: those that are kept then stand behind it in the log. */
+/* A snapshot without the retained entries. It can replace the Raft log up to `index` once all
+ * retained entries are newer than `index`, and therefore remain in the log. */
 struct light {
     uint64_t index;         /* of the log's last entry */
     struct hm_buf snapshot; /* encoded log_snapshot */
 };
 
-/* A snapshot that is being written, of the state when it was begun. */
+/* A snapshot in progress, which captures the state at its start. */
 struct writing {
     uint64_t index;        /* of the log's last entry */
-    uint64_t applied;      /* Raft's */
+    uint64_t applied;      /* Raft index */
     struct hm_buf raft;    /* see hm_raft_begin_snapshot */
     struct hm_buf replica; /* see hm_replica_describe */
-    struct hm_buf state;   /* state of the machine as far as it is written; in the end the whole
-                              snapshot */
+    struct hm_buf state; /* The machine state serialized so far, and finally the whole snapshot. */
 };
 
-/* What a snapshot is written for; all but TO_SHORTEN carry the kept entries. */
+/* The purpose of a snapshot. All except TO_SHORTEN include the retained entries. */
 enum purpose { FOR_NOTHING, TO_SHORTEN, TO_COMPACT, TO_SERVE };
 
 struct answer {
@@ -62,22 +62,22 @@ struct hm_participant {
     uint64_t told_ms; /* log time that was last put into an entry */
     hm_ms told_at;
     bool broken;
-    hm_ms hand_over_at;      /* when it is broken */
+    hm_ms hand_over_at;      /* next leadership transfer while broken */
     uint32_t forget_every;   /* entries */
     uint64_t snapshot_bytes; /* size of the last snapshot taken here */
     uint64_t applied_bytes;  /* bytes applied since then */
-    uint64_t work;           /* sessions moved and entries searched since the log was compacted */
+    uint64_t work;           /* replay cost since compaction: sessions moved, entries searched */
     enum purpose purpose;    /* of the snapshot that is being written; FOR_NOTHING: there is none */
     struct writing writing;
-    hm_ms write_at;       /* its next piece */
+    hm_ms write_at;       /* when to write the next piece */
     struct light *lights; /* oldest first */
     size_t light_count;
 
-    struct pending *pending; /* by rising index; pending_first..pending_first+pending_count */
+    struct pending *pending; /* by ascending index, starting at pending_first */
     size_t pending_first;
     size_t pending_count;
     uint32_t passed;        /* requests that have left the queue, modulo SLOT_MASK + 1 */
-    struct hm_index by_seq; /* of (session, seq); the slot is (passed + place) & SLOT_MASK */
+    struct hm_index by_seq; /* (session, seq) -> (passed + queue position) & SLOT_MASK */
 
     struct hm_arena arena;          /* of an entry that is being applied */
     struct hm_outcome outcome;      /* of the entry applied last */
@@ -159,14 +159,14 @@ enum hm_status hm_participant_input(struct hm_participant *participant, hm_ms no
     return hm_raft_input(participant->raft, now, from, message);
 }
 
-/* ---- what waits for its commit ---- */
+/* ---- pending requests ---- */
 
 static uint64_t hash_of(const struct hm_id *session, uint64_t seq)
 {
     return hm_hash_id(seq, session);
 }
 
-/* The request that is filed at this place. */
+/* Returns the request for a slot of `by_seq`. */
 static struct pending *pending_at(const struct hm_participant *participant, uint32_t slot)
 {
     return &participant
@@ -200,7 +200,7 @@ static void add_pending(struct hm_participant *participant, const struct hm_subm
         };
 }
 
-/* Takes the oldest request out; valid until the next add_pending. */
+/* Pops the oldest request, which is valid until the next add_pending. */
 static const struct pending *pop_pending(struct hm_participant *participant)
 {
     HM_ASSERT(participant->pending_count > 0);
@@ -222,8 +222,8 @@ static void answer_call(struct hm_participant *participant, uint64_t token, enum
         (struct answer){token, {.status = status, .index = participant->replica.index}};
 }
 
-/* Answers the waiting requests of earlier terms: only the leader of the same term knows what
- * becomes of them. */
+/* Fails the pending requests with HM_NOT_LEADER after a loss of leadership or a change of term,
+ * because their outcome is no longer known here. */
 static void disown_pending(struct hm_participant *participant)
 {
     bool leads = hm_raft_role(participant->raft) == HM_RAFT_LEADER;
@@ -237,9 +237,9 @@ static void disown_pending(struct hm_participant *participant)
     }
 }
 
-/* Log time follows the voters' clocks. If the log is ahead of them, because a clock was wrong for a
- * while, its time goes on a little slower than they do instead of standing still: so what ends at a
- * certain log time does end, and the clocks catch up. */
+/* Log time follows the voters' clocks. If it is ahead of them after a clock error, it advances
+ * slightly slower than real time instead of stopping. Timeouts in log time thus still expire,
+ * and the clocks catch up. */
 uint64_t hm_participant_time(struct hm_participant *participant, hm_ms now)
 {
     uint64_t clocks_ms = hm_raft_time(participant->raft, now);
@@ -302,7 +302,7 @@ enum hm_status hm_participant_recover(struct hm_participant *participant, hm_ms 
         return HM_DAMAGED;
     }
     if (submission) {
-        /* Without a time: there is no majority whose clocks could correct this one. */
+        /* No timestamp, because there is no majority of clocks to check the local clock against. */
         hm_message_encode(&body, &HM_MSG(log_request, .request = submission->request));
     }
     return hm_raft_recover(participant->raft, now, generation, hm_buf_view(&body));
@@ -310,26 +310,26 @@ enum hm_status hm_participant_recover(struct hm_participant *participant, hm_ms 
 
 /* ---- snapshots ---- */
 
-/* Everything in a snapshot but the machine's state. */
+/* Captures all parts of a snapshot except the machine state. */
 static enum hm_status describe(struct hm_participant *participant, bool with_kept,
                                struct writing *out)
 {
     *out = (struct writing){.index = participant->replica.index, .applied = participant->applied};
     enum hm_status status = hm_raft_begin_snapshot(participant->raft, out->applied, &out->raft);
-    if (status == HM_OK) { /* else the log no longer has all kept entries */
+    if (status == HM_OK) { /* otherwise the log lacks some retained entries */
         hm_replica_describe(&participant->replica, with_kept, &out->replica);
     }
     return status;
 }
 
-/* The machine's state is complete: makes it the snapshot. */
+/* Wraps the fully serialized machine state into a snapshot. */
 static enum hm_status complete(struct writing *writing)
 {
     hm_message_complete(hm_buf_view(&writing->replica), &writing->state);
     return hm_raft_end_snapshot(&writing->raft, &writing->state);
 }
 
-/* Writes a whole snapshot at once. */
+/* Writes a whole snapshot synchronously. */
 static enum hm_status write_now(struct hm_participant *participant, struct writing *out)
 {
     const struct hm_machine *machine = participant->config.machine;
@@ -391,7 +391,7 @@ enum hm_status hm_participant_snapshot(struct hm_participant *participant, struc
     return status;
 }
 
-/* Shortens Raft's log with the newest snapshot behind which all kept entries are. */
+/* Compacts the Raft log with the newest light snapshot that precedes all retained entries. */
 static void use_lights(struct hm_participant *participant)
 {
     uint64_t oldest = hm_replica_oldest(&participant->replica);
@@ -404,7 +404,7 @@ static void use_lights(struct hm_participant *participant)
     }
     enum hm_status status =
         hm_raft_compact(participant->raft, &participant->lights[good - 1].snapshot);
-    /* Raft's log is not durable that far yet: the snapshot is used the next time. */
+    /* If the Raft log is not durable that far yet, keep the snapshot for the next attempt. */
     drop_lights(participant, status == HM_NOT_READY || status == HM_IO ? good - 1 : good);
 }
 
@@ -436,11 +436,12 @@ static void end_writing(struct hm_participant *participant)
     } else if (status == HM_OK) {
         status = hm_raft_serve(participant->raft, &writing->state);
     }
-    (void)status; /* if it failed, the snapshot is asked for again */
+    (void)status; /* after a failure, the snapshot is requested again */
     give_up_writing(participant);
 }
 
-/* Begins a snapshot. A machine that can do so writes it in pieces, one at each tick. */
+/* Begins a snapshot. If the machine supports incremental snapshots, one piece is written per
+ * tick. */
 static void begin_writing(struct hm_participant *participant, enum purpose purpose)
 {
     const struct hm_machine *machine = participant->config.machine;
@@ -448,7 +449,7 @@ static void begin_writing(struct hm_participant *participant, enum purpose purpo
     bool with_kept = purpose == TO_COMPACT || purpose == TO_SERVE;
     if (participant->purpose != FOR_NOTHING || participant->broken ||
         describe(participant, with_kept, writing) != HM_OK) {
-        return; /* it is asked for again */
+        return; /* the snapshot is requested again */
     }
     participant->purpose = purpose;
     participant->applied_bytes = purpose == TO_SERVE ? participant->applied_bytes : 0;
@@ -506,7 +507,7 @@ hm_ms hm_participant_deadline(const struct hm_participant *participant)
     return writes && participant->write_at < deadline ? participant->write_at : deadline;
 }
 
-/* ---- what Raft says ---- */
+/* ---- Raft effects ---- */
 
 static void apply_request(struct hm_participant *participant, uint64_t index,
                           const struct hm_log_request *request, struct hm_log_effect *out)
@@ -531,13 +532,12 @@ static void apply_request(struct hm_participant *participant, uint64_t index,
     out->outcome = &participant->outcome;
 }
 
-/* Drops entries from Raft's memory that are applied, and that no follower lacks: they are in the
- * journal. */
+/* Evicts applied entries that no follower needs from Raft's memory. They remain in the journal. */
 static void forget_entries(struct hm_participant *participant)
 {
     if (participant->applied % participant->forget_every == 0 && !participant->broken) {
-        bool serves = participant->purpose == TO_SERVE; /* the follower needs the entries behind the
-                                                           snapshot */
+        /* The follower will need the entries after the snapshot. */
+        bool serves = participant->purpose == TO_SERVE;
         uint64_t index = hm_raft_unneeded(participant->raft, serves ? participant->writing.applied
                                                                     : participant->applied);
         hm_kept_pack(&participant->replica.kept, index);
@@ -558,7 +558,7 @@ static void check_participant(const struct hm_participant *participant)
     HM_ASSERT(participant->by_seq.used <= participant->pending_count);
 }
 
-/* Applies a committed entry; false: there is nothing to tell. */
+/* Applies a committed entry. Returns false if there is no effect to report. */
 static bool apply_entry(struct hm_participant *participant, const struct hm_effect *effect,
                         struct hm_log_effect *out)
 {
@@ -611,7 +611,8 @@ static bool take_notice(struct hm_participant *participant, const struct hm_effe
     case HM_RAFT_DROPPED:
         return false; /* disown_pending has answered already */
     case HM_RAFT_SNAPSHOT_WANTED:
-        /* A state that is large is written when as much has come to it: no byte twice as often. */
+        /* Bound write amplification: wait until the applied bytes reach the size of the last
+         * snapshot. */
         if (participant->applied_bytes < participant->snapshot_bytes) {
             return false;
         }

@@ -22,7 +22,7 @@ void hm_replica_fini(struct hm_replica *replica)
     hm_kept_fini(&replica->kept);
 }
 
-/* Answers a request that was applied before, with what the log remembers of it. */
+/* Builds the response to a duplicate request from the session table and the retained entries. */
 static void recall(struct hm_replica *replica, const struct hm_log_entry *entry,
                    struct hm_outcome *out)
 {
@@ -40,7 +40,7 @@ static void recall(struct hm_replica *replica, const struct hm_log_entry *entry,
     }
 }
 
-/* True: the request is to be applied now. Else `out` says what to answer. */
+/* Returns true if the request must be applied. Otherwise fills `out` with the response. */
 static bool is_new(struct hm_replica *replica, const struct hm_log_entry *entry,
                    struct hm_outcome *out)
 {
@@ -87,7 +87,7 @@ void hm_replica_apply(struct hm_replica *replica, const struct hm_log_request *r
                       uint64_t raft_index, struct hm_outcome *out)
 {
     *out = (struct hm_outcome){.status = HM_OK};
-    /* Log time never goes back, whatever the voters' clocks did. */
+    /* Log time is monotonic, regardless of the voters' clocks. */
     replica->time_ms = hm_max(request->time_ms, replica->time_ms);
     if (!replica->machine->ends_sessions) {
         hm_sessions_expire(&replica->sessions, replica->time_ms);

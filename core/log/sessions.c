@@ -5,9 +5,9 @@
 #include "core/base/search.h"
 
 /* All in log time. */
-#define IDLE_MS  (60u * 60u * 1000u) /* a session that was idle for so long is forgotten */
-#define AGE_MS   (50u * 60u * 1000u) /* a new one may be so old: less than IDLE_MS */
-#define AHEAD_MS (10u * 60u * 1000u) /* a writer's clock may be so far ahead */
+#define IDLE_MS  (60u * 60u * 1000u) /* idle time after which a session expires */
+#define AGE_MS   (50u * 60u * 1000u) /* maximum age of a new session; less than IDLE_MS */
+#define AHEAD_MS (10u * 60u * 1000u) /* tolerated lead of a client's clock */
 
 uint64_t hm_session_made_at(const struct hm_id *session)
 {
@@ -18,7 +18,7 @@ uint64_t hm_session_made_at(const struct hm_id *session)
     return made_ms;
 }
 
-/* The place of `id`, or the place where it belongs. */
+/* Returns the index of `id`, or its insertion point. */
 static size_t place_of(const struct hm_sessions *sessions, const struct hm_id *id)
 {
     return HM_SEARCH(sessions->count, at, hm_id_compare(&sessions->items[at].id, id) < 0);
@@ -31,8 +31,8 @@ static struct hm_session *find_session(const struct hm_sessions *sessions, const
     return there ? &sessions->items[at] : NULL;
 }
 
-/* Notes when a session was used. After a snapshot that is older than its own sessions, log time may
- * lie before all of them. */
+/* Records a session's last use. `now_ms` can precede `oldest_ms` after a snapshot whose log time
+ * is older than its sessions. */
 static void use_session(struct hm_sessions *sessions, struct hm_session *session, uint64_t now_ms)
 {
     session->used_ms = now_ms;
@@ -173,9 +173,8 @@ void hm_sessions_fini(struct hm_sessions *sessions)
 
 /* ---- a log without a state machine ---- */
 
-/* A log without a machine accepts a new session only if it was made lately. A forgotten session was
- * idle for longer than that, so it is not accepted again, and what it wrote is never applied
- * twice. */
+/* Accepts a new session only if it was created recently. An expired session is older than that
+ * limit, so it cannot be admitted again and its requests are never applied twice. */
 static enum hm_status admit(void *, const struct hm_log_entry *entry)
 {
     uint64_t made_ms = hm_session_made_at(&entry->session);

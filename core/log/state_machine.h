@@ -1,5 +1,4 @@
-/* What a replicated log carries: entries, and the state machine that they are applied to
- * (hivemind/machine.h, which modules include). */
+/* Log entries and the state machine interface. Modules include hivemind/machine.h instead. */
 #pragma once
 
 #include "core/wire/message.h"
