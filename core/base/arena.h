@@ -1,4 +1,4 @@
-/* An arena: memory that is allocated by pieces and freed all at once, as a decoder needs it. */
+/* An arena allocator: many allocations that are freed together, as in a decoder. */
 #pragma once
 
 #include "core/base/memory.h"
@@ -9,19 +9,20 @@
 
 struct hm_arena_chunk;
 
-/* All zero is a valid empty arena. */
+/* A zeroed struct is a valid empty arena. */
 struct hm_arena {
     struct hm_arena_chunk *chunks; /* newest first */
-    size_t used;                   /* bytes given from the newest chunk */
+    size_t used;                   /* bytes allocated from the newest chunk */
     size_t chunk_bytes;            /* size of new chunks; 0: 4,096 */
 };
 
-/* Zeroed, aligned for any type, valid until clear or fini. Aborts when there is no memory. */
+/* Allocates zeroed memory, aligned for any type and valid until clear or fini. Aborts if out of
+ * memory. */
 void *hm_arena_alloc(struct hm_arena *arena, size_t count, size_t size);
 
-/* A copy with a 0 after it. */
+/* Returns a NUL-terminated copy of `bytes`. */
 struct hm_bytes hm_arena_keep(struct hm_arena *arena, struct hm_bytes bytes);
-/* A copy of `size` bytes of text, with a 0 byte behind them. */
+/* Returns a NUL-terminated copy of `size` bytes of text. */
 char *hm_arena_text(struct hm_arena *arena, const char *text, size_t size);
 
 /* Frees everything, but keeps one chunk for the next use. */

@@ -1,14 +1,14 @@
-/* Assertions against our own bugs. They stay on in release, and never judge input: what a message,
- * a committed entry or a file could violate is refused where it is read. Else all nodes that read
- * it would end together, and again at every start.
+/* Assertions detect bugs in Hivemind and stay enabled in release builds. Never use them to
+ * validate a message, a committed entry or a file: every node that reads the input would crash
+ * together, and again on every restart.
  *
- * An engine checks its invariants after each input, in a function that ends in _check. */
+ * Each engine checks its invariants after every input, in a function whose name ends in _check. */
 #pragma once
 
 #include <stddef.h>
 #include <stdint.h>
 
-/* Prints the broken claim with its place, then aborts. */
+/* Prints the failed assertion and its source location, then aborts. */
 _Noreturn void hm_assert_failed(const char *claim, const char *file, int line);
 
 #define HM_ASSERT(claim)                                  \
@@ -18,8 +18,7 @@ _Noreturn void hm_assert_failed(const char *claim, const char *file, int line);
         }                                                 \
     } while (0)
 
-/* Items of a table that are checked after one input: all of a short table, and of a longer one this
- * many, so that the cost has a bound. */
+/* Maximum number of table items checked after one input, which bounds the cost. */
 #define HM_CHECK_ITEMS 4u
 
 static inline size_t hm_check_count(size_t count)
@@ -27,8 +26,8 @@ static inline size_t hm_check_count(size_t count)
     return count < HM_CHECK_ITEMS ? count : HM_CHECK_ITEMS;
 }
 
-/* The place of the `i`th of them, `i` < hm_check_count(count). `turn` differs from input to input,
- * for example the time, so that all items of a long table have their turn. */
+/* Returns the index of the `i`th item to check, for `i` < hm_check_count(count). `turn` should
+ * vary between inputs, for example the time, so that all items are eventually checked. */
 static inline size_t hm_check_at(size_t count, uint64_t turn, size_t i)
 {
     return count <= HM_CHECK_ITEMS ? i : (size_t)((turn + i) % count);

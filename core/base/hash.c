@@ -15,12 +15,12 @@ static uint64_t load_word(const uint8_t *bytes)
     return le64toh(word);
 }
 
-/* The bytes behind the last whole word. */
+/* Loads the bytes after the last whole word. */
 static uint64_t load_rest(struct hm_bytes bytes)
 {
     size_t count = bytes.size % 8;
     uint64_t rest = 0;
-    if (bytes.size >= 8 && count > 0) { /* the end of the last 8 bytes: sooner than one by one */
+    if (bytes.size >= 8 && count > 0) { /* one overlapping load is faster than a loop */
         return load_word(bytes.data + bytes.size - 8) >> (64 - 8 * count);
     }
     for (size_t i = 0; i < count; i++) {
@@ -81,7 +81,7 @@ uint64_t hm_hash_id(uint64_t seed, const struct hm_id *id)
     return hm_hash(seed, (struct hm_bytes){id->bytes, sizeof id->bytes});
 }
 
-/* The last step of SplitMix64: each bit of the result depends on each of the number. */
+/* The SplitMix64 finalizer: every output bit depends on every input bit. */
 static uint64_t spread(uint64_t number)
 {
     number = (number ^ number >> 30) * 0xbf58476d1ce4e5b9u;
@@ -103,8 +103,8 @@ uint64_t hm_hash_name_nocase(const struct hm_name *name)
 
 #define CRC32C_POLYNOMIAL 0x82f63b78u /* reflected */
 
-/* One step of four bits at a time, where the processor has no instruction for it: a table of 16
- * entries needs no set-up and stays in one line of the cache. */
+/* Fallback for processors without a CRC instruction, four bits per step. A 16-entry table needs
+ * no initialization and fits in one cache line. */
 #define STEP(x)  (((x)&1) ? ((x) >> 1) ^ CRC32C_POLYNOMIAL : (x) >> 1)
 #define ENTRY(x) STEP(STEP(STEP(STEP((uint32_t)(x)))))
 static const uint32_t crc_table[16] = {

@@ -8,8 +8,8 @@ struct hm_index_cell {
     uint32_t slot; /* HM_INDEX_END when free */
 };
 
-/* 32 bits of the hash. The multiplication (Knuth 6.4) spreads hashes that are consecutive numbers:
- * else they would fill neighbouring cells, through which every removal has to walk. */
+/* Folds a hash to 32 bits. The multiplication (Knuth 6.4) scatters consecutive values, which
+ * would otherwise form long clusters that every removal must scan. */
 static uint32_t fold(uint64_t hash)
 {
     return (uint32_t)((hash ^ hash >> 32) * UINT64_C(0x9E3779B97F4A7C15) >> 32);
@@ -69,10 +69,10 @@ void hm_index_add(struct hm_index *index, uint64_t hash, uint32_t slot)
     }
     place_slot(index, fold(hash), slot);
     index->used++;
-    HM_ASSERT(4 * index->used <= 3 * index->capacity); /* else a search might not end */
+    HM_ASSERT(4 * index->used <= 3 * index->capacity); /* guarantees that a search terminates */
 }
 
-/* Closes the gap behind a removed cell, so no tombstones are needed (Knuth 6.4, algorithm R). */
+/* Closes the gap left by a removed cell, which avoids tombstones (Knuth 6.4, algorithm R). */
 static void close_gap(struct hm_index *index, size_t gap)
 {
     size_t mask = index->capacity - 1;

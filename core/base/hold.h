@@ -1,4 +1,4 @@
-/* Locks that cannot be forgotten. */
+/* Scoped mutex locking. */
 #pragma once
 
 #include <pthread.h>
@@ -8,7 +8,7 @@ static inline void hm_let_go(pthread_mutex_t **mutex)
     pthread_mutex_unlock(*mutex);
 }
 
-/* Locks a mutex until the end of the block, whichever way that ends. */
+/* Locks a mutex, and unlocks it on any exit from the enclosing block. */
 #define HM_HOLD(mutex)                                                    \
     pthread_mutex_t *held_ __attribute__((cleanup(hm_let_go))) = (mutex); \
     pthread_mutex_lock(held_)

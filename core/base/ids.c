@@ -41,7 +41,7 @@ bool hm_id_parse(const char *text, size_t size, struct hm_id *out)
     return true;
 }
 
-/* Keys of records are ids: each event about a host formats some. */
+/* Avoids printf for speed: record keys are ids, so every host event formats several. */
 const char *hm_id_format(const struct hm_id *id, char text[HM_ID_TEXT_BYTES])
 {
     static const char digits[] = "0123456789abcdef";

@@ -1,4 +1,4 @@
-/* IP addresses with a port: compared, formatted and parsed, and from where they can be reached. */
+/* Compares, classifies, formats and parses IP addresses with a port. */
 #include "core/base/ids.h"
 #include "core/base/memory.h"
 
@@ -101,7 +101,7 @@ enum hm_reach hm_addr_reach(const struct hm_addr *addr)
     return is_link ? HM_REACH_LINK : HM_REACH_ROUTED;
 }
 
-/* Writes a number and `end` behind it. Returns the place behind both. */
+/* Writes a decimal number followed by `end`. Returns a pointer past both. */
 static char *put_number(char *at, unsigned number, char end)
 {
     char digits[10];
@@ -117,8 +117,8 @@ static char *put_number(char *at, unsigned number, char end)
     return at + 1;
 }
 
-/* Without printf, which takes some 1,000 instructions: nginx formats an address for each request.
- */
+/* Avoids printf, which takes about 1,000 instructions, because nginx formats an address per
+ * request. */
 const char *hm_addr_format_ip(const struct hm_addr *addr, char text[HM_ADDR_TEXT_BYTES])
 {
     if (addr->family == 0) {

@@ -1,4 +1,4 @@
-/* Locations on the earth, as hosts have them in tags and clients in requests. */
+/* Geographic coordinates, as used in host tags and client requests. */
 #pragma once
 
 #include "core/base/ids.h"
@@ -8,10 +8,10 @@ struct hm_location {
     double longitude;
 };
 
-/* Reads "59.33,18.06": degrees, north and east positive. False, and `out` is unchanged: it is no
- * location. */
+/* Parses "59.33,18.06", in degrees with north and east positive. Returns false, and leaves `out`
+ * unchanged, if the text is invalid. */
 bool hm_location_read(const char *text, struct hm_location *out);
-/* Reads the tag "location=59.33,18.06" of a host. False: it has none. */
+/* Parses a host's tag "location=59.33,18.06". Returns false if there is no such tag. */
 bool hm_location_of_tags(const struct hm_name *tags, uint32_t count, struct hm_location *out);
-/* Kilometres along the surface (haversine formula, the earth taken for a sphere). */
+/* Returns the great-circle distance in kilometres (haversine formula). */
 double hm_location_distance_km(const struct hm_location *a, const struct hm_location *b);

@@ -39,13 +39,13 @@ void hm_free(void *memory)
     free(memory);
 }
 
-/* The capacity of an array that has `count` items and gets another one. */
+/* Returns the capacity needed to append to an array of `count` items. */
 static size_t capacity_for(size_t count)
 {
     return count < 8 ? 8 : (size_t)2 << (63 - __builtin_clzll(count));
 }
 
-/* Asks the allocator, as the array may have been longer, or may not come from hm_grow. */
+/* Queries the allocator, because the array may have been longer or may not come from hm_grow. */
 static bool is_full(void *array, size_t count, size_t size)
 {
     return malloc_usable_size(array) < capacity_for(count) * size;

@@ -1,4 +1,5 @@
-/* Allocation that cannot fail: a process that is out of memory ends. */
+/* Memory allocation, dynamic arrays and scoped cleanup. Allocation aborts the process if it
+ * fails. */
 #pragma once
 
 #include <stdarg.h>
@@ -6,25 +7,25 @@
 #include <stdint.h>
 #include <stdio.h>
 
-/* A copy of a text, freed with hm_free; NULL stays NULL. */
+/* Returns a copy of a string, to be freed with hm_free, or NULL if `text` is NULL. */
 char *hm_copy_text(const char *text);
-/* Zeroed memory for `count` items of `size` bytes; freed with hm_free. Aborts if there is none. */
+/* Allocates zeroed memory for `count` items of `size` bytes, to be freed with hm_free. */
 void *hm_alloc(size_t count, size_t size);
 
-/* Resizes an array; what is new is not zeroed. `array` may be NULL. Aborts when there is none. */
+/* Resizes an array, which may be NULL. New items are not zeroed. */
 void *hm_resize(void *array, size_t count, size_t size);
 
-/* Frees what hm_alloc or hm_resize gave; NULL is fine. */
+/* Frees memory from hm_alloc or hm_resize. Accepts NULL. */
 void hm_free(void *memory);
 
-/* Makes room for one more item in an array of `count` items, which is NULL at first. Its capacity
- * is a power of two, and follows from the count: nobody has to keep it. */
+/* Ensures capacity for one more item in an array of `count` items, initially NULL. The capacity
+ * is a power of two derived from the count, so the caller need not store it. */
 void *hm_grow(void *array, size_t count, size_t size);
-/* A new last item of an array, to assign it: `HM_APPEND(items, count) = item;`. */
+/* Appends an item and yields it as an lvalue: `HM_APPEND(items, count) = item;`. */
 #define HM_APPEND(array, count) \
     (*((array) = hm_grow(array, count, sizeof *(array)), &(array)[(count)++]))
 
-/* The same at place `at`: those behind it move on. */
+/* Like HM_APPEND, but inserts at index `at` and shifts the later items. */
 #define HM_INSERT(array, count, at)                          \
     (*({                                                     \
         const size_t at_ = (at);                             \
@@ -34,19 +35,19 @@ void *hm_grow(void *array, size_t count, size_t size);
     }))
 void hm_open_gap(void *array, size_t count, size_t at, size_t size);
 
-/* The same for a queue, whose `count` items begin at place `first`. When the array is full, they
- * move to its begin if that makes much room. */
+/* Like HM_APPEND, for a queue whose `count` items start at index `first`. When the array is
+ * full, the items move to the front if that frees enough space. */
 #define HM_ENQUEUE(array, first, count)                                       \
     (*((array) = hm_make_queue_room(array, &(first), count, sizeof *(array)), \
        &(array)[(first) + (count)++]))
 void *hm_make_queue_room(void *array, size_t *first, size_t count, size_t size);
 
-/* A loop over the items of an array, each as the pointer `item`. The array must not move meanwhile.
- */
+/* Iterates over an array with the pointer `item`. The array must not be reallocated during the
+ * loop. */
 #define HM_EACH(array, count, item) \
     for (typeof(*(array)) *item = (array); item && item < (array) + (count); item++)
 
-/* Frees an array, after `end`, an expression that frees what each item has. */
+/* Evaluates the cleanup expression `end` for each item, then frees the array. */
 #define HM_FREE_ALL(array, count, item, end) \
     do {                                     \
         HM_EACH(array, count, item) {        \
@@ -55,8 +56,8 @@ void *hm_make_queue_room(void *array, size_t *first, size_t count, size_t size);
         hm_free(array);                      \
     } while (0)
 
-/* The first item of an array that is the wanted one, as a pointer; NULL: there is none. `is_it` is
- * an expression about the pointer `item`. */
+/* Evaluates to a pointer to the first item that satisfies `is_it`, or NULL. `is_it` is an
+ * expression that uses the pointer `item`. */
 #define HM_FIND(array, count, item, is_it)                   \
     ({                                                       \
         typeof(*(array)) *found_ = NULL;                     \
@@ -67,8 +68,8 @@ void *hm_make_queue_room(void *array, size_t *first, size_t count, size_t size);
         found_;                                              \
     })
 
-/* The sum of an expression about each item of an array, which is the pointer `item`; of a
- * condition, for how many it is true. */
+/* Sums the expression `value`, which uses the pointer `item`, over an array. A condition gives
+ * the number of matching items. */
 #define HM_SUM(array, count, item, value)          \
     ({                                             \
         size_t sum_ = 0;                           \
@@ -78,7 +79,7 @@ void *hm_make_queue_room(void *array, size_t *first, size_t count, size_t size);
         }                                          \
         sum_;                                      \
     })
-/* The least value of such an expression; UINT64_MAX: there are no items. */
+/* Evaluates to the minimum of `value` over an array, or UINT64_MAX if the array is empty. */
 #define HM_LEAST(array, count, item, value)               \
     ({                                                    \
         uint64_t least_ = UINT64_MAX;                     \
@@ -89,15 +90,14 @@ void *hm_make_queue_room(void *array, size_t *first, size_t count, size_t size);
         least_;                                           \
     })
 
-/* Takes `many` items out of an array of `count` items, from place `at` on. Those behind move up,
- * and `count` is lowered. */
+/* Removes `many` items starting at index `at`, shifts the later items, and decreases `count`. */
 #define HM_TAKE_OUT(array, count, at, many) \
     ((count) -= (many), hm_close_gap(array, count, at, many, sizeof *(array)))
-/* The rest of HM_TAKE_OUT: `count` items are left. */
+/* Helper for HM_TAKE_OUT. `count` is the number of remaining items. */
 void hm_close_gap(void *array, size_t count, size_t at, size_t many, size_t size);
 
-/* Leaves only those items in an array that are wanted, in their order. `is_wanted` is an expression
- * about the pointer `item`. */
+/* Filters an array in place, preserving the order. `is_wanted` is an expression that uses the
+ * pointer `item`. */
 #define HM_KEEP(array, count, item, is_wanted) \
     do {                                       \
         size_t kept_ = 0;                      \
@@ -109,28 +109,27 @@ void hm_close_gap(void *array, size_t count, size_t at, size_t many, size_t size
         (count) = (typeof(count))kept_;        \
     } while (0)
 
-/* Sorts an array as qsort does, which takes no NULL. */
+/* Sorts an array like qsort, but also accepts an empty array that is NULL. */
 #define HM_SORT(array, count, compare) hm_sort(array, count, sizeof *(array), compare)
 void hm_sort(void *array, size_t count, size_t size, int (*compare)(const void *, const void *));
-/* Gives memory of an array back if less than a quarter of it is used, but not below 32 KiB. */
+/* Shrinks an array that is less than a quarter full, but not below 32 KiB. Returns the array. */
 void *hm_shrink(void *array, size_t count, size_t size);
 
-/* Closes a descriptor; -1 is fine. `errno` stays that of what failed before. */
+/* Closes a descriptor unless it is -1, and preserves `errno`. */
 void hm_close(int fd);
-/* Overwrites a secret. The compiler does not remove this. */
+/* Zeroes a secret in a way that the compiler cannot optimize away. */
 void hm_wipe(void *memory, size_t size);
 
-/* The number of items of an array. */
-/* What a macro stands for, as text. */
+/* Converts the expansion of a macro to a string literal. */
 #define HM_AS_TEXT(macro) HM_AS_TEXT_(macro)
 #define HM_AS_TEXT_(text) #text
 
+/* The number of items in a fixed-size array. */
 #define HM_COUNT(array) (sizeof(array) / sizeof *(array))
-/* A struct of the block that declares it, all zero at first: its function TYPE_fini is called where
- * the block ends, whichever way. */
+/* Declares a zeroed local struct, and calls TYPE_fini on any exit from the enclosing block. */
 #define HM_LOCAL(type, name) struct type name __attribute__((cleanup(type##_fini))) = {0}
 
-/* Formats the arguments behind `format`, those of a variadic function, into the array `text`. */
+/* Formats the variadic arguments that follow `format` into the array `text`. */
 #define HM_FORMAT(text, format)                           \
     do {                                                  \
         va_list arguments;                                \
@@ -139,10 +138,10 @@ void hm_wipe(void *memory, size_t size);
         va_end(arguments);                                \
     } while (0)
 
-/* Stands before the declaration of a variable with an initial value: `function` is called with the
- * variable's address where the block ends, whichever way, and after a result has been computed. */
+/* Prefix for the declaration of an initialized variable. Calls `function` with the variable's
+ * address on any exit from the block, after the return value has been computed. */
 #define HM_AUTO(function) __attribute__((cleanup(function)))
-/* The same for a pointer, which goes to hm_free, and for a descriptor, which goes to hm_close. */
+/* Variants of HM_AUTO that pass a pointer to hm_free, or a descriptor to hm_close. */
 #define HM_AUTO_FREE  HM_AUTO(hm_free_variable)
 #define HM_AUTO_CLOSE HM_AUTO(hm_close_variable)
 

@@ -1,4 +1,4 @@
-/* The smaller and the greater of two unsigned numbers, which are evaluated once. */
+/* Minimum and maximum of two unsigned numbers. Each argument is evaluated once. */
 #pragma once
 
 #include <stdint.h>

@@ -1,4 +1,4 @@
-/* Which names hosts, services and others may have. */
+/* Validation of host, service and domain names. */
 #include "core/base/ids.h"
 
 #include <ctype.h>

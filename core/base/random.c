@@ -4,7 +4,7 @@
 
 #include <string.h>
 
-/* SplitMix64, with which the authors of xoshiro recommend to seed it. */
+/* SplitMix64, which the authors of xoshiro recommend for seeding. */
 static uint64_t splitmix(uint64_t *seed)
 {
     uint64_t z = *seed += 0x9e3779b97f4a7c15u;

@@ -6,9 +6,9 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Binary search among `count` places, of which the first ones fulfil a condition and the others do
- * not. `is_before` is the condition, an expression about the place `at`. Returns the first place
- * that does not fulfil it; `count` if all do. */
+/* Binary search over `count` indexes. `is_before` is an expression that uses the index `at`, and
+ * must be true for a prefix of the range. Evaluates to the first index for which it is false, or
+ * `count`. */
 #define HM_SEARCH(count, at, is_before)            \
     ({                                             \
         size_t low_ = 0;                           \
@@ -24,7 +24,7 @@
         low_;                                      \
     })
 
-/* Sorts as hm_bytes_sort, and leaves out what is there twice. Returns how many are left. */
+/* Sorts like hm_bytes_sort and removes duplicates. Returns the new count. */
 static inline size_t hm_bytes_sort_unique(struct hm_bytes *items, size_t count)
 {
     size_t kept = 0;

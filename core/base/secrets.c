@@ -5,8 +5,8 @@
 #define SECRET_BYTES_MIN 32u
 #define BASE64           "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/"
 
-/* True if this may be a secret: no node's id, and no path or long name, which has only lower-case
- * letters. */
+/* Returns true if the text looks like a secret. The heuristic excludes node ids, and paths and
+ * long names in lowercase. */
 static bool is_secret(const char *text, size_t size)
 {
     size_t part = 0; /* length since the last slash */

@@ -22,7 +22,7 @@ int hm_start_program(const char *path, const char *const arguments[], char *cons
         posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO);
         posix_spawn_file_actions_adddup2(&files, output, STDERR_FILENO);
     }
-    sigemptyset(&none); /* threads of a node have all blocked */
+    sigemptyset(&none); /* a node's threads block all signals */
     sigemptyset(&usual);
     sigaddset(&usual, SIGPIPE); /* a node ignores these two */
     sigaddset(&usual, SIGXFSZ);

@@ -1,5 +1,5 @@
-/* Every outcome that a function of Hivemind can report: one row adds an error everywhere. Also
- * installed, as <hivemind/status.h>. */
+/* The status codes of all Hivemind functions. To add a code, add one row to the table. This
+ * header is also installed as <hivemind/status.h>. */
 #ifndef HM_BASE_STATUS_H
 #define HM_BASE_STATUS_H
 
@@ -50,13 +50,13 @@ enum hm_status {
 extern "C" {
 #endif
 
-/* The text of a status for people; "unknown status" for a number that this release lacks. */
+/* Returns a human-readable description, or "unknown status" for an unknown code. */
 const char *hm_status_text(enum hm_status status);
 
-/* Its name as written in logs and JSON ("NO_QUORUM"). */
+/* Returns the name used in logs and JSON, such as "NO_QUORUM". */
 const char *hm_status_name(enum hm_status status);
 
-/* The exit code of a command that ends with it. */
+/* Returns the CLI exit code for a status. */
 int hm_status_exit_code(enum hm_status status);
 
 #ifdef __cplusplus

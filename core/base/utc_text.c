@@ -1,4 +1,4 @@
-/* A point in time as text, in UTC. */
+/* Formats timestamps in UTC. */
 #include "core/base/ids.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "core/base/utf8.h"
 
-/* The code point at `at`, `*size` bytes long; -1: none. */
+/* Decodes the code point at `at` and stores its length in `*size`. Returns -1 if it is invalid. */
 static int32_t next_character(const uint8_t *at, size_t left, size_t *size)
 {
     static const int32_t lowest[] = {0, 0, 0x80, 0x800, 0x10000};
@@ -25,7 +25,7 @@ static int32_t next_character(const uint8_t *at, size_t left, size_t *size)
     return point < lowest[count] || surrogate || point > 0x10ffff ? -1 : point;
 }
 
-/* Changes the order in which the text around it is shown (Unicode: Bidi_Control). */
+/* Returns true for characters that reorder the surrounding text (Unicode Bidi_Control). */
 static bool is_bidi_control(int32_t point)
 {
     return point == 0x61c || point == 0x200e || point == 0x200f ||

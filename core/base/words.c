@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#define TEXT_BYTES 4096 /* limit of an argument in a command */
+#define TEXT_BYTES 4096 /* maximum size of one formatted argument */
 
 bool hm_text_line(struct hm_bytes *rest, struct hm_bytes *line)
 {
@@ -72,7 +72,7 @@ bool hm_text_copy(struct hm_bytes text, char *out, size_t size)
     return fits;
 }
 
-/* Appends text as it stands between single quotes of the shell. */
+/* Appends text, escaped for use between single quotes in a shell. */
 static void put_quoted(struct hm_buf *out, const char *text)
 {
     for (; *text; text++) {
@@ -95,8 +95,8 @@ void hm_text_put_word(struct hm_buf *out, const char *word)
     hm_buf_append_text(out, quote);
 }
 
-/* Prints the conversion of printf that begins at `at` with the next arguments, which it consumes.
- * Returns its last letter. */
+/* Formats the printf conversion that starts at `at` and consumes its arguments. Returns a
+ * pointer to the conversion's last character. */
 static const char *convert(char text[TEXT_BYTES], const char *at, va_list *arguments)
 {
     char conversion[16];
