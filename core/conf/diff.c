@@ -1,4 +1,4 @@
-/* Which keys of the configuration differ between two readings of its files, for a reload. */
+/* Compares two parsed configurations to find the keys that a reload changes. */
 #include "core/base/memory.h"
 #include "core/conf/print.h"
 
@@ -47,7 +47,7 @@ bool hm_conf_same(const struct hm_conf_node *a, const struct hm_conf_node *b)
     }
     bool list = a->shape == HM_CONF_LIST;
     if (!list && (a->schema || a->shape != HM_CONF_ONE)) {
-        /* A map without values, as `dnssec: {}`, is not the same as none. */
+        /* An empty map, such as `dnssec: {}`, differs from an absent map. */
         return !a->origin.line == !b->origin.line && same_names(a, b);
     }
     if (!list) {

@@ -1,4 +1,4 @@
-/* Errors of a configuration, each with its position. */
+/* A list of configuration errors with their source positions. */
 #pragma once
 
 #include "core/base/arena.h"
@@ -16,7 +16,7 @@ struct hm_conf_error {
     const char *text;
 };
 
-/* All zero is a valid empty list. It owns its texts. */
+/* A zeroed struct is a valid empty list. The list owns its strings. */
 struct hm_conf_errors {
     struct hm_conf_error *items; /* at most HM_CONF_ERRORS_MAX */
     size_t count;
@@ -25,7 +25,7 @@ struct hm_conf_errors {
     struct hm_arena arena;
 };
 
-/* True if a further error would only be counted, so that its text need not be made. */
+/* Returns true if further errors are only counted, so the caller can skip formatting them. */
 bool hm_conf_errors_full(const struct hm_conf_errors *errors);
 
 /* Appends one line per error, `file:line:column: text`, sorted by position. */
@@ -33,8 +33,8 @@ void hm_conf_errors_print(const struct hm_conf_errors *errors, struct hm_buf *ou
 
 void hm_conf_errors_fini(struct hm_conf_errors *errors);
 
-/* `text` in single quotes, without secrets, cut to 64 bytes, with control characters replaced, for
- * messages on a terminal. Valid in the block where it stands. */
+/* Quotes `text` for an error message: adds single quotes, redacts secrets, truncates to 64 bytes
+ * and replaces control characters. The result is valid until the end of the enclosing block. */
 #define HM_QUOTED(text)      hm_conf_quote(text, (char[HM_CONF_QUOTED_BYTES]){0})
 #define HM_CONF_QUOTED_BYTES (64u + sizeof "'...'")
 const char *hm_conf_quote(const char *text, char out[HM_CONF_QUOTED_BYTES]);

@@ -1,4 +1,4 @@
-/* The tree of a configuration while it is read. For this folder only. */
+/* The configuration tree during parsing. Private to this directory. */
 #pragma once
 
 #include "core/conf/parse.h"
@@ -18,6 +18,6 @@ struct hm_conf {
 struct hm_conf_node *hm_conf_node_new(struct hm_conf *conf, struct hm_conf_node *parent,
                                       const struct hm_conf_key *key, enum hm_conf_shape shape,
                                       const char *name);
-/* Appends what to do about an unknown key in a map of this schema (unknown_key.c). */
+/* Appends a suggestion for fixing an unknown key in a map of this schema (unknown_key.c). */
 void hm_conf_print_way_out(const struct hm_conf *conf, const struct hm_conf_schema *schema,
                            const char *name, struct hm_buf *text);

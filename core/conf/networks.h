@@ -1,5 +1,5 @@
-/* Lists of networks, as in the tag allow=private,203.0.113.7,2001:db8:1::/48. The word `private`
- * stands for those that the Internet does not route. */
+/* Network lists, as in the tag allow=private,203.0.113.7,2001:db8:1::/48. The keyword `private`
+ * matches the networks that are not routed on the Internet. */
 #pragma once
 
 #include "core/base/ids.h"
@@ -8,13 +8,13 @@
     " is not a list of networks: use comma-separated addresses or CIDR prefixes, as in " \
     "203.0.113.7,2001:db8:1::/48, with all host bits zero; allow=any must be used alone"
 
-/* How a list has an address. */
+/* The result of matching an address against a list. */
 enum hm_listed {
-    HM_LISTED_INVALID, /* it is no list */
+    HM_LISTED_INVALID, /* the list is malformed */
     HM_LISTED_NOT,
-    HM_LISTED_WITHIN, /* a network */
+    HM_LISTED_WITHIN, /* the address is in a listed network */
     HM_LISTED_ITSELF
 };
 
-/* `addr` NULL: only the list is checked. */
+/* Matches `addr` against the list. If `addr` is NULL, only validates the list. */
 enum hm_listed hm_networks_find(struct hm_bytes list, const struct hm_addr *addr);

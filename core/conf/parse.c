@@ -181,7 +181,7 @@ static const struct hm_conf_key *find_row(struct reader *reader, const struct hm
     return NULL;
 }
 
-/* The row of the schema for an entry of a map. NULL, after reporting the error: there is none. */
+/* Returns the schema row for a map entry, or reports an error and returns NULL. */
 static const struct hm_conf_key *find_entry(struct reader *reader, const struct hm_conf_node *map,
                                             const char *name)
 {
@@ -210,8 +210,8 @@ static bool can_merge(const struct hm_conf_node *node)
     return node->shape != HM_CONF_ONE || node->key->type == HM_CONF_MAP;
 }
 
-/* The node for an entry: a new one, or that of an earlier file. NULL, after reporting the error:
- * the key was set before. */
+/* Returns the node for an entry: a new node, or the node from an earlier file to merge into.
+ * Reports an error and returns NULL if the key is already set. */
 static struct hm_conf_node *open_entry(struct reader *reader, struct hm_conf_node *map,
                                        const struct hm_conf_key *key, const char *name,
                                        struct hm_conf_origin at)

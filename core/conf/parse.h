@@ -16,8 +16,8 @@ struct hm_conf_part {
     bool loaded;        /* false: its keys are known, but refused with a hint to load the module */
 };
 
-/* Adds the modules' keys to the root schema. The result is valid as long as `arena` and the schemas
- * of the parts. If two parts have the same key, the first one counts. */
+/* Adds the modules' keys to the root schema. The result is valid as long as `arena` and the
+ * schemas of the parts. If two parts define the same key, the first takes precedence. */
 const struct hm_conf_schema *hm_conf_compose(struct hm_arena *arena,
                                              const struct hm_conf_schema *root,
                                              const struct hm_conf_part *parts, size_t count);
@@ -34,9 +34,9 @@ enum hm_conf_mode {
 /* Creates an empty configuration. The schema must outlive it. */
 struct hm_conf *hm_conf_new(const struct hm_conf_schema *schema, enum hm_conf_mode mode);
 
-/* Reads a further file; `file` is its name in messages. Lists are appended and maps merged. A
- * single value may only be set once, and the error names the first place. Invalid values are left
- * out of the tree, and reported in `errors`. */
+/* Parses another file. `file` is its name for error messages. Lists are appended and maps are
+ * merged. A scalar may be set only once, and the error for a duplicate points to the first
+ * definition. Invalid values are omitted from the tree and reported in `errors`. */
 void hm_conf_add(struct hm_conf *conf, const char *file, struct hm_bytes text,
                  struct hm_conf_errors *errors);
 

@@ -11,17 +11,17 @@
 
 #define PART_BYTES ((size_t)64 << 10)
 
-/* Who may write in a directory could put a link there to a file that only this process may read,
- * and have its content published. So a link is for files of its owner, or for those that everybody
- * may read; root's are for all. */
+/* An attacker with write access to a directory could plant a symlink to a file that only this
+ * process can read, and have its content published. A link is therefore followed only if it
+ * belongs to root or to the file's owner, or if the file is world-readable. */
 static bool may_link(const struct stat *link, const struct stat *about)
 {
     return !S_ISLNK(link->st_mode) || link->st_uid == 0 || link->st_uid == about->st_uid ||
            (about->st_mode & S_IROTH);
 }
 
-/* Opens a file to read it, if it is a plain one. Returns -1 after an error, with errno; EINVAL: it
- * is no plain file; EXDEV: its link is of another user. */
+/* Opens a regular file for reading. On failure, returns -1 and sets errno, to EINVAL if the file
+ * is not regular or to EXDEV if may_link rejects the symlink. */
 static int open_plain(const char *path, struct stat *about)
 {
     char opened[sizeof "/proc/self/fd/-2147483648"];

@@ -1,12 +1,12 @@
-/* Reads a file that a person or another file has named. A pipe or a device is refused, and not even
- * opened: that would wake who writes to the pipe, or start a watchdog. */
+/* Reads a regular file from a user-supplied path. Pipes and devices are rejected without being
+ * opened, because opening could unblock a pipe's writer or arm a watchdog. */
 #pragma once
 
 #include "core/base/bytes.h"
 
 #include <sys/stat.h>
 
-/* Appends the content, but at most `most` + 1 bytes, and sets `about`. Returns NULL, or why it
- * cannot be read, such as "No such file or directory". */
+/* Appends at most `most` + 1 bytes of the file and fills `about`. Returns NULL on success, or an
+ * error message such as "No such file or directory". */
 const char *hm_plain_file_read(const char *path, size_t most, struct hm_buf *out,
                                struct stat *about);

@@ -1,4 +1,4 @@
-/* Prints the manual of a schema, and compares two configurations. */
+/* Generates reference documentation from a schema, and compares two configurations. */
 #pragma once
 
 #include "core/base/bytes.h"
@@ -17,7 +17,7 @@ void hm_conf_describe_default(const struct hm_conf_key *key, struct hm_buf *out)
 struct hm_conf_change {
     char *path; /* "dns.ttl.service"; a list or table of maps changes as a whole */
     bool live;  /* can take effect without a restart */
-    const struct hm_conf_node *map;            /* of the second tree, in which it is */
+    const struct hm_conf_node *map;            /* the enclosing map in the second tree */
     const struct hm_conf_node *before, *after; /* NULL: absent */
 };
 
@@ -27,12 +27,12 @@ struct hm_conf_diff {
     size_t restarts; /* number of changes that need a restart */
 };
 
-/* Have both the same effect? NULL is an absent value. */
+/* Returns true if both nodes have the same effective value. NULL is an absent value. */
 bool hm_conf_same(const struct hm_conf_node *a, const struct hm_conf_node *b);
 
-/* Compares two finished trees by their effect: writing out a default is no change, and lists are
- * compared in order. Their schemas must have the same rows for the same keys. A change is live if
- * the row of its key is. The trees must outlive the diff. */
+/* Compares the effective values of two finished trees. Setting a default explicitly is not a
+ * change, and lists are compared in order. The schemas must have the same rows for the same
+ * keys. A change is live if its key's row is live. The trees must outlive the diff. */
 void hm_conf_diff(const struct hm_conf_node *before, const struct hm_conf_node *after,
                   struct hm_conf_diff *out);
 

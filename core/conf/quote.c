@@ -5,8 +5,8 @@
 #define LETTERS "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 #define DIGITS  "0123456789"
 
-/* True if YAML 1.1 or 1.2 reads the word as null or a boolean, in any case of letters. All other
- * special values begin with no letter. */
+/* Returns true if YAML 1.1 or 1.2 reads the word as null or a boolean, ignoring case. No other
+ * special value starts with a letter. */
 static bool is_yaml_word(const char *text)
 {
     static const char *const words[] = {"null", "true", "false", "yes", "no",

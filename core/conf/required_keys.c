@@ -9,8 +9,8 @@ static void finish_map(struct hm_conf *conf, struct hm_conf_node *map,
                        const struct hm_conf_node *before, bool check,
                        struct hm_conf_errors *errors);
 
-/* The tables of modules come from outside, so a default that breaks the rules of its own row is an
- * error like those of the file. */
+/* Modules supply their own schemas, so an invalid default is reported as a configuration error
+ * rather than asserted. */
 static void set_default(struct hm_conf *conf, struct hm_conf_node *node, const char *text,
                         struct hm_conf_errors *errors)
 {
@@ -75,7 +75,7 @@ static void add_default(struct hm_conf *conf, struct hm_conf_node *map,
     }
 }
 
-/* `before`: the item before it in a list. */
+/* `before` is the previous item of the enclosing list, or NULL. */
 static void finish_value(struct hm_conf *conf, struct hm_conf_node *node,
                          const struct hm_conf_node *before, bool check,
                          struct hm_conf_errors *errors)
@@ -148,8 +148,9 @@ static void check_row(const struct hm_conf_node *map, size_t row, struct hm_conf
     }
 }
 
-/* There may be thousands of maps in a list, such as zones: one that lacks the same keys as
- * `before`, the last one, ends with the same nodes. */
+/* Shares the default nodes of the previous list item, `before`, if `map` omits the same keys.
+ * This saves memory in lists with thousands of maps, such as zones. Returns true if the nodes
+ * are shared. */
 static bool share_defaults(struct hm_conf_node *map, const struct hm_conf_node *before)
 {
     bool same = before && before->schema == map->schema;

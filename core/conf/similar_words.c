@@ -42,7 +42,7 @@ size_t hm_conf_distance(const char *a, const char *b)
 const char *hm_conf_nearer(const char *word, const char *best, const char *candidate)
 {
     size_t allowed = strlen(word) < 4 ? 1 : hm_min(strlen(word) / 3 + 1, 3);
-    /* At least half of a short word must match: "ttl" is no misspelling of "tcp". */
+    /* At least half of a short word must match: "ttl" is not a misspelling of "tcp". */
     size_t distance = hm_conf_distance(word, candidate);
     if (distance > allowed || distance * 2 > strlen(candidate)) {
         return best;

@@ -1,13 +1,12 @@
-/* Says what to do about a key that a configuration may not have: another one may be meant, or
- * another place. */
+/* Suggests a fix for an unknown key, which may be renamed, misspelled or in the wrong section. */
 #include "core/base/renamed.h"
 #include "core/conf/internal.h"
 #include "core/conf/similar_words.h"
 
 #include <string.h>
 
-/* Searches the schema for another place where the key would be valid, and appends its path, such as
- * "services.check". False: there is none. */
+/* Searches the schema for a section in which the key is valid, and appends its path, such as
+ * "services.check". Returns false if there is none. */
 static bool find_elsewhere(const struct hm_conf_schema *schema, const char *name,
                            struct hm_buf *path)
 {

@@ -84,7 +84,7 @@ bool hm_duration_read(const char *text, bool bare, uint64_t *ms)
         sum += number * (unit ? (double)unit->factor : 1000);
         text = end + size;
     } while (*text);
-    *ms = sum < DURATION_MAX ? (uint64_t)(sum + 1e-6) : DURATION_MAX; /* 0.57 s are 570 ms */
+    *ms = sum < DURATION_MAX ? (uint64_t)(sum + 1e-6) : DURATION_MAX; /* round 0.57 s to 570 ms */
     return true;
 }
 
@@ -119,7 +119,7 @@ static bool read_host(char *text, struct hm_addr *out)
     if (hm_addr_parse(text, 0, out)) {
         return true;
     }
-    /* A join token would be sent to DNS servers, and stand in the log. */
+    /* Reject a join token, which would otherwise leak into DNS queries and logs. */
     if (strncmp(text, "hm1-", 4) == 0 && strcspn(text, ".:") > 32) {
         return false;
     }
@@ -209,7 +209,7 @@ bool hm_conf_name_fits(enum hm_conf_type type, const char *text)
     switch (type) {
     case HM_CONF_LABEL:
         return hm_name_set(&name, text, size) && hm_name_is_label(&name);
-    case HM_CONF_SERVICE: /* not of digits alone */
+    case HM_CONF_SERVICE: /* must not be all digits */
         return hm_name_set(&name, text, size) && hm_name_is_service(&name) &&
                strspn(text, "0123456789") < size;
     case HM_CONF_DOMAIN:
@@ -328,7 +328,8 @@ bool hm_conf_value_read(struct hm_conf_node *node, const char *text, struct hm_a
         return false;
     }
     if (!read_typed(node, copy)) {
-        /* A path may be the secret that the file was to have. */
+        /* Do not quote an invalid path: it may be a secret that was pasted instead of a file
+         * name. */
         hm_buf_printf(why, "%s is not %s: %s", key->type == HM_CONF_PATH ? "this" : HM_QUOTED(text),
                       type_words[key->type].article,
                       strcmp(text, "..") == 0 ? "replace this placeholder with the existing values"

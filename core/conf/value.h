@@ -23,12 +23,12 @@ bool hm_conf_value_read(struct hm_conf_node *node, const char *text, struct hm_a
  * HOST. */
 bool hm_conf_name_fits(enum hm_conf_type type, const char *text);
 
-/* Parses IP/BITS, with zeros behind the prefix. */
+/* Parses IP/BITS. All host bits must be zero. */
 bool hm_conf_read_prefix(const char *text, struct hm_addr *out, int64_t *bits_out);
 
-/* Parses a duration with fractions and several units, as people and Go programs write it: "500ms",
- * "1.5h", "1m30s". `bare`: a number alone are seconds. In milliseconds. */
+/* Parses a Go-style duration into milliseconds, with fractions and multiple units: "500ms",
+ * "1.5h", "1m30s". If `bare`, a number without a unit means seconds. */
 bool hm_duration_read(const char *text, bool bare, uint64_t *ms);
 
-/* Appends a number with the unit that people would use: a duration of 60000 is "1m". */
+/* Appends a number in the largest unit that divides it: a duration of 60000 becomes "1m". */
 void hm_conf_number_print(enum hm_conf_type type, int64_t number, struct hm_buf *out);

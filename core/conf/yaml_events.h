@@ -45,8 +45,8 @@ struct hm_conf_origin hm_conf_events_place(const struct hm_conf_events *events);
 /* The kind of the current value: "a map", "a list" or "a single value". */
 const char *hm_conf_events_word(const struct hm_conf_events *events);
 
-/* The current scalar as a C string, valid until the next event. NULL, after reporting the error: it
- * cannot be one. */
+/* Returns the current scalar as a C string, valid until the next event. Reports an error and
+ * returns NULL if the scalar contains a NUL or is too long. */
 const char *hm_conf_events_text(struct hm_conf_events *events);
 
 /* Skips a value: goes from its first event to its last. */
