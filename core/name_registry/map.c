@@ -11,11 +11,12 @@
 
 struct names_block {
     uint16_t count; /* > 0 while it is in a map */
-    uint8_t users;  /* the map, the kept state, or both: 1 or 2 */
+    uint8_t users;  /* reference count: the map, its frozen view, or both */
     struct names_entry *names[BLOCK_NAMES];
 };
 
-/* The past of a map: its blocks of then, and what was removed since and may be in them. */
+/* A frozen view of a map: its blocks at that time, and the removed items that they may still
+ * reference. */
 struct names_past {
     struct names_block **blocks;
     size_t blocks_count;
@@ -34,20 +35,20 @@ struct hm_bytes names_owner(const struct names_entry *entry)
     return (struct hm_bytes){entry->owner->text, entry->owner->size};
 }
 
-/* ---- places ---- */
+/* ---- positions ---- */
 
 struct place {
     size_t block;
-    size_t at; /* in the block; at its count: behind its last name */
+    size_t at; /* index in the block; may equal the block's count */
     struct names_entry *found;
 };
 
-/* Where a name is, or belongs: at the end of a block rather than at the begin of the next one. */
+/* Finds a name or its insertion point. Between two blocks, prefers the end of the first. */
 static struct place find_place(const struct names_map *map, struct hm_bytes name)
 {
     struct place place = {0};
     size_t end = map->blocks_count;
-    while (end - place.block > 1) { /* the last block whose first name is not behind this one */
+    while (end - place.block > 1) { /* find the last block whose first name is <= `name` */
         size_t middle = place.block + (end - place.block) / 2;
         bool behind = hm_bytes_compare(names_name(map->blocks[middle]->names[0]), name) > 0;
         *(behind ? &end : &place.block) = middle;
@@ -78,7 +79,7 @@ static void drop_block(struct names_block *block)
     }
 }
 
-/* A block of the map that may change: a copy, if the kept state has it, too. */
+/* Returns a writable block, copying it first if the frozen view shares it. */
 static struct names_block *own_block(struct names_map *map, size_t at)
 {
     struct names_block *block = map->blocks[at];
@@ -91,8 +92,8 @@ static struct names_block *own_block(struct names_map *map, size_t at)
     return map->blocks[at];
 }
 
-/* Makes room for a name at a place. A full block is split in halves; names that are added in order
- * fill their blocks. */
+/* Makes space for an insertion. A full block is split in half, except on an append, so that
+ * sorted insertions fill their blocks. */
 static struct place make_room(struct names_map *map, struct place place)
 {
     struct names_block *block = map->blocks_count ? own_block(map, place.block) : NULL;
@@ -154,7 +155,7 @@ const struct names_entry *names_map_add(struct names_map *map, struct hm_bytes n
     return entry;
 }
 
-/* Frees what was removed, unless the kept state may have it. */
+/* Frees a removed item, or defers that while a frozen view may reference it. */
 static void free_removed(struct names_map *map, void *removed)
 {
     if (map->past) {
@@ -202,7 +203,7 @@ void names_map_walk(const struct names_map *map, struct hm_bytes from,
     }
 }
 
-/* ---- the kept state ---- */
+/* ---- the frozen view ---- */
 
 void names_map_keep(struct names_map *map)
 {

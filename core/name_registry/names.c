@@ -1,4 +1,4 @@
-/* The state machine of a registry of names: applies requests to register and release a name. */
+/* The name registry's state machine: registers, releases, looks up and lists names. */
 #include "core/name_registry/names.h"
 #include "core/base/memory.h"
 #include "core/base/utf8.h"
@@ -6,12 +6,12 @@
 #include <stdio.h>
 #include <string.h>
 
-#define NAME_BYTES      16u /* counted for each name in addition to its text */
+#define NAME_BYTES      16u /* accounting overhead per name */
 #define PAGE_MAX        1024u
 #define PAGE_BYTES      (256u << 10)
 #define SNAPSHOT_FORMAT 2u
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static bool is_good(struct hm_bytes text)
 {
@@ -121,8 +121,8 @@ static void apply_entry(void *context, const struct hm_log_entry *entry, struct 
     }
 }
 
-/* Answers a request that was applied before. The log remembers only whether it was refused; the
- * reason, and the time of the registration, are those of now. */
+/* Responds to a duplicate request. The log records only whether the request failed, so the
+ * details come from the current state. */
 static void repeat(void *context, const struct hm_log_entry *entry, struct hm_outcome *out)
 {
     struct names *names = context;
@@ -155,7 +155,7 @@ static void repeat(void *context, const struct hm_log_entry *entry, struct hm_ou
 struct page {
     struct hm_arena *arena;
     const struct hm_names_list *list;
-    struct hm_names_item *items; /* room for one item more than `most` */
+    struct hm_names_item *items; /* holds `most` items */
     uint32_t most;
     uint32_t count;
     size_t bytes;
@@ -222,17 +222,17 @@ static void query(void *context, struct hm_bytes question, struct hm_outcome *ou
 
 /* ---- snapshots ----
  *
- * A snapshot has a format number (u8), the number of names (varint), and the names in order. Each
- * name has the number of bytes that it shares with the previous one and the number of its other
- * bytes (u8 each), these bytes, its owner, index and time (varints). Owners are numbered from 1 in
- * the order of their first occurrence; there they are written as 0, size (u8) and text, and later
- * as their number (varint). */
+ * A snapshot holds a format number (u8), the number of names (varint), and the sorted names.
+ * Each name is encoded as the length of the prefix shared with the previous name (u8), the
+ * suffix length (u8), the suffix, the owner, the index and the time (varints). Owners are
+ * numbered from 1 in order of first occurrence. The first occurrence is encoded as 0, size (u8)
+ * and text, and later occurrences as the number (varint). */
 
 struct names_writing {
     struct hm_buf *out;
     bool in_pieces;
-    uint32_t id;                        /* of this snapshot, for the numbers of owners */
-    uint32_t owners;                    /* owners that are numbered */
+    uint32_t id;                        /* identifies this snapshot in names_owner.writing */
+    uint32_t owners;                    /* owners numbered so far */
     uint8_t last[NAMES_TEXT_BYTES_MAX]; /* the last name that was written */
     size_t last_size;
 };
@@ -247,7 +247,7 @@ static struct names_writing begin_writing(struct names *names, struct hm_buf *ou
     return (struct names_writing){.out = out, .in_pieces = in_pieces, .id = ++names->snapshots};
 }
 
-/* Without hm_message_encode: there may be millions. */
+/* Avoids hm_message_encode for speed, because there can be millions of entries. */
 static bool put_entry(void *context, const struct names_entry *entry)
 {
     struct names_writing *writing = context;
@@ -299,7 +299,7 @@ static void end_writing(struct names *names)
 static void snapshot_begin(void *context, struct hm_buf *out)
 {
     struct names *names = context;
-    end_writing(names); /* an unfinished one */
+    end_writing(names); /* discard an unfinished snapshot */
     names->writing = hm_alloc(1, sizeof *names->writing);
     *names->writing = begin_writing(names, out, true);
     names_map_keep(&names->map);
@@ -336,7 +336,7 @@ static bool get_name(struct reading *reading, struct hm_bytes *name)
     if (reading->in.bad || shared > reading->name_size ||
         shared + rest.size > NAMES_TEXT_BYTES_MAX || rest.size == 0 ||
         (shared < reading->name_size && rest.data[0] <= reading->name[shared])) {
-        return false; /* the name does not follow the last one, or shares too many bytes with it */
+        return false; /* out of order, or invalid prefix length */
     }
     memcpy(reading->name + shared, rest.data, rest.size);
     reading->name_size = shared + rest.size;
@@ -344,7 +344,7 @@ static bool get_name(struct reading *reading, struct hm_bytes *name)
     return is_good(*name);
 }
 
-/* `number`: that of a known owner, or 0. */
+/* `number` identifies a known owner, or is 0 for a new owner. */
 static bool get_owner(struct reading *reading, uint64_t number, struct hm_bytes *owner)
 {
     if (number) {
