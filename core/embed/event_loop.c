@@ -1,6 +1,6 @@
-/* The descriptor and the step. The server has a libuv loop of its own, which runs only within a
- * step. The descriptor of that loop does not become readable for timers and wake-ups, so these go
- * through a timerfd that the loop watches. */
+/* Integration with the application's event loop: hivemind_fd and hivemind_step. The server has a
+ * private libuv loop, which runs only within a step. That loop's descriptor does not become
+ * readable for timers and wake-ups, so they go through a timerfd that the loop watches. */
 #include "core/embed/internal.h"
 
 #include "core/base/assert.h"
@@ -13,8 +13,7 @@
 #include <unistd.h>
 
 #define DISK_RETRY_MS 1000u
-/* Most rounds of one step. The step ends there even when more could be done, because the program
- * has other work. */
+/* Maximum rounds per step, so that the application's other work is not starved. */
 #define ROUNDS_MAX 16
 
 /* ---- time ---- */
@@ -33,7 +32,7 @@ uint64_t embed_wall_ms(struct hivemind_server *server)
     return hm_wall_ms();
 }
 
-/* Sets the timer. 0: it expires at once. HM_NEVER: it is switched off. */
+/* Sets the timer. A delay of 0 fires immediately, and HM_NEVER disarms the timer. */
 static void set_alarm(struct hivemind_server *server, hm_ms delay_ms)
 {
     struct itimerspec spec = {0};
@@ -61,7 +60,7 @@ static void on_alarm(void *user, int)
     (void)!read(server->alarm, &count, sizeof count);
 }
 
-/* The time at which the next step is useful; HM_NEVER if none is. */
+/* Returns the earliest deadline, or HM_NEVER. */
 static hm_ms find_deadline(struct hivemind_server *server)
 {
     hm_ms soonest = hm_logs_deadline(server->logs);
@@ -74,7 +73,7 @@ static hm_ms find_deadline(struct hivemind_server *server)
     return hm_min(server->retry_at, soonest);
 }
 
-/* Milliseconds until a step is useful although no descriptor is ready; HM_NEVER if none is. */
+/* Returns the milliseconds until a step is due even without I/O, or HM_NEVER. */
 static hm_ms delay(struct hivemind_server *server)
 {
     int of_loop = uv_backend_timeout(&server->loop);
@@ -89,7 +88,7 @@ static hm_ms delay(struct hivemind_server *server)
 
 int hivemind_timeout_ms(const struct hivemind_server *server)
 {
-    /* Libuv caches the time, so asking for it writes. */
+    /* Updating libuv's cached time requires a non-const pointer. */
     struct hivemind_server *own = (struct hivemind_server *)server;
     if (!server->started) {
         return -1;
@@ -134,12 +133,12 @@ void embed_loop_close(struct hivemind_server *server)
     }
 }
 
-/* Handles every descriptor that is ready, without waiting. True: there was one. */
+/* Handles all ready descriptors without blocking. Returns true if there was any work. */
 static bool run_loop(struct hivemind_server *server)
 {
     struct pollfd descriptor = {.fd = uv_backend_fd(&server->loop), .events = POLLIN};
-    /* The loop watches a descriptor that a callback has opened only from its next run on. So a run
-     * that found something is followed by another. */
+    /* The loop polls a descriptor opened by a callback only from its next run, so a run that did
+     * any work must be followed by another. */
     bool any = poll(&descriptor, 1, 0) > 0 || uv_backend_timeout(&server->loop) == 0;
     uv_run(&server->loop, UV_RUN_NOWAIT);
     return any;
@@ -148,7 +147,7 @@ static bool run_loop(struct hivemind_server *server)
 /* Sets the timer to the next deadline. */
 static void arm_timer(struct hivemind_server *server)
 {
-    /* A program with a clock of its own decides itself when to step. */
+    /* An application that supplies its own clock also schedules the steps. */
     hm_ms left = delay(server);
     if (server->config.now_ms && left > 0) {
         left = HM_NEVER;

@@ -5,8 +5,8 @@
 
 #include "core/base/memory.h"
 
-/* Most addresses that the program's transport is told to connect to. Frames may name any address,
- * so there is a limit. */
+/* Maximum number of addresses tracked for a custom transport, because frames can contain any
+ * address. */
 #define LINES_MAX 1024u
 
 /* ---- sending ---- */
@@ -28,15 +28,15 @@ static struct embed_line *line_to(struct hivemind_server *server, const struct h
     struct embed_line *found =
         HM_FIND(server->lines, server->line_count, line, hm_addr_equal(&line->addr, addr));
     if (!found) {
-        server->line_count %= LINES_MAX; /* at the limit all of them are connected anew */
+        server->line_count %= LINES_MAX; /* at the limit, forget all and reconnect */
         found = &HM_APPEND(server->lines, server->line_count);
         *found = (struct embed_line){.addr = *addr};
     }
     return found;
 }
 
-/* Sends a frame over the program's transport. A frame that the transport does not accept is lost,
- * as it could be in the network. */
+/* Sends a frame over the custom transport. A frame that the transport rejects is treated as
+ * packet loss. */
 static void hand_over(struct hivemind_server *server, const struct hm_addr *to,
                       struct hm_bytes frame)
 {
@@ -90,8 +90,7 @@ static struct hivemind_participant *participant_of(struct hivemind_server *serve
     return found ? *found : NULL;
 }
 
-/* Passes a message on to its handler. False: participants do not send each other messages of this
- * kind. */
+/* Dispatches a message to its handler. Returns false if the message is unexpected or rejected. */
 static bool dispatch(struct hivemind_participant *participant, const struct hm_peer *from,
                      const struct hm_message *message)
 {
@@ -141,7 +140,7 @@ static bool take_message(struct hivemind_server *server, struct hm_arena *arena,
         hm_id_equal(&from.id, &server->self.id) || hm_addr_is_none(&from.addr)) {
         return false;
     }
-    if (!participant) { /* the participant was closed, which the others do not know */
+    if (!participant) { /* the log may have been closed without the peers knowing */
         return server->logs && hm_logs_is_idle(server->logs, embed_number_of(frame->log.text));
     }
     return participant->raft && dispatch(participant, &from, &message);

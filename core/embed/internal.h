@@ -1,7 +1,6 @@
-/* Structures and functions that the files of libhivemind share. The files build on each other in
- * this order, lowest first: frames.c (frames to other participants), read_entries.c (committed
- * entries for the program), submit.c (requests of the program), lead_log.c (requests of other
- * participants), open_log.c, server.c. */
+/* Internal declarations of libhivemind. The layers, lowest first, are: frames.c (frames to other
+ * participants), read_entries.c (committed entries for the application), submit.c (the
+ * application's requests), lead_log.c (requests handled by the leader), open_log.c, server.c. */
 #pragma once
 
 #include "core/include/hivemind/log.h"
@@ -18,27 +17,26 @@ _Static_assert(HIVEMIND_MEMBERS_MAX == HM_RAFT_VOTERS_MAX, "");
 #define EMBED_CHANGES_MAX 64u
 
 enum embed_call_kind {
-    EMBED_CHANGE_ADD = 1, /* the first three are numbers on the wire */
+    EMBED_CHANGE_ADD = 1, /* the first three values are part of the wire format */
     EMBED_CHANGE_REMOVE = 2,
     EMBED_CHANGE_TRANSFER = 3,
     EMBED_SUBMIT,
     EMBED_BARRIER,
 };
 
-/* A request of the program that has not been answered yet, or whose result the program is still to
- * be told. */
+/* An application request that is pending, or whose result has not been delivered yet. */
 struct embed_call {
     struct hm_call call; /* kind: enum embed_call_kind; message: the data of an entry */
-    hivemind_done *done; /* callback of the program; NULL: none */
+    hivemind_done *done; /* the application's callback, or NULL */
     void *context;
     struct hm_peer peer; /* the member that a change is about */
-    bool answered;       /* by the leader; the next three fields are its answer */
+    bool answered;       /* the leader responded; the next three fields hold the response */
     enum hm_status status;
     uint64_t index;
     struct hm_bytes reason; /* owned */
 };
 
-/* A change of the members that waits for its turn or for its commit. */
+/* A membership change that is queued or waiting to be committed. */
 struct embed_change {
     uint64_t token;
     enum embed_call_kind what;
@@ -59,42 +57,40 @@ struct hivemind_participant {
     uint32_t log;        /* number that stands for the name in messages and in the journal */
     struct hivemind_machine machine;
     void *context;
-    void (*closed)(void *context); /* frees `context` when the library owns it; NULL: the program
-                                      does */
+    /* Frees `context` if the library owns it. NULL if the application owns it. */
+    void (*closed)(void *context);
     bool joins;
-    struct hm_bytes snapshot; /* to start from; owned; empty: none */
+    struct hm_bytes snapshot; /* initial snapshot; owned; may be empty */
     struct hm_keep keep;
-    struct hm_peer peers[HIVEMIND_MEMBERS_MAX]; /* initial members, as the program gave them */
+    struct hm_peer peers[HIVEMIND_MEMBERS_MAX]; /* initial members, from the application */
     size_t peer_count;
 
     struct hm_participant *log_end; /* the participant of core/log; NULL until started */
     struct hm_raft *raft;           /* the Raft state of log_end */
     bool broken;
-    bool in_machine; /* a callback of the state machine runs: its state is between two entries */
-    bool shortens;   /* the log is shortened in the next step; entries that the program has read
-                        stay valid until then */
+    bool in_machine; /* a state machine callback is running */
+    /* Compact the log in the next step. Entries that the application has read stay valid until
+     * then. */
+    bool shortens;
     bool removed;
     bool set_back;
-    bool changed;                 /* the state has changed, and the program is to be told */
-    struct hm_id applied_session; /* session of the entry applied last; none: it had no session */
+    bool changed;                 /* the application must be notified of a state change */
+    struct hm_id applied_session; /* session of the last applied entry, or zero */
     uint64_t applied_seq;
 
-    struct hm_calls submits;            /* submissions, in the order in which the program made
-                                           them */
-    struct hm_calls others;             /* barriers and changes, which do not wait for
-                                           submissions */
-    struct hm_client_sessions sessions; /* for submissions that the program made without a
-                                           session */
+    struct hm_calls submits; /* submissions, in order */
+    struct hm_calls others;  /* barriers and membership changes; independent of `submits` */
+    struct hm_client_sessions sessions; /* for submissions without an explicit session */
     uint64_t queued_bytes;
-    bool settles;             /* calls may have ended: settle_calls looks for them */
-    struct hm_peer hint;      /* the leader, as other participants told; none: unknown */
-    size_t turn;              /* index of the peer to ask next */
-    struct embed_call **ends; /* ended calls, whose `done` is called in the next round of the step;
-                                 owned */
+    bool settles;        /* settle_calls must check for completed calls */
+    struct hm_peer hint; /* the leader according to a redirect; zero if unknown */
+    size_t turn;         /* index of the peer to ask next */
+    /* Completed calls, whose `done` runs in the next round of the step. Owned. */
+    struct embed_call **ends;
     size_t end_count;
 
-    /* Requests that wait for a commit in our log. `user` is the peer that asked, which may be this
-     * server itself. */
+    /* Requests that wait for a commit on this leader. `peer` is the requester, possibly this
+     * server, and `user` is the requester's call id. */
     struct hm_calls asks;
     struct embed_change changes[EMBED_CHANGES_MAX];
     size_t change_count;
@@ -103,17 +99,17 @@ struct hivemind_participant {
     struct embed_watch *watches;
     size_t watch_count;
     uint64_t next_watch;
-    struct hm_buf taken; /* the snapshot that was handed to the program last */
+    struct hm_buf taken; /* the last snapshot returned to the application */
 };
 
-/* An address that frames go to over the program's own transport. */
+/* A destination address on a custom transport. */
 struct embed_line {
     struct hm_addr addr;
     bool connected;
 };
 
 struct hivemind_server {
-    struct hivemind_server_config config; /* its texts are not kept: those pointers are NULL */
+    struct hivemind_server_config config; /* the string pointers are set to NULL */
     struct hm_peer self;
     char address[HM_ADDR_TEXT_BYTES];
     char error[512];
@@ -146,7 +142,7 @@ struct hivemind_server {
 };
 
 /* ---- server.c, event_loop.c ---- */
-/* Keeps a sentence for hivemind_error and returns `status`. */
+/* Stores a message for hivemind_error and returns `status`. */
 enum hm_status embed_fail(struct hivemind_server *server, enum hm_status status, const char *format,
                           ...) __attribute__((format(printf, 3, 4)));
 hm_ms embed_now(struct hivemind_server *server);
@@ -165,11 +161,11 @@ void embed_send_message(struct hivemind_participant *participant, const struct h
                         const struct hm_message *message);
 /* Handles a frame that was received. Its content is not trusted. */
 void embed_on_frame(struct hivemind_server *server, struct hm_bytes frame);
-/* The connection to this address has been lost. */
+/* Handles the loss of the connection to `addr`. */
 void embed_on_lost(struct hivemind_server *server, const struct hm_addr *addr);
 bool embed_receive(struct hivemind_server *server);
-/* Finds the address of member `id`, in the members of the log or among the initial peers. False:
- * unknown. */
+/* Finds the address of member `id` in the log's configuration or the initial peers. Returns
+ * false if it is unknown. */
 bool embed_find_peer(const struct hivemind_participant *participant, const struct hm_id *id,
                      struct hm_peer *out);
 
@@ -180,33 +176,33 @@ bool embed_watches_push(struct hivemind_participant *participant);
 void embed_calls_init(struct hivemind_participant *participant);
 void embed_calls_fini(struct hivemind_participant *participant);
 hm_ms embed_calls_deadline(const struct hivemind_participant *participant);
-/* Sends the requests that are due. True: the log has something new to do. */
+/* Sends the requests that are due. Returns true if any was sent. */
 bool embed_calls_pump(struct hivemind_participant *participant);
 /* Reports that the entry with this session and sequence number was applied on this server. */
 void embed_calls_applied(struct hivemind_participant *participant, const struct hm_id *session,
                          uint64_t seq, const struct hm_outcome *outcome);
-/* Sends requests again, after a change of the leader or the loss of a connection. `to`: only those
- * sent to this member; NULL: all. */
+/* Resends requests after a leader change or a lost connection. If `to` is not NULL, resends only
+ * the requests that were sent to that member. */
 void embed_calls_resend(struct hivemind_participant *participant, const struct hm_id *to);
-/* A snapshot has replaced entries. Requests whose result those entries would have shown are sent
- * again. */
+/* Resends pending requests after a snapshot was installed, because the snapshot may have
+ * replaced the entries that would have completed them. */
 void embed_calls_again(struct hivemind_participant *participant);
 /* Handles a `submitted` or `part_untaken` message from the leader, which may be this server
  * itself. */
 void embed_take_answer(struct hivemind_participant *participant, const struct hm_peer *from,
                        const struct hm_message *answer);
 void embed_calls_removed(struct hivemind_participant *participant);
-/* Calls `done` for every call that has ended. True: there was one. */
+/* Calls `done` for every completed call. Returns true if there was any. */
 bool embed_calls_deliver(struct hivemind_participant *participant);
 
 /* ---- lead_log.c ---- */
-/* Handles a submit, part_read or part_change message of another participant or our own. HM_OK: a
- * message answers it, now or later. HM_NOT_LEADER, HM_BUSY, HM_FULL and so on: the request was not
- * accepted, and nobody has been told. */
+/* Handles a submit, part_read or part_change from any participant, including this one. On HM_OK,
+ * a response is sent now or later. On an error, such as HM_NOT_LEADER, HM_BUSY or HM_FULL, the
+ * request was not accepted and no response is sent. */
 HM_MUST_USE enum hm_status embed_take_question(struct hivemind_participant *participant,
                                                const struct hm_peer *from,
                                                const struct hm_message *question);
-/* Does the same, and tells the sender when the request was not accepted. */
+/* Like embed_take_question, but also sends a rejection to the requester. */
 void embed_on_question(struct hivemind_participant *participant, const struct hm_peer *from,
                        const struct hm_message *question);
 bool embed_changes_pump(struct hivemind_participant *participant);
@@ -215,22 +211,22 @@ void embed_answer(struct hivemind_participant *participant, uint64_t token, enum
 
 /* ---- open_log.c ---- */
 extern const struct hm_machine embed_machine;
-/* The number that stands for a log's name in messages and in the journal, never 0. */
+/* Returns the nonzero id that represents a log's name in messages and in the journal. */
 uint32_t embed_number_of(const char *name);
-/* HM_NOT_STARTED, with the reason as the server's error: the log does not run yet. */
+/* Returns HM_NOT_STARTED, and sets the server's error, if the log is not running yet. */
 enum hm_status embed_check_started(const struct hivemind_participant *participant);
-/* The participant in the log of this number; NULL: none. */
+/* Returns the participant for this log id, or NULL. */
 struct hivemind_participant *embed_participant_of(struct hivemind_server *server, uint32_t log);
 bool embed_is_in(const struct hivemind_participant *participant);
 uint64_t embed_index(const struct hivemind_participant *participant);
 enum hm_status embed_begin(struct hivemind_participant *participant);
-/* Frees the snapshot that the log has started from. */
+/* Frees the initial snapshot after the log has started. */
 void embed_begun(struct hivemind_participant *participant);
 void embed_participant_config(struct hivemind_participant *participant,
                               struct hm_participant_config *out);
-/* Does everything that the logs ask for and the calls need, until nothing is left. True: there was
- * something. */
+/* Executes the logs' effects and advances the calls until no work is left. Returns true if there
+ * was any work. */
 bool embed_pump(struct hivemind_server *server);
-/* Replaces entries by the snapshot that the program has taken. Runs at the beginning of a step. */
+/* Compacts the log after the application has taken a snapshot. Runs at the start of a step. */
 void embed_shorten(struct hivemind_participant *participant);
 void embed_participant_free(struct hivemind_participant *participant);

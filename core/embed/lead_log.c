@@ -1,13 +1,13 @@
-/* Requests of other participants, which this server handles while it leads. */
+/* Handles participants' requests while this server is the leader. */
 #include "core/embed/internal.h"
 
-#define ASKS_MAX (16384u + HIVEMIND_CALLS_MAX) /* requests of others and our own */
+#define ASKS_MAX (16384u + HIVEMIND_CALLS_MAX) /* remote and local requests */
 
-/* Interval between two attempts at something that cannot be done yet: a change of the members, or
- * the vote of a learner that has not caught up. */
+/* Retry interval for a membership change that cannot start yet, or for promoting a lagging
+ * learner. */
 #define LOOK_MS 50u
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 static void send_answer(struct hivemind_participant *participant, const struct hm_peer *to,
                         const struct hm_message *answer)
@@ -72,7 +72,7 @@ static enum hm_status propose(struct hivemind_participant *participant,
                                                           .token = token});
 }
 
-/* Does this request wait already? Then it was sent again. */
+/* Returns true if this request is a retransmission of a pending request. */
 static bool is_known(const struct hivemind_participant *participant, const struct hm_peer *from,
                      uint64_t call)
 {
@@ -144,7 +144,7 @@ void embed_on_question(struct hivemind_participant *participant, const struct hm
     }
 }
 
-/* ---- changes of the members, one at a time ---- */
+/* ---- membership changes, one at a time ---- */
 
 static void pop_change(struct hivemind_participant *participant, enum hm_status status,
                        const char *reason)
@@ -169,7 +169,7 @@ static enum hm_status try_change(struct hivemind_participant *participant,
     }
 }
 
-/* Starts the oldest change. True: the log has something new. */
+/* Starts the oldest change. Returns false if it must be retried later. */
 static bool begin_change(struct hivemind_participant *participant)
 {
     struct embed_change *change = &participant->changes[0];
@@ -194,7 +194,7 @@ static bool begin_change(struct hivemind_participant *participant)
     return true;
 }
 
-/* Gives a learner its vote once it has all entries of the leader. True: one votes now. */
+/* Promotes a learner that has caught up. Returns true if a learner was promoted. */
 static bool promote(struct hivemind_participant *participant)
 {
     size_t count;
@@ -222,7 +222,7 @@ bool embed_changes_pump(struct hivemind_participant *participant)
     bool any = false;
     if (hm_raft_role(participant->raft) != HM_RAFT_LEADER) {
         while (participant->change_count) {
-            /* A change that has begun may still be committed, so the sender asks the next
+            /* A started change may still be committed, so the requester retries on the next
              * leader. */
             pop_change(participant, HM_NOT_LEADER, "");
         }

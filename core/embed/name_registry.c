@@ -1,5 +1,5 @@
-/* A registry of names for programs: the state machine of core/name_registry, run by a participant
- * through its public functions only. */
+/* The name registry API of libhivemind. Runs the state machine from core/name_registry on a
+ * participant, through the public API. */
 #include "core/embed/internal.h"
 
 #include "core/base/memory.h"
@@ -11,7 +11,7 @@
 #include <string.h>
 #include <sys/queue.h>
 
-/* The reason of a refusal can be the owner of the name, which is the longest reason. */
+/* The reason of a rejection must be able to hold the owner of a name. */
 _Static_assert(HIVEMIND_NAME_BYTES_MAX == NAMES_TEXT_BYTES_MAX, "");
 _Static_assert(sizeof((struct hivemind_result *)0)->reason > NAMES_TEXT_BYTES_MAX, "");
 /* A snapshot adds 8 bytes to every name, besides the 16 bytes that are counted. */
@@ -160,15 +160,15 @@ static void on_outcome(void *context, const struct hivemind_outcome *outcome)
         status = entry ? HM_OK : HM_NOT_FOUND;
         held.owner = entry ? text_of(names_owner(entry), owner) : "";
     } else if (other && held.owner[0] == '\0' && entry) {
-        held.owner = text_of(names_owner(entry), owner); /* the answer to a repeated request does
-                                                            not have the owner any more */
+        /* The response to a duplicate request does not include the owner. */
+        held.owner = text_of(names_owner(entry), owner);
     }
     if (entry && hm_bytes_equal(names_owner(entry), hm_bytes_of_text(held.owner))) {
         held.index = entry->index;
         held.time_ms = entry->time_ms;
     } else if (status == HM_OK) {
-        held.index = outcome->index; /* the entry was not applied here, because this participant is
-                                        not a member yet */
+        /* The entry was not applied here, because this participant is not a member yet. */
+        held.index = outcome->index;
     }
     bool known = held.owner[0] != '\0' && (status == HM_OK || other);
     if (call->done) {

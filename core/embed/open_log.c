@@ -1,5 +1,5 @@
-/* A participant: the program's state machine as core/log runs it, and the effects that its log asks
- * for. */
+/* Participant lifecycle. Adapts the application's state machine to core/log and executes the
+ * log's effects. */
 #include "core/embed/internal.h"
 
 #include "core/base/assert.h"
@@ -40,7 +40,7 @@ static void apply_entry(void *context, const struct hm_log_entry *entry, struct 
     participant->machine.apply(participant->context, &told, &result);
     participant->in_machine = false;
     result.reason[sizeof result.reason - 1] = 0;
-    /* HM_NOT_LEADER would make the asker try another participant, so a state machine may not return
+    /* HM_NOT_LEADER would make the requester retry elsewhere, so a state machine must not return
      * it. */
     out->status = result.status == HM_NOT_LEADER ? HM_CONFLICT : result.status;
     snprintf(out->reason, sizeof out->reason, "%s", result.reason);
@@ -204,7 +204,7 @@ enum hm_status hivemind_snapshot(struct hivemind_participant *participant, const
                           participant->name.text);
     }
     status = participant->broken ? HM_DAMAGED : may_shorten(participant);
-    if (status == HM_OK || status == HM_STALE) { /* HM_STALE: there is a snapshot that is as new */
+    if (status == HM_OK || status == HM_STALE) { /* HM_STALE: the log's snapshot is up to date */
         participant->shortens |= status == HM_OK;
         hm_buf_clear(&participant->taken);
         status = hm_participant_snapshot(participant->log_end, &participant->taken);
@@ -268,8 +268,8 @@ enum hm_status hivemind_add_peers(struct hivemind_participant *participant,
     return status;
 }
 
-/* Decodes a snapshot as hivemind_snapshot returned it. False: it is damaged, or one of another
- * log. */
+/* Decodes a snapshot from hivemind_snapshot. Returns false if it is corrupt or belongs to
+ * another log. */
 static bool read_snapshot(struct hm_bytes bytes, uint32_t log, struct hm_arena *arena,
                           struct hm_message *out)
 {
@@ -285,7 +285,7 @@ static bool read_snapshot(struct hm_bytes bytes, uint32_t log, struct hm_arena *
            out->log_snapshot.last_term > 0;
 }
 
-/* 0 is the number of the cluster's own log. */
+/* Id 0 is reserved for the cluster's event log. */
 uint32_t embed_number_of(const char *name)
 {
     uint32_t number = (uint32_t)hm_hash(0, hm_bytes_of_text(name));
@@ -389,7 +389,7 @@ void embed_participant_config(struct hivemind_participant *participant,
     };
 }
 
-/* Starts a log that is not in the data directory: founds it, or joins its members. */
+/* Starts a log that is not in the data directory, by bootstrapping or joining it. */
 static enum hm_status begin_anew(struct hivemind_participant *participant)
 {
     struct hivemind_server *server = participant->server;
@@ -431,7 +431,7 @@ static enum hm_status begin_anew(struct hivemind_participant *participant)
                                         participant->name.text, hm_status_text(status));
 }
 
-/* Continues a log that was closed, or that the program had not opened when the server started. */
+/* Resumes a log that was closed, or that was not open when the server started. */
 static enum hm_status resume(struct hivemind_participant *participant)
 {
     struct hivemind_server *server = participant->server;
@@ -466,8 +466,8 @@ void embed_begun(struct hivemind_participant *participant)
     participant->snapshot = (struct hm_bytes){0};
 }
 
-/* May the stored log be deleted? Yes when this server is not a member of it (any more), or the only
- * one. */
+/* Returns true if the stored log may be deleted: this server is not a member, or is the only
+ * member. */
 static bool is_free_to_go(const struct hivemind_participant *participant)
 {
     const struct hm_raft *raft = participant->raft;

@@ -1,11 +1,10 @@
-/* Committed entries for the program, which reads them from an index on or has them pushed to a
- * watch. */
+/* Delivers committed entries to the application, by reads from an index or through watches. */
 #include "core/embed/internal.h"
 
 #include "core/base/memory.h"
 #include "core/base/search.h"
 
-/* Most entries that one watch is told in a round, so that heartbeats are not delayed. */
+/* Maximum entries delivered to one watch per round, so that heartbeats are not delayed. */
 #define ENTRIES_A_ROUND 256u
 
 static const struct hm_replica *replica_of(const struct hivemind_participant *participant)
@@ -81,7 +80,8 @@ void hivemind_unwatch(struct hivemind_participant *participant, uint64_t watch)
     HM_KEEP(participant->watches, participant->watch_count, one, one->number != watch);
 }
 
-/* Tells a watch its next entry. False: it has them all. The callback may have removed the watch. */
+/* Delivers the next entry to a watch. Returns false if the watch is up to date. The callback may
+ * remove the watch. */
 static bool push_one(struct hivemind_participant *participant, struct embed_watch *watch)
 {
     uint64_t oldest = oldest_of(participant);
@@ -114,8 +114,8 @@ bool embed_watches_push(struct hivemind_participant *participant)
             told++;
         }
         more |= told == ENTRIES_A_ROUND;
-        /* Callbacks may add watches at the end and remove any. Numbers rise, so the search goes on
-         * behind this number. */
+        /* Callbacks may append or remove watches. The numbers are ascending, so continue after
+         * this number. */
         at = HM_SEARCH(participant->watch_count, i, participant->watches[i].number <= number);
     }
     return more;

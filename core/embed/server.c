@@ -50,7 +50,7 @@ static void on_received(void *context, const struct hm_addr *, bool stream, uint
                         enum hm_seal_form form, struct hm_bytes payload)
 {
     struct hivemind_server *server = context;
-    (void)form; /* every frame names its recipient */
+    (void)form; /* every frame identifies its recipient */
     if (!stream || !server->started) {
         server->refused++;
         return;
@@ -216,11 +216,11 @@ enum hm_status hivemind_server_new(const struct hivemind_server_config *config,
     if (status == HM_OK) {
         status = open_parts(server, &text);
     }
-    /* The texts and the key belong to the program and are not kept. */
+    /* The application owns the strings and the key, so do not keep the pointers. */
     server->config.address = server->config.directory = server->config.key_file = NULL;
     server->config.key = NULL;
     if (status == HM_OK) {
-        /* The loop watches a new descriptor from its first run on. */
+        /* The loop starts polling new descriptors only when it runs. */
         uv_run(&server->loop, UV_RUN_NOWAIT);
         *out = server;
     } else {
@@ -284,7 +284,7 @@ enum hm_status hivemind_start(struct hivemind_server *server)
         server->source = hm_disk_source_new(server->directory);
     }
     uint64_t secret;
-    randombytes_buf(&secret, sizeof secret); /* others see numbers that are drawn from the seed */
+    randombytes_buf(&secret, sizeof secret); /* peers can observe values derived from the seed */
     server->logs = hm_logs_new(&(struct hm_logs_config){.self = server->self,
                                                         .seed = hm_random_u64(&server->random),
                                                         .secret = secret,

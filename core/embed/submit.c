@@ -1,9 +1,8 @@
-/* Requests of the program: submissions, reads and changes. A request goes to the leader, is sent
- * again until it has been answered, and is then reported to the program exactly once.
+/* The application's requests: submissions, reads and membership changes. A request is sent to
+ * the leader and retried until it completes. Its result is reported exactly once.
  *
- * The result of a submission comes from this server's own copy of the log, where the entry is
- * applied as on every other member. The leader's answer counts only while this server is not a
- * member. */
+ * The result of a submission comes from applying the entry to the local replica. The leader's
+ * response is used instead if this server is not a member. */
 #include "core/embed/internal.h"
 
 #include "core/base/assert.h"
@@ -22,8 +21,8 @@
 
 void embed_calls_init(struct hivemind_participant *participant)
 {
-    /* Calls are numbered from a random start, so that an answer to a call of an earlier run matches
-     * none of this run. The two lists count from different starts, so their numbers differ, too. */
+    /* Call ids start at a random value, so that a response from an earlier run matches no
+     * current call. The two lists use disjoint ranges. */
     uint64_t first = hm_random_u64(&participant->server->random) >> 2;
     participant->submits =
         (struct hm_calls){.call_bytes = sizeof(struct embed_call), .last_id = first};
@@ -78,12 +77,12 @@ static void free_call(struct embed_call *call)
     hm_call_free(&call->call);
 }
 
-/* Takes a call out of its list. The program is told in the next round of the step. */
+/* Removes a call from its list. The application is notified in the next round of the step. */
 static void end_call(struct hivemind_participant *participant, struct embed_call *call,
                      enum hm_status status, uint64_t index, struct hm_bytes reason)
 {
-    struct hm_bytes told = hm_bytes_copy(reason); /* a copy, because `reason` may be the call's own
-                                                     text */
+    /* Copy first, because `reason` may be call->reason. */
+    struct hm_bytes told = hm_bytes_copy(reason);
     hm_bytes_free(call->reason);
     call->reason = told;
     call->status = status;
@@ -135,7 +134,7 @@ void embed_calls_fini(struct hivemind_participant *participant)
     hm_client_sessions_fini(&participant->sessions);
 }
 
-/* ---- what the program calls ---- */
+/* ---- public API ---- */
 
 static enum hm_status submit(struct hivemind_participant *participant, struct hm_id session,
                              uint64_t seq, const void *data, size_t size, hivemind_done *done,
@@ -161,8 +160,7 @@ enum hm_status hivemind_submit(struct hivemind_participant *participant, const v
     return submit(participant, (struct hm_id){0}, 0, data, size, done, context);
 }
 
-/* The time of the log in milliseconds since 1970. It can be ahead of the clock of this machine,
- * after a clock was wrong. */
+/* Returns the log time in Unix ms. After a clock error, it can be ahead of the local clock. */
 static uint64_t log_time(const struct hivemind_participant *participant)
 {
     uint64_t wall_ms = embed_wall_ms(participant->server);
@@ -242,8 +240,8 @@ enum hm_status hivemind_transfer(struct hivemind_participant *participant, struc
 
 /* ---- sending ---- */
 
-/* Chooses the participant to ask: the leader, which may be this server, or else the next peer.
- * False: no peer is known. */
+/* Chooses the recipient of a request: the leader, which may be this server, or otherwise the
+ * next peer. Returns false if there is no recipient. */
 static bool target_of(struct hivemind_participant *participant, struct hm_peer *out)
 {
     struct hm_id leader = hm_raft_leader(participant->raft);
@@ -292,7 +290,7 @@ static bool needs_session(const struct hm_call *call)
     return call->kind == EMBED_SUBMIT && call->request_id.seq == 0;
 }
 
-/* Sends a call. HM_OK: it is on its way. */
+/* Sends a call. Returns HM_OK if it is in flight. */
 static enum hm_status ask_leader(struct hivemind_participant *participant, struct embed_call *call,
                                  const struct hm_peer *to)
 {
@@ -316,15 +314,16 @@ static enum hm_status ask_leader(struct hivemind_participant *participant, struc
         hm_ms wait = embed_is_in(participant) ? (hm_ms)RESEND_MS << doublings : CONTACT_MS;
         asked->peer = *to;
         asked->attempt++;
-        /* A request that waits in our own log is always answered, so it needs no timeout. */
+        /* A request that is pending in the local log always completes, so it needs no retry
+         * timer. */
         hm_calls_try_at(calls_of(participant, asked->kind), asked,
                         ours ? HM_NEVER : embed_now(server) + wait);
     }
     return status;
 }
 
-/* Has the call ended without being sent (again)? A result that the leader has told counts when our
- * copy of the log has reached its index. */
+/* Completes the call and returns true if it needs no further attempt. A result from the leader
+ * is used once the local replica has reached its index. */
 static bool is_over(struct hivemind_participant *participant, struct embed_call *call)
 {
     unsigned kind = call->call.kind;
@@ -333,7 +332,7 @@ static bool is_over(struct hivemind_participant *participant, struct embed_call 
     if (kind == EMBED_CHANGE_TRANSFER && hm_id_equal(&leader, &call->peer.id)) {
         end_call(participant, call, HM_OK, 0, (struct hm_bytes){0});
     } else if (participant->removed) {
-        /* An answer that the leader gave before the removal counts. */
+        /* A response received before the removal is still valid. */
         enum hm_status status = call->answered ? call->status : HM_REMOVED;
         end_call(participant, call, status, call->answered ? call->index : 0, call->reason);
     } else if (call->answered && kind == EMBED_BARRIER && index >= call->index) {
@@ -347,9 +346,8 @@ static bool is_over(struct hivemind_participant *participant, struct embed_call 
     return true;
 }
 
-/* Ends the calls that are over. While this server is a member, the first call without a session was
- * never sent, nor was any call behind it, so the search ends there: thousands may wait like
- * that. */
+/* Completes the finished calls. Unless this server was removed, the scan stops at the first call
+ * without a session: that call and possibly thousands after it have never been sent. */
 static void settle_calls(struct hivemind_participant *participant, struct hm_calls *calls)
 {
     for (size_t i = 0; i < calls->count;) {
@@ -361,8 +359,7 @@ static void settle_calls(struct hivemind_participant *participant, struct hm_cal
     }
 }
 
-/* Sends calls in their order. A call that cannot be sent now holds up those behind it, so that the
- * order is kept. */
+/* Sends the due calls in order. A call that cannot be sent blocks all later calls. */
 static bool ask_what_is_due(struct hivemind_participant *participant, struct hm_calls *calls)
 {
     hm_ms now = embed_now(participant->server);
@@ -381,8 +378,8 @@ static bool ask_what_is_due(struct hivemind_participant *participant, struct hm_
         if (!target_of(participant, &to) ||
             ask_leader(participant, (struct embed_call *)call, &to) != HM_OK) {
             hm_ms wait = embed_is_in(participant) ? BACK_OFF_MS : CONTACT_MS;
-            /* A call that ends frees its session and resumes the list, so no time needs to be
-             * set. */
+            /* No timer is needed to wait for a session: a completing call frees one and resumes
+             * the list. */
             hm_calls_pause(calls, needs_session(call) ? HM_NEVER : now + wait);
             break;
         }
@@ -412,7 +409,7 @@ hm_ms embed_calls_deadline(const struct hivemind_participant *participant)
     return participant->settles ? 0 : hm_min(submits, others);
 }
 
-/* Sends a call again at once, to the present leader. */
+/* Resends a call immediately to the current leader. */
 static void ask_again(struct hivemind_participant *participant, struct embed_call *call)
 {
     call->call.peer = (struct hm_peer){0};
@@ -451,18 +448,18 @@ void embed_calls_again(struct hivemind_participant *participant)
     embed_calls_resend(participant, NULL);
 }
 
-/* ---- answers ---- */
+/* ---- responses ---- */
 
 void embed_calls_applied(struct hivemind_participant *participant, const struct hm_id *session,
                          uint64_t seq, const struct hm_outcome *outcome)
 {
     const struct hm_calls *calls = &participant->submits;
-    participant->settles = true; /* our copy may have reached an index that a call waits for */
+    participant->settles = true; /* a call may be waiting for this index */
     for (size_t i = 0; i < calls->count; i++) {
         struct embed_call *call = call_at(calls, i);
         const struct hm_request_id *request = &call->call.request_id;
         if (request->seq == 0) {
-            return; /* neither this call nor those behind it were sent */
+            return; /* this call and all later calls are unsent */
         }
         if (request->seq == seq && hm_id_equal(&request->session, session)) {
             end_call(participant, call, outcome->status, outcome->index,
@@ -479,7 +476,7 @@ static void take_outcome(struct hivemind_participant *participant, struct embed_
     enum hm_status status = (enum hm_status)answer->status;
     bool ours = hm_id_equal(&call->call.peer.id, &participant->server->self.id);
     if (kind == EMBED_CHANGE_TRANSFER && status == HM_OK) {
-        call->answered = true; /* the transfer has begun; it ends when the other member leads */
+        call->answered = true; /* completes when the target becomes the leader */
     } else if (kind == EMBED_BARRIER || (kind == EMBED_SUBMIT && !ours)) {
         if (!call->answered) {
             call->answered = true;
@@ -490,7 +487,7 @@ static void take_outcome(struct hivemind_participant *participant, struct embed_
         hm_calls_try_at(calls_of(participant, kind), &call->call, HM_NEVER);
         participant->settles = true;
     } else {
-        /* For a submission of ours: the entry was applied here, and ended another call with the
+        /* For a local submission, the applied entry has already completed another call with the
          * same request. */
         end_call(participant, call, status, answer->index, answer->reason);
     }
