@@ -70,7 +70,7 @@ struct hm_addr hm_addr_led_to(const struct hm_addr *addr)
 {
     static const struct {
         uint8_t prefix[12];
-        size_t bytes; /* of the prefix */
+        size_t bytes; /* length of the prefix */
         size_t at;    /* where the IPv4 address begins */
     } forms[] = {{{[10] = 0xff, 0xff}, 12, 12},
                  {{0, 0x64, 0xff, 0x9b}, 12, 12},

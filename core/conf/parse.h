@@ -50,7 +50,7 @@ struct hm_conf_token {
         HM_CONF_TOKEN_SCALAR,
         HM_CONF_TOKEN_NULL,
     } kind;
-    const char *text; /* of a scalar, decoded; valid until the next token is read */
+    const char *text; /* decoded scalar; valid until the next token is read */
     uint32_t line;    /* from 1 */
     uint32_t column;  /* from 1, in characters */
 };

@@ -1,6 +1,6 @@
-/* Frames between servers. A frame is a part_frame message, which names the sender, the recipient
- * and the log, followed by one other message. Nothing in a frame is trusted before it has been
- * checked here. */
+/* Sends and receives frames between servers. A frame is a part_frame message, which identifies
+ * the sender, the recipient and the log, followed by one other message. Received frames are
+ * untrusted until they are validated here. */
 #include "core/embed/internal.h"
 
 #include "core/base/memory.h"

@@ -53,7 +53,7 @@ struct embed_watch {
 
 struct hivemind_participant {
     struct hivemind_server *server;
-    struct hm_name name; /* of the log */
+    struct hm_name name; /* name of the log */
     uint32_t log;        /* number that stands for the name in messages and in the journal */
     struct hivemind_machine machine;
     void *context;
@@ -133,7 +133,7 @@ struct hivemind_server {
     int lock;
     struct hm_logs *logs;
     struct hm_disk *disk;
-    struct hm_disk_source *source; /* of the directory */
+    struct hm_disk_source *source; /* reads the data directory */
     uint64_t batch;
     hm_ms retry_at; /* when to retry a failed write */
 

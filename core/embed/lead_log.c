@@ -85,7 +85,7 @@ static bool is_known(const struct hivemind_participant *participant, const struc
     return false;
 }
 
-/* Queues a change. Its token is answered when the change is done. */
+/* Queues a membership change. The response for `token` is sent when the change completes. */
 static enum hm_status queue_change(struct hivemind_participant *participant,
                                    const struct hm_part_change *change, uint64_t token)
 {

@@ -28,8 +28,7 @@ void embed_calls_init(struct hivemind_participant *participant)
         (struct hm_calls){.call_bytes = sizeof(struct embed_call), .last_id = first};
     participant->others = (struct hm_calls){.call_bytes = sizeof(struct embed_call),
                                             .last_id = first ^ (UINT64_C(1) << 61)};
-    /* A session has one request at a time, because the log remembers only the result of its last
-     * one. */
+    /* Allow one open request per session, because the log stores only a session's latest result. */
     participant->sessions.window = 1;
 }
 
@@ -373,7 +372,7 @@ static bool ask_what_is_due(struct hivemind_participant *participant, struct hm_
             continue;
         }
         if (!hm_id_is_none(&call->peer.id)) {
-            participant->hint = (struct hm_peer){0}; /* it did not answer in time */
+            participant->hint = (struct hm_peer){0}; /* the previous recipient timed out */
         }
         if (!target_of(participant, &to) ||
             ask_leader(participant, (struct embed_call *)call, &to) != HM_OK) {

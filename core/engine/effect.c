@@ -10,7 +10,7 @@ static void add_effect(struct hm_outbox *outbox, const struct hm_effect *effect,
                        size_t size)
 {
     size_t count = outbox->count;
-    /* Every message passes here. Both arrays have room up to the next power of two, at least 8. */
+    /* Hot path. The capacity of both arrays is the next power of two, and at least 8. */
     if (count == 0 || (count >= 8 && (count & (count - 1)) == 0)) {
         outbox->effects = hm_grow(outbox->effects, count, sizeof *outbox->effects);
         outbox->offsets = hm_grow(outbox->offsets, count, sizeof *outbox->offsets);

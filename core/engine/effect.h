@@ -39,7 +39,7 @@ struct hm_outbox {
     /* message.data is NULL while queued, because `bytes` may be reallocated. Only hm_outbox_lend
      * sets the pointer. */
     struct hm_effect *effects;
-    size_t *offsets; /* of each message in `bytes` */
+    size_t *offsets; /* offset of each message in `bytes` */
     size_t first;    /* next to pop */
     size_t count;
     struct hm_buf bytes;

@@ -37,11 +37,11 @@
 
 /* What an observer has answered about the target. */
 enum {
-    ASKED,   /* no answer yet */
-    LOOKING, /* it probes the target */
+    ASKED,   /* no response yet */
+    LOOKING, /* the observer is probing the target */
     ALIVE,
     GONE,
-    SILENT /* it did not answer in time */
+    SILENT /* the observer timed out */
 };
 
 void hm_failure_decision_init(struct hm_failure_decision *decision,
@@ -417,7 +417,7 @@ static void check_inquiries(const struct hm_failure_decision *decision, hm_ms no
         HM_ASSERT(find_inquiry(decision, &inquiry->target.id) == inquiry);
         HM_ASSERT(inquiry->voice_count <= VOICES_MAX);
         HM_ASSERT(inquiry->relayed <= RELAYED_MAX);
-        HM_ASSERT(!inquiry->decided || tells); /* decided targets are named at one of these times */
+        HM_ASSERT(!inquiry->decided || tells); /* every decision has a batch scheduled */
     }
 }
 
@@ -605,7 +605,7 @@ size_t hm_failure_decision_gone(struct hm_failure_decision *decision, hm_ms now,
         hm_ms *since = batch_time_of(decision, inquiry);
         *since = hm_min(again, *since);
     }
-    /* After a full batch the next one follows at once. */
+    /* The batch after a full batch is not delayed. */
     decision->told_at = count && count < most ? now : decision->told_at;
     check_inquiries(decision, now);
     return count;

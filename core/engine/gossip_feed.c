@@ -8,7 +8,7 @@
 #define EARLY_MAX        64u          /* out-of-order events buffered */
 #define EARLY_BYTES_MAX  (64u << 10)  /* size limit of one early event */
 #define RANGE_EVENTS_MAX 256u         /* limit of a feed_range in the message table */
-#define RANGE_BYTES_MAX  (256u << 10) /* of a range, unless a single event is larger */
+#define RANGE_BYTES_MAX  (256u << 10) /* per range, unless a single event is larger */
 #define PULL_TIMEOUT_MS  300u
 /* Delay before a pull, because the event may be in flight or reordered. */
 #define PULL_PATIENCE_MS 10u
@@ -202,7 +202,7 @@ static void drop_oldest(struct hm_feed *feed)
     free_held(oldest);
 }
 
-/* Makes room for the event at this position: the ring grows, or drops its oldest event. */
+/* Makes space for the event at this position by growing the ring or dropping its oldest event. */
 static void make_room(struct hm_feed *feed, uint64_t position)
 {
     uint32_t old = feed->held_capacity;
@@ -724,8 +724,8 @@ static enum hm_status take_message(struct hm_feed *feed, hm_ms now, const struct
         return HM_BAD_ARGUMENT;
     }
     if (!feed->started) {
-        /* The sender's place is noted, so that hm_feed_start knows which neighbours have later
-         * events. */
+        /* Record the sender's position, so that hm_feed_start can pull from neighbours that are
+         * ahead. */
         if (message->kind == HM_MSG_feed_event) {
             raise_link_place(hm_feed_link_for(feed, from),
                              place_of(feed, &message->feed_event.event));

@@ -52,12 +52,12 @@ struct hm_feed_link {
     hm_ms asked_at; /* when this node last asked the neighbour to change `theirs` */
     uint8_t theirs; /* how the neighbour announces events; at most one link has HM_FEED_TELLS */
     uint8_t ours;   /* how this node announces events to the neighbour */
-    bool first;     /* this neighbour pushes the events to this node; at most one does */
+    bool first;     /* the eager link, which pushes events to this node; at most one */
     bool tried;     /* the neighbour did not answer the last pull */
     bool behind;    /* the neighbour no longer has the events that this node misses */
 };
 
-/* An event with its place, as an encoded feed_event; data is NULL when there is none. */
+/* An encoded feed_event with its position. bytes.data is NULL in an unused slot. */
 struct hm_feed_held {
     uint64_t epoch;
     uint64_t position;

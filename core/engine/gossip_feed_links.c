@@ -145,7 +145,7 @@ void hm_feed_link_delivered(struct hm_feed *feed, hm_ms now, struct hm_feed_link
     if (link->first) {
         find_teller(feed, now);
     } else if (link->theirs != HM_FEED_PUSHES && first_link(feed)) {
-        hm_feed_link_repeated(feed, now, link); /* the first link pushes it, too */
+        hm_feed_link_repeated(feed, now, link); /* the eager link also pushes this event */
     } else {
         make_first(feed, link);
     }

@@ -485,7 +485,7 @@ static void take_messages(struct hm_journal *journal, uint64_t segment_bytes)
     size_t taken = 0;
     for (; taken < journal->pending_count; taken++) {
         struct journal_pending *pending = &journal->pending[taken];
-        /* The header of a segment is aligned, so is the record in it. */
+        /* The segment header is aligned, so the record after it is aligned too. */
         uint64_t end =
             journal->offset + JOURNAL_ALIGN((uint64_t)record->size + pending->message.size);
         if (end > segment_bytes || (taken && starts_batch(pending))) {

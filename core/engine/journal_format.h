@@ -4,9 +4,9 @@
 #include "core/engine/journal.h"
 
 #define JOURNAL_FORMAT         1u
-#define JOURNAL_HEADER_BYTES   64u /* of a segment and of a snapshot file */
-#define JOURNAL_LENGTH_AT      32u /* of a snapshot file's body, in its header */
-#define JOURNAL_NUMBER_AT      32u /* of a segment, in its header */
+#define JOURNAL_HEADER_BYTES   64u /* header of a segment or a snapshot file */
+#define JOURNAL_LENGTH_AT      32u /* offset of the body length in a snapshot header */
+#define JOURNAL_NUMBER_AT      32u /* offset of the number in a segment header */
 #define JOURNAL_RECORD_BYTES   16u /* crc, length of the messages, sequence */
 #define JOURNAL_ALIGN(size)    (((size) + 7u) & ~(uint64_t)7u)
 #define JOURNAL_SEGMENT_MAGIC  0x314c4e524a4d4948u /* "HIMJRNL1" */
@@ -23,7 +23,7 @@ struct journal_cover {
 struct journal_segment {
     uint64_t number;
     uint64_t bytes; /* size of the file */
-    uint32_t salt;  /* of its records, see journal_record_crc */
+    uint32_t salt;  /* see journal_record_crc */
     struct journal_cover *covers;
     size_t cover_count;
 };
@@ -63,7 +63,7 @@ struct journal_pending {
     uint64_t number;
     uint32_t log;
     enum hm_message_kind kind;
-    uint64_t last_index;    /* log_append: of its last entry */
+    uint64_t last_index;    /* log_append: index of the last entry */
     struct hm_buf message;  /* encoded, for the record */
     struct hm_buf snapshot; /* log_snapshot: content of its file */
     struct hm_log_hard_state hard_state;
@@ -77,7 +77,7 @@ struct journal_side {
     uint32_t log;
     uint64_t last_index;
     uint64_t last_term;
-    struct hm_buf content; /* of the file */
+    struct hm_buf content; /* file content */
 };
 
 enum journal_flight {
@@ -110,7 +110,7 @@ struct hm_journal {
     size_t pending_count;
 
     uint64_t offset;   /* where the next record goes in the last segment */
-    uint64_t sequence; /* of the next record */
+    uint64_t sequence; /* sequence number of the next record */
     bool spare;        /* the file for the next segment exists */
     bool spare_reused; /* that file is recycled rather than zeroed */
     uint64_t spare_bytes;

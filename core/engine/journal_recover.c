@@ -14,15 +14,15 @@ struct found {
     uint64_t number;
     const struct hm_disk_file *file;
     struct hm_bytes content; /* while the segment is read; owned if the file has a source */
-    uint32_t salt;           /* of its records */
+    uint32_t salt;           /* salt of the record checksums */
     bool blank;              /* zeros only */
     bool renamed;            /* renamed to be the next segment, and not written to since */
 };
 
 struct recovery {
     struct hm_journal *journal;
-    struct hm_arena arena;  /* of the snapshots */
-    struct hm_arena record; /* of the record that is replayed */
+    struct hm_arena arena;  /* for decoded snapshots */
+    struct hm_arena record; /* for the record being replayed */
     struct found *segments; /* by number */
     size_t segment_count;
     size_t first; /* the oldest segment that is read; those before it are in reserve */
@@ -134,7 +134,7 @@ struct header {
     struct hm_id owner;
     uint64_t number;
     uint64_t first_sequence;
-    uint64_t bytes;    /* of the file when it was allocated */
+    uint64_t bytes;    /* file size at allocation */
     uint32_t counting; /* number of earlier segments still needed; 0 if unknown */
 };
 

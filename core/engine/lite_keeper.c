@@ -15,7 +15,7 @@
 #define UNRECORDED_MAX     4096u /* entries that the log does not have yet */
 #define RETRY_MS           1000u
 #define ANSWER_MS          1000u   /* how long an expired lease waits for the log's answer */
-#define BRAKE_MS           30000u  /* the same when too many leases have expired together */
+#define BRAKE_MS           30000u  /* additional wait after a mass expiry */
 #define HEARSAY_MS         600000u /* see is_outweighed */
 #define LAPSED_MIN         3u
 #define LAPSED_TOGETHER_MS 10000u
@@ -122,8 +122,8 @@ static struct hm_lite_keeper_entry *find_or_add(struct hm_lite_keeper *keeper,
     return entry;
 }
 
-/* Removes an entry that is neither recorded in the log nor leased here. The last entry takes its
- * place. */
+/* Removes an entry that has neither a log record nor a local lease. The last entry moves into
+ * its slot. */
 static void forget_if_unused(struct hm_lite_keeper *keeper, struct hm_lite_keeper_entry *entry)
 {
     if (entry->recorded || entry->lease) {
@@ -678,7 +678,7 @@ void hm_lite_keeper_pushed(struct hm_lite_keeper *keeper, hm_ms now,
     struct hm_lite_keeper_entry *entry = find_entry(keeper, &state->host);
     struct hm_lease *lease = entry ? entry->lease : NULL;
     if (!lease || !hm_version_is_newer(&state->version, &lease->pushed)) {
-        return; /* another node keeps it, or this node pushed that itself */
+        return; /* no local lease, or this node's own push */
     }
     if (hm_version_is_end(&state->version)) {
         /* The previous keeper, unaware of this lease, pushed a removal. The client must send a

@@ -85,7 +85,7 @@ struct hm_lite_keeper {
     struct hm_id self;
     hm_lite_keeper_version *version_of;
     void *context;
-    uint64_t seed; /* of challenges */
+    uint64_t seed; /* secret seed of the challenges */
     uint32_t forgotten[HM_KEEPER_CROWDS];
     uint64_t cluster;
     struct hm_outbox outbox;

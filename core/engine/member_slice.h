@@ -54,7 +54,7 @@ struct hm_slice {
     struct hm_random random;
     struct hm_outbox outbox;
     uint64_t self_hash;
-    uint64_t position;     /* of feed `members`: all events up to it are applied */
+    uint64_t position;     /* last applied position of the `members` feed */
     uint64_t others;       /* number of members other than this node */
     struct hm_peer *peers; /* each is on at least one side */
     uint8_t count;

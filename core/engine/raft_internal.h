@@ -14,7 +14,7 @@ struct raft_log {
     size_t count;
     uint64_t base_index;
     uint64_t base_term;
-    uint64_t bytes; /* of the bodies */
+    uint64_t bytes; /* total size of the bodies */
 };
 
 /* A reference-counted snapshot, shared by the engine and by transfers in progress. The engine's
@@ -83,7 +83,7 @@ struct hm_raft {
     struct hm_outbox outbox;
     struct hm_arena arena;
 
-    uint64_t generation; /* of the log; see hm_raft_recover */
+    uint64_t generation; /* see hm_raft_recover */
     enum hm_raft_role role;
     uint64_t term;
     struct hm_id vote;     /* votedFor in this term; zero if none */
@@ -115,12 +115,12 @@ struct hm_raft {
     size_t wanted_bytes;
     uint64_t queued_bytes; /* proposed and not applied; <= queue_bytes_max */
 
-    uint64_t number;          /* of the last PERSIST */
+    uint64_t number;          /* number of the last PERSIST */
     uint64_t durable_number;  /* <= number */
     uint64_t hard_number;     /* number of the last write of (term, vote) */
     bool hard_dirty;          /* (term, vote) changed since that write */
     uint64_t commit_saved;    /* in the last hard state written; <= durable_index */
-    uint64_t commit_number;   /* of that write */
+    uint64_t commit_number;   /* number of that write */
     uint64_t commit_restored; /* commit index from the journal, until it is applied; 0: none */
     struct raft_write *writes;
     size_t writes_count;

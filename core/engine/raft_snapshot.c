@@ -13,7 +13,7 @@
 /* Entries are not retained for a follower that is unresponsive for this many election timeouts. */
 #define ANSWERS_ELECTIONS 3u
 
-#define CHUNK_BYTES (64u << 10) /* of a snapshot, in one message */
+#define CHUNK_BYTES (64u << 10) /* snapshot bytes per message */
 
 /* Space for the metadata of a log_snapshot. */
 #define ENVELOPE_BYTES  8192u
@@ -63,7 +63,7 @@ void raft_snapshot_tell(struct hm_raft *raft, const struct hm_effect *effect)
     struct hm_effect telling = *effect;
     telling.message = raft->snapshot->blob;
     if (raft->lent && raft->lent != raft->snapshot) {
-        /* Only one snapshot can be lent, so the bytes of a second one are copied. */
+        /* Only one snapshot can be referenced without copying, so copy the second. */
         hm_outbox_push(&raft->outbox, &telling, NULL);
         return;
     }

@@ -13,7 +13,7 @@
 #define HELD_MAX         1000u      /* buffered configs */
 #define HELD_BYTES_MAX   (4u << 20) /* total size of the buffered configs */
 #define CONFIG_BYTES_MAX (1u << 20)
-#define DELTAS_BYTES_MAX (256u << 10) /* of a message, unless one config is larger */
+#define DELTAS_BYTES_MAX (256u << 10) /* per message, unless a single config is larger */
 #define SOON_MS          20u          /* delay that coalesces changes into one summary */
 #define VERSIONS_MAX     65536u
 #define DELTAS_MAX       1024u
@@ -79,7 +79,7 @@ static struct hm_reconcile_held *find_held(const struct hm_reconcile *reconcile,
                    hm_id_equal(&held->state.host, id));
 }
 
-/* Removes a held config; the last one takes its place. */
+/* Removes a buffered config. The last config moves into its slot. */
 static void drop_held(struct hm_reconcile *reconcile, struct hm_reconcile_held *held)
 {
     reconcile->held_bytes -= held->state.config.size;

@@ -13,7 +13,7 @@
 /* A host that is a member. */
 struct hm_reconcile_host {
     struct hm_id id;
-    struct hm_version version; /* of its newest config; zero: there is none */
+    struct hm_version version; /* version of the newest config, or zero */
     bool shared;               /* the config was pushed, so it is replicated to peers */
 };
 

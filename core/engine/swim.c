@@ -8,10 +8,10 @@
 #define TIMEOUT_MS        150u /* per probe phase, in addition to line_ms() */
 #define LINE_MOST_MS      1000u
 #define NONCE_TIME        0xfffull
-#define HELPERS           3u   /* asked when a direct probe fails */
+#define HELPERS           3u   /* indirect probes after a failed direct probe */
 #define REFUSAL_WINDOW_MS 300u /* HM_SWIM_REFUSALS within this time mean a crash */
 #define TRIES             5u   /* pings per direct probe, to tolerate packet loss */
-#define REFUSED_TRY_MS    30u  /* between pings once one was refused */
+#define REFUSED_TRY_MS    30u  /* ping interval after a refusal */
 #define STOPPING_PROBE_MS 500u
 #define GRACE_MOST_S      3600u
 #define STOP_MOST_MS      10000u /* a stopping member that acks after this is alive */

@@ -33,9 +33,9 @@ struct hm_swim_config {
 enum hm_swim_notice {
     HM_SWIM_DOUBT = 1, /* a direct probe failed: notify the control plane */
     HM_SWIM_SUSPECT,   /* indirect probes also failed: notify the control plane and consumers */
-    HM_SWIM_ALIVE,     /* it is no longer suspect or stopping */
+    HM_SWIM_ALIVE,     /* the member is no longer suspect or stopping */
     HM_SWIM_STOPPING,  /* the member announced a temporary shutdown */
-    HM_SWIM_GONE,      /* report it to the control plane */
+    HM_SWIM_GONE,      /* report the member to the control plane as failed */
     HM_SWIM_BACK,      /* retract the HM_SWIM_GONE report */
     HM_SWIM_WELL,      /* the member responded to a probe that the control plane requested */
 };
@@ -59,7 +59,7 @@ struct hm_swim_probe {
     uint8_t nacked; /* helpers that sent a nack; <= asked */
     bool active;
     bool regular;  /* a scheduled probe, counted for one-way loss; otherwise urgent */
-    bool indirect; /* helpers have been asked */
+    bool indirect; /* the probe is in its indirect phase */
 };
 
 /* Fields are ordered by size, without padding: a simulation has a million of these. */
@@ -104,7 +104,7 @@ struct hm_swim {
     struct hm_outbox outbox;
     struct hm_place members_place;
     struct hm_place state_place;
-    uint64_t incarnation; /* of this node */
+    uint64_t incarnation; /* this node's incarnation */
     uint32_t health;      /* Lifeguard's local health multiplier; 0 is healthy */
     /* pings of one probe that arrived together, which indicates a local stall */
     uint32_t seen_count;

@@ -4,7 +4,7 @@
 #include "core/engine/swim_internal.h"
 
 #define SUSPICION_MIN_MS 550u  /* from suspect to gone, with all confirmations */
-#define SUSPICION_MAX_MS 3000u /* the same without confirmations */
+#define SUSPICION_MAX_MS 3000u /* from suspect to gone, without confirmations */
 #define SILENCE_MS       2000u /* a stopping node becomes suspect if unresponsive this long */
 
 /* Returns the suspicion timeout (Lifeguard's LHA-Suspicion), which falls logarithmically from

@@ -91,7 +91,7 @@ void hm_swim_watch(struct hm_swim *swim, hm_ms now, const struct hm_peer *subjec
                                    hm_addr_equal(&old->peer.addr, &subjects[i].addr));
         members[kept] = keeps_state ? *old : newcomer(swim, now, &subjects[i]);
         members[kept].inherited = old && !old->temporary ? old->inherited : lost;
-        if (members[kept].temporary) { /* it had no regular probes */
+        if (members[kept].temporary) { /* schedule its first regular probe */
             members[kept].regular_at = first_turn(swim, now);
             members[kept].since =
                 members[kept].state == HM_SWIM_STATE_ALIVE ? now : members[kept].since;

@@ -17,7 +17,7 @@
 #include "core/engine/effect.h"
 #include "core/log/client_sessions.h"
 
-/* A call. Its address does not change until it is removed. */
+/* A call. Pointers to a call stay valid until it is removed. */
 struct hm_call {
     uint64_t id;   /* identifies the call in messages; increasing */
     unsigned kind; /* `kind` and `user` are defined by the owner */

@@ -20,7 +20,7 @@ struct hm_keep {
 struct hm_kept_in_raft {
     uint64_t raft_index;
     uint64_t time_ms;
-    uint32_t bytes; /* of its data */
+    uint32_t bytes; /* size of the entry's data */
     uint32_t mark;  /* hm_packed_mark */
 };
 

@@ -30,7 +30,7 @@ struct hm_logs {
     uint64_t wall_offset; /* wall clock - now, modulo 2^64 */
     bool wall_known;
     size_t turn;          /* the log whose effects come next */
-    uint64_t number;      /* of the last write */
+    uint64_t number;      /* number of the last write */
     struct write *writes; /* oldest first */
     size_t write_count;
     bool failed;     /* the disk failed, and the logs have been notified */

@@ -17,7 +17,7 @@ struct hm_logs_config {
     uint64_t seed;
     uint64_t secret;        /* seeds the journal's salt; values from `seed` are visible to peers */
     bool durable;           /* there is a data directory; otherwise writes complete immediately */
-    uint64_t segment_bytes; /* of the journal; 0: its default */
+    uint64_t segment_bytes; /* journal segment size; 0: default */
     bool sides;             /* the caller also calls hm_logs_side_output */
     bool resumes;           /* idle logs stay in memory and can be reopened; excludes `sides` */
     /* With `resumes`: reads the snapshots of idle logs back from disk, so that they need not

@@ -14,7 +14,7 @@ struct hm_packed {
     size_t items;         /* in all blocks */
     struct hm_buf open;   /* bytes of the newest block, to which entries are added */
     uint32_t open_count;  /* entries added to it, dropped ones included */
-    struct hm_id session; /* of the newest entry */
+    struct hm_id session; /* session and time of the newest entry */
     uint64_t time_ms;
 };
 

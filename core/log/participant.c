@@ -33,13 +33,13 @@ struct pending {
 /* A snapshot without the retained entries. It can replace the Raft log up to `index` once all
  * retained entries are newer than `index`, and therefore remain in the log. */
 struct light {
-    uint64_t index;         /* of the log's last entry */
+    uint64_t index;         /* index of the replica's last entry */
     struct hm_buf snapshot; /* encoded log_snapshot */
 };
 
 /* A snapshot in progress, which captures the state at its start. */
 struct writing {
-    uint64_t index;        /* of the log's last entry */
+    uint64_t index;        /* index of the replica's last entry */
     uint64_t applied;      /* Raft index */
     struct hm_buf raft;    /* see hm_raft_begin_snapshot */
     struct hm_buf replica; /* see hm_replica_describe */
@@ -67,7 +67,7 @@ struct hm_participant {
     uint64_t snapshot_bytes; /* size of the last snapshot taken here */
     uint64_t applied_bytes;  /* bytes applied since then */
     uint64_t work;           /* replay cost since compaction: sessions moved, entries searched */
-    enum purpose purpose;    /* of the snapshot that is being written; FOR_NOTHING: there is none */
+    enum purpose purpose;    /* of the snapshot in progress, or FOR_NOTHING */
     struct writing writing;
     hm_ms write_at;       /* when to write the next piece */
     struct light *lights; /* oldest first */
@@ -79,8 +79,8 @@ struct hm_participant {
     uint32_t passed;        /* requests that have left the queue, modulo SLOT_MASK + 1 */
     struct hm_index by_seq; /* (session, seq) -> (passed + queue position) & SLOT_MASK */
 
-    struct hm_arena arena;          /* of an entry that is being applied */
-    struct hm_outcome outcome;      /* of the entry applied last */
+    struct hm_arena arena;          /* for the entry being applied */
+    struct hm_outcome outcome;      /* result of the last applied entry */
     uint64_t answering[ASKERS_MAX]; /* tokens of the callers that wait for `outcome` */
     size_t answering_count;
     struct answer *answers; /* other answers: answer_first .. answer_count */
@@ -552,7 +552,7 @@ static void check_participant(const struct hm_participant *participant)
     HM_ASSERT(participant->applied <= hm_raft_commit(participant->raft));
     HM_ASSERT(replica->kept.last == replica->index);
     HM_ASSERT(hm_kept_count(&replica->kept) <= replica->index);
-    /* Requests are answered when their entry is applied. */
+    /* A request leaves the queue when its entry is applied. */
     HM_ASSERT(participant->pending_count == 0 ||
               participant->pending[participant->pending_first].index > participant->applied);
     HM_ASSERT(participant->by_seq.used <= participant->pending_count);

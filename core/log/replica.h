@@ -8,7 +8,7 @@
 struct hm_replica {
     const struct hm_machine *machine;
     void *context;    /* passed to the machine */
-    uint64_t index;   /* of the last entry */
+    uint64_t index;   /* index of the last entry */
     uint64_t time_ms; /* log time */
     struct hm_sessions sessions;
     struct hm_kept kept;
