@@ -298,7 +298,7 @@ def test_a_second_key_without_a_record():
     with Secure() as cluster:
         node, puppet = found_dns(cluster, "dnssec: {}")
         until("the zone has a key", lambda: node.ask("dns ds", "home.arpa").returncode == 0)
-        until("he has it", lambda: puppet.node.facts().get("dns.signed.home.arpa", "").startswith("by key"))
+        until("he has it", lambda: puppet.node.facts().get("dns.signed.home.arpa", "").startswith("with key"))
         state, his, dnskey = puppet.do(READ, "zone_options", "home.arpa signing"), bytes(range(32)), 48
         puppet.do(WRITE, "zone_options", "home.arpa signing", state[:4] + b"\1" + state[5:] + his)
         until("his key is published", lambda: any(his in key for key in records_of(node, "home.arpa", dnskey)))
