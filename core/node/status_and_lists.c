@@ -31,6 +31,7 @@
 #define INSTANCES_MAX   65536u
 #define MEMBERS_MAX     131072u
 #define OLDER_NAMED_MAX 8u
+#define LEAVE_NAMED_MAX 3u /* nodes that the last control node names when it refuses to leave */
 
 /* ---- status ---- */
 
@@ -637,6 +638,39 @@ static bool refuse_leave(struct hm_node *node, const struct hm_request *request)
     return only;
 }
 
+/* Refuses to let the only voter leave, and names the nodes that remain on other machines.
+ * debian/hivemind.prerm matches the text of HM_LAST_MACHINE to detect that such nodes exist. */
+static void refuse_last_voter(struct hm_node *node, const struct hm_request *request)
+{
+    const struct hm_members *members = &hm_state_view(node->control.state)->members;
+    HM_LOCAL(hm_buf, names);
+    size_t remaining = 0;
+    for (size_t i = 0; i < members->count; i++) {
+        const struct hm_member *member = members->items[i];
+        if (hm_addr_same_ip(&member->addr, &node->config.addr)) {
+            continue;
+        }
+        if (remaining < LEAVE_NAMED_MAX) {
+            hm_buf_printf(&names, "%s%s (%s)", remaining ? ", " : "", member->name.text,
+                          HM_IP_TEXT(&member->addr));
+        }
+        remaining++;
+    }
+    if (remaining == 0) {
+        hm_incoming_answer_status(node, request->token, HM_DENIED, HM_LAST_CONTROL,
+                                  node->config.name.text, "");
+        return;
+    }
+    if (remaining > LEAVE_NAMED_MAX) {
+        hm_buf_printf(&names, " and %zu more", remaining - LEAVE_NAMED_MAX);
+    }
+    hm_incoming_answer_status(node, request->token, HM_DENIED,
+                              HM_LAST_CONTROL
+                              ". To uninstall the whole cluster, first remove the nodes that "
+                              "remain on other machines: %s",
+                              node->config.name.text, HM_LAST_MACHINE, hm_buf_text(&names));
+}
+
 void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request)
 {
     if (node->phase != HM_PHASE_MEMBER) {
@@ -648,12 +682,8 @@ void hm_commands_on_leave(struct hm_node *node, const struct hm_request *request
     if (node->control.raft) {
         hm_raft_voters(node->control.raft, &voters);
     }
-    if (voters == 1) { /* debian/hivemind.prerm knows the words for others that need it */
-        const struct hm_members *members = &hm_state_view(node->control.state)->members;
-        bool alone = !HM_FIND(members->items, members->count, one,
-                              !hm_addr_same_ip(&(*one)->addr, &node->config.addr));
-        hm_incoming_answer_status(node, request->token, HM_DENIED, HM_LAST_CONTROL,
-                                  node->config.name.text, alone ? "" : HM_LAST_MACHINE);
+    if (voters == 1) {
+        refuse_last_voter(node, request);
         return;
     }
     if (node->control.raft && hm_named_logs_has_all(node, node->control.raft)) {

@@ -130,7 +130,9 @@ def test_doctor_counts_voters():
         assert "control plane: removing it" in first.ask("leave").stderr, "the package of a machine that is alone can be removed"
         host = cluster.add("h1", port, "host", f"join: [127.0.0.1:{port}]\n", host="127.0.0.9").start()
         until("the host is in it", host.is_healthy)
-        assert "on no other machine" in first.ask("leave").stderr, "debian/hivemind.prerm refuses by that to end a cluster of others"
+        refusal = first.ask("leave").stderr
+        assert "on no other machine" in refusal, "debian/hivemind.prerm refuses by that to end a cluster of others"
+        assert "h1 (127.0.0.9)" in refusal, f"the refusal must name the remaining node: {refusal}"
         second = start(2)
         until("two are no better", lambda: "only 1 of the 2 control nodes is a voter" in told("notes"))
         assert not told()
