@@ -68,8 +68,9 @@ static ngx_int_t read_key(ngx_conf_t *cf, struct ngx_hivemind_conf *conf)
         HM_LOCAL(hm_buf, path); /* perhaps the secret that the file was to have */
         hm_hide_secrets(&path, (const char *)conf->key_file.data);
         ngx_conf_log_error(NGX_LOG_EMERG, cf, why,
-                           why == ENOENT ? "cannot open the key file \"%*s\"; for a new cluster, "
-                                           "create it with `hivemind keygen -o`"
+                           why == ENOENT ? "cannot open the key file \"%*s\"; copy the key from "
+                                           "a cluster member, or run `hivemind keygen -o FILE` "
+                                           "for a new cluster"
                                          : "cannot open the key file \"%*s\"",
                            path.size, path.data);
         return NGX_ERROR;

@@ -349,7 +349,7 @@ def test_bad_directives(nginx):
         ("hivemind { frobnicate; }", 'in "hivemind", expected key_file', 4),
         ("hivemind {\n}", '"hivemind" needs a "key_file", such as "key_file /etc/', 5),
         ("hivemind { key_file; }", 'invalid number of arguments in "key_file"', 4),
-        ("hivemind { key_file /nonexistent; }", 'cannot open the key file "/nonexistent"; for a new cluster, create it with `hivemind keygen', 4),
+        ("hivemind { key_file /nonexistent; }", 'cannot open the key file "/nonexistent"; copy the key from a cluster member', 4),
         ("hivemind {\nkey_file %(dir)s/open; }", "is accessible to other users: run chmod 0600, or set "
          '"mode: 0440"', 5),
         ("hivemind {\nkey_file %(dir)s/nokey; }", "does not contain a valid key", 5),
