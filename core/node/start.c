@@ -160,8 +160,8 @@ static enum hm_status take_identity(struct hm_node *node, struct hm_bytes conten
         hm_recovery_recall_former(node);
     }
     if (!good) {
-        hm_buf_printf(error, "the file identity in the data directory is corrupt: restore it from "
-                             "a backup, or move the directory away to start as a new node");
+        hm_buf_printf(error, "the file `identity` in the data directory is corrupt: restore it "
+                             "from a backup, or move the directory away to start as a new node");
         return HM_DAMAGED;
     }
     if (!node->config.renamed && !hm_name_equal_nocase(&identity.name, &node->config.name)) {

@@ -44,7 +44,7 @@ if "$root/bin/hivemind" check-config --modules "$place/node.yaml" 2>"$place/said
     echo "role webhook wants no command"
     exit 1
 fi
-grep -q 'node.yaml:3:1: role webhook needs command: write webhook: {command: ..}, the program to run' "$place/said"
+grep -q 'node.yaml:3:1: role webhook requires the key command' "$place/said"
 
 if command -v systemd-analyze >/dev/null; then
     for name in hivemind hivemind@; do

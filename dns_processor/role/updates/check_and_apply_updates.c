@@ -7,7 +7,7 @@
 
 #include <string.h>
 
-/* Of HM_DNS_OWN_NAMES_MAX: a key that fills the zone leaves room for `dns add`. */
+/* Below HM_DNS_OWN_NAMES_MAX, so that `dns add` still works after updates have filled the zone. */
 #define HM_DNS_UPDATE_NAMES_MAX 9000u
 
 /* Limit for the names: a write has at most 256 conditions, and as many changes. */
@@ -31,7 +31,7 @@ struct hm_dns_batch_name {
     bool own_changes;
 };
 
-/* An update while it is checked. */
+/* State of an update during validation. */
 struct judged {
     struct hm_dns_update_batch *batch;
     struct hm_dns *dns;
@@ -74,7 +74,8 @@ static bool is_same_set(const struct hm_dns_image_set *set, const struct hm_dns_
     return same;
 }
 
-/* Finds the types whose records at a name were not added, but come from the cluster or a file. */
+/* Finds the types at a name whose records come from the cluster or a file, and are thus
+ * read-only. */
 static void find_others(struct hm_dns_batch_name *name)
 {
     for (uint32_t i = 0; name->committed && i < name->committed->set_count; i++) {
@@ -100,7 +101,8 @@ static struct hm_dns_batch_name *find_name(const struct hm_dns_update_batch *bat
     return found ? *found : NULL;
 }
 
-/* Finds a name in the batch, or adds it. NULL: the update does not fit into this batch. */
+/* Finds a name in the batch, or adds it. Returns NULL if the update does not fit into this
+ * batch. */
 static struct hm_dns_batch_name *take_name(struct judged *judged, const struct hm_dns_name *name)
 {
     struct hm_dns_update_batch *batch = judged->batch;
@@ -179,7 +181,8 @@ static void restore_names(struct judged *judged, size_t name_count)
 
 /* ---- prerequisites (section 3.2) ---- */
 
-/* True if the name has records of this type. The SOA record is not part of an image's sets. */
+/* Returns true if the name has records of this type. The SOA record is not part of an image's
+ * sets. */
 static bool has_set(const struct judged *judged, const struct hm_dns_batch_name *name,
                     uint16_t type)
 {
@@ -285,8 +288,8 @@ static bool refuse_others(struct judged *judged, const struct hm_dns_batch_name 
     return refuse(judged, HM_DNS_REFUSED, NULL);
 }
 
-/* True if an added record must be ignored (section 3.4.2.2): a CNAME beside other records and vice
- * versa, and an SOA record that is not newer or not at the apex. */
+/* Returns true if an added record must be ignored (section 3.4.2.2): a CNAME beside other
+ * records and vice versa, and an SOA record that is not newer or not at the apex. */
 static bool is_passed_over(const struct judged *judged, struct hm_dns_batch_name *name,
                            const struct hm_dns_update_record *record)
 {
@@ -330,7 +333,7 @@ static bool add_record(struct judged *judged, struct hm_dns_batch_name *name,
     return (added && name->size <= HM_DNS_OWN_BYTES_MAX) || refuse(judged, HM_DNS_REFUSED, NULL);
 }
 
-/* Removes added records. The apex keeps its NS records if all of the name or type go
+/* Removes static records. Deleting a name or an RRset does not remove the NS records at the apex
  * (section 3.4.2.3). */
 static void remove_own(struct hm_dns_own *own, const struct hm_dns_update_record *record,
                        bool keeps_servers)
@@ -351,7 +354,7 @@ static bool remove_records(struct judged *judged, struct hm_dns_batch_name *name
     bool is_apex = hm_dns_name_equal(&record->name, &judged->zone->apex);
     bool is_all = record->type == HM_DNS_ANY;
     bool is_whole = record->rr_class == HM_DNS_CLASS_ANY;
-    bool is_own_server = /* added beside those of the cluster */
+    bool is_own_server = /* a static NS record, not one of the cluster's */
         is_apex && !is_whole && servers &&
         HM_FIND(servers->rdata, servers->count, one, hm_bytes_equal(*one, record->rdata));
     for (size_t i = 0; i < name->other_count; i++) {
@@ -367,8 +370,8 @@ static bool remove_records(struct judged *judged, struct hm_dns_batch_name *name
     return true;
 }
 
-/* True if the key may change these types; when all records are removed, all types that the name
- * has. */
+/* Returns true if the key may change the record's type or, when all records are removed, every
+ * type at the name. */
 static bool is_granted(const struct judged *judged, struct hm_dns_own *own,
                        const struct hm_dns_update_record *record)
 {
@@ -395,7 +398,7 @@ static bool make_change(struct judged *judged, const struct hm_dns_update_record
         return refuse(judged, HM_DNS_REFUSED, NULL);
     }
     if (record->type == HM_DNS_SOA && record->rr_class != HM_DNS_CLASS_IN) {
-        return true; /* the apex keeps it (section 3.4.2.3) */
+        return true; /* the SOA record cannot be deleted (section 3.4.2.3) */
     }
     keep_before(judged, name);
     return record->rr_class == HM_DNS_CLASS_IN ? add_record(judged, name, record)
@@ -406,7 +409,7 @@ static bool make_change(struct judged *judged, const struct hm_dns_update_record
 static bool check_room(struct judged *judged)
 {
     struct hm_dns_update_batch *batch = judged->batch;
-    /* How many names there are more, after those that go: fewer wrap around. */
+    /* Net change in the number of names. A negative change wraps around. */
     size_t more = HM_SUM(batch->names, batch->name_count, one,
                          ((*one)->change.own.count > 0) - ((*one)->change.record != NULL));
     for (size_t i = 0; i < batch->name_count; i++) {
@@ -438,7 +441,7 @@ static bool check_room(struct judged *judged)
     return true;
 }
 
-/* True if the update changes or reads a contested name. */
+/* Returns true if the update changes or reads a contested name. */
 static bool concerns(const struct hm_dns_contested *contested,
                      const struct hm_dns_update_record *records, size_t count)
 {

@@ -8,7 +8,8 @@
 
 #include <string.h>
 
-/* True for one of our zones; with `reverse`, for the reverse zones of the first one, too. */
+/* Returns true for one of our zones and, if `reverse` is set, for the first zone's reverse
+ * zones. */
 static bool is_ours(const struct hm_dns_zones *own, struct hm_bytes name, bool reverse)
 {
     char text[HM_DNS_NAME_TEXT_BYTES];
@@ -21,7 +22,7 @@ static bool is_ours(const struct hm_dns_zones *own, struct hm_bytes name, bool r
            hm_dns_zone_has_reverse(&own->items[0].committed.settings, &parsed);
 }
 
-/* True if a zone is below one of our zones, and is not one of them. */
+/* Returns true if a zone is below one of our zones, and is not one of them. */
 static bool is_candidate(const struct hm_dns_zones *own, struct hm_bytes name, bool reverse)
 {
     bool below = false;
@@ -34,7 +35,7 @@ static bool is_candidate(const struct hm_dns_zones *own, struct hm_bytes name, b
     return below && !is_ours(own, name, reverse);
 }
 
-/* True if reverse zones of others may be below ours. */
+/* Returns true if reverse zones of others may be below ours. */
 static bool has_reverse_zones(const struct hm_dns_delegations *delegations,
                               const struct hm_dns_zones *own)
 {
@@ -47,7 +48,7 @@ bool hm_dns_delegations_concern(const struct hm_dns_delegations *delegations,
     return has_reverse_zones(delegations, own) || is_candidate(own, zone, false);
 }
 
-/* True if the zone has servers, to which clients can be referred. */
+/* Returns true if the zone has servers, to which clients can be referred. */
 static bool has_servers(const struct hm_records *records, const struct hm_dns_record *zone)
 {
     HM_LOCAL(hm_arena, arena);
@@ -67,8 +68,8 @@ static bool is_same(const struct hm_dns_delegations *a, const struct hm_dns_dele
     return same;
 }
 
-/* Makes the full name from a key "ZONE NAME", in `arena`. NULL: the name cannot be delegated, such
- * as "@" and "*". */
+/* Makes the full name from a key "ZONE NAME", in `arena`. Returns NULL if the name cannot be
+ * delegated, such as "@" and "*". */
 static const char *full_name(struct hm_arena *arena, struct hm_bytes key)
 {
     bool file;
@@ -90,7 +91,8 @@ static bool has_name(const struct hm_dns_delegations *delegations, const char *n
                          strcmp(delegations->items[slot].name, name) == 0) != HM_INDEX_END;
 }
 
-/* The name is the key of a record, and becomes that of a zone: it needs room for host.NAME. */
+/* Adds a delegation. The name comes from an untrusted record key and becomes a zone name, so it
+ * is skipped unless host.NAME is a valid name. */
 static void add_delegation(struct hm_dns_delegations *delegations,
                            const struct hm_dns_delegation *item)
 {
@@ -104,7 +106,7 @@ static void add_delegation(struct hm_dns_delegations *delegations,
     HM_APPEND(delegations->items, delegations->count) = *item;
 }
 
-/* True if these records delegate a name of the zone. */
+/* Returns true if these records delegate a name of the zone. */
 static bool has_cut(const struct hm_dns_delegations *delegations, const struct hm_dns_named *zone,
                     struct hm_module_ctx *ctx, struct hm_bytes within, struct hm_bytes records)
 {
@@ -127,15 +129,15 @@ bool hm_dns_delegations_differ(const struct hm_dns_delegations *delegations,
            (has_name(delegations, name) || (record && hm_dns_own_has(record->value, HM_DNS_NS)));
 }
 
-/* True if any records were added to a zone. Most zones have none, so changes of services cannot
- * affect their delegations. */
+/* Returns true if any records were added to a zone. Most zones have none, so changes of services
+ * cannot affect their delegations. */
 static bool has_own(const struct hm_records *records, const char *zone)
 {
     struct hm_dns_walk walk = hm_dns_walk(records, HM_DNS_SCOPE_RECORDS, zone);
     return hm_dns_walk_next(&walk, NULL) != NULL;
 }
 
-/* True if `name`, or one above it in the zone, has NS records. */
+/* Returns true if `name`, or one above it in the zone, has NS records. */
 static bool is_near_cut(struct hm_module_ctx *ctx, const char *zone, struct hm_dns_name name)
 {
     struct hm_dns_view view = hm_dns_cluster_view(ctx);
@@ -219,7 +221,7 @@ static void add_own(const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
             continue;
         }
         while ((at = hm_dns_walk_next(&walk, &within))) {
-            /* Of the records of role dc only addresses count. */
+            /* Only address records of the dc role are valid, so they cannot delegate. */
             if (!hm_dns_own_is_gip(within) &&
                 has_cut(out, &own->items[i], ctx, hm_dns_own_tail(within, &file), at->value)) {
                 add_cut(own, at->key, out);
@@ -229,7 +231,7 @@ static void add_own(const struct hm_dns_zones *own, struct hm_module_ctx *ctx,
     }
 }
 
-/* Adds those reverse zones of a zone that are below one of ours: `item` has its settings. */
+/* Adds the reverse zones of `item` that are below one of our zones. */
 static void add_reverse(const struct hm_dns_zones *own, struct hm_dns_delegation item,
                         struct hm_dns_delegations *out)
 {
@@ -287,7 +289,7 @@ struct hm_dns_zone_config *hm_dns_delegations_configs(const struct hm_dns_delega
                                                       struct hm_arena *arena)
 {
     if (delegations->count == 0) {
-        return own; /* there may be thousands */
+        return own; /* avoid copying thousands of zones */
     }
     struct hm_dns_zone_config *all = hm_arena_alloc(arena, count + delegations->count, sizeof *all);
     if (count) {
