@@ -319,7 +319,34 @@ TEST(test_an_empty_cluster_gives_way)
     }
 }
 
-/* Else whoever has the key could end a cluster. */
+/* A revoked machine still has the cluster key. */
+TEST(test_an_empty_cluster_yields_only_to_a_control_certificate)
+{
+    struct cluster cluster = {0};
+    HM_LOCAL(hm_buf, payload);
+    struct hm_addr from = addr_of(9);
+    start(&cluster, "c1", &control_module, true);
+    run_for(&cluster, 3000);
+    hm_buf_append(&payload, peer_id(9).bytes, sizeof(struct hm_id));
+    hm_put_u8(&payload, 4);
+    hm_buf_append(&payload, from.ip, 4);
+    hm_put_varint(&payload, from.port);
+    for (int relayed = 0; relayed < 2; relayed++) {
+        hm_message_encode(&payload,
+                          &HM_MSG(rival, .cluster = 7, .name = hm_name_of("c9"), .addr = from,
+                                  .relayed = relayed, .certificate = hm_bytes_of_text("forged")));
+    }
+    for (int i = 0; i < 10; i++) {
+        receive_frame(cluster.nodes[0], cluster.now, &from, true, 0, hm_buf_view(&payload));
+        drain(&cluster, 0);
+        run_for(&cluster, 500);
+    }
+    assert_false(cluster.stopped[0]);
+    expect_status(&cluster, 0, "healthy, but c9 at ");
+    finish(&cluster);
+}
+
+/* A cluster with data never yields. */
 TEST(test_one_with_hosts_goes_on)
 {
     struct cluster cluster = {0};

@@ -1,9 +1,8 @@
 /* Two clusters with the same key that should be one. People can make them by `control bootstrap` on
  * two nodes, and a majority of nodes by losing their disks. The leader of each sends message
  * `rival` to the addresses under join: that belong to no member. An empty cluster, which has only
- * control nodes and no records, gives way: its nodes put its data aside and join the other one. A
- * cluster that is not empty never ends by itself, for then anybody with the key could end it;
- * people are told of the other one. */
+ * control nodes and authorization records, yields to a leader with a control certificate: its nodes
+ * quarantine their data and join the other cluster. Any other conflict is only reported. */
 #include "core/node/accidents/accidents.h"
 
 #include "core/node/shared/act_queue.h"
@@ -11,6 +10,7 @@
 #include "core/node/shared/peers.h"
 #include "core/node/shared/phase.h"
 #include "core/node/shared/trusted_nodes.h"
+#include "core/wire/role_records.h"
 
 #include <stdio.h>
 
@@ -24,6 +24,7 @@
 struct hm_other_cluster {
     hm_ms tell_at;         /* when the leader sends message `rival` next */
     struct hm_rival rival; /* the other cluster, by its last message */
+    bool is_certified;     /* that message came from a node with the root key */
     hm_ms met_at;          /* when the other cluster was heard first; 0: never */
     hm_ms heard_at;        /* when it was heard last */
     hm_ms ask_at;          /* when it is asked again, before this cluster ends in its favour */
@@ -32,7 +33,8 @@ struct hm_other_cluster {
 
 static bool is_empty(const struct hm_view *view)
 {
-    return view->members.count > 0 && view->records.count == 0 &&
+    struct hm_range permits = hm_records_range(&view->records, HM_SCOPE_PERMITS);
+    return view->members.count > 0 && view->records.count == permits.end - permits.first &&
            !HM_FIND(view->members.items, view->members.count, member,
                     !hm_member_has_role(*member, "control"));
 }
@@ -60,7 +62,8 @@ static bool is_alone(const struct hm_node *node)
 bool hm_other_cluster_gives_way(const struct hm_node *node)
 {
     const struct hm_rival *rival = &node->other_cluster->rival;
-    return node->phase == HM_PHASE_MEMBER && is_heard(node) && is_empty(node->view) &&
+    return node->phase == HM_PHASE_MEMBER && is_heard(node) && node->other_cluster->is_certified &&
+           is_empty(node->view) &&
            (!rival->empty || rival->cluster < node->cluster || is_alone(node));
 }
 
@@ -68,9 +71,11 @@ bool hm_other_cluster_gives_way(const struct hm_node *node)
 
 static void tell_of_cluster(struct hm_node *node, const struct hm_addr *to, bool answer)
 {
+    uint8_t certificate[HM_SIGNATURE_BYTES];
     hm_act_send(node, &(struct hm_peer){.addr = *to},
                 &HM_MSG(rival, .cluster = node->cluster, .empty = is_empty(node->view),
-                        .name = node->config.name, .addr = node->config.addr, .answer = answer));
+                        .name = node->config.name, .addr = node->config.addr, .answer = answer,
+                        .certificate = hm_trust_certify(node, node->cluster, certificate)));
 }
 
 static void tell_strangers(struct hm_node *node)
@@ -84,7 +89,7 @@ static void tell_strangers(struct hm_node *node)
     }
 }
 
-static void note_rival(struct hm_node *node, const struct hm_rival *told)
+static void note_rival(struct hm_node *node, const struct hm_rival *told, bool is_certified)
 {
     struct hm_other_cluster *rivals = node->other_cluster;
     if (!is_heard(node) || rivals->rival.cluster != told->cluster) {
@@ -96,6 +101,8 @@ static void note_rival(struct hm_node *node, const struct hm_rival *told)
                    hm_addr_format(&told->addr, addr), (unsigned long long)node->cluster);
     }
     rivals->rival = *told;
+    rivals->rival.certificate = (struct hm_bytes){0}; /* it points into the frame */
+    rivals->is_certified = is_certified;
     rivals->heard_at = node->now;
 }
 
@@ -107,7 +114,7 @@ static bool is_ours(const struct hm_node *node, const struct hm_addr *leader)
            hm_members_find_addr(&node->view->members, leader);
 }
 
-void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_sender *,
+void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message)
 {
     const struct hm_rival *told = &message->rival;
@@ -123,7 +130,10 @@ void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_sender *,
         is_ours(node, &told->addr)) {
         return;
     }
-    note_rival(node, told);
+    bool is_certified = told->relayed
+                            ? told->certificate.size > 0 && hm_trust_is_control(node, &sender->key)
+                            : hm_trust_is_certified(node, sender, told->cluster, told->certificate);
+    note_rival(node, told, is_certified);
     if (hm_node_is_leader(node)) {
         if (!told->answer && knows_its_log(node)) {
             tell_of_cluster(node, &told->addr, true);
@@ -131,6 +141,7 @@ void hm_other_cluster_on_rival(struct hm_node *node, const struct hm_sender *,
     } else if (!told->relayed && hm_peers_find_leader(node, &leader)) {
         struct hm_message onward = *message;
         onward.rival.relayed = true;
+        onward.rival.certificate = is_certified ? told->certificate : (struct hm_bytes){0};
         hm_act_send(node, &leader, &onward);
     }
 }
