@@ -77,7 +77,9 @@ static void look_at(struct world *world, const struct hm_act *act)
     while (hm_reader_left(&in) && hm_message_decode(&in, &arena, &message) == HM_OK) {
         if (message.kind == HM_MSG_join) {
             world->join_call = message.join.call;
-        } else if (message.kind == HM_MSG_records_pull && message.records_pull.call != LOOK_CALL) {
+        } else if (message.kind == HM_MSG_records_pull && message.records_pull.call == LOOK_CALL) {
+            world->looked_at = act->addr.ip[3];
+        } else if (message.kind == HM_MSG_records_pull) {
             world->pull_call = message.records_pull.call;
             world->pulled_of = act->addr.ip[3];
         } else if (message.kind == HM_MSG_feed_pull) {
@@ -128,6 +130,12 @@ void drain(struct world *world)
             printf("%8llu %.*s\n", (unsigned long long)world->now, (int)act.bytes.size,
                    (const char *)act.bytes.data);
         }
+    }
+    uint8_t control = world->looked_at;
+    world->looked_at = 0;
+    if (control && !world->lacks_quorum) {
+        say(world, control,
+            &HM_MSG(records_page, .call = LOOK_CALL, .state_place = {world->epoch}, .last = true));
     }
 }
 

@@ -34,6 +34,8 @@ struct world {
     uint64_t pull_call;          /* of its last records_pull */
     uint64_t challenge;          /* of its last keepalive_reply */
     uint8_t pulled_of;           /* whom it asked */
+    uint8_t looked_at;           /* the control node whose quorum it is checking; 0: none */
+    bool lacks_quorum;           /* the control nodes do not answer that check */
     uint8_t fed_by;              /* whom it asked for events */
     uint64_t epoch;              /* of what it is told */
     size_t acked;                /* pushes that it acknowledged */

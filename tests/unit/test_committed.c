@@ -190,7 +190,8 @@ TEST(test_events_are_limited_in_bytes)
     size_t size = 32768;
     uint64_t fit = HM_STATE_EVENTS_BYTES_MAX / size;
     for (uint64_t seq = 1; seq <= fit + 10; seq++) {
-        assert_true(write_large(state, seq, 1, size) <= fit + 2); /* and the founding */
+        assert_true(write_large(state, seq, 1, size) <=
+                    fit + FOUNDED_EVENTS); /* and the founding */
     }
     /* Those of the last request are all there, whatever they come to. */
     assert_int_equal(write_large(state, 1000, 200, size), 1);

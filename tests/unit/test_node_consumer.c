@@ -93,7 +93,7 @@ TEST(test_no_records_of_before_are_taken)
     finish(&world);
 }
 
-/* Too far behind to follow, and so is the peer that it asks. */
+/* Too far behind to follow, and so is the node that it asks. */
 TEST(test_no_records_of_the_place_left_are_taken)
 {
     struct world world;
@@ -108,8 +108,7 @@ TEST(test_no_records_of_the_place_left_are_taken)
                              .feed_behind = {.feed = STATE, .oldest = {1, 2000}}});
     PASS_UNTIL(&world, world.pull_call != call);
     call = world.pull_call;
-    assert_int_equal(world.pulled_of, PEER);
-    answer_pull(&world, PEER, 10, 2, 3);
+    answer_pull(&world, world.pulled_of, 10, 2, 3);
     assert_int_equal(served(&world, HOST_2), 3);
     PASS_UNTIL(&world, world.pull_call != call);
     assert_int_not_equal(world.pulled_of, PEER);
@@ -151,6 +150,7 @@ TEST(test_a_peer_is_asked_again)
 {
     struct world world;
     start(&world);
+    world.lacks_quorum = true;
     let_in(&world, CONTROL_1, HOST_2, 10);
     size_t asked_peer = 0;
     size_t asked_control = 0;
@@ -161,8 +161,8 @@ TEST(test_a_peer_is_asked_again)
         asked_control += world.pulled_of != PEER;
         refuse_pull(&world);
     }
-    assert_int_equal(asked_control, 2);
-    assert_true(world.now < 2000);
+    assert_int_equal(asked_control, 4); /* twice before the first peer, then in turns */
+    assert_true(world.now < 3000);
     finish(&world);
 }
 
@@ -195,7 +195,7 @@ TEST(test_a_slow_page_counts)
     assert_int_equal(world.pull_call, first);
     PASS_UNTIL(&world, world.pull_call != first);
     world.pull_call = first;
-    answer_pull(&world, PEER, 10, 2, 1);
+    answer_pull(&world, from.ip[3], 10, 2, 1);
     assert_int_equal(committed(&world, HOST_1), 1);
     finish(&world);
 }

@@ -7,7 +7,9 @@
 #include "core/node/shared/act_queue.h"
 #include "core/node/shared/module_inside.h"
 #include "core/node/shared/node_struct.h"
+#include "core/state/permits.h"
 #include "core/state/state.h"
+#include "core/wire/limits.h"
 #include "tests/test_keys.h"
 #include "tests/unit/test.h"
 
@@ -99,8 +101,8 @@ static void say(struct victim *victim, uint8_t from, const struct hm_message *me
     struct hm_buf payload = {0};
     struct hm_addr addr = {.family = 4, .ip = {10, 0, 0, from}, .port = 9610};
     bool stream = hm_message_class(message->kind) != HM_CLASS_DATAGRAM ||
-                  message->kind == HM_MSG_join || message->kind == HM_MSG_trusted_nodes ||
-                  hm_random_chance(&victim->random, 500);
+                  message->kind == HM_MSG_join || message->kind == HM_MSG_member_stops ||
+                  message->kind == HM_MSG_trusted_nodes || hm_random_chance(&victim->random, 500);
     hm_buf_append(&payload, peer_id(from).bytes, 16);
     hm_put_u8(&payload, stream ? 4 : 0);
     if (stream) {
@@ -344,7 +346,6 @@ static struct hm_message host_of_3(struct hm_buf *config)
 /* The first config of a host is another record of its place. */
 #define HOST_EVENTS 2
 /* A consumer that moves is another member and another record of scope consumers. */
-#define MOVED_EVENTS 2
 
 static struct hm_message write_of(struct hm_change *change)
 {
@@ -384,8 +385,7 @@ TEST(test_a_frame_of_pulls_takes_little_memory)
     for (size_t i = 0; i < 2000; i++) {
         hm_message_encode(&payload, &HM_MSG(feed_pull, .after = {.epoch = 1, .position = 1}));
     }
-    hm_node_receive(victim.node, victim.now, &host.addr, true, victim.cluster,
-                    hm_buf_view(&payload));
+    receive_frame(victim.node, victim.now, &host.addr, true, victim.cluster, hm_buf_view(&payload));
     while (hm_node_output(victim.node, &act)) {
         sent += act.bytes.size;
     }
@@ -430,7 +430,8 @@ TEST(test_a_member_speaks_for_itself)
     assert_int_equal(events_of(&victim, 2, 3, &host), HOST_EVENTS);
     host = host_of_3(&config);
     assert_int_equal(events_of(&victim, 3, 3, &host), 1);
-    assert_int_equal(events_of(&victim, 3, 3, &moved), MOVED_EVENTS + 1); /* and its place */
+    assert_int_equal(events_of(&victim, 3, 3, &moved),
+                     0); /* only the leader can verify an address */
     assert_true(events_of(&victim, 3, 3, &leave) > 0);
     hm_buf_fini(&config);
     hm_node_free(victim.node);
@@ -444,6 +445,12 @@ TEST(test_nobody_joins_with_the_id_of_a_lite_host)
     start(&victim, &control_module, 4, 1);
     struct hm_member forged = friend_of(7);
     struct hm_message keep = HM_MSG(request_keep, .state = host_of_3(&config).request_host.state);
+    struct hm_label lite = {hm_name_of(HM_ROLE_LITE)};
+    HM_LOCAL(hm_buf, allow);
+    hm_message_encode(&allow, &HM_MSG(key_command, .what = HM_KEYS_ALLOW, .roles = &lite,
+                                      .roles_count = 1, .timeout_ms = 1000));
+    hm_node_control_owner(victim.node, victim.now, 1, hm_buf_view(&allow));
+    pass(&victim, 50);
     keep.request_keep.state.host = forged.id;
     keep.request_keep.lite = (struct hm_lite){.id = forged.id,
                                               .name = hm_name_of("cam"),

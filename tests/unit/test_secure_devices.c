@@ -92,11 +92,17 @@ TEST(test_a_lease_ends_although_the_log_refuses_its_adoption)
     begin(&cluster);
     admit_device(&cluster, 1, "cam");
     struct voice node = stranger(1);
-    ask_log(
-        &cluster, leader_of(&cluster),
-        &HM_MSG(request_admit, .letter.kind = HM_LETTER_ROOT,
-                .member = {
-                    .id = node.id, .name = hm_name_of("twin"), .roles = &host, .roles_count = 1}));
+    struct hm_node_key key = new_key(1);
+    HM_LOCAL(hm_buf, letter);
+    HM_LOCAL(hm_arena, arena);
+    struct hm_message signed_letter;
+    struct hm_message join = join_of(&cluster, node, "twin", &host);
+    hm_letter_put_root(test_root(), &key, &letter);
+    assert_int_equal(
+        hm_message_decode_only(hm_buf_view(&letter), HM_MSG_signed_letter, &arena, &signed_letter),
+        HM_OK);
+    say_both(&cluster, leader_of(&cluster), node, &join, &signed_letter);
+    run_for(&cluster, 200);
     assert_true(is_permitted(&cluster, node.key, NULL));
     cluster.dead[OTHER_DNS] = true;
     run_for(&cluster, LEASE_MS + 15000);

@@ -648,22 +648,19 @@ TEST(test_a_failure_takes_no_consumers_place)
     assert_string_equal(place_of(state, "dns-1"), "10.0.0.2 dns failed");
     join_consumer(state, 2, "DNS-1", 2);
     assert_string_equal(place_of(state, "dns-1"), "10.0.0.2 dns");
-    join_consumer(state, 2, "DNS-1", 22); /* restarted elsewhere, and under another name */
+    join_consumer(state, 2, "DNS-1", 22); /* restarted elsewhere */
     assert_string_equal(place_of(state, "dns-1"), "10.0.0.22 dns");
-    join_consumer(state, 2, "dns-x", 22);
-    assert_string_equal(place_of(state, "dns-1"), "none");
-    assert_string_equal(place_of(state, "dns-x"), "10.0.0.22 dns");
     uint64_t version = hm_records_version(&hm_state_view(state)->records, &scope);
-    join_consumer(state, 2, "dns-x", 22); /* nothing new, nothing said */
+    join_consumer(state, 2, "DNS-1", 22); /* nothing new, nothing said */
     assert_int_equal(hm_records_version(&hm_state_view(state)->records, &scope), version);
     struct hm_message leave = {.kind = HM_MSG_request_leave, .request_leave = {.id = id_of(2)}};
     apply(state, 2, 0, &leave);
-    assert_string_equal(place_of(state, "dns-x"), "none");
-    /* A failed one's name goes to a node that is no consumer. */
+    assert_string_equal(place_of(state, "dns-1"), "none");
+    /* Another key cannot remove the record of a failed consumer by taking its name. */
     join_consumer(state, 4, "dns-2", 4);
     fail_member(state, 4);
     join(state, 5, "dns-2");
-    assert_string_equal(place_of(state, "dns-2"), "none");
+    assert_string_equal(place_of(state, "dns-2"), "10.0.0.4 dns failed");
     /* Nobody writes there. */
     struct hm_change change = {.scope = scope, .key = hm_bytes_of_text("dns-3"), .present = true};
     struct hm_message write = write_of(&change, NULL);
@@ -683,7 +680,7 @@ TEST(test_few_failed_consumers_are_kept)
     assert_string_equal(place_of(state, "d90"), "none"); /* those that failed first */
     assert_string_equal(place_of(state, "d89"), "none");
     assert_string_equal(place_of(state, "d88"), "10.0.0.12 dns failed");
-    assert_int_equal(hm_state_view(state)->records.count, CONSUMERS_FAILED_MAX);
+    assert_int_equal(hm_state_view(state)->records.count, CONSUMERS_FAILED_MAX + FOUNDED_RECORDS);
     free_state(state);
 }
 
@@ -693,21 +690,23 @@ static struct hm_outcome keep_config(struct hm_state *state, uint8_t keeper, uin
                                      const char *name, uint64_t seq, const char *vhost,
                                      const char *config)
 {
+    HM_LOCAL(hm_buf, encoded);
+    struct hm_service service = {.name = hm_name_of(config), .port = 80, .weight = 1};
+    hm_message_encode(&encoded, &HM_MSG(host_config, .services = &service, .services_count = 1));
     struct hm_claim claim = {.key = hm_bytes_of_text(vhost), .owner = hm_name_of("web")};
     struct hm_lite lite = {.id = id_of(number),
                            .name = hm_name_of(name),
                            .addr = {.family = 4, .ip = {10, 0, 1, number}, .port = 4000},
                            .keeper = id_of(keeper),
                            .lease_ms = 15000};
-    return apply(
-        state, keeper, 0,
-        &(struct hm_message){
-            .kind = HM_MSG_request_keep,
-            .request_keep = {
-                .lite = lite,
-                .state = {.host = lite.id, .version = {1, seq}, .config = hm_bytes_of_text(config)},
-                .claims = &claim,
-                .claims_count = vhost[0] ? 1 : 0}});
+    return apply(state, keeper, 0,
+                 &(struct hm_message){.kind = HM_MSG_request_keep,
+                                      .request_keep = {.lite = lite,
+                                                       .state = {.host = lite.id,
+                                                                 .version = {1, seq},
+                                                                 .config = hm_buf_view(&encoded)},
+                                                       .claims = &claim,
+                                                       .claims_count = vhost[0] ? 1 : 0}});
 }
 
 static struct hm_outcome keep(struct hm_state *state, uint8_t keeper, uint8_t number,
