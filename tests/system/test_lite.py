@@ -108,10 +108,10 @@ def test_it_comes_and_goes():
             with Lite(cluster, "d1", "--join", cluster.join, "--service", "other:1",
                       "--once") as other:
                 assert other.process.wait(20) == 1
-                assert other.said("name d1 is in use by the member at"), other.log.read_text()
+                assert other.said("name d1 is reserved for a node"), other.log.read_text()
             taken = cluster.add("cam", free_ports(1)[0], "host", f"join: [{cluster.join}]\n").start()
             until("a member of that name is refused",
-                  lambda: taken.logged("name cam is in use by the lite client at"))
+                  lambda: taken.logged("name cam belongs to a lite client"))
             taken.kill()
             del cluster.nodes["cam"]
             assert lite.stop() == 0 and lite.said("cam is withdrawn")
