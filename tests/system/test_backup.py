@@ -337,8 +337,8 @@ def doctor(node):
 
 
 def test_restored_on_another_machine():
-    """A control node that comes back later knows nobody there, and hears that it was left behind. A host that went on
-    does not hear of the place, and its doctor says what to do."""
+    """A control node that comes back later knows nobody there, and hears that it was left behind. A host that kept
+    running follows the restored node by its control certificate."""
     with Cluster() as cluster:
         nodes, _, dns, host, _ = start(cluster, "control")
         file = cluster.dir / "backup"
@@ -348,8 +348,7 @@ def test_restored_on_another_machine():
         other = cluster.add("c9", free_ports(1)[0], "control")
         assert restore(other, file, "--yes").returncode == 0
         until("it leads", other.start().is_healthy)
-        until("the host is cut off", lambda: not host.is_healthy())
-        assert "restored at another address" in doctor(host)
+        until("the host follows", lambda: host.facts().get("epoch") == str(1 + EPOCH) and host.is_healthy())
         assert "do not arrive" not in doctor(other), "no firewall is in the way"
         nodes[0].start()
         until("the old one is fenced", lambda: nodes[0].facts().get("phase") == "fenced", 60)

@@ -218,11 +218,14 @@ static enum hm_status refuse_new_key(const struct hm_setup_plan *plan, struct hm
         " is missing, but node %s is a member of a cluster. Copy the key from another member, then "
         "run this command again:\n"
         "  scp root@%.*s:" HM_SETUP_KEY " " HM_SETUP_KEY "\n"
-        "%sIf no copy is left, see `hivemind help restore`",
+        "%sOnly if there is no other member, generate new keys:\n"
+        "  hivemind keygen --cluster /root/new-keys && cp /root/new-keys/cluster.key " HM_SETUP_KEY
+        " && install -o " HM_SETUP_USER " -m 600 /root/new-keys/root.key %s/",
         plan->name.text, (int)strcspn(from, ":"), from,
         plan->configured
             ? ""
-            : "If a restore was interrupted, repeat the restore with its --key option.\n");
+            : "If a restore was interrupted, repeat the restore with its --key option.\n",
+        (const char *)plan->place.data.data);
     return HM_NOT_FOUND;
 }
 
