@@ -321,7 +321,7 @@ def test_restores_over_a_cluster_that_runs():
             assert "--replace" in hivemind(*command).stderr
             restored = hivemind(*command, "--replace")
             assert restored.returncode == 0 and "quarantine-" in restored.stdout, restored
-            until("it is restored", lambda started=c1.start(): started.facts().get("control.voters") == "1")
+            until("it is restored", lambda started=c1.start(): started.is_healthy() and started.facts().get("control.voters") == "1")
             epochs.add(c1.facts()["epoch"])
             for node in others:
                 until("it is fenced", lambda started=node.start(): "fenced" in said(started))
