@@ -9,8 +9,6 @@
 
 #define HM_TOKEN_DAY_MS          (UINT64_C(24) * 3600 * 1000)
 #define HM_STATE_TOKENS_MAX      16384u
-#define HM_STATE_TOKEN_USES_MAX  1000u                 /* unless offline or ephemeral */
-#define HM_STATE_TOKEN_LASTS_MS  (7 * HM_TOKEN_DAY_MS) /* unless offline or ephemeral */
 #define HM_STATE_TOKEN_YEAR_MS   (365 * HM_TOKEN_DAY_MS)
 #define HM_STATE_CONTROLS_WANTED 3u /* a default token gives role control up to this number */
 

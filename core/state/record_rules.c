@@ -7,6 +7,10 @@
 
 #include <stdio.h>
 
+/* Beyond this number of records requests cannot write more. The rest of HM_RECORDS_MAX is for
+ * virtual hosts, and for members and hosts, which must always find room. */
+#define WRITTEN_RECORDS_MAX (HM_RECORDS_MAX / 2)
+
 /* How many scopes requests may create: eight of HM_SCOPES_MAX are for those that the core itself
  * writes. */
 #define SCOPES_WRITTEN_MAX (HM_SCOPES_MAX - 8u)

@@ -6,10 +6,6 @@
 #include "core/state/claim_table.h"
 #include "core/state/permits.h"
 
-/* Beyond this number of records requests cannot write more. The rest of HM_RECORDS_MAX is for
- * virtual hosts, and for members and hosts, which must always find room. */
-#define WRITTEN_RECORDS_MAX (HM_RECORDS_MAX / 2)
-
 /* A host whose place may have changed; a lite host with its name. */
 struct hm_moved {
     struct hm_id id;

@@ -92,7 +92,7 @@ def test_nginx_is_revoked(cluster, stack):
 
     away.stop()
     told = done(control, "revoke", "thief")
-    assert re.search("renewed now.*: shop.example\n", told) and re.search("https add.*: own.example\n", told), told
+    assert "rotated automatically" in told and "Rotate now: added certificates" in told, told
     until("it has a new private key", lambda: key_of(first) != old)
     assert secrets(first)[1:] == stolen == secrets(thief) and key_of(thief) == old
     assert not has_account() and accounts() == ["1", "2"]

@@ -229,7 +229,7 @@ def test_a_revoked_node_does_not_speak_for_its_dc():
         until("sto is added", lambda: "list version 2" in ber.dc("add", site("sto", sto), "--as", "ber").stdout)
         revoked, *others = sorted(ber.nodes.values(), key=lambda node: node.name == node.leader())
         until("it is out", lambda: others[0].ask("revoke", revoked.name, "--yes").returncode == 0)
-        until("it knows", lambda: "hivemind revoke --undo" in revoked.ask("status").stdout)
+        until("it knows", lambda: "has revoked" in revoked.ask("status").stdout)
         for node in others:
             node.kill()
         heard_at = [time.monotonic()]

@@ -85,8 +85,7 @@ def test_certificates():
         assert not leads_to(dcs[0], "shop", dcs[1])
         servers[0].terminate()
         until("without an nginx the site is answered by the other one", lambda: leads_to(dcs[0], "shop", dcs[1]))
-        assert dcs[1].node().ask("control secure", "--now").returncode == 0
-        says(dcs[1].node().ask("revoke", "nginx"), "is out")
+        says(dcs[1].node().ask("revoke", "nginx"), "Revoked nginx")
         until("a data centre whose last nginx is revoked offers nothing",
               lambda: not re.search(r"^_sto.shop .* A ", dcs[0].node().ask("dns list", "example").stdout, re.MULTILINE))
 

@@ -304,8 +304,8 @@ def test_a_lost_cluster_comes_back():
             for host in one, two, three:
                 install(host, "nginx")
             one.run("hivemind init --zone home.test; hivemind announce web 8080 --vhost web.home.test")
-            token = one.run("hivemind token create --uses 2").stdout.strip()
-            two.run(f"hivemind join {token}")
+            two.run("hivemind join " + one.run("hivemind token create").stdout)
+            token = one.run("hivemind token create").stdout.strip()
             three.run(f"hivemind join --role host {token}; hivemind announce films 8096")
             one.run("hivemind role add names store")
             one.run("hivemind names register printer --owner alice; hivemind store create blog; hivemind store set blog a x=1")

@@ -328,7 +328,7 @@ def test_renamed():
         assert done.returncode == 1 and "dataset notes is on no other machine" in done.stderr, done
         until("nginx is a member as before", lambda: names() == ["m1", "m2", "m2-nginx"])
         second.run("hivemind store drop notes --yes")
-        token = first.run("hivemind token create --uses 2 --roles dns,host,nginx").stdout.strip()  # nginx's return counts as its use
+        token = first.run("hivemind token create --uses 2 --roles dns,host,nginx").stdout.strip()
 
         # As after Ctrl-C: both nodes have left, and nginx runs on.
         second.run("hivemind announce shop 8080 --vhost shop.home.arpa; hivemind announce mended 8080; hivemind drain mended")

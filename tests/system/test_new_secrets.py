@@ -83,8 +83,7 @@ def test_dns_server_is_revoked():
         set_roles(thief, "host")  # which does not make it forget
         until("it has given its role up", lambda: roles_of(control, "d3") == ["host"])
         told = done(control, "revoke", "d3")
-        assert "says where to look" in told, told
-        assert re.search("TSIG keys.*: office\n", told) and re.search(f"DS record.*: {ZONE}\n", told), told
+        assert "Rotate now: TSIG keys" in told and "DS record" in told and len(told.splitlines()) <= 6, told
 
         def second_key(before):
             now = keys(first)
@@ -97,7 +96,7 @@ def test_dns_server_is_revoked():
         assert first.facts()["dns.keys.exposed"].endswith(": office")
 
         # After another revocation a second key that does not sign yet is replaced.
-        done(control, "revoke", "--undo", "d3")
+        (thief.data / "node.key").unlink()
         set_roles(thief, "dns", section)
         until("it has the new secret", lambda: cluster.knows(thief, "later"))
         done(control, "revoke", "d3")

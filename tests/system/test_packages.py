@@ -280,9 +280,8 @@ def test_new_release():
                        f'Acquire::http::Proxy::{hosts[0].address} "DIRECT";\nAcquire::Retries "0";\n')
         packages.run(*hosts)
         hosts[0].run(f"hivemind init --zone {ZONE}")
-        token = hosts[0].run("hivemind token create --uses 2").stdout.strip()
         for host in hosts[1:]:
-            host.run(f"hivemind join {token}")
+            host.run("hivemind join " + hosts[0].run("hivemind token create").stdout)
         hosts[1].run("hivemind announce web 8080")
         until("three vote", lambda: votes(hosts[0]) == 3)
         recipe.run(hosts[0])

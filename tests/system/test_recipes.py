@@ -468,9 +468,9 @@ def test_cluster_key():
         for host in hosts:
             install(host, "nginx")
             host.write("/etc/nginx/conf.d/shop.conf", WEB % (8080, "shop"))
-        token = re.findall(r"hm1-\S+", one.run("hivemind init; hivemind token create --uses 2").stdout)[-1]
+        one.run("hivemind init")
         for host in two, three:
-            host.run(f"hivemind join {token}")
+            host.run("hivemind join " + one.run("hivemind token create").stdout)
         until("three vote", lambda: votes(one) == 3)
         one.run("hivemind announce shop 8080 --vhost shop.home.arpa")
         old = one.read("/etc/hivemind/cluster.key")
