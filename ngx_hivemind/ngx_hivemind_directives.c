@@ -52,12 +52,12 @@ static const char *why_key_is_bad(ngx_fd_t fd, struct hm_key *key, bool *for_gro
                                                      "that `hivemind keygen --cluster DIR` writes";
 }
 
-/* Excludes the page of the key from core dumps: the master has the key as long as its cycle
+/* Excludes the pages of a secret from core dumps: the master has the secret as long as its cycle
  * lives. */
-static void keep_from_dumps(const struct hm_key *key)
+static void keep_from_dumps(const void *secret, size_t size)
 {
-    uintptr_t start = (uintptr_t)key / ngx_pagesize * ngx_pagesize;
-    (void)madvise((void *)start, (uintptr_t)(key + 1) - start, MADV_DONTDUMP);
+    uintptr_t start = (uintptr_t)secret / ngx_pagesize * ngx_pagesize;
+    (void)madvise((void *)start, (uintptr_t)secret + size - start, MADV_DONTDUMP);
 }
 
 /* Reads and checks the key file into conf->key. Logs an error and returns NGX_ERROR. */
@@ -77,7 +77,7 @@ static ngx_int_t read_key(ngx_conf_t *cf, struct ngx_hivemind_conf *conf)
         return NGX_ERROR;
     }
     bool for_group = false;
-    keep_from_dumps(&conf->key);
+    keep_from_dumps(&conf->key, sizeof conf->key);
     const char *why = why_key_is_bad(fd, &conf->key, &for_group, &conf->key_owner);
     close(fd);
     if (why) {
@@ -127,6 +127,7 @@ static ngx_int_t read_token(ngx_conf_t *cf, struct ngx_hivemind_conf *conf)
     if (conf->token_file.data == NULL) {
         return NGX_OK;
     }
+    keep_from_dumps(&conf->token, sizeof conf->token);
     conf->has_token = hm_token_file_read((const char *)conf->token_file.data, &roots, &conf->token,
                                          &error) == HM_OK;
     if (conf->has_token) {

@@ -85,6 +85,7 @@ static void in_child(void)
 {
     if (is_for_child() && !is_for_node()) {
         hm_key_wipe(&current->key);
+        hm_token_wipe(&current->token);
         close(ngx_hivemind_table.fd);
         close(ngx_hivemind_certificates.fd);
         ngx_hivemind_table.fd = ngx_hivemind_certificates.fd = -1;

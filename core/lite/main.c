@@ -44,13 +44,12 @@ static void on_signal(int)
 
 /* ---- identity ---- */
 
-/* Creates the file with the private key, and its directory. HM_EXISTS: another process was first.
+/* Creates the file with the private key, and its directories. HM_EXISTS: another process was first.
  */
 static enum hm_status generate_secret(const char *path, struct hm_key *out, struct hm_buf *error)
 {
-    HM_LOCAL(hm_buf, directory);
-    const char *slash = strrchr(path, '/');
-    if (slash) {
+    for (const char *slash = path; *slash && (slash = strchr(slash + 1, '/'));) {
+        HM_LOCAL(hm_buf, directory);
         hm_buf_append(&directory, path, (size_t)(slash - path));
         (void)mkdir(hm_buf_text(&directory), 0700); /* creating the file reports a failure */
     }

@@ -152,9 +152,9 @@ class Changes:
         valid = [key for key, register in self.tokens.items() if register.known == "valid"]
         if len(valid) > 5:
             key = rng.choice(valid)
-            self.tokens[key].change(None, self.does(rng.choice(NAMES), "token revoke", key))
+            self.tokens[key].change(None, self.does(rng.choice(CONTROLS), "token revoke", key))
             return
-        done = self.ask(rng.choice(NAMES), "token create", "--format", "json")
+        done = self.ask(rng.choice(CONTROLS), "token create", "--format", "json")
         if done and done.returncode == 0:
             self.tokens[json.loads(done.stdout)["id"]] = Register("valid")
 

@@ -26,6 +26,21 @@ TEST(test_a_hello_creates_no_session)
                             HM_KEY_BYTES);
 }
 
+static bool is_always_impostor(void *, const uint8_t[HM_PUBLIC_KEY_BYTES])
+{
+    return true;
+}
+
+TEST(test_a_key_with_the_id_of_another_key_gets_no_session)
+{
+    PEER(alice, 1, 100);
+    PEER(bob, 2, 200);
+    peer_greet(&alice, &bob);
+    bob.seal.is_impostor = is_always_impostor;
+    assert_false(peer_delivers(&alice, &bob, false));
+    assert_int_equal(count_sessions(&bob), 0);
+}
+
 TEST(test_a_frame_opens_once_and_only_unmodified)
 {
     HM_LOCAL(hm_buf, frame);
