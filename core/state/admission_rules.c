@@ -403,6 +403,8 @@ static void bind_name(struct hm_state *state, struct admission *admission, struc
     struct hm_permit machine;
     const struct hm_permit *replaced = &admission->replaced;
     if (replaced->name.size) {
+        /* Only the daemon's key may be new. The new daemon can admit the same nginx key again. */
+        hm_permits_remove_key(state, replaced->nginx.id, HM_KEY_FORGOTTEN, out);
         hm_permits_remove_key(state, replaced->key.id,
                               replaced->ephemeral ? HM_KEY_FORGOTTEN : HM_KEY_DENIED, out);
     }

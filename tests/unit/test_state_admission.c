@@ -451,6 +451,18 @@ TEST(test_nginx_is_the_second_key_of_its_machine)
     assert_true(is_revoked(&world, 4) && is_revoked(&world, 5) && !is_member(&world, 4));
 }
 
+TEST(test_a_daemon_with_a_new_key_admits_its_nginx_again)
+{
+    HM_LOCAL(world, world);
+    begin(&world);
+    assert_int_equal(admit(&world, by_root, 2, "web", "host nginx"), HM_OK);
+    assert_int_equal(admit(&world, by_daemon(&world, 2), 3, "web-nginx", "nginx"), HM_OK);
+    remove_member(&world, 2);
+    assert_int_equal(admit(&world, by_root, 4, "web", "host nginx"), HM_OK);
+    assert_int_equal(admit(&world, by_daemon(&world, 2), 3, "web-nginx", "nginx"), HM_DENIED);
+    assert_int_equal(admit(&world, by_daemon(&world, 4), 3, "web-nginx", "nginx"), HM_OK);
+}
+
 /* ---- roles ---- */
 
 TEST(test_roles_are_a_ceiling_and_a_demotion_ends_role_control)
