@@ -114,7 +114,7 @@ def test_without_quorum():
         # Who comes now is told why it has to wait, and waits.
         late = cluster.add("late", free_ports(1)[0], "host",
                            f"join: [127.0.0.1:{nodes['c1'].port}]\n").start()
-        why = "reason given, without proof of its origin: the control plane has no quorum, so no node can join"
+        why = "the control plane has no quorum, so no node can join"
         until("it is told why", lambda: late.logged(f'reason="{why}"'))
         told = late.ask("status")
         assert told.returncode == 1 and f"late: joining; not admitted yet: {why}\n" in told.stdout, told
@@ -207,7 +207,7 @@ def test_refused():
         twin.start()
         until("it is told who has it", lambda: twin.logged(f"in use by the member at 127.0.0.1:{port}"))
         assert one.members() == ["c1"]
-        assert "without proof of its origin: name C1 is in use by the member" in twin.ask("status").stdout
+        assert "name C1 is in use by the member" in twin.ask("status").stdout
         twin.kill()
 
         # Another cluster with the same key.
@@ -400,7 +400,7 @@ def test_nobody_there():
                             f'join: ["127.0.0.1:{port}"]\nserve_joins: false\n').start()
         until("quiet is a member", quiet.is_healthy)
         guest = cluster.add("guest", last, "host", f'join: ["127.0.0.1:{closed}"]\n').start()
-        until("it is told who does not", lambda: f"without proof of its origin: quiet at 127.0.0.1:{closed} "
+        until("it is told who does not", lambda: f"quiet at 127.0.0.1:{closed} "
               "does not serve joins" in guest.ask("status").stdout)
 
 

@@ -785,7 +785,6 @@ def test_two():
         fix = re.search("^ +(sed -i .*)", hivemind("doctor", "-c", wrong.file).stdout, re.M)[1]
         subprocess.run(["sh", "-c", fix], check=True)
         assert "\nname: a-2\n" in wrong.file.read_text(), fix
-        assert "the cluster is open" in hivemind("doctor", "-c", first.file).stdout
 
 
 def test_without_a_control_plane():

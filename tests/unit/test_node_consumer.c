@@ -93,11 +93,21 @@ TEST(test_no_records_of_before_are_taken)
     finish(&world);
 }
 
-/* Too far behind to follow, and so is the node that it asks. */
+/* Waits for a request for records to the peer, other than `last_call`. */
+static void await_pull_of_peer(struct world *world, uint64_t last_call)
+{
+    PASS_UNTIL(world, world->pull_call != last_call && world->pulled_of == PEER);
+}
+
+/* Too far behind to follow, and so is the peer that it asks while there is no quorum. */
 TEST(test_no_records_of_the_place_left_are_taken)
 {
     struct world world;
-    start_serving(&world);
+    start(&world);
+    world.lacks_quorum = true;
+    let_in(&world, CONTROL_1, HOST_2, 10);
+    await_pull_of_peer(&world, 0);
+    answer_pull(&world, PEER, 10, 2, 3);
     uint64_t call = world.pull_call;
     struct hm_id gone = peer_id(HOST_2);
     event(&world, STATE, 3000, 3000,
@@ -106,15 +116,13 @@ TEST(test_no_records_of_the_place_left_are_taken)
     say(&world, world.fed_by,
         &(struct hm_message){.kind = HM_MSG_feed_behind,
                              .feed_behind = {.feed = STATE, .oldest = {1, 2000}}});
-    PASS_UNTIL(&world, world.pull_call != call);
-    call = world.pull_call;
-    answer_pull(&world, world.pulled_of, 10, 2, 3);
+    await_pull_of_peer(&world, call);
+    answer_pull(&world, PEER, 10, 2, 4);
     assert_int_equal(served(&world, HOST_2), 3);
-    PASS_UNTIL(&world, world.pull_call != call);
-    assert_int_not_equal(world.pulled_of, PEER);
-    answer_pull(&world, world.pulled_of, 3000, 1, 4);
+    await_pull_of_peer(&world, world.pull_call);
+    answer_pull(&world, PEER, 3000, 1, 4);
     assert_int_equal(hm_node_view(world.node)->state_position, 3000);
-    assert_int_equal(served(&world, HOST_1), 5);
+    assert_int_equal(served(&world, HOST_1), 4);
     finish(&world);
 }
 

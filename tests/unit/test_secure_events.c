@@ -1,4 +1,4 @@
-/* In a secure cluster events count by the signature of a control node, and records by its stream.
+/* Events count by the signature of a control node, and records by its stream.
  * Whoever passes them on cannot change them (docs/security/node-keys.md). */
 #include "core/node/consumer/first_copy.h"
 #include "core/node/member/known_members.h"

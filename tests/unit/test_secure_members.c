@@ -1,5 +1,5 @@
-/* What members of a secure cluster can say that were broken into, before and after `revoke`
- * (docs/security/index.md). test_permissions.c has the same for open clusters. */
+/* What members can say that were broken into, before and after `revoke`
+ * (docs/security/index.md).  */
 #include "core/node/accidents/accidents.h"
 #include "core/node/consumer/first_copy.h"
 #include "core/node/control/recovery.h"

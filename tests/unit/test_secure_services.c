@@ -1,4 +1,4 @@
-/* In a secure cluster the pushed services of a member count by its signature. Whoever passes them
+/* The pushed services of a member count by its signature. Whoever passes them
  * on cannot change them (docs/security/node-keys.md). */
 #include "core/node/consumer/first_copy.h"
 #include "core/node/shared/outgoing_requests.h"

@@ -737,7 +737,7 @@ TEST(test_lite_hosts_have_names_and_keepers)
     assert_string_equal(owner_of(state, "cam.test"), "web");
     assert_int_equal(keep(state, 2, 50, "cam", 2, "cam.test").events, 0); /* a retry */
     assert_int_equal(keep(state, 1, 50, "cam", 2, "cam.test").events, 1); /* another keeper */
-    assert_int_equal(keep(state, 1, 50, "cam", 4, "").events, 3);         /* a change */
+    assert_int_equal(keep(state, 1, 50, "cam", 4, "").events, 2);         /* a change */
     assert_string_equal(owner_of(state, "cam.test"), "nobody");
     assert_int_equal(keep(state, 1, 50, "cam", 2, "").status, HM_STALE);
     /* Names and ids are one host's. */
