@@ -200,8 +200,8 @@ static int run_on(struct hm_cli *cli)
         &plan,
         "All virtual hosts%s%s will get certificates from %s. By continuing, you accept the terms "
         "of service of this CA. The host names may appear in public Certificate Transparency logs. "
-        "An attacker who compromises a machine with nginx or role control (in an open cluster, any "
-        "machine) can obtain the private keys. Current virtual hosts:%.*s%s",
+        "An attacker who compromises a machine with nginx or role control can obtain the private "
+        "keys. Current virtual hosts:%.*s%s",
         *zone ? " in zone "
               : " that are reachable from the internet (for internal names, use --zone)",
         zone, url, HM_TEXT(names), names.size ? "" : " none");

@@ -45,7 +45,7 @@ static const struct hm_command add = {
     .doc = "Add roles to this machine's node and restart it. The roles are written to "
            "/etc/hivemind/conf.d/roles.yaml, and the systemd unit is granted the privileges that "
            "they need.\vA control node delays its restart while another voter is unreachable. If a "
-           "role lacks required settings, the command fails and lists them. In a secure cluster, a "
+           "role lacks required settings, the command fails and lists them. A "
            "control node authorizes its own new roles; on other nodes, the command prints the "
            "`hivemind allow` command to run.",
     .alone = true,

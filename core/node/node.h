@@ -44,7 +44,7 @@ struct hm_node_counter {
 #define HM_NODE_PROMISE_FILE  "promise"
 #define HM_NODE_FOUNDER_FILE  "founder"
 /* The seed of the node's key, written as a cluster key is; a message signed_letter, by which the
- * node is let in; the nodes that it trusts, once its cluster is secure. */
+ * node is let in; the nodes that it trusts. */
 #define HM_NODE_KEY_FILE     "node.key"
 #define HM_NODE_LETTER_FILE  "letter"
 #define HM_NODE_TRUSTED_FILE "trusted"
@@ -187,7 +187,7 @@ void hm_node_receive(struct hm_node *node, hm_ms now, const struct hm_addr *from
 /* The same from a stream that the key with this id has signed. */
 void hm_node_receive_signed(struct hm_node *node, hm_ms now, const struct hm_addr *from,
                             const struct hm_id *key_id, uint64_t cluster, struct hm_bytes payload);
-/* Is this the key of node `id`, which has a permit or is a neighbour? True in an open cluster. */
+/* Is this the key of node `id`, which has a permit or is a neighbour?  */
 bool hm_node_knows(const struct hm_node *node, const struct hm_id *id, const struct hm_id *key_id);
 /* May this payload of HM_ACT_SEND go to a process that says that it is node `id`, and has proved
  * this key (none: no key)? Ask when the payload is written, not when it is queued. HM_DENIED: that

@@ -116,7 +116,7 @@ static struct hm_id draw_id(struct hm_node *node)
     return hm_node_key_name(&node->trust->key, hm_random_id(&node->random));
 }
 
-/* A node that has joined a secure cluster without role control works as before until the role is
+/* A node that has joined without role control works as before until the role is
  * allowed to it: without the log it could serve nothing. */
 static void withhold_control(struct hm_node *node)
 {

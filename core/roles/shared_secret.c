@@ -55,7 +55,7 @@ struct hm_module_condition hm_shared_secret_unexposed(const struct hm_shared_sec
 }
 
 /* Takes secrets, the latest one first. Those of this node stay behind them, but only after an
- * exposure: release 0.6, which cannot be in a secure cluster, knows of a single one. */
+ * exposure. */
 static void keep_secrets(struct hm_shared_secret *secret, struct hm_module_ctx *ctx,
                          const uint8_t *bytes, size_t size)
 {

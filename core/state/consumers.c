@@ -47,7 +47,7 @@ static bool is_nginx_for_sites(const struct hm_record *record)
            !hm_roles_have(consumer->roles, consumer->roles_count, "dns");
 }
 
-/* Is it the only record of an nginx in a secure cluster? That ends only when this nginx leaves, or
+/* Is it the only record of an nginx? That ends only when this nginx leaves, or
  * another joins: without one, role dc leads the visitors of sites to their backends, and not to
  * another DC. */
 static bool is_last_nginx(const struct hm_state *state, const struct hm_record *record)

@@ -61,7 +61,7 @@ static bool is_taken(const struct hm_state *state, const struct hm_lite *asker,
     return out->status != HM_OK;
 }
 
-/* In a secure cluster: would a false request outlast the next keepalive of the true device by more
+/* Would a false request outlast the next keepalive of the true device by more
  * than a lease, or keep a node out that is away? */
 static bool is_beyond_limits(const struct hm_state *state, const struct hm_request_keep *request)
 {

@@ -19,13 +19,13 @@
 /* DNS zones grow until all records together have so many bytes, half of what fits a snapshot. The
  * other half is for what the cluster cannot do without: hosts, VIPs, certificates. */
 #define ZONES_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 2)
-/* Limit for the bytes of all records and claims in a secure cluster. The rest of a snapshot is for
+/* Limit for the bytes of all records and claims. The rest of a snapshot is for
  * members, events and sessions. */
 #define RECORDS_GROW_BYTES_MAX (HM_WIRE_STORED_BYTES_MAX / 4 * 3)
 /* Limit for the decoded configs of all hosts, which each node with all records keeps in memory. */
 #define HOSTS_COST_BYTES_MAX (512u << 20)
 
-/* Would the records exceed their limit in a secure cluster if a request adds and frees so many
+/* Would the records exceed their limit if a request adds and frees so many
  * bytes? Then `out` has the refusal. */
 static bool refuses_growth(const struct hm_state *state, size_t added, size_t freed,
                            struct hm_outcome *out)

@@ -135,7 +135,7 @@ void hm_state_authorize_control(struct hm_state *state, const struct hm_member *
 
 /* ---- record_rules.c ---- */
 
-/* Has a secure cluster no room for a host's next config and its claims, in place of the `committed`
+/* Is there no room for a host's next config and its claims, in place of the `committed`
  * one, which may be empty? Then `out` has the refusal. */
 bool hm_state_refuses_config(const struct hm_state *state, const struct hm_host_state *next,
                              struct hm_bytes committed, const struct hm_claim *claims,
@@ -157,7 +157,7 @@ void hm_state_note_permit(struct hm_state *state, const struct hm_member *member
 /* ---- consumers.c ---- */
 
 /* Writes the record of a new or changed member if it is a consumer; else deletes the record with
- * its name, in a secure cluster that of a failed one only as hm_state_forget_consumer does. */
+ * its name, that of a failed one only as hm_state_forget_consumer does. */
 void hm_state_place_consumer(struct hm_state *state, const struct hm_member *member,
                              struct hm_outcome *out);
 /* A member with this name left or failed: deletes its record, or marks it as failed. */

@@ -59,5 +59,5 @@ static inline struct hm_bytes hm_order_proof(struct hm_bytes value)
 /* The role whose members write the records of a scope, as may those with role control. NULL: it is
  * of another module than hivemind's own, and any writer that `auth` lets pass may write it. */
 const char *hm_scope_writer(const struct hm_name *scope);
-/* How many records a scope may have in a secure cluster; 0: it has no limit of its own. */
+/* How many records a scope may have; 0: it has no limit of its own. */
 size_t hm_scope_records_max(const struct hm_name *scope);

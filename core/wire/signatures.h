@@ -1,4 +1,4 @@
-/* Signatures of what others pass on in a secure cluster, so that they cannot change it or make it
+/* Signatures of what others pass on, so that they cannot change it or make it
  * up: a control node signs each event that it gives to the feeds, and a host each config that it
  * pushes. The signature is a message `signature` behind the event's own message, in its body, or
  * behind the config. Signing takes some 20 us, checking 60 us. No I/O. */

@@ -1,4 +1,4 @@
-/* Steps that give the nodes of this machine their keys, and the letters by which a secure cluster
+/* Steps that give the nodes of this machine their keys, and the letters by which the cluster
  * lets them in (docs/security/node-keys.md). The data directories belong to other users, so root
  * follows no link there. */
 #include "core/cli/cli.h"

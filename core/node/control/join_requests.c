@@ -29,7 +29,7 @@ struct hm_waiting_join {
     struct hm_peer peer;
     struct hm_id signer; /* the key that has signed the join; none: no key has */
     uint64_t call;
-    uint64_t secret; /* of the tests at its address; 0: the cluster is open */
+    uint64_t secret; /* of the tests at its address */
     bool is_probed;  /* false: the leader admits the joiner without testing whether it is reached */
     struct hm_joiner_probe reach;
     struct hm_former_address former;
@@ -598,7 +598,7 @@ static void ask_joiner(struct hm_node *node, const struct hm_join *join)
     hm_act_send_stream(node, &joiner, &question);
 }
 
-/* The leader of a secure cluster decides a join that it has from the joiner itself, by its key.
+/* The leader decides a join that it has from the joiner itself, by its key.
  * `is_answered`: the joiner is a member as far as it may be, and waits for more roles. */
 static void judge_key(struct hm_node *node, const struct hm_sender *sender,
                       const struct hm_id *from, const struct hm_join *join, bool is_answered)
@@ -619,7 +619,7 @@ static void judge_key(struct hm_node *node, const struct hm_sender *sender,
     }
 }
 
-/* In a secure cluster the joiner believes a control node, and a consumer only if none answers. The
+/* The joiner believes a control node, and a consumer only if none answers. The
  * leader is to know what a member waits for. */
 static void answer_unchanged(struct hm_node *node, const struct hm_sender *sender,
                              const struct hm_id *from, const struct hm_join *join)

@@ -29,7 +29,7 @@ void hm_join_requests_committed(struct hm_node *node, const struct hm_id *id);
 
 /* The answer to a join: a digest of what the new member has to know. */
 
-/* Appends the text by which a digest of a secure cluster says for which roles it was made. Anybody
+/* Appends the text by which a digest says for which roles it was made. Anybody
  * can ask in a member's name for fewer, and the member would forget the other nodes. */
 void hm_join_reply_put_wanted(const struct hm_label *wanted, uint32_t count, struct hm_buf *out);
 /* Sends the joiner its digest, or the reason why it is refused. */

@@ -19,6 +19,6 @@ struct hm_failures {
 bool hm_failures_holds_brake(const struct hm_node *node);
 void hm_failures_on_report(struct hm_node *node, const struct hm_sender *sender,
                            const struct hm_message *message);
-/* What observers in a secure cluster send as `joined` of a report: anybody can tell a plain host a
+/* What observers send as `joined` of a report: anybody can tell a plain host a
  * false address of a member, where it then finds that member gone. */
 uint64_t hm_failures_mark_of(uint64_t joined, const struct hm_addr *probed);

@@ -25,7 +25,7 @@
 #define ALONE_MS      10000u  /* after so long without a quorum every claim is believed */
 #define CLAIM_MS      600000u /* how long the last claim is shown to people */
 #define LEADER_MS     3000u   /* the same for that of a leader, which repeats it */
-#define STRAY_MS      60000u  /* the same for that of a member of a secure cluster */
+#define STRAY_MS      60000u  /* the same for the claim of a member */
 /* One recovery calls such a member over if it is at most so many recoveries ahead. */
 #define STRAYS_MAX   16u
 #define CLAIM_LOG_MS 60000u
@@ -90,7 +90,7 @@ static void fence(struct hm_node *node, uint64_t generation)
 
 /* ---- another generation is claimed ----
  *
- * In an open cluster every node can claim that the control plane was recovered. So a control node
+ * A node that claims a recovery of the control plane may itself be outdated. So a control node
  * with a log compares the claim with what it sees itself: with a quorum it was not left behind. */
 
 /* Called at each tick: notes since when this generation has had a quorum, or has had none. */
@@ -348,7 +348,7 @@ static enum hm_status may_recover(const struct hm_node *node, char *reason, size
         return HM_BUSY;
     }
     /* The only voter may recover although it has a quorum, if another generation is claimed: so
-     * people can decide that this control plane counts. After a restore in a secure cluster it may
+     * people can decide that this control plane counts. After a restore it may
      * in any case: members that have followed an earlier restore can make no claim there. */
     bool decides = hm_peers_is_only_voter(node) && (hm_recovery_claim(node) || node->generation);
     if (node->phase != HM_PHASE_FENCED && hm_raft_has_quorum(raft, node->now) && !decides) {

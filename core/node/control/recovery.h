@@ -31,7 +31,7 @@ const struct hm_generation_claim *hm_recovery_claim(const struct hm_node *node);
  * person knows which disks were set back. */
 void hm_recovery_meet_history(struct hm_node *node, const struct hm_peer *leader,
                               const struct hm_name *log);
-/* A member of a secure cluster says that it is in another generation, as one that has followed an
+/* A member says that it is in another generation, as one that has followed an
  * earlier restore. That is no claim: it fences nobody, and allows no `rejoin`. */
 void hm_recovery_note_stray(struct hm_node *node, const struct hm_peer *from, uint64_t generation);
 /* Names such a member of the last minute, if `control recover` here calls it over. False: there is
@@ -47,5 +47,5 @@ void hm_recovery_on_recover(struct hm_node *node, const struct hm_request *reque
 void hm_recovery_say_generation(struct hm_node *node);
 void hm_recovery_on_rejoin(struct hm_node *node, const struct hm_request *request);
 /* May the sender of the message that is being handled say that there is another generation, or
- * another leader? In a secure cluster only a trusted control node may. */
+ * another leader? Only a trusted control node may. */
 bool hm_recovery_may_claim(const struct hm_node *node, const struct hm_sender *sender);

@@ -1,7 +1,6 @@
-/* Reads the latest events once more, from a control node and over a stream. In an open cluster
- * whoever has the cluster key can tell events in the name of a DNS server, and in any cluster the
- * control nodes may come back from older images. If one differs, this node begins anew, and
- * believes only control nodes for an hour. */
+/* Reads the latest events once more, from a control node and over a stream. The
+ * control nodes may have been restored from older VM snapshots. If one differs, this node begins
+ * anew, and believes only control nodes for an hour. */
 #include "core/node/consumer/first_copy.h"
 #include "core/node/member/feeds.h"
 #include "core/node/member/known_members.h"
@@ -28,9 +27,9 @@ struct hm_feed_checks {
     hm_ms repeat_at; /* when the last one is repeated for that reason; 0: it is not */
 };
 
-/* Only copies of the state are checked: hosts have their own way to notice false members. In a
- * secure cluster they are checked during a bootstrap, too, which false members can hold up, and so
- * can events that the control nodes have lost. */
+/* Only copies of the state are checked: hosts have their own way to notice false members. They are
+ * checked during a bootstrap, too, which false members can hold up, and so can events that the
+ * control nodes have lost. */
 static bool is_checked(const struct hm_node *node, uint8_t number)
 {
     return node->consumes && !node->is_control &&

@@ -16,7 +16,7 @@
 #define FORGERIES_MAX 100u  /* wrong signatures within that time; then no more are checked */
 #define ASKS          2u    /* unanswered ones, until the feed is begun anew */
 
-/* Events that a secure cluster has refused. They may be true ones: of a control node that this node
+/* Events that this node has refused. They may be true ones: of a control node that this node
  * has not heard of yet, or from before a restart of the control node that gave them to the feed. */
 struct hm_refused_events {
     struct refused {
@@ -108,7 +108,7 @@ static void feed_is_behind(struct hm_node *node, unsigned feed)
 
 /* ---- events that no control node has signed ---- */
 
-/* In a secure cluster an event counts if a control node has signed it, or the stream that brings
+/* An event counts if a control node has signed it, or the stream that brings
  * it. */
 static bool accept_event(void *context, uint8_t feed, const struct hm_event *event,
                          uint64_t position)

@@ -236,7 +236,7 @@ bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_sender *
     bool asked = was_asked_for(following, digest->call);
     /* The control node that was asked for a fresh slice may have been recovered since. */
     bool fresh = node->slices->fresh_at != HM_NEVER && digest->call == node->slices->fresh_call;
-    /* A control node of a secure cluster answers a join that was passed on by asking for another.
+    /* A control node answers a join that was passed on by asking for another.
      */
     bool is_asked_again = following->first_call && hm_trust_is_control(node, &sender->key) &&
                           hm_joining_is_own_call(node, digest->call);

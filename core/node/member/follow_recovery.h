@@ -19,7 +19,7 @@ bool hm_follow_recovery_on_let_in(struct hm_node *node, const struct hm_sender *
 /* Notes any answer to a join, also one that the node does not believe, for the function below. */
 void hm_follow_recovery_note_answer(struct hm_node *node, const struct hm_sender *sender,
                                     const struct hm_joined *digest);
-/* The verdict of a member of a secure cluster that has asked a newer generation and does not follow
+/* The verdict of a member that has asked a newer generation and does not follow
  * it: it is not let in there, or does not believe that control node. False: that is not so. */
 bool hm_follow_recovery_text(const struct hm_node *node, char *text, size_t size);
 /* Soon sends a join to one of the trusted control nodes that are no members, unless one is planned.

@@ -617,7 +617,7 @@ static void advise_token(const struct hm_node *node, bool needs_new_key, struct 
 }
 
 /* Keeps why another node does not let this one in. This node writes all commands in that text
- * itself, by the status. See hm_key_commands_admit() for those of a secure cluster. */
+ * itself, by the status. See hm_key_commands_admit() . */
 static void hear_reason(struct hm_node *node, const struct hm_sender *sender, enum hm_status status,
                         struct hm_bytes reason, bool logs)
 {

@@ -309,8 +309,8 @@ static void refresh_slices(struct hm_node *node)
 void hm_known_members_on_slice(struct hm_node *node, const struct hm_sender *sender,
                                const struct hm_message *message)
 {
-    /* A control node has the rings of all members. Others with all records ask a control node in a
-     * secure cluster: whom they know as a member has rights there. Nothing proves an answer, so it
+    /* A control node has the rings of all members. Others with all records ask a control node :
+     * whom they know as a member has rights there. Nothing proves an answer, so it
      * counts only from a member of the slice, and while something is missing. */
     if (message->kind == HM_MSG_slice_tell &&
         (node->is_control || node->carries_state || hm_slice_is_whole(&node->slice) ||

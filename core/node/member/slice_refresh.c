@@ -142,7 +142,7 @@ static bool knows_members(const struct hm_node *node, const struct hm_joined *di
  * removed without knowing it, the join has let it in again: then it publishes its config anew. */
 bool hm_slice_refresh_on_digest(struct hm_node *node, const struct hm_joined *digest)
 {
-    /* A control node of a secure cluster answers a join that was passed on by asking for another.
+    /* A control node answers a join that was passed on by asking for another.
      */
     bool is_later =
         digest->call > node->slices->fresh_call && hm_joining_is_own_call(node, digest->call);

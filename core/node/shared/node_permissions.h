@@ -22,7 +22,7 @@ HM_MUST_USE bool hm_permissions_command(const struct hm_node *node, const struct
                                         const char *role, struct hm_buf *why);
 HM_MUST_USE enum hm_status hm_permissions_join(struct hm_node *node, const struct hm_id *from,
                                                const struct hm_message *join);
-/* HM_DENIED: the control socket asks what only nodes ask each other, or in a secure cluster no
+/* HM_DENIED: the control socket asks what only nodes ask each other, or no
  * control node vouches for a question for the secret of a role. */
 HM_MUST_USE enum hm_status hm_permissions_role_ask(struct hm_node *node,
                                                    const struct hm_sender *sender,

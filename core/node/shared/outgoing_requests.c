@@ -49,7 +49,7 @@ bool hm_outgoing_pick_control(struct hm_node *node, const char *role, uint32_t a
                : found;
 }
 
-/* A plain host knows the keys of the nodes that a control node has listed. In a secure cluster it
+/* A plain host knows the keys of the nodes that a control node has listed. It
  * asks those, and all others by way of a control node. */
 static bool may_ask_directly(const struct hm_node *node, const struct hm_id *id)
 {
