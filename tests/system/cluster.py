@@ -2,7 +2,9 @@
 function test_NAME(). main() runs all of them, or those named on the command line, and prints the
 failures."""
 
+import atexit
 import contextlib
+import functools
 import hashlib
 import json
 import os
@@ -91,6 +93,15 @@ def generate_keys(key):
     done = hivemind("keygen", "--cluster", key.parent)
     assert done.returncode == 0, done.stderr
     (key.parent / "cluster.key").rename(key)
+
+
+@functools.cache
+def shared_keys():
+    """Returns a directory with the key files that the tests of this process can share."""
+    directory = pathlib.Path(tempfile.mkdtemp(prefix="hm-keys-"))
+    atexit.register(shutil.rmtree, directory)
+    generate_keys(directory / "key")
+    return directory
 
 
 def write_token(file, root, *options):

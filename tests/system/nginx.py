@@ -5,10 +5,8 @@
 Everything runs on loopback, on free ports, with files in a directory of its own. The tests do not sleep
 for fixed times: they repeat a check until it passes or its deadline is over."""
 
-import atexit
 import contextlib
 import errno
-import functools
 import http.client
 import http.server
 import json
@@ -26,7 +24,7 @@ import time
 
 import metrics_table
 import rights
-from cluster import DEADLINE_S, free_ports, generate_keys, until
+from cluster import DEADLINE_S, free_ports, shared_keys, until
 
 MODULE = os.path.abspath(sys.argv[1])
 STICKY = os.path.join(os.path.dirname(MODULE), "ngx_sticky.so")
@@ -182,15 +180,6 @@ http {
     }
 }
 """
-
-
-@functools.cache
-def shared_keys():
-    """Returns a directory with the key files that all nginx instances of this process use by default."""
-    directory = pathlib.Path(tempfile.mkdtemp(prefix="hm-keys-"))
-    atexit.register(shutil.rmtree, directory)
-    generate_keys(directory / "key")
-    return directory
 
 
 class Nginx:
